@@ -92,7 +92,7 @@ impl Regressions<'_> {
 
     fn try_one(&self, file: &Path) -> Result<Option<RunResult>, Failure> {
         let (plan, runs) = read(file).map_err(Failure::usage)?;
-        let (own, usual) = (RunSpec::of(&plan), self.usual);
+        let (own, usual) = (&plan, self.usual);
         let is_alike = (&own.target, &own.mode, &own.bug, &own.external)
             == (&usual.target, &usual.mode, &usual.bug, &usual.external);
         let name = file.display();
@@ -140,9 +140,11 @@ impl Regressions<'_> {
 }
 
 /// The plan of a regression, and how often it is run.
-fn read(file: &Path) -> anyhow::Result<(Plan, u64)> {
+fn read(file: &Path) -> anyhow::Result<(RunSpec, u64)> {
     let text = fs::read_to_string(file)?;
-    let plan = Plan::from_toml(&text).map_err(|error| placed(error, "the plan", &text))?;
+    let plan = Plan::from_toml(&text)
+        .and_then(RunSpec::try_from)
+        .map_err(|error| placed(error, "the plan", &text))?;
     let runs = text.lines().find_map(|line| line.strip_prefix(RUNS));
     let runs = runs.map_or(Some(1), |it| it.trim().parse().ok().filter(|it| *it > 0));
     Ok((

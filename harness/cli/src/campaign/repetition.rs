@@ -9,7 +9,7 @@ use std::path::Path;
 use std::time::Duration;
 
 use anyhow::anyhow;
-use testimony_engine::{Plan, RunSpec, Shortcoming};
+use testimony_engine::{RunSpec, Shortcoming};
 use testimony_report::{RunOutcome, counted};
 
 use crate::campaign::results::{Results, TROUBLED_SHARE};
@@ -35,7 +35,7 @@ const UNTESTED_SPARE: u64 = 3;
 
 /// A plan that is to be repeated.
 pub(crate) struct Repetition<'a> {
-    pub(crate) plan: &'a Plan,
+    pub(crate) plan: &'a RunSpec,
     /// The signature of the finding; `None` if every finding counts.
     pub(crate) finding: Option<&'a str>,
     /// The run whose copy of the project stands in for a missing one.
@@ -92,14 +92,14 @@ impl Repetition<'_> {
         interrupts::listen(Second::IsCounted);
         fs::create_dir_all(self.out)?;
         let scratch = tempfile::tempdir_in(self.out)?;
-        let spec = RunSpec::try_from(self.plan).map_err(Failure::usage)?;
+        let spec = self.plan;
         let jobs = workers::jobs(self.jobs, spec.lab_kind(), true)?;
         let runner = Runner::new(Runs::unlimited(scratch.path()), self.limits);
         let workers = Workers::apart(runner, self.earlier.clone(), jobs);
         let (mut repeated, watch) = (Repeated::default(), Stopwatch::start());
         let end = self.duration.map(|it| it.saturating_add(self.grace));
         let urge = || Urge::at(watch, end, spec.lab_kind());
-        let make = |id: RunId| workers.perform_until(id, varied(&spec, id.seed), &urge);
+        let make = |id: RunId| workers.perform_until(id, varied(spec, id.seed)?, &urge);
         if let Goal::Rate(earlier) = goal {
             repeated.rate = earlier;
         }
@@ -125,7 +125,7 @@ impl Repetition<'_> {
                 out: self.out,
                 watch,
             };
-            let mut results = Results::new(Subject::here(Method::Run, &spec, None), &sweep.seeds);
+            let mut results = Results::new(Subject::here(Method::Run, spec, None), &sweep.seeds);
             let mut failure = None;
             let swept = sweep.run(&mut results, &make, &mut |results, run| {
                 results.add(&run);
@@ -244,17 +244,16 @@ impl Repeated {
 }
 
 /// The plan of the run with this number.
-fn varied(plan: &RunSpec, number: u64) -> Plan {
-    let mut plan = interleaved(plan, number);
+fn varied(plan: &RunSpec, number: u64) -> Result<RunSpec, Failure> {
+    let mut plan = interleaved(plan, number).into_plan();
     plan.seed = plan.seed.wrapping_add(number);
-    plan
+    Ok(plan.try_into()?)
 }
 
 /// The plan in another order of threads, if its lab decides that order.
-pub(crate) fn interleaved(plan: &RunSpec, more: u64) -> Plan {
+pub(crate) fn interleaved(plan: &RunSpec, more: u64) -> RunSpec {
     match plan.lab_kind().row().has_interleavings {
         true => plan.interleaved(plan.virtual_lab().interleaving.wrapping_add(more)),
         false => plan.clone(),
     }
-    .into_plan()
 }

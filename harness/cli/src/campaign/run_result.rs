@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use testimony_engine::finding::FindingKind;
 use testimony_engine::hunt::failover_in;
 use testimony_engine::trigger::StrikeLog;
-use testimony_engine::{Plan, RunSummary};
+use testimony_engine::{RunSpec, RunSummary};
 use testimony_report::{HarmKind, RunOutcome, counted};
 use testimony_sim::{self as sim, SimOptions};
 
@@ -46,7 +46,7 @@ pub(crate) struct RunResult {
     pub(crate) rendered: Option<Rendered>,
     /// Its plan, if it had one.
     #[serde(skip)]
-    pub(crate) plan: Option<Plan>,
+    pub(crate) plan: Option<RunSpec>,
 }
 
 impl RunResult {
@@ -72,7 +72,7 @@ impl RunResult {
     }
 
     /// Simulates a plan in memory. Only a run that `measures` looks for its failover.
-    pub(crate) fn simulated(id: RunId, plan: Plan, limits: &Limits, measures: bool) -> Self {
+    pub(crate) fn simulated(id: RunId, plan: RunSpec, limits: &Limits, measures: bool) -> Self {
         let mut result = RunResult::lost(id, String::new());
         match sim::run(&plan, SimOptions::default()) {
             Ok(mut run) => {

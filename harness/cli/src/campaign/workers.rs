@@ -140,7 +140,7 @@ impl<'a> Workers<'a> {
     ///
     /// # Errors
     /// If the user has to change something, so that no other run would do better.
-    pub(crate) fn perform(&self, id: RunId, plan: Plan) -> Result<RunResult, Failure> {
+    pub(crate) fn perform(&self, id: RunId, plan: RunSpec) -> Result<RunResult, Failure> {
         self.perform_until(id, plan, &|| Urge::GoOn)
     }
 
@@ -148,7 +148,7 @@ impl<'a> Workers<'a> {
     pub(crate) fn perform_until(
         &self,
         id: RunId,
-        plan: Plan,
+        plan: RunSpec,
         urge: &dyn Fn() -> Urge,
     ) -> Result<RunResult, Failure> {
         let result = match self.are_apart {
@@ -176,11 +176,11 @@ impl<'a> Workers<'a> {
     fn delegate(
         &self,
         id: RunId,
-        plan: &Plan,
+        plan: &RunSpec,
         job: usize,
         urge: &dyn Fn() -> Urge,
     ) -> Result<RunResult, Failure> {
-        let mut spec = RunSpec::try_from(plan).map_err(Failure::usage)?;
+        let mut spec = plan.clone();
         let secrets = secrets::settle(&mut spec)?;
         let folder = tempfile::tempdir()?;
         let order = serde_json::to_vec(&self.order(id, &spec, job));
@@ -241,7 +241,7 @@ impl<'a> Workers<'a> {
 fn perform_here(
     runner: &mut Runner<'_>,
     id: RunId,
-    plan: &Plan,
+    plan: &RunSpec,
     earlier: Option<&RunFolder>,
 ) -> Result<RunResult, Failure> {
     let judged = match earlier {
@@ -255,7 +255,7 @@ fn perform_here(
 pub(crate) fn work(arguments: &WorkerArguments, inside: bool) -> Result<u8, Failure> {
     let order = serde_json::from_slice(&fs::read(arguments.folder.join(ORDER))?);
     let order: WorkOrder = order.context(ORDER).map_err(Failure::Broken)?;
-    let plan = Plan::from_toml(&order.plan).map_err(Failure::usage)?;
+    let plan = RunSpec::try_from(Plan::from_toml(&order.plan)?)?;
     if plan.lab_kind().row().has_addresses && !inside {
         return namespaces::enter();
     }

@@ -11,7 +11,9 @@ use serde::{Deserialize, Serialize};
 use testimony_engine::finding::Finding;
 use testimony_engine::power::{FailedRestart, Outage, RuleEffect};
 use testimony_engine::trigger::StrikeLog;
-use testimony_engine::{InjectionRecord, Moment, NodeName, Plan, RunSummary, StatusSample};
+use testimony_engine::{
+    InjectionRecord, Moment, NodeName, Plan, RunSpec, RunSummary, StatusSample,
+};
 use testimony_report::StoppedEarly;
 use testimony_sim::{self as sim, Costs};
 
@@ -80,7 +82,7 @@ impl RunEnd {
 /// What a run left, but for its history.
 #[derive(Debug)]
 pub(crate) struct RunArtifacts {
-    pub(crate) plan: Plan,
+    pub(crate) plan: RunSpec,
     pub(crate) run_end: RunEnd,
     pub(crate) injections: Vec<InjectionRecord>,
     pub(crate) status: Vec<StatusSample>,
@@ -207,10 +209,12 @@ impl RunFolder {
         })
     }
 
-    pub(crate) fn plan(&self) -> anyhow::Result<Plan> {
+    pub(crate) fn plan(&self) -> anyhow::Result<RunSpec> {
         let name = "plan.toml";
         let text = fs::read_to_string(self.file(name)).context(name)?;
-        Plan::from_toml(&text).map_err(|error| placed(error, name, &text))
+        Plan::from_toml(&text)
+            .and_then(RunSpec::try_from)
+            .map_err(|error| placed(error, name, &text))
     }
 
     /// What the run's triggers saw and did, if it had any and came to its end.

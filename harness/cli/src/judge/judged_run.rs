@@ -163,7 +163,7 @@ impl JudgedRun {
 
     /// Completes a run of the virtual lab by its plan with the fingerprint, and by its story around
     /// the messages that the links have noted and the rare lines of the nodes.
-    pub(crate) fn complete(&mut self, plan: Plan) {
+    pub(crate) fn complete(&mut self, plan: RunSpec) {
         let (it, events) = (&mut self.artifacts, &self.checked.file.recording.events);
         let mut messages = std::mem::take(&mut it.story);
         if self.outcome == RunOutcome::Violation {
@@ -177,7 +177,7 @@ impl JudgedRun {
         );
     }
 
-    pub(crate) fn plan(&self) -> &Plan {
+    pub(crate) fn plan(&self) -> &RunSpec {
         &self.artifacts.plan
     }
 
@@ -202,7 +202,7 @@ impl JudgedRun {
     fn replay(&self, folder: &str, outcome: RunOutcome) -> String {
         let plan = &self.artifacts.plan;
         let needs_luck = outcome == RunOutcome::Violation && !is_simulated(plan);
-        let command = match RunSpec::of(plan).virtual_lab().ran.clone() {
+        let command = match plan.virtual_lab().ran.clone() {
             Some(stamp) if needs_luck && !stamp.is_repeatable() => {
                 format!("testimony replay {folder} --interleavings 0..200")
             }
@@ -288,11 +288,11 @@ fn date_restarts(faults: &mut [InjectionRecord], events: &[Event]) {
     }
 }
 
-fn is_simulated(plan: &Plan) -> bool {
+fn is_simulated(plan: &RunSpec) -> bool {
     plan.lab_kind().is_simulated()
 }
 
-fn has_fixed_bytes(plan: &Plan) -> bool {
+fn has_fixed_bytes(plan: &RunSpec) -> bool {
     plan.lab_kind().row().repeatable
 }
 

@@ -1,7 +1,7 @@
 //! What a run's end means for its report: what it found beside its history, and what spoils it.
 
 use testimony_engine::finding::{Finding, FindingKind, Severity};
-use testimony_engine::{Nanos, NodeName, Plan, Recovery, RunSpec};
+use testimony_engine::{Nanos, NodeName, Recovery, RunSpec};
 use testimony_history::{Event, Kind, Warning};
 use testimony_report::{NO_WRITE_READ, RunFacts, counted};
 use testimony_sim::Costs;
@@ -10,8 +10,8 @@ use crate::files::history_file::HistoryFile;
 use crate::files::run_folder::RunEnd;
 
 /// The facts that decide the outcome. Every command that judges a run takes them from here.
-pub(super) fn of<'a>(plan: &'a Plan, end: &'a RunEnd) -> RunFacts<'a> {
-    let mut run = RunFacts::new(plan, &end.summary);
+pub(super) fn of<'a>(plan: &'a RunSpec, end: &'a RunEnd) -> RunFacts<'a> {
+    let mut run = RunFacts::of(plan, &end.summary);
     run.findings = match end.findings.is_empty() {
         true => of_older_simulation(plan, end),
         false => end.findings.clone(),
@@ -24,8 +24,8 @@ pub(super) fn of<'a>(plan: &'a Plan, end: &'a RunEnd) -> RunFacts<'a> {
 }
 
 /// The finding that fewer calls completed than the plan requires.
-fn unavailability(plan: &Plan, end: &RunEnd) -> Option<Finding> {
-    let required = RunSpec::of(plan).keys().require_availability?;
+fn unavailability(plan: &RunSpec, end: &RunEnd) -> Option<Finding> {
+    let required = plan.keys().require_availability?;
     let (completed, invoked) = (end.summary.completed(), end.summary.invoked());
     let is_too_few = end.summary.finished && (completed as f64) < required * invoked as f64;
     let text = format!(
@@ -38,13 +38,11 @@ fn unavailability(plan: &Plan, end: &RunEnd) -> Option<Finding> {
 }
 
 /// The findings of a simulated run from before 0.1.2, which stored no list of them.
-fn of_older_simulation(plan: &Plan, end: &RunEnd) -> Vec<Finding> {
+fn of_older_simulation(plan: &RunSpec, end: &RunEnd) -> Vec<Finding> {
     let breach = end.breach.iter();
     let invariant = breach.map(|it| Finding::of_invariant(it.time, &it.invariant, &it.seen));
     let stall = match (&end.summary.recovery, &end.costs) {
-        (Recovery::NotRecovered { silent }, Some(costs))
-            if RunSpec::of(plan).keys().findings.stall =>
-        {
+        (Recovery::NotRecovered { silent }, Some(costs)) if plan.keys().findings.stall => {
             let silent = silent.iter().map(|name| NodeName::new(name)).collect();
             Some(Finding::of_silence(costs.length, silent, plan.recovery))
         }
@@ -54,15 +52,11 @@ fn of_older_simulation(plan: &Plan, end: &RunEnd) -> Vec<Finding> {
 }
 
 /// A correct program may crash or hang where the box does not behave like Linux.
-fn doubt_the_box(plan: &Plan, findings: &mut [Finding]) {
+fn doubt_the_box(plan: &RunSpec, findings: &mut [Finding]) {
     if findings.is_empty() {
         return;
     }
-    let ran = RunSpec::of(plan)
-        .virtual_lab()
-        .ran
-        .clone()
-        .unwrap_or_default();
+    let ran = plan.virtual_lab().ran.clone().unwrap_or_default();
     if ran.unknown_calls.is_empty() && ran.differences.is_empty() {
         return;
     }
@@ -107,7 +101,7 @@ fn has_not_served(events: &[Event], node: &NodeName, since: Nanos) -> bool {
     has_gone_on && !later.any(|it| it.kind == Kind::Ok && it.node.as_deref() == Some(node.as_str()))
 }
 
-fn costs(costs: &Costs, plan: &Plan, end: &RunEnd) -> String {
+fn costs(costs: &Costs, plan: &RunSpec, end: &RunEnd) -> String {
     let completed = end.summary.completed().max(1);
     let tenths = |number: u64, of: u64| {
         let tenths = number * 10 / of;

@@ -1,7 +1,7 @@
 //! Judges one of many simulated runs in memory. It gets the outcome that its folder would get, but
 //! no evidence: that is made when the run is kept.
 
-use testimony_engine::Plan;
+use testimony_engine::RunSpec;
 use testimony_history::Event;
 use testimony_report::{HarmKind, RunOutcome};
 use testimony_sim::Simulated;
@@ -36,19 +36,19 @@ impl Assessed {
 }
 
 /// The events of a run that has no folder.
-pub(crate) fn events(plan: &Plan, run: &Simulated) -> Option<Vec<Event>> {
+pub(crate) fn events(plan: &RunSpec, run: &Simulated) -> Option<Vec<Event>> {
     let mut file = history_of(plan, run)?;
     file.recall_all().ok()?;
     Some(file.recording.events)
 }
 
-fn history_of(plan: &Plan, run: &Simulated) -> Option<HistoryFile> {
+fn history_of(plan: &RunSpec, run: &Simulated) -> Option<HistoryFile> {
     let source = Source::of_bytes(run.history.clone());
     HistoryFile::of_lines(String::new(), source, &as_recorded(plan)).ok()
 }
 
 /// The kind of harm that the report of this run would name. It takes longer than the verdict.
-pub(crate) fn harm(plan: &Plan, run: &Simulated, limits: &Limits) -> Option<HarmKind> {
+pub(crate) fn harm(plan: &RunSpec, run: &Simulated, limits: &Limits) -> Option<HarmKind> {
     let mut checked = Checked::of_run(history_of(plan, run)?, limits).ok()?;
     checked.file.recall_all().ok()?;
     let faults = serde_json::Deserializer::from_slice(&run.injections).into_iter();
@@ -61,7 +61,12 @@ pub(crate) fn harm(plan: &Plan, run: &Simulated, limits: &Limits) -> Option<Harm
 }
 
 /// The result is the same on every machine, because no clock limits it.
-pub(crate) fn judge(plan: &Plan, history: Vec<u8>, mut end: RunEnd, limits: &Limits) -> Assessed {
+pub(crate) fn judge(
+    plan: &RunSpec,
+    history: Vec<u8>,
+    mut end: RunEnd,
+    limits: &Limits,
+) -> Assessed {
     let (name, source) = (format!("seed {}", plan.seed), Source::of_bytes(history));
     let file = HistoryFile::of_lines(name, source, &as_recorded(plan));
     let checked = match file.and_then(|file| Checked::of_run(file, &limits.for_verdict())) {

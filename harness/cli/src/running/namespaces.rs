@@ -24,7 +24,7 @@ pub(crate) fn is_elsewhere(command: &Command) -> bool {
         Command::Run(arguments) if !arguments.dry_run => planning::lab(arguments),
         Command::Replay(arguments) if arguments.interleavings.is_none() => {
             let folder = RunFolder::open(&arguments.run).ok();
-            folder.and_then(|folder| Some(folder.plan().ok()?.lab))
+            folder.and_then(|folder| Some(folder.plan().ok()?.into_plan().lab))
         }
         Command::Try => return true,
         _ => None,

@@ -22,10 +22,12 @@ pub(crate) fn resolved(
     draft: Draft,
     info: &TargetInfo,
     scenario: Option<&Path>,
-) -> Result<Plan, Failure> {
+) -> Result<RunSpec, Failure> {
     let bug = draft.bug.clone();
     let settled = |mut plan| settle_isolation(&mut plan).map(|()| plan);
-    let plan = Plan::resolve(draft, info).and_then(settled);
+    let plan = Plan::resolve(draft, info)
+        .and_then(settled)
+        .and_then(RunSpec::try_from);
     plan.map_err(|error| {
         let missing = bug.filter(|bug| info.bug(bug).is_none());
         let has_it =
@@ -46,8 +48,7 @@ pub(crate) fn resolved(
 }
 
 /// The plan with `--set` and `--program`.
-pub(crate) fn overridden(plan: Plan, overrides: &Overrides) -> Result<Plan, Failure> {
-    let mut plan = RunSpec::try_from(plan).map_err(Failure::usage)?;
+pub(crate) fn overridden(mut plan: RunSpec, overrides: &Overrides) -> Result<RunSpec, Failure> {
     let mut typed = Vec::new();
     for pair in &overrides.variables {
         // The word is not quoted, since it may be a secret.
@@ -82,7 +83,7 @@ pub(crate) fn overridden(plan: Plan, overrides: &Overrides) -> Result<Plan, Fail
         testimony_systems::server_program(&plan.target, Some(path.as_ref()))
             .map_err(Failure::usage)?;
     }
-    Ok(plan.into_plan())
+    Ok(plan)
 }
 
 /// Warns of the keys that the plan's run does not use.

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use testimony_engine::{FaultKind, Plan, RunSpec};
+use testimony_engine::{FaultKind, RunSpec};
 use testimony_history::Property;
 use testimony_report::{RunOutcome, counted};
 
@@ -43,14 +43,14 @@ impl<'a> Runner<'a> {
     }
 
     /// From a plan to its report.
-    pub(crate) fn perform(&mut self, plan: &Plan) -> Result<JudgedRun, Failure> {
+    pub(crate) fn perform(&mut self, plan: &RunSpec) -> Result<JudgedRun, Failure> {
         self.perform_after(plan, None)
     }
 
     /// The same with a plan that comes from an earlier run, which does not make room for this one.
     pub(crate) fn repeat(
         &mut self,
-        plan: &Plan,
+        plan: &RunSpec,
         earlier: &RunFolder,
     ) -> Result<JudgedRun, Failure> {
         let _hold = Hold::on(earlier.path());
@@ -60,11 +60,10 @@ impl<'a> Runner<'a> {
 
     fn perform_after(
         &mut self,
-        plan: &Plan,
+        plan: &RunSpec,
         earlier: Option<&RunFolder>,
     ) -> Result<JudgedRun, Failure> {
-        // A plan that this program cannot start is refused before it has a folder.
-        let mut spec = RunSpec::try_from(plan).map_err(Failure::usage)?;
+        let mut spec = plan.clone();
         if let Some(limit) = self.require_recovery {
             spec.change_keys(|keys| keys.require_recovery = Some(limit));
         }
@@ -107,8 +106,7 @@ impl<'a> Runner<'a> {
 /// the first violation would come at a moment of real time.
 pub(crate) fn run_in_the_box() -> Result<(), Failure> {
     let folder = RunFolder::open(testimony_box::paths::FOLDER.as_ref())?;
-    let plan = folder.plan().map_err(Failure::Broken)?;
-    let mut spec = RunSpec::try_from(plan).map_err(Failure::usage)?;
+    let mut spec = folder.plan().map_err(Failure::Broken)?;
     // The box has another working folder, and may have another `PATH`.
     spec.change_keys(|keys| keys.server.program = keys.server.ran.clone().map(|it| it.path));
     let ended = labs::launch(&spec, labs::target_of)?.run_here(&spec, &folder, true);

@@ -1,6 +1,6 @@
 //! One run in the simulated lab, and the files that it leaves.
 
-use testimony_engine::Plan;
+use testimony_engine::RunSpec;
 use testimony_engine::finding::Finding;
 use testimony_engine::trigger::StrikeLog;
 use testimony_sim::{self as sim, SimOptions, SimRun, Simulated};
@@ -13,7 +13,7 @@ use crate::shell::terminal;
 
 /// Carries the plan out in virtual time, and leaves in `folder` what any run leaves, and the story
 /// of what went on inside.
-pub(crate) fn perform(plan: &Plan, folder: &RunFolder) -> Result<RunEnd, Failure> {
+pub(crate) fn perform(plan: &RunSpec, folder: &RunFolder) -> Result<RunEnd, Failure> {
     let run = sim::run(
         plan,
         SimOptions {
@@ -37,7 +37,7 @@ pub(crate) fn perform(plan: &Plan, folder: &RunFolder) -> Result<RunEnd, Failure
 }
 
 /// Judges a simulated run that has no folder.
-pub(crate) fn judge(plan: &Plan, mut run: SimRun, limits: &Limits) -> Assessed {
+pub(crate) fn judge(plan: &RunSpec, mut run: SimRun, limits: &Limits) -> Assessed {
     let history = std::mem::take(&mut run.simulated.history);
     simulated::judge(plan, history, run_end(run.simulated, run.findings), limits)
 }

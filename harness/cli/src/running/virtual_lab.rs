@@ -13,7 +13,7 @@ use anyhow::{Context, anyhow};
 use testimony_box::{Account, Ending, Order, paths};
 use testimony_engine::plan::virtual_lab::Fingerprint;
 use testimony_engine::scenario::secrets::Secrets;
-use testimony_engine::{NodeName, Plan, RunSpec};
+use testimony_engine::{NodeName, RunSpec};
 use testimony_report::RunOutcome;
 
 use crate::files::disk;
@@ -50,7 +50,7 @@ pub(crate) struct VirtualRun {
 impl VirtualRun {
     /// Finds the plan's files here, or else in the folder of its `earlier` run.
     pub(crate) fn prepare(plan: &RunSpec, earlier: Option<&RunFolder>) -> Result<Self, Failure> {
-        let stored = earlier.and_then(|folder| RunSpec::try_from(folder.plan().ok()?).ok());
+        let stored = earlier.and_then(|folder| folder.plan().ok());
         let fingerprint = stored
             .as_ref()
             .and_then(|plan| plan.virtual_lab().ran.clone());
@@ -130,14 +130,14 @@ impl VirtualRun {
         is_same
     }
 
-    fn write_plan(&self, folder: &RunFolder, fingerprint: &Fingerprint) -> Plan {
+    fn write_plan(&self, folder: &RunFolder, fingerprint: &Fingerprint) -> RunSpec {
         let plan = self
             .plan
             .clone()
             .without_secrets()
             .with_virtual_lab(|virtual_lab| virtual_lab.ran = Some(fingerprint.clone()));
         terminal::survive(folder.replace("plan.toml", plan.to_toml().as_bytes()));
-        plan.into_plan()
+        plan
     }
 
     fn enter(&self, folder: &RunFolder, is_first: bool) -> Result<Account, Failure> {

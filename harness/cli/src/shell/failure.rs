@@ -54,6 +54,12 @@ pub(crate) fn placed(error: PlanError, name: &str, scenario: &str) -> anyhow::Er
     }
 }
 
+impl From<PlanError> for Failure {
+    fn from(error: PlanError) -> Self {
+        Failure::usage(error)
+    }
+}
+
 impl From<std::io::Error> for Failure {
     fn from(error: std::io::Error) -> Self {
         Failure::Broken(error.into())

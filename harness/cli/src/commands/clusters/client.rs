@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use anyhow::anyhow;
 use testimony_engine::scenario::ClientProgram;
-use testimony_engine::{Draft, NemesisDraft, RunSpec};
+use testimony_engine::{Draft, NemesisDraft};
 use testimony_lab::LabError;
 use testimony_report::RunOutcome;
 use testimony_systems::scenario::{self, Finding};
@@ -52,8 +52,7 @@ pub(crate) fn run(arguments: &ClientArguments) -> Result<RunOutcome, Failure> {
         ..Draft::default()
     });
     let info = info(&draft)?;
-    let plan = resolved(draft, &info, path.as_deref())?;
-    let mut plan = RunSpec::try_from(plan).map_err(Failure::usage)?;
+    let mut plan = resolved(draft, &info, path.as_deref())?;
     let secrets = secrets::settle(&mut plan)?;
     let target = Arc::new(own_target(&plan)?.examining_its_client());
     let folder = RunFolder::make(&arguments.out, &plan)?;

@@ -26,8 +26,7 @@ pub(crate) fn run(arguments: &RunArguments) -> Result<RunOutcome, Failure> {
     draft.seed.get_or_insert_with(chance::seed);
     let info = info(&draft)?;
     let plan = resolved(draft.clone(), &info, path.as_deref())?;
-    let plan = overridden(plan, &arguments.overrides)?;
-    let mut plan = RunSpec::try_from(plan).map_err(Failure::usage)?;
+    let mut plan = overridden(plan, &arguments.overrides)?;
     warn_of_unused_keys(&plan, &draft);
     find_server(&mut plan)?;
     for name in secrets::settle(&mut plan)?.values().keys() {

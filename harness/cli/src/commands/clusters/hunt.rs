@@ -14,7 +14,7 @@ use std::path::PathBuf;
 
 use anyhow::Context;
 use testimony_engine::labs::LabKind;
-use testimony_engine::{Plan, quoted};
+use testimony_engine::{RunSpec, quoted};
 use testimony_report::RunOutcome;
 
 use crate::campaign::results::Results;
@@ -104,11 +104,11 @@ fn tell_and_shrink(
 
 /// A plan of the hunt with its first seed, and the scenario. What is wrong with that plan is wrong
 /// with all.
-pub(crate) fn sample(arguments: &HuntArguments) -> Result<(Plan, Option<PathBuf>), Failure> {
+pub(crate) fn sample(arguments: &HuntArguments) -> Result<(RunSpec, Option<PathBuf>), Failure> {
     let ground = Ground::choose(arguments, false)?;
     let mut plan = ground.usual.into_plan();
     plan.seed = ground.first_seed.unwrap_or_else(chance::seed);
-    Ok((plan, ground.scenario))
+    Ok((plan.try_into()?, ground.scenario))
 }
 
 /// Replaces this process by the same command in another lab. A process that has had threads cannot

@@ -1,7 +1,7 @@
 //! `testimony replay`: the same plan again. On real processes that fixes the plan, not the
 //! interleaving, so a violation may take several tries. In the virtual lab it fixes both.
 
-use testimony_engine::{Draft, LabKind, Plan};
+use testimony_engine::{Draft, LabKind, RunSpec};
 use testimony_report::{RunOutcome, counted};
 
 use crate::files::run_folder::RunFolder;
@@ -52,7 +52,7 @@ pub(crate) fn run(arguments: &ReplayArguments) -> Result<RunOutcome, Failure> {
     Ok(outcome)
 }
 
-fn for_the_virtual_lab(earlier: &RunFolder) -> Result<Plan, Failure> {
+fn for_the_virtual_lab(earlier: &RunFolder) -> Result<RunSpec, Failure> {
     let (path, lab) = (
         earlier.file("plan.toml"),
         Some(LabKind::Virtual.to_string()),

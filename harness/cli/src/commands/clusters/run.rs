@@ -56,7 +56,7 @@ pub(crate) fn run(arguments: &RunArguments) -> Result<RunOutcome, Failure> {
 }
 
 /// One of the command's plans. What is wrong with it is wrong with all.
-pub(crate) fn sample(arguments: &RunArguments) -> Result<Plan, Failure> {
+pub(crate) fn sample(arguments: &RunArguments) -> Result<RunSpec, Failure> {
     let scenario = arguments.choice().scenario();
     let draft = scenario_file::over(scenario.as_deref(), typed(arguments)?)?;
     plan(arguments, &draft, scenario.as_deref(), RunId::default())
@@ -74,7 +74,7 @@ pub(crate) fn sweep(
         seed: seeds.first,
         interleaving: None,
     };
-    let usual = RunSpec::of(&plan(arguments, draft, scenario, first)?);
+    let usual = plan(arguments, draft, scenario, first)?;
     warn_of_unused_keys(&usual, draft);
     let jobs = workers::jobs(arguments.jobs, usual.lab_kind(), seeds.shard.is_some())?;
     let mut results = Results::new(Subject::here(Method::Run, &usual, scenario), &seeds);
@@ -111,7 +111,7 @@ pub(crate) fn sweep(
     let workers = Workers::new(runner, earlier, sweep.jobs);
     // Planning warns of some things, which a single run is not to say twice.
     let make = |id| match id == first {
-        true => workers.perform(id, usual.clone().into_plan()),
+        true => workers.perform(id, usual.clone()),
         false => workers.perform(id, plan(arguments, draft, scenario, id)?),
     };
     let (swept, tried) = show_each(&sweep, &mut results, &make, output);
@@ -149,7 +149,7 @@ fn show_each(
 }
 
 /// Each seed draws only some kinds of faults, so a few seeds may pass without the one that matters.
-fn tell_untried(draft: &Draft, usual: &Plan, tried: &BTreeSet<FaultKind>) {
+fn tell_untried(draft: &Draft, usual: &RunSpec, tried: &BTreeSet<FaultKind>) {
     let Ok(info) = info(draft) else { return };
     let drawn = (0..SEEDS_SAMPLED).filter_map(|seed| {
         let (seed, time) = (Some(seed), Some(usual.time.min(TIME_SAMPLED)));
@@ -254,7 +254,7 @@ fn plan(
     draft: &Draft,
     scenario: Option<&Path>,
     id: RunId,
-) -> Result<Plan, Failure> {
+) -> Result<RunSpec, Failure> {
     let draft = Draft {
         seed: Some(id.seed),
         ..draft.clone()

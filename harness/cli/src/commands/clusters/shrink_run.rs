@@ -96,7 +96,7 @@ pub(crate) fn shrink(arguments: &ShrinkArguments) -> Result<Shrunk, Failure> {
 fn conclude(
     arguments: &ShrinkArguments,
     earlier: &RunFolder,
-    shrunk: &Plan,
+    shrunk: &RunSpec,
     text: String,
 ) -> Result<Shrunk, Failure> {
     let again =
@@ -131,9 +131,9 @@ fn told(mut text: String, again: &JudgedRun) -> Shrunk {
 
 /// The plan that lists the strikes of a run in place of its triggers, so that each is counted, and
 /// can be left out by itself.
-fn with_strikes(plan: &Plan, strikes: Option<&StrikeLog>) -> Plan {
-    let pinned = strikes.map(|strikes| RunSpec::of(plan).pinned(strikes).into_plan());
-    pinned.unwrap_or_else(|| plan.clone())
+fn with_strikes(plan: &RunSpec, strikes: Option<&StrikeLog>) -> Plan {
+    let pinned = strikes.map(|strikes| plan.pinned(strikes).into_plan());
+    pinned.unwrap_or_else(|| Plan::clone(plan))
 }
 
 /// Shrinks with a judge that also says whether its allowance is spent.

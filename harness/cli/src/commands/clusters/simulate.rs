@@ -8,7 +8,7 @@ use std::path::Path;
 use std::time::Duration;
 
 use anyhow::anyhow;
-use testimony_engine::{Draft, LabKind, Plan, RunSpec, TargetInfo};
+use testimony_engine::{Draft, LabKind, RunSpec, TargetInfo};
 use testimony_report::RunOutcome;
 use testimony_systems::targets;
 
@@ -37,7 +37,7 @@ pub(crate) fn run(arguments: &SimulateArguments) -> Result<RunOutcome, Failure> 
     let scenario = arguments.choice().scenario();
     let plan = |seed| plan(&draft, &info, seed, scenario.as_deref());
     // What is wrong with the plan is wrong with that of every seed: say it once, before the start.
-    planning::warn_of_unused_keys(&RunSpec::of(&plan(arguments.seeds.start)?), &draft);
+    planning::warn_of_unused_keys(&plan(arguments.seeds.start)?, &draft);
     let sweep = Sweep {
         seeds: Seeds::of(&arguments.seeds, arguments.shard),
         duration: None,
@@ -84,7 +84,7 @@ pub(crate) fn run(arguments: &SimulateArguments) -> Result<RunOutcome, Failure> 
 }
 
 /// One of the command's plans. What is wrong with it is wrong with all.
-pub(crate) fn sample(arguments: &SimulateArguments) -> Result<Plan, Failure> {
+pub(crate) fn sample(arguments: &SimulateArguments) -> Result<RunSpec, Failure> {
     let draft = draft(arguments)?;
     let info = simulated(&planning::target_name(&draft))?;
     plan(&draft, &info, 0, arguments.choice().scenario().as_deref())
@@ -96,7 +96,7 @@ fn plan(
     info: &TargetInfo,
     seed: u64,
     scenario: Option<&Path>,
-) -> Result<Plan, Failure> {
+) -> Result<RunSpec, Failure> {
     let draft = Draft {
         seed: Some(seed),
         ..draft.clone()
@@ -140,7 +140,7 @@ fn subject(arguments: &SimulateArguments, draft: &Draft) -> Subject {
 fn keep(
     arguments: &SimulateArguments,
     out: &Path,
-    plan: &dyn Fn(u64) -> Result<Plan, Failure>,
+    plan: &dyn Fn(u64) -> Result<RunSpec, Failure>,
     others: &[u64],
     results: &mut Results,
 ) -> Result<(), Failure> {

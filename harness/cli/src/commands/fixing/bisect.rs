@@ -6,7 +6,7 @@ mod work_tree;
 use std::collections::BTreeSet;
 
 use anyhow::anyhow;
-use testimony_engine::Plan;
+use testimony_engine::RunSpec;
 use testimony_report::RunOutcome;
 
 use super::red_run::RedRun;
@@ -31,7 +31,7 @@ enum CommitVerdict {
 struct Bisection<'a> {
     arguments: &'a BisectArguments,
     red: &'a RedRun,
-    plan: Plan,
+    plan: RunSpec,
     rate: Rate,
     tree: WorkTree,
 }

@@ -2,7 +2,6 @@
 
 use std::time::Duration;
 
-use testimony_engine::RunSpec;
 use testimony_report::{RunOutcome, counted};
 
 use super::red_run::RedRun;
@@ -127,7 +126,7 @@ fn test_fix(red: &RedRun, arguments: &ConfirmArguments) -> Result<RunOutcome, Fa
 
 /// The command that follows a proven fix. `keep` would write a kept plan's file anew.
 fn after_the_fix(red: &RedRun) -> String {
-    let (regression, _) = regressions::file_of(&RunSpec::of(&red.plan), &red.what, 1);
+    let (regression, _) = regressions::file_of(&red.plan, &red.what, 1);
     match regression.exists() {
         true => "run".to_owned(),
         false => format!("keep {}", red.word()),

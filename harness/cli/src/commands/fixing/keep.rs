@@ -3,7 +3,6 @@
 use std::fs;
 use std::io::Write;
 
-use testimony_engine::RunSpec;
 use testimony_report::{RunOutcome, counted};
 
 use super::red_run::RedRun;
@@ -21,14 +20,14 @@ const RUNS_MAX: u64 = 200;
 
 pub(crate) fn run(arguments: &KeepArguments) -> Result<RunOutcome, Failure> {
     let red = smallest(RedRun::open(&arguments.run, &arguments.limits)?, arguments)?;
-    let plan = RunSpec::try_from(&red.plan).map_err(Failure::usage)?;
+    let plan = &red.plan;
     let most = match plan.lab_kind().row().repeatable {
         true => RUNS_MAX,
         false => FEW_RUNS,
     };
     let rate = red.measured(&red.plan).rate;
     let runs = rate.runs_to_see_it().map_or(FEW_RUNS, |it| it.min(most));
-    let (path, text) = regressions::file_of(&plan, &red.what, runs);
+    let (path, text) = regressions::file_of(plan, &red.what, runs);
     fs::create_dir_all(regressions::FOLDER)?;
     write_to(&path, |out| out.write_all(text.as_bytes()))?;
     let (path, runs, run) = (path.display(), counted(runs, "run"), red.word());

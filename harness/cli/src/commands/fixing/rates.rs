@@ -5,7 +5,7 @@ use std::fs;
 
 use anyhow::{Context, ensure};
 use serde::{Deserialize, Serialize};
-use testimony_engine::{Plan, RunSpec, quoted};
+use testimony_engine::{RunSpec, quoted};
 
 use crate::files::run_folder::RunFolder;
 use crate::judge::rate::Rate;
@@ -114,8 +114,7 @@ impl Measured {
 
 impl Settings {
     /// Those in which `changed` differs from `own`.
-    pub(super) fn changed(own: &Plan, changed: &Plan) -> Self {
-        let [own, changed] = [own, changed].map(RunSpec::of);
+    pub(super) fn changed(own: &RunSpec, changed: &RunSpec) -> Self {
         let program = |plan: &RunSpec| {
             let server = &plan.keys().server;
             let ran = server.ran.as_ref().map(|it| it.path.clone());

@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use anyhow::anyhow;
-use testimony_engine::Plan;
+use testimony_engine::RunSpec;
 use testimony_report::RunOutcome;
 
 use super::rates::{Measured, Rates, Settings};
@@ -18,7 +18,7 @@ use crate::shell::failure::Failure;
 /// A run with a finding.
 pub(super) struct RedRun {
     pub(super) folder: RunFolder,
-    pub(super) plan: Plan,
+    pub(super) plan: RunSpec,
     /// What the same finding has in common in every run.
     pub(super) signature: String,
     /// The finding as this run had it.
@@ -54,13 +54,13 @@ impl RedRun {
     }
 
     /// What has been measured of this run's plan, with the variables and the program of `plan`.
-    pub(super) fn measured(&self, plan: &Plan) -> Measured {
+    pub(super) fn measured(&self, plan: &RunSpec) -> Measured {
         self.rates.with(&self.settings(plan))
     }
 
     /// The rate that runs of `plan` have to fall below: its own, or else that of the run as it was.
     /// A rate under any third settings says nothing about either.
-    pub(super) fn rate_to_beat(&self, plan: &Plan) -> Result<Rate, Failure> {
+    pub(super) fn rate_to_beat(&self, plan: &RunSpec) -> Result<Rate, Failure> {
         let rates = [plan, &self.plan].map(|plan| self.measured(plan).rate);
         rates.into_iter().find(|it| it.hits > 0).ok_or_else(|| {
             let mut why =
@@ -76,16 +76,20 @@ impl RedRun {
     }
 
     /// The run's folder and the options that make `plan` of its plan, as words of a command.
-    pub(super) fn words_for(&self, plan: &Plan) -> String {
+    pub(super) fn words_for(&self, plan: &RunSpec) -> String {
         self.word() + &self.settings(plan).options()
     }
 
-    fn settings(&self, plan: &Plan) -> Settings {
+    fn settings(&self, plan: &RunSpec) -> Settings {
         Settings::changed(&self.plan, plan)
     }
 
     /// Repeats `plan` on the present code, from the first run on that this folder has not counted.
-    pub(super) fn repetition<'a>(&'a self, plan: &'a Plan, how: &'a Repeating) -> Repetition<'a> {
+    pub(super) fn repetition<'a>(
+        &'a self,
+        plan: &'a RunSpec,
+        how: &'a Repeating,
+    ) -> Repetition<'a> {
         Repetition {
             plan,
             finding: Some(&self.signature),
@@ -101,7 +105,7 @@ impl RedRun {
     }
 
     /// Stores the rate of `plan` after so many further runs.
-    pub(super) fn store(&mut self, plan: &Plan, rate: Rate, made: u64) -> Result<(), Failure> {
+    pub(super) fn store(&mut self, plan: &RunSpec, rate: Rate, made: u64) -> Result<(), Failure> {
         let measured = Measured::new(rate, self.measured(plan).made + made);
         self.rates.set(self.settings(plan), measured);
         self.rates.write(&self.folder)

@@ -8,7 +8,7 @@ use std::{env, fs};
 use anyhow::{Context, anyhow};
 use clap::Parser;
 use testimony_engine::scenario::secrets::Secrets;
-use testimony_engine::{NodeSource, Plan, RunSpec};
+use testimony_engine::{NodeSource, RunSpec};
 use testimony_report::counted;
 
 use crate::campaign::cluster::folder::LOGS;
@@ -35,7 +35,7 @@ const CARRIED_BYTES_MAX: usize = 120_000;
 /// What the command of the shards asks for.
 struct Asked {
     /// One of its plans.
-    plan: Plan,
+    plan: RunSpec,
     scenario: Option<PathBuf>,
     /// How many runs, unless only the time limits them.
     runs: Option<u64>,
@@ -55,7 +55,7 @@ pub(super) fn job(arguments: &CampaignArguments) -> Result<(Job, PathBuf), Failu
         words.remove(0);
     }
     let asked = complete(&mut words)?;
-    let spec = RunSpec::try_from(&asked.plan).map_err(Failure::usage)?;
+    let spec = asked.plan.clone();
     check_fit(arguments, &spec, asked.runs, shards)?;
     let stamp = format!("{}-{}", utc_now().to_lowercase(), chance::seed());
     let path = arguments.out.join(format!("campaign-{stamp}"));

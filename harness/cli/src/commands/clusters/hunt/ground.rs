@@ -4,7 +4,7 @@ use std::path::PathBuf;
 
 use testimony_engine::hunt::Hunt;
 use testimony_engine::labs::{LabKind, NodeSource};
-use testimony_engine::{Draft, Plan, RunSpec};
+use testimony_engine::{Draft, RunSpec};
 use testimony_lab::netns;
 use testimony_systems::bundled::setting_choices;
 use testimony_systems::targets;
@@ -87,7 +87,7 @@ impl<'a> Ground<'a> {
         let first_seed = draft.seed.replace(0);
         // This tells a mistake of the scenario with its line.
         let usual = planning::resolved(draft.clone(), &info, scenario.as_deref())?;
-        let usual = RunSpec::of(&planning::overridden(usual, &arguments.overrides)?);
+        let usual = planning::overridden(usual, &arguments.overrides)?;
         let (names_a_system, choices) = (
             scenario_file::names_a_system(&draft),
             setting_choices(&info),
@@ -125,9 +125,9 @@ impl<'a> Ground<'a> {
     }
 
     /// The plan of one of the hunt's drafts.
-    pub(super) fn plan(&self, draft: Draft) -> Result<Plan, Failure> {
+    pub(super) fn plan(&self, draft: Draft) -> Result<RunSpec, Failure> {
         let plan = planning::resolved(draft, self.hunt.target(), self.scenario.as_deref())?;
-        let mut spec = RunSpec::of(&planning::overridden(plan, &self.arguments.overrides)?);
+        let mut spec = planning::overridden(plan, &self.arguments.overrides)?;
         if self.lab.is_simulated() {
             let events = Hunt::events_max(&spec);
             spec.change_keys(|keys| {
@@ -135,7 +135,7 @@ impl<'a> Ground<'a> {
                 keys.sim.events.get_or_insert(events);
             });
         }
-        Ok(spec.into_plan())
+        Ok(spec)
     }
 }
 

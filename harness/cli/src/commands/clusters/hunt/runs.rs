@@ -61,7 +61,7 @@ impl<'a> HuntRuns<'a> {
         draft: Draft,
         measures: bool,
     ) -> Result<RunResult, Failure> {
-        let mut plan = match ground.plan(draft) {
+        let plan = match ground.plan(draft) {
             Ok(plan) => plan,
             // The draws of this seed gave no possible plan.
             Err(failure) if !measures => return Ok(RunResult::lost(id, failure.to_string())),
@@ -76,8 +76,10 @@ impl<'a> HuntRuns<'a> {
             ));
         }
         let (dropped, had_faults) = (self.dropped(), !plan.injections.is_empty());
+        let mut plan = plan.into_plan();
         plan.injections.retain(|it| !dropped.contains(&it.kind));
-        if had_faults && RunSpec::of(&plan).fault_kinds().next().is_none() {
+        let plan = RunSpec::try_from(plan)?;
+        if had_faults && plan.fault_kinds().next().is_none() {
             let why = "none of its faults can take effect on this server";
             return Ok(RunResult::lost(id, why.to_owned()));
         }

@@ -10,6 +10,7 @@ use std::time::Duration;
 use testimony_engine::finding::FindingKind;
 use testimony_engine::shrink::likely_cuts;
 use testimony_engine::trigger::StrikeLog;
+use testimony_engine::{Plan, RunSpec};
 
 use super::symptom::Symptom;
 use super::tries::Tries;
@@ -93,10 +94,13 @@ fn strikes_of(run: &JudgedRun) -> Option<StrikeLog> {
 fn cut(tries: &mut Tries<'_>, rounds: &[u64]) -> Result<(), Failure> {
     let mut round = 0;
     while let Some(times) = rounds.get(round).filter(|_| !tries.is_over()) {
-        let best = tries.best.plan().clone();
+        let best = Plan::clone(tries.best.plan());
         let end = tries.symptom.end_in(&tries.best);
         let brief = end.map_or(best.clone(), |end| best.until(end));
-        let listed = with_strikes(&brief, strikes_of(&tries.best).as_ref());
+        let listed = with_strikes(
+            &RunSpec::try_from(&brief)?,
+            strikes_of(&tries.best).as_ref(),
+        );
         let mut cuts = likely_cuts(&listed);
         cuts.extend((listed != brief).then_some(("triggers", listed)));
         cuts.extend((brief.time + best.call_timeout < best.time).then_some(("time", brief)));
@@ -130,11 +134,14 @@ fn shrink_operations(tries: &mut Tries<'_>) -> Result<String, Failure> {
         script.probes = tries.symptom.kind == Some(FindingKind::Stall);
     }
     tries.first_of(&[("list of operations", listed)], times)?;
-    let (start, mut failure) = (tries.best.plan().clone(), None);
+    let (start, mut failure) = (Plan::clone(tries.best.plan()), None);
     smallest(start, &guesses, |plan, what| {
         let shown = tries.first_of(&[(what, plan.clone())], times);
         let shown = shown.map_err(|it| failure = Some(it)).unwrap_or(false);
-        (shown.then(|| tries.best.plan().clone()), tries.is_over())
+        (
+            shown.then(|| Plan::clone(tries.best.plan())),
+            tries.is_over(),
+        )
     });
     let remark = format!("{remark}, so each plan was tried with up to {times}\n");
     failure.map_or(Ok(remark), Err)

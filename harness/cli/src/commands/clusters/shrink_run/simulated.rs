@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use testimony_engine::finding::FindingKind;
 use testimony_engine::shrink::{FOLLOWED, excerpt};
-use testimony_engine::{Chance, Plan};
+use testimony_engine::{Chance, Plan, RunSpec};
 use testimony_history::Event;
 use testimony_sim::{self as sim, SimOptions, SimRun};
 
@@ -55,12 +55,13 @@ pub(super) fn run(arguments: &ShrinkArguments, earlier: &RunFolder) -> Result<Sh
         None => {
             let listed = trials.listed(&pinned, events);
             let guesses = guesses(report.counterexample(), events);
-            (listed.unwrap_or_else(|| plan.clone()), guesses)
+            (listed.unwrap_or_else(|| Plan::clone(plan)), guesses)
         }
     };
     let shrunk = smallest(start, &guesses, |plan, what| {
         (trials.shows(plan, what), trials.allowance.is_spent())
     });
+    let shrunk = RunSpec::try_from(shrunk)?;
     let after = Size::of(&trials.pinned(&shrunk));
     let summary = (trials.allowance).summary(&trials.symptom.signature, &before, &after);
     conclude(arguments, earlier, &shrunk, summary)
@@ -90,6 +91,7 @@ impl SimulatedTrials<'_> {
         {
             missed += 1;
             let listed = excerpt(plan, best.time, &mut chance).and_then(|part| {
+                let part = RunSpec::try_from(part).ok()?;
                 let run = self.try_once(&part, "time")?;
                 let pinned = with_strikes(&part, run.strikes.as_ref());
                 let is_fewer = pinned.injections.len() < best.injections.len();
@@ -113,7 +115,7 @@ impl SimulatedTrials<'_> {
     }
 
     /// The plan with the strikes of its run, if it has kept its triggers.
-    fn pinned(&self, plan: &Plan) -> Plan {
+    fn pinned(&self, plan: &RunSpec) -> Plan {
         let run = sim::run(plan, SimOptions::default()).ok();
         with_strikes(plan, run.and_then(|it| it.strikes).as_ref())
     }
@@ -135,7 +137,8 @@ impl SimulatedTrials<'_> {
                 seed: plan.seed.wrapping_add(more),
                 ..plan.clone()
             };
-            self.try_once(&plan, what).map(|_| plan)
+            let plan = RunSpec::try_from(plan).ok()?;
+            self.try_once(&plan, what).map(|_| plan.into_plan())
         });
         if let Some(shown) = &shown {
             (self.calls, self.size) = (calls, Size::of(shown).to_string());
@@ -144,7 +147,7 @@ impl SimulatedTrials<'_> {
     }
 
     /// The run of the plan, if it shows what was found.
-    fn try_once(&mut self, plan: &Plan, what: &'static str) -> Option<SimRun> {
+    fn try_once(&mut self, plan: &RunSpec, what: &'static str) -> Option<SimRun> {
         if !self.allowance.take() {
             return None;
         }

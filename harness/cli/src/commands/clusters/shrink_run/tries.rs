@@ -104,13 +104,15 @@ impl<'a> Tries<'a> {
     pub(super) fn first_of(&mut self, plans: &[(&str, Plan)], times: u64) -> Result<bool, Failure> {
         let first = self.more_interleavings(times);
         // A run in its own interleaving is the same up to the first change.
-        let varied = |plan: &Plan, time| match time {
+        let varied = |plan: &RunSpec, time| match time {
             0 => plan.clone(),
-            _ => interleaved(&RunSpec::of(plan), first + time),
+            _ => interleaved(plan, first + time),
         };
-        let all = plans
+        let typed = plans.iter().map(|it| RunSpec::try_from(&it.1));
+        let typed = typed.collect::<Result<Vec<_>, _>>()?;
+        let all = typed
             .iter()
-            .flat_map(|(_, plan)| (0..times).map(move |time| varied(plan, time)));
+            .flat_map(|plan| (0..times).map(move |time| varied(plan, time)));
         let hits = self.run(all, 1)?;
         let mut hits = hits.into_iter();
         let Some(hit) = hits.next() else {
@@ -136,7 +138,7 @@ impl<'a> Tries<'a> {
     /// How many other interleavings of the best plan show the finding, of how many.
     pub(super) fn rate(&mut self, enough: u64, most: u64) -> Result<(u64, u64), Failure> {
         let (first, made) = (self.more_interleavings(most), self.allowance.made);
-        let best = RunSpec::of(self.best.plan());
+        let best = self.best.plan().clone();
         let plans = (1..=most).map(|more| interleaved(&best, first + more));
         let hits = self.run(plans, usize::try_from(enough).unwrap_or(usize::MAX))?;
         hits.iter()
@@ -152,7 +154,7 @@ impl<'a> Tries<'a> {
     /// Runs the plans in order until `enough` have shown the finding, and returns those in order.
     fn run(
         &mut self,
-        plans: impl Iterator<Item = Plan> + Send,
+        plans: impl Iterator<Item = RunSpec> + Send,
         enough: usize,
     ) -> Result<Vec<Hit>, Failure> {
         let (watch, seconds) = (
@@ -171,7 +173,7 @@ impl<'a> Tries<'a> {
                 .filter(|_| hits.len() < enough && worked.is_ok())?;
             (!is_late() && allowance.take()).then_some(next)
         };
-        let try_one = |place, plan: Plan| {
+        let try_one = |place, plan: RunSpec| {
             let watch = Stopwatch::start();
             let run = workers.perform_until(RunId::default(), plan.clone(), &urge)?;
             let Some(folder) = run.folder().map(Path::new) else {
