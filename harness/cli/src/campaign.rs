@@ -4,8 +4,11 @@
 //! [`results`] can be merged with those of other shards, which a [`cluster`] may have run.
 
 pub(crate) mod account;
+#[cfg(feature = "cli")]
 pub(crate) mod cluster;
+#[cfg(feature = "cli")]
 pub(crate) mod merging;
+#[cfg(feature = "cli")]
 pub(crate) mod page;
 pub(crate) mod regressions;
 pub(crate) mod repetition;

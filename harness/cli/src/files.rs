@@ -1,10 +1,12 @@
 //! Reads history files and keeps the folders of runs.
 
+#[cfg(feature = "cli")]
 pub(crate) mod browser;
 pub(crate) mod compression;
 pub(crate) mod disk;
 pub(crate) mod history_file;
 pub(crate) mod keys;
+#[cfg(feature = "cli")]
 pub(crate) mod pack;
 pub(crate) mod piped;
 pub(crate) mod reading;

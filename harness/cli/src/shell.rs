@@ -1,13 +1,13 @@
-//! The program as a process: arguments, standard streams, exit codes, limits, clock and chance.
+//! The program as a process: its console, exit codes, limits, clock and chance.
 
-pub(crate) mod args;
 pub(crate) mod chance;
+pub(crate) mod console;
 pub(crate) mod deadline;
-mod escaping;
+pub(crate) mod escaping;
 pub(crate) mod failure;
 pub(crate) mod interrupts;
 pub(crate) mod limits;
 pub(crate) mod memory;
 pub(crate) mod pool;
+pub(crate) mod program;
 pub(crate) mod stopwatch;
-pub(crate) mod terminal;

@@ -7,18 +7,21 @@ use std::time::Duration;
 use anyhow::{Context, anyhow};
 use testimony_engine::{Plan, RunSpec};
 use testimony_report::counted;
+use testimony_sim::Simulator;
 use xxhash_rust::xxh64::xxh64;
 
 use crate::campaign::repetition::{Goal, Repetition};
 use crate::campaign::run_result::RunResult;
 use crate::campaign::schedule::RunId;
+use crate::campaign::schedule::shard::Shard;
 use crate::files::disk;
 use crate::files::run_folder::RunFolder;
-use crate::running::{planning, virtual_lab};
-use crate::shell::args::{Limits, Overrides, Shard};
+use crate::running::planning;
+use crate::running::planning::Overrides;
+use crate::shell::console;
 use crate::shell::failure::{Failure, placed};
+use crate::shell::limits::Limits;
 use crate::shell::stopwatch::Stopwatch;
-use crate::shell::terminal;
 
 /// The folder of the regressions, in the folder where the commands are typed.
 pub(crate) const FOLDER: &str = "testimony-regressions";
@@ -29,7 +32,9 @@ const RUNS: &str = "# runs:";
 
 /// The name and the text of a regression. The same plan has the same name.
 pub(crate) fn file_of(plan: &RunSpec, finding: &str, runs: u64) -> (PathBuf, String) {
-    let mut plan = virtual_lab::portable(plan);
+    #[cfg(feature = "cli")]
+    let plan = &crate::running::virtual_lab::portable(plan);
+    let mut plan = plan.clone();
     plan.change_keys(|keys| keys.server.ran = None);
     let text = plan.to_toml();
     let name = plan
@@ -62,6 +67,7 @@ pub(crate) struct Regressions<'a> {
     /// The command's stopwatch, and the time on it after which no run begins.
     pub(crate) time_limit: Option<(Stopwatch, Duration)>,
     pub(crate) limits: &'a Limits,
+    pub(crate) simulator: Simulator,
     pub(crate) out: &'a Path,
 }
 
@@ -97,10 +103,10 @@ impl Regressions<'_> {
             == (&usual.target, &usual.mode, &usual.bug, &usual.external);
         let name = file.display();
         if !is_alike || own.system_name() != usual.system_name() {
-            terminal::progress(&format!("{name} is about another system, and is left out"));
+            console::progress(&format!("{name} is about another system, and is left out"));
             return Ok(None);
         }
-        terminal::progress(&format!("trying {name}: {}", counted(runs, "run")));
+        console::progress(&format!("trying {name}: {}", counted(runs, "run")));
         let repetition = Repetition {
             grace: Duration::ZERO,
             plan: &planning::overridden(plan, self.overrides)?,
@@ -110,6 +116,7 @@ impl Regressions<'_> {
             jobs: self.jobs,
             duration: self.time_limit.map(|(watch, limit)| watch.left_of(limit)),
             limits: self.limits,
+            simulator: self.simulator,
             out: self.out,
         };
         let repeated = repetition.until(Goal::Passes(runs))?;
@@ -121,12 +128,12 @@ impl Regressions<'_> {
                     repeated.rate.runs
                 ))),
                 false => {
-                    repeated.remarks().lines().for_each(terminal::tell);
+                    repeated.remarks().lines().for_each(console::tell);
                     Ok(None)
                 }
             };
         };
-        terminal::tell(&format!("{name} is red again"));
+        console::tell(&format!("{name} is red again"));
         RunFolder::open(red.folder())?.point_latest_here(self.out);
         let id = RunId {
             seed: red.plan().seed,

@@ -11,6 +11,7 @@ use std::time::Duration;
 use anyhow::anyhow;
 use testimony_engine::{RunSpec, Shortcoming};
 use testimony_report::{RunOutcome, counted};
+use testimony_sim::Simulator;
 
 use crate::campaign::results::{Results, TROUBLED_SHARE};
 use crate::campaign::run_result::RunResult;
@@ -24,11 +25,11 @@ use crate::files::runs::Runs;
 use crate::judge::judged_run::JudgedRun;
 use crate::judge::rate::Rate;
 use crate::running::runner::Runner;
-use crate::shell::args::Limits;
+use crate::shell::console;
 use crate::shell::failure::Failure;
 use crate::shell::interrupts::{self, Second};
+use crate::shell::limits::Limits;
 use crate::shell::stopwatch::Stopwatch;
-use crate::shell::terminal;
 
 /// So many runs may test nothing, beyond the share that a hunt allows.
 const UNTESTED_SPARE: u64 = 3;
@@ -48,6 +49,7 @@ pub(crate) struct Repetition<'a> {
     /// So much later, the runs in progress are ended.
     pub(crate) grace: Duration,
     pub(crate) limits: &'a Limits,
+    pub(crate) simulator: Simulator,
     /// Where the run that ends the repetition is kept.
     pub(crate) out: &'a Path,
 }
@@ -94,7 +96,11 @@ impl Repetition<'_> {
         let scratch = tempfile::tempdir_in(self.out)?;
         let spec = self.plan;
         let jobs = workers::jobs(self.jobs, spec.lab_kind(), true)?;
-        let runner = Runner::new(Runs::unlimited(scratch.path()), self.limits);
+        let runner = Runner {
+            simulator: self.simulator,
+            announces: false,
+            ..Runner::new(Runs::unlimited(scratch.path()), self.limits)
+        };
         let workers = Workers::apart(runner, self.earlier.clone(), jobs);
         let (mut repeated, watch) = (Repeated::default(), Stopwatch::start());
         let end = self.duration.map(|it| it.saturating_add(self.grace));
@@ -130,7 +136,7 @@ impl Repetition<'_> {
             let swept = sweep.run(&mut results, &make, &mut |results, run| {
                 results.add(&run);
                 if jobs == 1 {
-                    terminal::progress(&format!("run {}: {}", repeated.made + 1, run.in_brief()));
+                    console::progress(&format!("run {}: {}", repeated.made + 1, run.in_brief()));
                 }
                 failure = failure
                     .take()

@@ -9,14 +9,14 @@ use testimony_engine::hunt::failover_in;
 use testimony_engine::trigger::StrikeLog;
 use testimony_engine::{RunSpec, RunSummary};
 use testimony_report::{HarmKind, RunOutcome, counted};
-use testimony_sim::{self as sim, SimOptions};
+use testimony_sim::{SimOptions, Simulator};
 
 use crate::campaign::schedule::RunId;
 use crate::files::run_folder::RunFolder;
 use crate::judge::judged_run::JudgedRun;
-use crate::running::output::Rendered;
+use crate::running::rendered::Rendered;
 use crate::running::simulation;
-use crate::shell::args::Limits;
+use crate::shell::limits::Limits;
 
 /// What one run came to.
 #[derive(Serialize, Deserialize)]
@@ -72,9 +72,15 @@ impl RunResult {
     }
 
     /// Simulates a plan in memory. Only a run that `measures` looks for its failover.
-    pub(crate) fn simulated(id: RunId, plan: RunSpec, limits: &Limits, measures: bool) -> Self {
+    pub(crate) fn simulated(
+        simulator: Simulator,
+        id: RunId,
+        plan: RunSpec,
+        limits: &Limits,
+        measures: bool,
+    ) -> Self {
         let mut result = RunResult::lost(id, String::new());
-        match sim::run(&plan, SimOptions::default()) {
+        match simulator.run(&plan, SimOptions::default()) {
             Ok(mut run) => {
                 let files = &run.simulated;
                 if measures {
@@ -136,7 +142,7 @@ impl RunResult {
             "pass; {}, {}, {}",
             counted(self.summary.completed(), "operation"),
             counted(self.summary.all_injections().verified, "fault"),
-            counted(self.summary.leader_changes, "failover"),
+            counted(self.summary.leader_changes, "election") + " won",
         )
     }
 }

@@ -1,12 +1,14 @@
 //! Which seeds a shard has, which of them runs next, and which results count.
 
+pub(crate) mod shard;
+
 use std::collections::BTreeMap;
 use std::fmt;
 use std::ops::Range;
 
 use serde::{Deserialize, Serialize};
 
-use crate::shell::args::Shard;
+use crate::campaign::schedule::shard::Shard;
 
 /// Of the seeds from `first` up to but not including `end`, every so-many-th.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]

@@ -8,6 +8,7 @@ use testimony_engine::{LabKind, RunSpec, quoted};
 use xxhash_rust::xxh64::xxh64;
 
 use crate::campaign::account::Found;
+use crate::shell::program;
 
 /// The options that say which runs are made and where they go, but not what a run is.
 const WITH_A_VALUE: [&str; 12] = [
@@ -74,7 +75,7 @@ impl Method {
 impl Subject {
     /// The subject of this process's command line, of whose runs `plan` is one.
     pub(crate) fn here(method: Method, plan: &RunSpec, scenario: Option<&Path>) -> Self {
-        let words = std::env::args_os().skip(1);
+        let words = program::words().into_iter();
         let text = scenario.and_then(|path| fs::read_to_string(path).ok());
         // A checkout on one machine may have other line endings than on the next.
         let lines = Vec::from_iter(text.iter().flat_map(|it| it.lines()));

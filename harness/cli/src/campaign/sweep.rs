@@ -7,18 +7,17 @@ use std::path::{Path, PathBuf};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use indicatif::ProgressBar;
 use testimony_report::{RunOutcome, counted};
 
 use crate::campaign::results::Results;
 use crate::campaign::run_result::RunResult;
 use crate::campaign::schedule::{RunId, Schedule, Seeds};
 use crate::files::disk::write_to;
+use crate::shell::console::{Bar, TOLD_EVERY};
 use crate::shell::failure::Failure;
 use crate::shell::interrupts::{self, Second};
-use crate::shell::pool;
 use crate::shell::stopwatch::Stopwatch;
-use crate::shell::terminal::{self, TOLD_EVERY};
+use crate::shell::{console, pool};
 
 /// So many violations reach the shard's file at once. Later ones wait for a second or so.
 const SAVED_AT_ONCE: u64 = 100;
@@ -71,7 +70,7 @@ struct Shared<'a, 'b> {
     swept: Swept,
     /// Whether the time ended the sweep.
     is_timed_out: bool,
-    bar: Option<ProgressBar>,
+    bar: Option<Bar>,
     /// When the sweep began, when a line is next due, and when the shard's file is, in seconds.
     begun_at: f64,
     line_due: f64,
@@ -92,10 +91,7 @@ impl Sweep<'_> {
         } else if self.seeds.planned() != Some(1) || !is_alone {
             interrupts::listen(Second::IsCounted);
         }
-        let (bar, now) = (
-            || terminal::sole_bar(BAR_STEPS.into(), "{msg}"),
-            self.watch.seconds(),
-        );
+        let (bar, now) = (|| Bar::of(BAR_STEPS.into()), self.watch.seconds());
         let shared = Mutex::new(Shared {
             sweep: self,
             schedule: Schedule::new(self.seeds.clone(), in_memory),
@@ -133,7 +129,7 @@ impl Sweep<'_> {
             write_to(&fresh, |out| out.write_all(results.to_json().as_bytes()))?;
             Ok(fs::rename(&fresh, &path)?)
         };
-        terminal::survive(write());
+        console::survive(write());
     }
 
     fn file(&self) -> Option<PathBuf> {
@@ -172,7 +168,7 @@ impl Shared<'_, '_> {
         self.swept.is_interrupted = true;
         self.schedule.close();
         if self.sweep.place != Place::Here {
-            terminal::tell(
+            console::tell(
                 "interrupted: ending the runs that have begun; press Ctrl-C again to stop at once",
             );
         }
@@ -214,11 +210,10 @@ impl Shared<'_, '_> {
                 clippy::cast_sign_loss,
                 reason = "the share is between 0 and 1"
             )]
-            bar.set_position((share * f64::from(BAR_STEPS)) as u64);
-            bar.set_message(words);
+            bar.show((share * f64::from(BAR_STEPS)) as u64, words);
         } else if now >= self.line_due {
             self.line_due = now + TOLD_EVERY;
-            terminal::progress(&format!("{now:.0} s: {}", self.progress(now).1));
+            console::progress(&format!("{now:.0} s: {}", self.progress(now).1));
         }
         if now >= self.file_due {
             self.sweep.save(self.results);
@@ -256,7 +251,6 @@ impl Shared<'_, '_> {
     }
 
     fn end(self) -> Swept {
-        terminal::end_sole_bar();
         let account = self.results.own();
         let has_made_all = account.planned.is_some_and(|it| account.runs >= it);
         let is_cut_short = self.swept.failure.is_some() || self.swept.is_interrupted;

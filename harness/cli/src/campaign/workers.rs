@@ -16,19 +16,18 @@ use rustix::process::{Pid, Signal, kill_process};
 use serde::{Deserialize, Serialize};
 use testimony_engine::finding::without_numbers;
 use testimony_engine::{LabKind, NodeSource, Plan, RunSpec};
-use testimony_lab::EXEC_SUBCOMMAND;
 
 use crate::campaign::run_result::RunResult;
 use crate::campaign::schedule::RunId;
 use crate::files::run_folder::RunFolder;
 use crate::files::runs::Runs;
 use crate::running::runner::Runner;
+use crate::running::secrets;
 use crate::running::warnings::Warnings;
-use crate::running::{namespaces, secrets};
-use crate::shell::args::{Limits, WorkerArguments};
 use crate::shell::failure::Failure;
+use crate::shell::limits::Limits;
 use crate::shell::stopwatch::Stopwatch;
-use crate::shell::{interrupts, limits, terminal};
+use crate::shell::{console, interrupts, limits, program};
 
 const ORDER: &str = "order.json";
 const ANSWER: &str = "answer.json";
@@ -121,7 +120,7 @@ impl<'a> Workers<'a> {
             runner: Mutex::new(runner),
             earlier,
             jobs,
-            are_apart: jobs > 1,
+            are_apart: jobs > 1 && program::is_running(),
             idle: Mutex::new(Vec::from_iter(0..jobs)),
             told: Mutex::default(),
         }
@@ -131,7 +130,7 @@ impl<'a> Workers<'a> {
     /// lab's namespaces, or in those of another lab.
     pub(crate) fn apart(runner: Runner<'a>, earlier: Option<RunFolder>, jobs: usize) -> Self {
         Workers {
-            are_apart: true,
+            are_apart: program::is_running(),
             ..Workers::new(runner, earlier, jobs)
         }
     }
@@ -187,7 +186,12 @@ impl<'a> Workers<'a> {
         let order = order.map_err(|error| Failure::Broken(error.into()))?;
         fs::write(folder.path().join(ORDER), order)?;
         let mut command = bound_to_this_thread()?;
-        command.args(["--quiet", terminal::color_option(), "__run"]);
+        let color = if console::installed().has_colours() {
+            "always"
+        } else {
+            "never"
+        };
+        command.args(["--quiet", "--color", color, "__run"]);
         command.arg(folder.path()).envs(secrets.values());
         command.stderr(File::create(folder.path().join(STDERR))?);
         let mut warnings = Warnings::in_file(folder.path().join(STDERR));
@@ -217,7 +221,7 @@ impl<'a> Workers<'a> {
         let mut told = self.told.lock().unwrap_or_else(PoisonError::into_inner);
         for line in warnings.fresh() {
             if told.insert(without_numbers(&line)) {
-                terminal::tell(&line);
+                console::tell(&line);
             }
         }
     }
@@ -252,12 +256,13 @@ fn perform_here(
 }
 
 /// Is a worker, and returns its exit code. `inside` says that it is in its namespaces already.
-pub(crate) fn work(arguments: &WorkerArguments, inside: bool) -> Result<u8, Failure> {
-    let order = serde_json::from_slice(&fs::read(arguments.folder.join(ORDER))?);
+#[cfg(feature = "cli")]
+pub(crate) fn work(folder: &Path, inside: bool) -> Result<u8, Failure> {
+    let order = serde_json::from_slice(&fs::read(folder.join(ORDER))?);
     let order: WorkOrder = order.context(ORDER).map_err(Failure::Broken)?;
     let plan = RunSpec::try_from(Plan::from_toml(&order.plan)?)?;
     if plan.lab_kind().row().has_addresses && !inside {
-        return namespaces::enter();
+        return Ok(testimony_lab::netns::enter(&program::words())?);
     }
     #[cfg(target_os = "linux")]
     if plan.lab_kind().row().has_interleavings {
@@ -279,7 +284,7 @@ pub(crate) fn work(arguments: &WorkerArguments, inside: bool) -> Result<u8, Fail
         }
     };
     let answer = serde_json::to_vec(&answer).map_err(|error| Failure::Broken(error.into()))?;
-    fs::write(arguments.folder.join(ANSWER), answer)?;
+    fs::write(folder.join(ANSWER), answer)?;
     Ok(0)
 }
 
@@ -303,10 +308,10 @@ fn keep_to_own_cores((job, jobs): (usize, usize)) {
 /// This program, which is killed if the thread that starts it ends. It has a process group of its
 /// own, so that it hears of a Ctrl-C once: from its parent.
 pub(crate) fn bound_to_this_thread() -> Result<Command, Failure> {
-    let program = std::env::current_exe()?;
+    let program = program::path()?;
     #[expect(clippy::disallowed_methods, reason = "it is this program")]
     let mut command = Command::new(&program);
-    command.args([EXEC_SUBCOMMAND, "--parent", &std::process::id().to_string()]);
+    command.args(["__exec", "--parent", &std::process::id().to_string()]);
     command.arg("--").arg(program);
     command.stdin(Stdio::null()).process_group(0);
     Ok(command)

@@ -3,7 +3,9 @@
 pub(crate) mod client;
 pub(crate) mod dry_run;
 pub(crate) mod hunt;
+pub(crate) mod namespaces;
 pub(crate) mod node;
+pub(crate) mod output;
 pub(crate) mod replay;
 pub(crate) mod report;
 pub(crate) mod run;

@@ -10,9 +10,10 @@ use testimony_lab::netns::{self, Support};
 use testimony_report::RunOutcome;
 use testimony_systems::{TargetOptions, scenario, target, targets};
 
+use crate::commands::terminal;
 use crate::running::virtual_lab;
 use crate::shell::failure::Failure;
-use crate::shell::terminal;
+use crate::shell::program;
 
 /// One thing that is there, or what to do about it.
 struct Finding {
@@ -211,7 +212,7 @@ fn processes() -> Finding {
 }
 
 fn own_program() -> Finding {
-    let found = std::env::current_exe().and_then(std::fs::metadata);
+    let found = program::path().and_then(std::fs::metadata);
     let advice = found.err().map(|error| {
         format!("this program starts its servers from its own file, which is not there ({error})")
     });

@@ -8,9 +8,9 @@ use anyhow::{Context, anyhow};
 use testimony_lab::compose::{self, Suggestion};
 use testimony_report::RunOutcome;
 
-use crate::shell::args::{InitArguments, InitKind};
+use crate::commands::args::{InitArguments, InitKind};
+use crate::shell::console;
 use crate::shell::failure::Failure;
-use crate::shell::terminal;
 
 /// For the bundled target; every line that is not a comment is the default.
 const RAFT: &str = include_str!("init/raft.toml");
@@ -45,11 +45,11 @@ pub(crate) fn run(arguments: &InitArguments) -> Result<RunOutcome, Failure> {
     // Commands run in the present folder, wherever the scenario is.
     if matches!(kind, InitKind::Client) && !Path::new(PROGRAM_FILE).exists() {
         create(PROGRAM_FILE.as_ref(), PROGRAM)?;
-        terminal::tell(&format!(
+        console::tell(&format!(
             "{PROGRAM_FILE}: fill in the calls of your system's library"
         ));
     }
-    terminal::tell(&format!(
+    console::tell(&format!(
         "{}: {first}run it with `testimony run {0}`",
         path.display()
     ));

@@ -15,19 +15,19 @@ use testimony_engine::{
 use testimony_lab::maelstrom;
 use testimony_report::RunOutcome;
 
+use crate::commands::args::{MaelstromTest, RunArguments, SharedArguments};
+use crate::commands::clusters::output::Output;
 use crate::commands::clusters::run;
-use crate::running::output::Output;
-use crate::shell::args::{MaelstromTest, RunArguments};
 use crate::shell::failure::Failure;
-use crate::shell::{chance, terminal};
+use crate::shell::{chance, console};
 
 /// How long Maelstrom waits before its final reads (`src/maelstrom/core.clj`).
 const QUIET_TIME: &str = "10s";
 
 pub(crate) fn test(arguments: &MaelstromTest) -> Result<RunOutcome, Failure> {
-    remarks(arguments).for_each(|remark| terminal::tell(&format!("note: {remark}")));
+    remarks(arguments).for_each(|remark| console::tell(&format!("note: {remark}")));
     let (draft, run) = (draft(arguments)?, run_arguments(arguments)?);
-    run::sweep(&run, &draft, None, &mut Output::new(&run))
+    run::sweep(&run, &draft, None, &mut Output::new("run", &run))
 }
 
 /// Maelstrom's `--time-limit` is that of the run, so the checker keeps its defaults.
@@ -36,13 +36,15 @@ fn run_arguments(arguments: &MaelstromTest) -> Result<RunArguments, Failure> {
     let first = arguments.seed.unwrap_or_else(chance::seed);
     let end = first.checked_add(arguments.test_count);
     let end = end.context("--seed is too large for this --test-count: give a smaller one");
-    Ok(RunArguments {
+    let mut run = RunArguments::from_arg_matches(&usual).map_err(Failure::usage)?;
+    run.shared = SharedArguments {
         seeds: Some(first..end.map_err(Failure::usage)?),
-        output_args: arguments.output_args.clone(),
+        storage: arguments.storage.clone(),
         json: arguments.json,
         junit: arguments.junit.clone(),
-        ..RunArguments::from_arg_matches(&usual).map_err(Failure::usage)?
-    })
+        ..run.shared
+    };
+    Ok(run)
 }
 
 /// Where the run differs from what the options ask of Maelstrom.

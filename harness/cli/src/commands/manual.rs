@@ -7,9 +7,9 @@ use anyhow::{Context, anyhow};
 use clap::CommandFactory;
 use testimony_report::RunOutcome;
 
-use crate::shell::args::{Arguments, CompletionsArguments, ManArguments, ManualArguments};
+use crate::commands::args::{Arguments, CompletionsArguments, ManArguments, ManualArguments};
+use crate::commands::terminal;
 use crate::shell::failure::Failure;
-use crate::shell::terminal;
 
 /// `manual/` is a link to `docs/`, which `cargo package` follows.
 macro_rules! pages {

@@ -7,9 +7,9 @@ use testimony_engine::TargetInfo;
 use testimony_report::RunOutcome;
 use testimony_systems::targets;
 
-use crate::shell::args::TargetsArguments;
+use crate::commands::args::TargetsArguments;
+use crate::commands::terminal;
 use crate::shell::failure::Failure;
-use crate::shell::terminal;
 
 /// Lists every target.
 pub(crate) fn run(arguments: &TargetsArguments) -> Result<RunOutcome, Failure> {

@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
 use crate::files::run_folder::PAGE;
-use crate::shell::terminal;
+use crate::shell::console;
 
 const OPENER: &str = if cfg!(target_os = "macos") {
     "open"
@@ -30,7 +30,7 @@ pub(crate) fn open(page: &Path) {
             .spawn()
     });
     if let Err(error) = started {
-        terminal::tell(&format!(
+        console::tell(&format!(
             "warning: {} did not open {} ({error}); BROWSER names another program",
             browser.display(),
             page.display()

@@ -64,3 +64,14 @@ pub(crate) fn remove(folder: &Path) -> Result<(), Failure> {
         .with_context(|| format!("{} cannot be removed", folder.display()))
         .map_err(Failure::Broken)
 }
+
+/// A size such as `1.50 MB`.
+pub(crate) fn in_words(bytes: u64) -> String {
+    match (bytes.max(1).ilog10() / 3).min(4) {
+        0 => format!("{bytes} B"),
+        power => {
+            let unit = ["kB", "MB", "GB", "TB"][power as usize - 1];
+            format!("{:.2} {unit}", bytes as f64 / 1_000_u64.pow(power) as f64)
+        }
+    }
+}

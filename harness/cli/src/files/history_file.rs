@@ -20,12 +20,12 @@ use testimony_history::{
 
 use crate::files::keys;
 use crate::files::reading::examples::examples;
+use crate::files::reading::options::Reading;
 use crate::files::reading::{Beginning, ReadSettings, initial};
 use crate::files::source::{Source, cobra_logs, etcd_clients};
-use crate::shell::args::Reading;
+use crate::shell::console;
 use crate::shell::failure::Failure;
 use crate::shell::stopwatch::Stopwatch;
-use crate::shell::terminal;
 pub(crate) use hints::{draft, refused, unread};
 pub(crate) use transactions::Database;
 
@@ -203,7 +203,7 @@ impl HistoryFile {
     pub(crate) fn warn(&self) {
         for warning in &self.recording.warnings {
             if !testimony_report::understanding::is_said(warning) {
-                terminal::tell(&format!("warning: {}: {warning}", self.name));
+                console::tell(&format!("warning: {}: {warning}", self.name));
             }
         }
     }

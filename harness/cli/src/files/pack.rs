@@ -14,8 +14,8 @@ use xxhash_rust::xxh64::Xxh64;
 
 use crate::files::disk;
 use crate::files::run_folder::{RunEnd, SUMMARY};
+use crate::shell::console;
 use crate::shell::failure::Failure;
-use crate::shell::terminal;
 
 /// The end of a pack's name.
 pub(crate) const EXTENSION: &str = ".tar.gz";
@@ -190,7 +190,7 @@ fn unpack(pack: &Path, out: &Path) -> Result<PathBuf> {
         bail!("it does not hold exactly one run; unpack it with tar, and name a run's folder");
     };
     fs::rename(inside, &run)?;
-    terminal::progress(&format!("unpacked into {}", run.display()));
+    console::progress(&format!("unpacked into {}", run.display()));
     Ok(run)
 }
 

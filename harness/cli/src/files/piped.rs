@@ -14,8 +14,8 @@ use std::time::Duration;
 use anyhow::Context;
 
 use crate::files::source::{CHUNK, DiskCopy};
+use crate::shell::console;
 use crate::shell::failure::Failure;
-use crate::shell::terminal;
 
 /// How many chunks are read ahead of the verdict.
 const AHEAD: usize = 16;
@@ -111,7 +111,7 @@ fn hand_on(mut input: impl Read, chunks: &SyncSender<io::Result<Vec<u8>>>) {
 }
 
 fn warn_of_no_copy(error: &io::Error) {
-    terminal::tell(&format!(
+    console::tell(&format!(
         "warning: no copy of standard input can be kept in {} ({error}); without one a violation is \
          not explained. TMPDIR names another folder",
         std::env::temp_dir().display()

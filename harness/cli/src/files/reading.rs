@@ -1,6 +1,7 @@
 //! How a file is to be read, from what a person typed.
 
 pub(crate) mod examples;
+pub(crate) mod options;
 pub(crate) mod toml_file;
 
 use anyhow::{Context, anyhow};
@@ -9,7 +10,7 @@ use testimony_history::{
     ReadOptions, Recording, Value, format, read_by,
 };
 
-use crate::shell::args::{FailedCas as FailedCasArgument, Reading, YesOrNo};
+use crate::files::reading::options::{FailedCas as FailedCasArgument, Reading, YesOrNo};
 use crate::shell::failure::Failure;
 use crate::shell::limits;
 

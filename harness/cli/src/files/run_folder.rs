@@ -18,8 +18,8 @@ use testimony_report::StoppedEarly;
 use testimony_sim::{self as sim, Costs};
 
 use crate::files::disk::write_to;
+use crate::shell::console;
 use crate::shell::failure::{Failure, placed};
-use crate::shell::terminal;
 
 /// The report in a run's folder.
 pub(crate) const PAGE: &str = "report.html";
@@ -317,7 +317,7 @@ impl RunFolder {
         let link = out.join("latest");
         if let Err(error) = self.move_link(&link) {
             let link = link.display();
-            terminal::tell(&format!("warning: {link} was not moved: {error}"));
+            console::tell(&format!("warning: {link} was not moved: {error}"));
         }
     }
 

@@ -9,22 +9,29 @@ mod contents;
 use std::fs::{self, File};
 use std::path::{Path, PathBuf};
 
-use indicatif::DecimalBytes;
 use serde::{Deserialize, Serialize};
 use testimony_engine::Plan;
 use testimony_report::{RunOutcome, counted};
 
 use crate::files::disk;
 use crate::files::run_folder::RunFolder;
-use crate::shell::args::OutputArgs;
+use crate::shell::console;
 use crate::shell::failure::Failure;
-use crate::shell::terminal;
 use contents::MARK;
 
 /// Bytes of all runs, unless a limit is typed.
 const LIMIT: u64 = 5_000_000_000;
 /// Bytes of the data of one run's nodes.
 const DATA_MAX: u64 = 1_000_000_000;
+
+/// Where run folders go, and which of them are kept.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Storage {
+    pub(crate) out: PathBuf,
+    pub(crate) out_limit: Option<u64>,
+    pub(crate) keep_data: bool,
+    pub(crate) open: bool,
+}
 
 /// Where runs are recorded.
 #[derive(Serialize, Deserialize)]
@@ -63,11 +70,11 @@ impl Hold {
 }
 
 impl Runs {
-    pub(crate) fn new(output_args: &OutputArgs) -> Self {
+    pub(crate) fn new(storage: &Storage) -> Self {
         Runs {
-            limit: output_args.out_limit.or(Some(LIMIT)),
-            keeps_data: output_args.keep_data,
-            ..Runs::unlimited(&output_args.out)
+            limit: storage.out_limit.or(Some(LIMIT)),
+            keeps_data: storage.keep_data,
+            ..Runs::unlimited(&storage.out)
         }
     }
 
@@ -181,9 +188,9 @@ impl Runs {
                 let (out, what, limit) = (
                     self.out.display(),
                     order.in_words(count),
-                    DecimalBytes(limit),
+                    disk::in_words(limit),
                 );
-                terminal::tell(&format!(
+                console::tell(&format!(
                     "{out}: removed {what}, to stay below {limit} (--out-limit)"
                 ));
             }
@@ -226,8 +233,8 @@ fn thin(run: &Path, outcome: RunOutcome, most: u64) {
     if outcome == RunOutcome::Pass {
         remove(&data);
     } else if size(&data) > most {
-        let size = DecimalBytes(remove(&data));
-        terminal::tell(&format!(
+        let size = disk::in_words(remove(&data));
+        console::tell(&format!(
             "the nodes' data took {size} and were removed; --keep-data keeps them"
         ));
     }
@@ -251,7 +258,7 @@ fn size(folders: &[PathBuf]) -> u64 {
 fn remove(folders: &[PathBuf]) -> u64 {
     let before = size(folders);
     for folder in folders {
-        terminal::survive(disk::remove(folder));
+        console::survive(disk::remove(folder));
     }
     before.saturating_sub(size(folders))
 }

@@ -29,8 +29,8 @@ use crate::judge::judged::Judged;
 use crate::judge::properties;
 use crate::judge::properties::linearizable::Linearizability;
 use crate::judge::simplest_key::Certainty;
-use crate::shell::args::Limits;
 use crate::shell::failure::Failure;
+use crate::shell::limits::Limits;
 use crate::shell::stopwatch::Stopwatch;
 use readings::{Rereading, Weighed};
 

@@ -13,11 +13,12 @@ use testimony_report::{Report, Tally, Timings, evidence, quotation};
 use crate::files::disk::write_to;
 use crate::files::history_file::HistoryFile;
 use crate::files::reading::Beginning;
+use crate::files::reading::options::Reading;
 use crate::judge::judged::Judged;
 use crate::judge::simplest_key::Certainty;
 use crate::judge::{ambiguity, properties};
-use crate::shell::args::{Limits, Reading};
 use crate::shell::failure::Failure;
+use crate::shell::limits::Limits;
 use crate::shell::memory;
 
 /// One history that has been judged.

@@ -8,20 +8,23 @@ use std::path::Path;
 use testimony_checker::Verdict;
 use testimony_engine::finding::{Finding, FindingKind};
 use testimony_engine::{
-    InjectionRecord, LabKind, Moment, Nanos, NodeSource, Plan, RunSpec, RunSummary, Stretch,
-    TargetInfo, story,
+    InjectionRecord, LabKind, Moment, Nanos, NodeSource, Plan, RunSpec, RunSummary, Stretch, story,
 };
 use testimony_history::{Event, Kind};
-use testimony_lab::maelstrom::MessageCounts;
 use testimony_report::{LogFile, Report, RunOutcome, power, recap};
+use testimony_sim::Simulator;
 
 use crate::files::history_file::HistoryFile;
+use crate::files::reading::options::Reading;
 use crate::files::run_folder::{PAGE, RunArtifacts, RunFolder};
 use crate::judge::checked::Checked;
 use crate::judge::{losses, run_facts};
-use crate::shell::args::{Limits, Reading};
+use crate::shell::console;
 use crate::shell::failure::Failure;
-use crate::shell::terminal;
+use crate::shell::limits::Limits;
+
+/// The variable that has a user's test repeat one run of its protocol, which no command can.
+pub(crate) const REPLAY: &str = "TESTIMONY_REPLAY";
 
 /// A run that has been judged.
 pub(crate) struct JudgedRun {
@@ -34,7 +37,8 @@ pub(crate) struct JudgedRun {
     /// Older runs lack these files, and their reports do without.
     logs: Vec<LogFile>,
     stretch: Option<Stretch>,
-    traffic: Option<MessageCounts>,
+    #[cfg(feature = "cli")]
+    traffic: Option<testimony_lab::maelstrom::MessageCounts>,
 }
 
 impl JudgedRun {
@@ -87,9 +91,9 @@ impl JudgedRun {
         date_restarts(&mut artifacts.injections, events);
         losses::count(&mut checked, &end.summary, &artifacts.injections);
         let stretch = fs::read(folder.file(Stretch::FILE)).ok();
-        let traffic = fs::read(folder.file(MessageCounts::FILE)).ok();
         let mut run = JudgedRun {
-            traffic: traffic.and_then(|bytes| serde_json::from_slice(&bytes).ok()),
+            #[cfg(feature = "cli")]
+            traffic: traffic(&folder),
             outcome: RunOutcome::Broken,
             has_page: folder.file(PAGE).is_file(),
             recap: Vec::new(),
@@ -113,6 +117,7 @@ impl JudgedRun {
             return report;
         }
         report.command = match is_simulated(plan) {
+            true if plan.target == Simulator::OWN_TARGET => self.replay("FOLDER", self.outcome),
             true => "testimony run plan.toml   (in this folder: the same bytes again)".to_owned(),
             false => self.replay(".", report.outcome()),
         };
@@ -140,6 +145,7 @@ impl JudgedRun {
         }
         (run.injections, run.status, run.story) = (&it.injections, &it.status, &it.story);
         (run.recap, run.logs, run.stretch) = (&self.recap, &self.logs, self.stretch.as_ref());
+        #[cfg(feature = "cli")]
         if let Some(traffic) = &self.traffic {
             run.costs = Some(traffic.per_operation(it.run_end.summary.invoked()));
         }
@@ -156,9 +162,13 @@ impl JudgedRun {
     pub(crate) fn text(&self) -> String {
         let mut report = self.report_here();
         if let Some(run) = &mut report.run {
-            (run.page, run.search) = (self.page(), self.search());
+            run.page = self.page();
+            #[cfg(feature = "cli")]
+            {
+                run.search = self.search();
+            }
         }
-        report.to_text(terminal::layout())
+        report.to_text(console::installed().layout())
     }
 
     /// Completes a run of the virtual lab by its plan with the fingerprint, and by its story around
@@ -171,7 +181,7 @@ impl JudgedRun {
         }
         it.story = story::of_recording(events, &it.injections, &it.status, messages);
         it.plan = plan;
-        terminal::survive(
+        console::survive(
             self.folder
                 .write("story.jsonl", &Moment::to_lines(&it.story)),
         );
@@ -201,6 +211,9 @@ impl JudgedRun {
     /// What a person types to see it again. On real processes one more run need not be red.
     fn replay(&self, folder: &str, outcome: RunOutcome) -> String {
         let plan = &self.artifacts.plan;
+        if plan.target == Simulator::OWN_TARGET {
+            return format!("{REPLAY}={folder} cargo test");
+        }
         let needs_luck = outcome == RunOutcome::Violation && !is_simulated(plan);
         let command = match plan.virtual_lab().ran.clone() {
             Some(stamp) if needs_luck && !stamp.is_repeatable() => {
@@ -222,9 +235,10 @@ impl JudgedRun {
     }
 
     /// The command that looks for this violation in the virtual lab, if it can be there.
+    #[cfg(feature = "cli")]
     fn search(&self) -> Option<String> {
         let plan = &self.artifacts.plan;
-        let has_it = |info: &TargetInfo| {
+        let has_it = |info: &testimony_engine::TargetInfo| {
             let mut labs = info.labs.iter().map(|lab| LabKind::of(lab).row());
             info.name == plan.target && labs.any(|lab| lab.has_interleavings)
         };
@@ -247,9 +261,9 @@ impl JudgedRun {
     /// Evidence, verdict, page, in this order: a full disk or a crash costs the least of them.
     pub(crate) fn write(&mut self) {
         let (report, folder) = (self.report(), &self.folder);
-        terminal::survive(self.checked.write_evidence(folder.path()));
-        terminal::survive(folder.write("verdict.json", (report.to_json() + "\n").as_bytes()));
-        self.has_page = terminal::survive(folder.write(PAGE, report.to_html().as_bytes()));
+        console::survive(self.checked.write_evidence(folder.path()));
+        console::survive(folder.write("verdict.json", (report.to_json() + "\n").as_bytes()));
+        self.has_page = console::survive(folder.write(PAGE, report.to_html().as_bytes()));
     }
 }
 
@@ -286,6 +300,12 @@ fn date_restarts(faults: &mut [InjectionRecord], events: &[Event]) {
             }
         }
     }
+}
+
+#[cfg(feature = "cli")]
+fn traffic(folder: &RunFolder) -> Option<testimony_lab::maelstrom::MessageCounts> {
+    let file = folder.file(testimony_lab::maelstrom::MessageCounts::FILE);
+    serde_json::from_slice(&fs::read(file).ok()?).ok()
 }
 
 fn is_simulated(plan: &RunSpec) -> bool {

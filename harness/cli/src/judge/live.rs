@@ -12,9 +12,9 @@ use testimony_history::{
 
 use crate::files::compression;
 use crate::files::reading::initial;
-use crate::shell::args::Reading;
+use crate::files::reading::options::Reading;
+use crate::shell::console;
 use crate::shell::failure::Failure;
-use crate::shell::terminal;
 
 /// A history in JSON lines, as far as it has been written.
 pub(crate) struct Live {
@@ -137,7 +137,7 @@ impl Live {
             let pushed = last.map_or(Ok(()), |it| judge.pairing.push(it, &mut judge.paired));
             let flushed = pushed.and_then(|()| judge.pairing.flush(&mut judge.paired));
             self.tell(flushed)?;
-            warning.inspect(|it| terminal::tell(&format!("warning: {}: {it}", self.name)));
+            warning.inspect(|it| console::tell(&format!("warning: {}: {it}", self.name)));
         }
         let judge = self.judge.ok_or_else(|| no_model(&self.name))?;
         let (keys, verdict) = match (found, judge.check) {

@@ -17,8 +17,8 @@ use testimony_report::{Detail, evidence};
 use crate::files::history_file::HistoryFile;
 use crate::judge::judged::Judged;
 use crate::judge::simplest_key::Scrutiny;
-use crate::shell::args::Limits;
 use crate::shell::failure::Failure;
+use crate::shell::limits::Limits;
 use crate::shell::stopwatch::Stopwatch;
 
 /// How a property is judged.

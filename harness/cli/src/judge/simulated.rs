@@ -12,7 +12,7 @@ use crate::files::source::Source;
 use crate::judge::checked::Checked;
 use crate::judge::judged_run::as_recorded;
 use crate::judge::{losses, run_facts};
-use crate::shell::args::Limits;
+use crate::shell::limits::Limits;
 
 /// What a list of many runs keeps of a report.
 pub(crate) struct Assessed {

@@ -1,19 +1,20 @@
 //! Starts the lab that a plan names. A new lab needs one arm in [`launch`].
 
+mod progress;
 pub(super) mod session;
+mod stop_on_violation;
 
 use std::sync::{Arc, Once};
 
-use anyhow::{Context, anyhow};
+use anyhow::anyhow;
 use testimony_engine::{LabKind, RunSpec, Target};
 use testimony_lab::compose::{self, PreflightError, ResolvedFile};
 use testimony_lab::{external, maelstrom};
 use testimony_systems::scenario::OwnTarget;
 
 use crate::files::run_folder::{RunEnd, RunFolder};
-use crate::running::simulation;
 use crate::shell::failure::Failure;
-use crate::shell::{chance, terminal};
+use crate::shell::{chance, console, program};
 use session::{Session, Threads};
 
 /// How a plan is run.
@@ -22,8 +23,6 @@ pub(crate) enum Launch {
     Direct(Session),
     /// By a copy of this program in the box of the virtual lab.
     InBox(Session),
-    /// In the simulator.
-    Simulated,
 }
 
 /// Chooses the lab, and builds the `target` if the lab needs one. Nothing is started yet.
@@ -41,7 +40,9 @@ pub(crate) fn launch(
         Some(LabKind::Process) => Launch::Direct(local(Threads::One)?),
         Some(LabKind::Netns) => Launch::Direct(local(Threads::Many)?),
         Some(LabKind::Virtual) => Launch::InBox(local(Threads::One)?),
-        Some(LabKind::Sim) => Launch::Simulated,
+        Some(LabKind::Sim) => {
+            return Err(Failure::usage(anyhow!("the simulator starts no programs")));
+        }
         Some(LabKind::External) => {
             let target = target(spec)?;
             Launch::Direct(Session::new(Threads::Many, async |plan, options| {
@@ -56,7 +57,7 @@ pub(crate) fn launch(
             // The runs of one command have the same file.
             static TOLD: Once = Once::new();
             let (target, file) = (target(spec)?, ResolvedFile::of(spec)?);
-            TOLD.call_once(|| file.notes().iter().for_each(|it| terminal::progress(it)));
+            TOLD.call_once(|| file.notes().iter().for_each(|it| console::progress(it)));
             Launch::Direct(Session::new(Threads::Many, async |plan, options| {
                 compose::run(plan, target, file, options).await
             }))
@@ -87,22 +88,18 @@ impl Launch {
         folder: &RunFolder,
         to_the_end: bool,
     ) -> Result<RunEnd, Failure> {
-        match self {
-            Launch::Direct(it) | Launch::InBox(it) => {
-                session::run(spec, it, folder.path(), to_the_end)
-            }
-            Launch::Simulated => simulation::perform(spec, folder),
-        }
+        let (Launch::Direct(it) | Launch::InBox(it)) = self;
+        session::run(spec, it, folder.path(), to_the_end)
     }
 }
 
 /// The system that the plan tests.
 pub(crate) fn target_of(plan: &RunSpec) -> Result<Arc<dyn Target>, Failure> {
-    let program = std::env::current_exe().context("the testimony executable cannot be found");
+    let program = program::path();
     if plan.system.is_some() {
         return Ok(Arc::new(own_target(plan)?));
     }
-    let program = program.map_err(Failure::Broken)?;
+    let program = program?;
     testimony_systems::target_of(plan, program).map_err(Failure::usage)
 }
 

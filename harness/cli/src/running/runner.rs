@@ -1,25 +1,28 @@
 //! Runs plans, each in a folder of its own, and judges them.
 
+#[cfg(feature = "cli")]
+pub(crate) mod real;
+
 use std::time::Duration;
 
 use testimony_engine::{FaultKind, RunSpec};
 use testimony_history::Property;
 use testimony_report::{RunOutcome, counted};
+use testimony_sim::Simulator;
 
 use crate::files::run_folder::{RunEnd, RunFolder};
 use crate::files::runs::{Hold, Runs};
 use crate::judge::judged_run::JudgedRun;
-use crate::running::labs::{self, Launch};
-use crate::running::virtual_lab::VirtualRun;
-use crate::running::{planning, secrets};
-use crate::shell::args::Limits;
+use crate::running::{planning, secrets, simulation};
+use crate::shell::console;
 use crate::shell::failure::Failure;
-use crate::shell::terminal;
+use crate::shell::limits::Limits;
 
 /// What all runs of one command have in common.
 pub(crate) struct Runner<'a> {
     pub(crate) runs: Runs,
     pub(crate) limits: &'a Limits,
+    pub(crate) simulator: Simulator,
     /// Whether a run goes on after its first violation.
     pub(crate) to_the_end: bool,
     /// Replaces the key of that name in every plan.
@@ -35,6 +38,7 @@ impl<'a> Runner<'a> {
         Runner {
             runs,
             limits,
+            simulator: Simulator::BUNDLED,
             to_the_end: false,
             require_recovery: None,
             announces: true,
@@ -68,25 +72,29 @@ impl<'a> Runner<'a> {
             spec.change_keys(|keys| keys.require_recovery = Some(limit));
         }
         let secrets = secrets::settle(&mut spec)?;
-        planning::find_server(&mut spec)?;
-        let launch = labs::launch(&spec, labs::target_of)?;
-        let is_in_box = matches!(launch, Launch::InBox(_));
-        let virtual_lab = is_in_box.then(|| VirtualRun::prepare(&spec, earlier));
-        let virtual_lab = virtual_lab.transpose()?;
-        let spec = virtual_lab.as_ref().map_or(&spec, |it| &it.plan);
+        #[cfg(feature = "cli")]
+        if !spec.lab_kind().is_simulated() {
+            return real::perform(self, spec, &secrets, earlier);
+        }
+        self.record(&spec, |runner, folder| {
+            runner.judge(
+                folder,
+                simulation::perform(runner.simulator, &spec, folder)?,
+            )
+        })
+    }
+
+    /// Gives a run its folder, and writes its report there.
+    fn record(
+        &mut self,
+        spec: &RunSpec,
+        perform: impl FnOnce(&Self, &RunFolder) -> Result<JudgedRun, Failure>,
+    ) -> Result<JudgedRun, Failure> {
         let (folder, _hold) = self.runs.begin(spec)?;
         if self.announces {
             announce(spec, &folder);
         }
-        let judge = |run_end| self.judge(&folder, run_end);
-        let mut judged = match &virtual_lab {
-            Some(virtual_lab) => virtual_lab.perform(&folder, self.repeats_findings, judge),
-            None => {
-                let ended = launch.run_here(spec, &folder, self.to_the_end);
-                secrets::remove_from(folder.path(), &secrets);
-                secrets::redact(ended, &secrets).and_then(judge)
-            }
-        };
+        let mut judged = perform(self, &folder);
         let outcome = judged.as_mut().map_or(RunOutcome::Broken, |judged| {
             judged.write();
             judged.outcome
@@ -96,21 +104,10 @@ impl<'a> Runner<'a> {
     }
 
     fn judge(&self, folder: &RunFolder, run_end: RunEnd) -> Result<JudgedRun, Failure> {
-        terminal::survive(folder.close(&run_end));
+        console::survive(folder.close(&run_end));
         let artifacts = folder.artifacts_with(Some(run_end))?;
         JudgedRun::of_artifacts(folder.clone(), artifacts, self.limits)
     }
-}
-
-/// Is the harness in the box of the virtual lab. It only records, and goes on to the end: a stop at
-/// the first violation would come at a moment of real time.
-pub(crate) fn run_in_the_box() -> Result<(), Failure> {
-    let folder = RunFolder::open(testimony_box::paths::FOLDER.as_ref())?;
-    let mut spec = folder.plan().map_err(Failure::Broken)?;
-    // The box has another working folder, and may have another `PATH`.
-    spec.change_keys(|keys| keys.server.program = keys.server.ran.clone().map(|it| it.path));
-    let ended = labs::launch(&spec, labs::target_of)?.run_here(&spec, &folder, true);
-    folder.close(&secrets::redact(ended, &secrets::of(&spec)?)?)
 }
 
 /// The plan in one line.
@@ -157,9 +154,9 @@ pub(crate) fn inputs(plan: &RunSpec) -> Vec<(String, String)> {
 
 /// The seed and the plan, before anything happens.
 fn announce(plan: &RunSpec, folder: &RunFolder) {
-    terminal::progress(&headline(plan));
+    console::progress(&headline(plan));
     for (label, text) in inputs(plan) {
-        terminal::progress(&format!("{label}: {text}"));
+        console::progress(&format!("{label}: {text}"));
     }
     if plan.lab_kind().row().has_interleavings {
         let virtual_lab = plan.virtual_lab();
@@ -172,19 +169,19 @@ fn announce(plan: &RunSpec, folder: &RunFolder) {
             true => names,
             false => format!("; of your environment, programs get only {names}"),
         };
-        terminal::progress(&format!(
+        console::progress(&format!(
             "interleaving {}{variables}",
             virtual_lab.interleaving
         ));
     }
     match plan.property() {
         Property::Promise(promise) => {
-            terminal::progress(&format!("judged at its end by the promise \"{promise}\""));
+            console::progress(&format!("judged at its end by the promise \"{promise}\""));
         }
         Property::Isolation(Some(level)) => {
             let asked = plan.isolation().map(|name| format!(" at isolation {name}"));
             let (workload, asked) = (plan.workload.name, asked.unwrap_or_default());
-            terminal::progress(&format!("workload {workload}{asked}, judged as {level}"));
+            console::progress(&format!("workload {workload}{asked}, judged as {level}"));
         }
         _ => {}
     }
@@ -194,7 +191,7 @@ fn announce(plan: &RunSpec, folder: &RunFolder) {
         .filter(|it| it.kind == FaultKind::RollingUpgrade);
     let (upgrades, nodes) = (upgrades.count(), plan.node_names().len());
     if upgrades < nodes && plan.description().is_some_and(|it| it.upgrade.is_some()) {
-        terminal::tell(&format!(
+        console::tell(&format!(
             "warning: this plan upgrades {upgrades} of {nodes} nodes; name rolling-upgrade in \
              --nemesis, and give it enough --time"
         ));
@@ -207,7 +204,7 @@ fn announce(plan: &RunSpec, folder: &RunFolder) {
         } else {
             format!(" for {}", span(lasts))
         };
-        terminal::detail(&format!("  {:>8}  {}{lasts}", span(at), injection.name()));
+        console::detail(&format!("  {:>8}  {}{lasts}", span(at), injection.name()));
     }
-    terminal::progress(&format!("plan: {}", folder.file("plan.toml").display()));
+    console::progress(&format!("plan: {}", folder.file("plan.toml").display()));
 }

@@ -10,9 +10,8 @@ use std::path::{Path, PathBuf};
 use anyhow::{Context, anyhow};
 use testimony_engine::{ClientPlace, Draft, LabKind, NodeSource, Plan};
 
-use crate::shell::args::Choice;
+use crate::shell::console;
 use crate::shell::failure::Failure;
-use crate::shell::terminal;
 
 /// The file that `testimony init` writes and `testimony run` looks for.
 const USUAL: &str = "scenario.toml";
@@ -21,24 +20,6 @@ const USUAL: &str = "scenario.toml";
 pub(crate) const BUNDLED: &str = "no target was given, so this run tests the Raft that comes with \
     Testimony; `testimony init` writes a scenario \
                                   for yours";
-
-impl Choice<'_> {
-    /// The scenario that was typed, or the usual one if it is here and nothing typed names another
-    /// system. A lab does not: the scenario runs there, or the run is refused.
-    pub(crate) fn scenario(&self) -> Option<PathBuf> {
-        match self.target.is_some() || self.bug.is_some() || !self.program.is_empty() {
-            true => self.scenario.map(Path::to_owned),
-            false => or_usual(self.scenario),
-        }
-    }
-
-    /// Says so if the usual scenario is used although it was not typed.
-    pub(crate) fn remark(&self) {
-        if self.scenario.is_none() && self.scenario().is_some() {
-            terminal::tell("using scenario.toml, since no target or bug was given");
-        }
-    }
-}
 
 /// The scenario that was typed, or the usual one if it is here.
 pub(crate) fn or_usual(typed: Option<&Path>) -> Option<PathBuf> {
@@ -136,12 +117,12 @@ fn mistaken(path: &Path) -> Option<anyhow::Error> {
 /// A plan that was found in simulation, for another lab: without what only a simulation can do.
 /// It says so, and that the timing is not fixed there.
 fn outside(mut draft: Draft, lab: &str) -> Draft {
-    terminal::tell(
+    console::tell(
         "this plan was made for the simulated lab; real messages, disks and clocks have other \
          timings, so the result may differ",
     );
     if draft.site_delays.take().is_some() {
-        terminal::tell("left out: the latency between sites: only a simulation has it");
+        console::tell("left out: the latency between sites: only a simulation has it");
     }
     only_possible(draft, lab, "only a simulation can do that")
 }
@@ -154,7 +135,7 @@ fn only_possible(mut draft: Draft, lab: &str, why: &str) -> Draft {
             .partition(|injection| injection.kind.is_possible_in(lab));
         *injections = kept;
         for injection in left {
-            terminal::tell(&format!(
+            console::tell(&format!(
                 "left out: injection {}, {}: {why}",
                 injection.id, injection.kind
             ));

@@ -8,8 +8,8 @@ use testimony_engine::RunSpec;
 use testimony_engine::scenario::secrets::{LENGTH_MIN, Secrets};
 
 use crate::files::run_folder::RunEnd;
+use crate::shell::console;
 use crate::shell::failure::Failure;
-use crate::shell::terminal;
 
 /// The plan's secrets. One without a value is asked for.
 pub(crate) fn of(plan: &RunSpec) -> Result<Secrets, Failure> {
@@ -36,12 +36,12 @@ pub(crate) fn settle(plan: &mut RunSpec) -> Result<Secrets, Failure> {
     let (secrets, text) = (of(plan)?, plan.to_toml());
     for (name, value) in secrets.values() {
         if value.trim().chars().count() < LENGTH_MIN {
-            terminal::tell(&format!(
+            console::tell(&format!(
                 "warning: the secret {name} has fewer than {LENGTH_MIN} characters, so it cannot \
                  be told from other text and stays in logs"
             ));
         } else if text.contains(value.trim()) {
-            terminal::tell(&format!(
+            console::tell(&format!(
                 "warning: the scenario spells out the value of the secret {name}, so plan.toml \
                  holds it; write {{var.{name}}} there, or ${{{name}}} in a header"
             ));
@@ -51,10 +51,11 @@ pub(crate) fn settle(plan: &mut RunSpec) -> Result<Secrets, Failure> {
 }
 
 /// Removes the secrets from the files that programs left in the folder of a run that is over.
+#[cfg(feature = "cli")]
 pub(crate) fn remove_from(folder: &Path, secrets: &Secrets) {
     let removed = testimony_lab::remove_secrets(folder, secrets);
     let removed = removed.context("a secret may be left in the run's folder");
-    terminal::survive(removed.map_err(Failure::Broken));
+    console::survive(removed.map_err(Failure::Broken));
 }
 
 /// Removes the secrets from what the lab says at the end of a run.

@@ -3,18 +3,22 @@
 use testimony_engine::RunSpec;
 use testimony_engine::finding::Finding;
 use testimony_engine::trigger::StrikeLog;
-use testimony_sim::{self as sim, SimOptions, SimRun, Simulated};
+use testimony_sim::{SimOptions, SimRun, Simulated, Simulator};
 
 use crate::files::run_folder::{RunEnd, RunFolder};
 use crate::judge::simulated::{self, Assessed};
-use crate::shell::args::Limits;
+use crate::shell::console;
 use crate::shell::failure::Failure;
-use crate::shell::terminal;
+use crate::shell::limits::Limits;
 
 /// Carries the plan out in virtual time, and leaves in `folder` what any run leaves, and the story
 /// of what went on inside.
-pub(crate) fn perform(plan: &RunSpec, folder: &RunFolder) -> Result<RunEnd, Failure> {
-    let run = sim::run(
+pub(crate) fn perform(
+    simulator: Simulator,
+    plan: &RunSpec,
+    folder: &RunFolder,
+) -> Result<RunEnd, Failure> {
+    let run = simulator.run(
         plan,
         SimOptions {
             story: true,
@@ -25,14 +29,14 @@ pub(crate) fn perform(plan: &RunSpec, folder: &RunFolder) -> Result<RunEnd, Fail
     let ended = run.simulated;
     folder.write("history.jsonl", &ended.history)?;
     if let Some(strikes) = run.strikes {
-        terminal::survive(folder.write(StrikeLog::FILE, strikes.to_json().as_bytes()));
+        console::survive(folder.write(StrikeLog::FILE, strikes.to_json().as_bytes()));
     }
     if !run.findings.is_empty() {
-        terminal::survive(folder.write(Finding::FILE, &Finding::to_lines(&run.findings)));
+        console::survive(folder.write(Finding::FILE, &Finding::to_lines(&run.findings)));
     }
-    terminal::survive(folder.write("injections.jsonl", &ended.injections));
-    terminal::survive(folder.write("status.jsonl", &ended.status));
-    terminal::survive(folder.write("story.jsonl", &ended.story));
+    console::survive(folder.write("injections.jsonl", &ended.injections));
+    console::survive(folder.write("status.jsonl", &ended.status));
+    console::survive(folder.write("story.jsonl", &ended.story));
     Ok(run_end(ended, run.findings))
 }
 

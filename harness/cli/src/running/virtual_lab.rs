@@ -21,7 +21,7 @@ use crate::files::run_folder::{RunEnd, RunFolder};
 use crate::judge::judged_run::JudgedRun;
 use crate::running::secrets;
 use crate::shell::failure::Failure;
-use crate::shell::terminal;
+use crate::shell::{console, program};
 use surroundings::{SEARCH_PATHS, Surroundings};
 use watcher::Watcher;
 
@@ -78,7 +78,7 @@ impl VirtualRun {
         let mut fingerprint =
             dependencies::fingerprint(&account, &self.surroundings, &self.secrets);
         if let Some(recorded) = &self.recorded {
-            terminal::tell(&dependencies::compare(recorded, &fingerprint));
+            console::tell(&dependencies::compare(recorded, &fingerprint));
         }
         self.write_plan(folder, &fingerprint);
         let error = take_error(folder);
@@ -88,7 +88,7 @@ impl VirtualRun {
             if repeats_findings {
                 fingerprint.repeated = self.repeats(folder, &fingerprint);
             }
-            terminal::survive(self.surroundings.carry(&fingerprint, folder));
+            console::survive(self.surroundings.carry(&fingerprint, folder));
         }
         judged.complete(self.write_plan(folder, &fingerprint));
         Ok(judged)
@@ -111,11 +111,11 @@ impl VirtualRun {
         {
             return Some(true);
         }
-        terminal::progress("a finding: running it again, to see whether it is repeatable");
+        console::progress("a finding: running it again, to see whether it is repeatable");
         let second = RunFolder::make_at(&folder.file(SECOND), &self.plan).ok()?;
         let account = self
             .enter(&second, false)
-            .inspect_err(|it| terminal::tell(&it.to_string()));
+            .inspect_err(|it| console::tell(&it.to_string()));
         let history = |folder: &RunFolder| fs::read(folder.file("history.jsonl")).ok();
         let is_same = account
             .ok()
@@ -125,7 +125,7 @@ impl VirtualRun {
                 is_equal && account.preempted.is_empty() && history(folder) == history(&second)
             });
         if is_same != Some(false) {
-            terminal::survive(disk::remove(second.path()));
+            console::survive(disk::remove(second.path()));
         }
         is_same
     }
@@ -136,7 +136,7 @@ impl VirtualRun {
             .clone()
             .without_secrets()
             .with_virtual_lab(|virtual_lab| virtual_lab.ran = Some(fingerprint.clone()));
-        terminal::survive(folder.replace("plan.toml", plan.to_toml().as_bytes()));
+        console::survive(folder.replace("plan.toml", plan.to_toml().as_bytes()));
         plan
     }
 
@@ -202,13 +202,13 @@ fn order(words: &[&str], folder: &Path) -> Result<Order, Failure> {
         .chain(words)
         .map(|word| (*word).to_owned());
     let mut order = Order::new(command.collect(), folder.to_owned());
-    order.program = Some(std::env::current_exe()?);
+    order.program = Some(program::path()?);
     Ok(order)
 }
 
 fn supervisor() -> Result<Command, Failure> {
     #[expect(clippy::disallowed_methods, reason = "the supervisor is this program")]
-    let mut command = Command::new(std::env::current_exe()?);
+    let mut command = Command::new(program::path()?);
     command.arg(SUPERVISOR);
     Ok(command)
 }

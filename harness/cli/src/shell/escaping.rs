@@ -14,6 +14,16 @@ pub(crate) struct Destination {
     pub(crate) is_github: bool,
 }
 
+impl Destination {
+    /// A standard stream of this process.
+    pub(crate) fn here(has_colours: bool) -> Destination {
+        Destination {
+            has_colours,
+            is_github: std::env::var_os("GITHUB_ACTIONS").is_some_and(|value| value == "true"),
+        }
+    }
+}
+
 /// The text, in which only line ends, tabs and perhaps colours still control anything.
 pub(crate) fn escaped(text: &str, to: Destination) -> String {
     let mut safe = String::with_capacity(text.len());

@@ -5,9 +5,9 @@ use std::sync::LazyLock;
 use std::thread::available_parallelism;
 use std::time::Duration;
 
+use serde::{Deserialize, Serialize};
 use testimony_checker::Budget;
 
-use crate::shell::args::Limits;
 use crate::shell::deadline::Deadline;
 use crate::shell::memory;
 
@@ -26,11 +26,28 @@ const SHRINKING_EACH: f64 = 1e-5;
 const SEED_STEPS: u64 = 200_000_000;
 const SEED_BYTES: u64 = 2 << 30;
 
+/// The limits at which the verdict is undecided. Each that is absent has its default.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub(crate) struct Limits {
+    pub(crate) time_limit: Option<Duration>,
+    pub(crate) memory_limit: Option<u64>,
+    pub(crate) step_limit: Option<u64>,
+    pub(crate) threads: Option<usize>,
+    /// Whether the checker also spends time on a log of its shrinking.
+    pub(crate) logs_shrinking: bool,
+    /// Whether the checker spends no time on evidence and details.
+    pub(crate) verdict_only: bool,
+}
+
 impl Limits {
+    pub(crate) fn time(&self) -> Duration {
+        self.time_limit.unwrap_or(USUAL)
+    }
+
     /// The limits for one of many simulated runs, which are the same on every machine.
     pub(crate) fn for_verdict(&self) -> Self {
         Limits {
-            time_limit: Duration::MAX,
+            time_limit: Some(Duration::MAX),
             memory_limit: self.memory_limit.or(Some(SEED_BYTES)),
             step_limit: self.step_limit.or(Some(SEED_STEPS)),
             threads: Some(1),
@@ -42,7 +59,7 @@ impl Limits {
     /// The limits for each check with which `convert` tries a doubt. It keeps what it cannot clear.
     pub(crate) fn for_doubts() -> Self {
         Limits {
-            time_limit: Duration::from_secs(10),
+            time_limit: Some(Duration::from_secs(10)),
             memory_limit: None,
             step_limit: None,
             threads: None,
@@ -53,14 +70,14 @@ impl Limits {
 
     /// Starts the clock. The budget holds until the deadline is dropped.
     pub(crate) fn start(&self) -> (Budget, Deadline) {
-        self.start_with(self.time_limit)
+        self.start_with(self.time())
     }
 
     /// How long the reasons of a violation may take that was found after so many seconds, among so
     /// many operations. What they leave is judged once more.
     pub(crate) fn for_reasons(&self, found_after: f64, operations: usize) -> Duration {
         let found_after = seconds(found_after);
-        let left = self.time_limit.saturating_sub(found_after);
+        let left = self.time().saturating_sub(found_after);
         let allowed = left - to_judge_again(found_after).min(left / 2);
         allowed.max(seconds(operations as f64 * SHRINKING_EACH))
     }
@@ -68,13 +85,13 @@ impl Limits {
     /// The same as [`start`](Limits::start) to judge that, after so many seconds: with the time
     /// that is left, and with enough in any case, for what was found in time is not to be lost.
     pub(crate) fn judge_again(&self, after: f64, found_after: f64) -> (Budget, Deadline) {
-        let left = self.time_limit.saturating_sub(seconds(after));
+        let left = self.time().saturating_sub(seconds(after));
         self.start_with(left.max(to_judge_again(seconds(found_after))))
     }
 
     /// The same for what can be done without, after so many seconds.
     pub(crate) fn with_what_is_left(&self, after: f64) -> (Budget, Deadline) {
-        self.start_with(self.time_limit.saturating_sub(seconds(after)))
+        self.start_with(self.time().saturating_sub(seconds(after)))
     }
 
     fn start_with(&self, time: Duration) -> (Budget, Deadline) {
@@ -92,8 +109,8 @@ impl Limits {
     /// ones.
     pub(crate) fn as_typed(&self) -> Vec<String> {
         let mut words = Vec::new();
-        if self.time_limit != USUAL {
-            let limit = humantime::format_duration(self.time_limit).to_string();
+        if self.time() != USUAL {
+            let limit = humantime::format_duration(self.time()).to_string();
             words.push(format!("--time-limit {}", testimony_engine::quoted(&limit)));
         }
         if let Some(bytes) = self.memory_limit {
@@ -139,7 +156,7 @@ mod tests {
         let limits = Limits {
             logs_shrinking: false,
             verdict_only: false,
-            time_limit: Duration::from_secs(60),
+            time_limit: Some(Duration::from_secs(60)),
             memory_limit: None,
             step_limit: None,
             threads: None,

@@ -9,7 +9,7 @@ use anyhow::{Context, Result, ensure};
 use crate::campaign::cluster::attempts::ShardState;
 use crate::campaign::cluster::folder::CampaignFolder;
 use crate::campaign::cluster::job::Retry;
-use crate::shell::terminal;
+use crate::shell::console;
 
 /// A scheduler, and one campaign on it.
 pub(crate) trait Engine {
@@ -63,7 +63,7 @@ pub(crate) fn call(words: &[String], input: &str) -> Result<Vec<u8>> {
 pub(crate) fn call_aloud(words: &[String], input: &str) -> Result<Vec<u8>> {
     let output = output_of(words, input)?;
     let warnings = String::from_utf8_lossy(&output.stderr);
-    warnings.lines().for_each(terminal::tell);
+    warnings.lines().for_each(console::tell);
     Ok(output.stdout)
 }
 

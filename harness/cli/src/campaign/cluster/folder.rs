@@ -14,8 +14,8 @@ use crate::campaign::cluster::job::{ATTEMPTS, Job};
 use crate::campaign::cluster::log::{self, Frame};
 use crate::campaign::results::Results;
 use crate::files::{disk, pack};
+use crate::shell::console;
 use crate::shell::failure::Failure;
-use crate::shell::terminal;
 
 const JOB: &str = "campaign.json";
 const CANCELLED: &str = "cancelled";
@@ -105,7 +105,7 @@ impl CampaignFolder {
                     attempts.0.entry(number).or_default(),
                 );
                 let read = read.with_context(|| path.display().to_string());
-                terminal::survive(read.map_err(Failure::Broken));
+                console::survive(read.map_err(Failure::Broken));
             }
         }
     }
@@ -124,7 +124,7 @@ impl CampaignFolder {
                 Some(Frame::Run(run)) => {
                     let unpacked = pack::extract(&mut &run[..], &runs);
                     let described = || format!("a run cannot be unpacked in {}", runs.display());
-                    terminal::survive(unpacked.with_context(described).map_err(Failure::Broken));
+                    console::survive(unpacked.with_context(described).map_err(Failure::Broken));
                 }
                 Some(Frame::End(end)) => attempt.end = Some(end),
                 None => {

@@ -4,8 +4,19 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-use crate::shell::args::{EngineKind, SHARDS};
+use crate::campaign::schedule::shard::SHARDS;
 use crate::shell::limits::CORES_GIVEN;
+
+/// The image of a campaign on Kubernetes, unless another is named.
+pub(crate) const USUAL_IMAGE: &str = "testimony";
+
+/// The scheduler that runs the shards of a campaign.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub(crate) enum EngineKind {
+    Kubernetes,
+    Slurm,
+}
 
 /// How often a shard runs at most.
 pub(crate) const ATTEMPTS: u32 = 3;

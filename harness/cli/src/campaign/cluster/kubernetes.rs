@@ -13,7 +13,7 @@ use crate::campaign::cluster::engine::{Engine, Logs, call, call_aloud};
 use crate::campaign::cluster::folder::CampaignFolder;
 use crate::campaign::cluster::job::{Job, KubernetesOptions, Retry};
 use crate::shell::stopwatch::Stopwatch;
-use crate::shell::{interrupts, terminal};
+use crate::shell::{console, interrupts};
 use status::Pod;
 
 /// So many logs of running pods are fetched at one look, each at most once in so many seconds.
@@ -134,7 +134,7 @@ impl<'a> Kubernetes<'a> {
             Err(error) if has_ended => {
                 if fetches.failing_since.is_none() {
                     let name = &pod.name;
-                    terminal::tell(&format!("warning: the log of {name} is unread: {error:#}"));
+                    console::tell(&format!("warning: the log of {name} is unread: {error:#}"));
                 }
                 fetches.is_over = now >= *fetches.failing_since.get_or_insert(now) + LOG_PATIENCE;
             }

@@ -4,7 +4,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use anyhow::Result;
-use indicatif::ProgressBar;
 use testimony_report::{RunOutcome, counted};
 
 use crate::campaign::cluster::attempts::{Attempts, Need, ShardState};
@@ -14,10 +13,10 @@ use crate::campaign::cluster::job::{Job, Retry};
 use crate::campaign::merging::Merger;
 use crate::campaign::page;
 use crate::campaign::results::Results;
+use crate::shell::console::{Bar, TOLD_EVERY};
 use crate::shell::failure::Failure;
-use crate::shell::interrupts;
 use crate::shell::stopwatch::Stopwatch;
-use crate::shell::terminal::{self, TOLD_EVERY};
+use crate::shell::{console, interrupts};
 
 /// The pause between two looks grows with the campaign's age, within these bounds in seconds. A
 /// shard that is deleted waits for longer than that.
@@ -54,9 +53,9 @@ impl<'a> Watch<'a> {
 
     /// Watches until the campaign is over or the user interrupts. Returns whether it is over.
     pub(crate) fn follow(&mut self, engine: &mut dyn Engine) -> Result<bool, Failure> {
-        let bar = terminal::sole_bar(self.job.shards, "{msg}");
+        let bar = Bar::of(self.job.shards);
         let (mut answered_at, mut line_due) = (None, TOLD_EVERY);
-        let ended = loop {
+        loop {
             let (looked, now) = (self.look(engine), self.clock.seconds());
             match looked {
                 Ok(()) if self.unsettled() == 0 => break Ok(true),
@@ -75,9 +74,7 @@ impl<'a> Watch<'a> {
             if interrupts::count() > 0 {
                 break Ok(false);
             }
-        };
-        terminal::end_sole_bar();
-        ended
+        }
     }
 
     /// Asks the engine, reads the logs, and submits the retries that are needed.
@@ -135,7 +132,7 @@ impl<'a> Watch<'a> {
 
     fn tell_once(&mut self, line: String) {
         if !self.told.contains(&line) {
-            terminal::tell(&line);
+            console::tell(&line);
             self.told.insert(line);
         }
     }
@@ -148,7 +145,7 @@ impl<'a> Watch<'a> {
         for cause in accounts.flat_map(|it| &it.causes) {
             let (run, key) = (&cause.smallest, format!("{:?}", cause.key()));
             if cause.outcome == RunOutcome::Violation && self.told.insert(key) {
-                terminal::tell(&format!(
+                console::tell(&format!(
                     "seed {}: {}: {}",
                     run.seed,
                     run.finding,
@@ -158,7 +155,7 @@ impl<'a> Watch<'a> {
         }
     }
 
-    fn show(&self, bar: Option<&ProgressBar>, line_due: &mut f64) {
+    fn show(&self, bar: Option<&Bar>, line_due: &mut f64) {
         let most = |of: &dyn Fn(&Results) -> u64| -> u64 {
             let of_shard = |it: &Attempts| it.0.values().flat_map(|it| &it.results).map(of).max();
             self.shards.values().filter_map(of_shard).sum()
@@ -177,11 +174,10 @@ impl<'a> Watch<'a> {
         );
         let now = self.clock.seconds();
         if let Some(bar) = bar {
-            bar.set_position(settled);
-            bar.set_message(words);
+            bar.show(settled, words);
         } else if now >= *line_due {
             *line_due = now + (now / 10.0).max(TOLD_EVERY);
-            terminal::progress(&format!("{now:.0} s: {words}"));
+            console::progress(&format!("{now:.0} s: {words}"));
         }
     }
 

@@ -9,10 +9,11 @@ use testimony_report::RunOutcome;
 use crate::campaign::merging::Merger;
 use crate::campaign::page;
 use crate::campaign::results::Results;
+use crate::commands::args::MergeArguments;
+use crate::commands::terminal;
 use crate::files::disk;
-use crate::shell::args::MergeArguments;
+use crate::shell::console;
 use crate::shell::failure::Failure;
-use crate::shell::terminal;
 
 const HINT: &str = "`run` and `hunt` write such results only with --shard K/N; 1/1 takes all seeds";
 
@@ -59,7 +60,7 @@ pub(super) fn present(results: &Results, out: &Path, json: bool) -> RunOutcome {
         true => results.to_json(),
         false => results.to_text(),
     });
-    terminal::survive(page.map(|it| terminal::progress(&format!("page: {}", it.display()))));
+    console::survive(page.map(|it| console::progress(&format!("page: {}", it.display()))));
     results.outcome()
 }
 

@@ -19,11 +19,11 @@ use crate::campaign::regressions;
 use crate::campaign::results::Results;
 use crate::campaign::subject::Method;
 use crate::campaign::workers::bound_to_this_thread;
-use crate::shell::args::ShardArguments;
+use crate::commands::args::ShardArguments;
+use crate::commands::terminal;
 use crate::shell::failure::Failure;
 use crate::shell::interrupts::{self, Second};
 use crate::shell::stopwatch::Stopwatch;
-use crate::shell::terminal;
 
 /// A kubelet rotates a log at 10 MiB by default, and `kubectl logs` has only the newest part. So
 /// each kind of line may fill the log only up to so many bytes; the last results may use the rest.

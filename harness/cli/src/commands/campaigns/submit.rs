@@ -12,15 +12,16 @@ use testimony_report::{RunOutcome, counted};
 
 use crate::campaign::cluster::engine::{Engine, Logs, call};
 use crate::campaign::cluster::folder::{CampaignFolder, LOGS};
-use crate::campaign::cluster::job::Job;
+use crate::campaign::cluster::job::{EngineKind, Job};
 use crate::campaign::cluster::kubernetes::Kubernetes;
 use crate::campaign::cluster::slurm::Slurm;
 use crate::campaign::cluster::watch::Watch;
+use crate::commands::args::CampaignArguments;
 use crate::commands::campaigns::merge;
-use crate::shell::args::{CampaignArguments, EngineKind};
+use crate::commands::terminal;
+use crate::shell::console;
 use crate::shell::failure::Failure;
 use crate::shell::interrupts::{self, Second};
-use crate::shell::terminal;
 
 /// How often `--cancel` looks again after a look has failed, and after how long.
 const LOOKS_REPEATED: u32 = 2;
@@ -40,7 +41,7 @@ pub(crate) fn run(arguments: &CampaignArguments) -> Result<RunOutcome, Failure> 
     if arguments.print {
         // Escapes would change the job.
         terminal::answer_with(|out| out.write_all(engine.text(None).as_bytes()))?;
-        terminal::progress(&format!("not submitted: {}", typed(&engine.submitter())));
+        console::progress(&format!("not submitted: {}", typed(&engine.submitter())));
         return Ok(RunOutcome::Pass);
     }
     let mut folder = CampaignFolder::make(path, &job)?;
@@ -54,12 +55,12 @@ pub(crate) fn run(arguments: &CampaignArguments) -> Result<RunOutcome, Failure> 
         return Err(Failure::Broken(error));
     }
     let (shards, path) = (counted(job.shards, "shard"), folder.path.display());
-    terminal::progress(&format!(
+    console::progress(&format!(
         "submitted {} with {shards}: {}",
         job.name,
         typed(&job.words)
     ));
-    terminal::progress(&format!("folder: {path}"));
+    console::progress(&format!("folder: {path}"));
     attach(&job, &mut folder, arguments.json)
 }
 
@@ -84,21 +85,18 @@ fn attach(job: &Job, folder: &mut CampaignFolder, json: bool) -> Result<RunOutco
         } else {
             RunOutcome::Broken
         };
-        return is_over.map_or_else(
-            |it| terminal::unless_violation(it, outcome),
-            |_| Ok(outcome),
-        );
+        return is_over.map_or_else(|it| console::unless_violation(it, outcome), |_| Ok(outcome));
     }
     let outcome = conclude(&watch, &path, json);
     if engine.logs() == Logs::OutOfReach {
         let folder = quoted(&path.display().to_string());
-        terminal::tell(&format!(
+        console::tell(&format!(
             "some logs are unread and may hold findings, so keep the job, and try again: testimony \
              campaign --attach {folder}"
         ));
     } else if engine.keeps_jobs() {
         let command = typed(&engine.canceller());
-        terminal::progress(&format!("this removes the job from the cluster: {command}"));
+        console::progress(&format!("this removes the job from the cluster: {command}"));
     }
     outcome
 }
@@ -114,15 +112,15 @@ fn cancel(path: &Path, json: bool) -> Result<RunOutcome, Failure> {
     }
     if engine.has_jobs().map_err(Failure::Broken)? {
         call(&engine.canceller(), "").map_err(Failure::Broken)?;
-        terminal::progress(&format!("cancelled {}", job.name));
+        console::progress(&format!("cancelled {}", job.name));
     } else {
         let name = &job.name;
-        terminal::tell(&format!(
+        console::tell(&format!(
             "{name} was not found: it is over, or on another cluster"
         ));
     }
     if lock.is_err() {
-        terminal::progress("the process that is attached to it merges the results");
+        console::progress("the process that is attached to it merges the results");
         return Ok(RunOutcome::Broken);
     }
     interrupts::listen(Second::Exits);
@@ -143,7 +141,7 @@ fn read_all_logs(watch: &mut Watch<'_>, engine: &mut dyn Engine) -> Result<(), F
             Ok(_) => return Ok(()),
             Err(error) if failures < LOOKS_REPEATED => {
                 failures += 1;
-                terminal::tell(&format!("warning: {error:#}"));
+                console::tell(&format!("warning: {error:#}"));
                 std::thread::park_timeout(LOOK_PAUSE);
             }
             Err(error) => {
@@ -171,19 +169,19 @@ fn conclude(watch: &Watch<'_>, path: &Path, json: bool) -> Result<RunOutcome, Fa
             logs.display()
         )),
     })?;
-    terminal::survive(
+    console::survive(
         fs::write(path.join("results.json"), results.to_json()).map_err(Failure::from),
     );
     let outcome = merge::present(&results, path, json);
     match watch.is_refused() {
-        true => terminal::unless_violation(refusal(), outcome),
+        true => console::unless_violation(refusal(), outcome),
         false => Ok(outcome),
     }
 }
 
 fn say_how_to_go_on(folder: &Path) {
     let folder = quoted(&folder.display().to_string());
-    terminal::tell(&format!(
+    console::tell(&format!(
         "the campaign goes on without this process\n  attach again: testimony campaign --attach \
          {folder}\n  cancel it:    testimony campaign --cancel {folder}"
     ));

@@ -9,13 +9,15 @@ use testimony_lab::LabError;
 use testimony_report::RunOutcome;
 use testimony_systems::scenario::{self, Finding};
 
+use crate::commands::args::ClientArguments;
+use crate::commands::terminal;
 use crate::files::run_folder::RunFolder;
 use crate::running::labs::{self, own_target};
-use crate::running::planning::{info, resolved};
+use crate::running::planning::resolved;
+use crate::running::planning::targets::info;
 use crate::running::{scenario_file, secrets};
-use crate::shell::args::ClientArguments;
+use crate::shell::console;
 use crate::shell::failure::Failure;
-use crate::shell::terminal;
 
 /// A client that lies is a broken harness, not a violation.
 pub(crate) fn run(arguments: &ClientArguments) -> Result<RunOutcome, Failure> {
@@ -36,7 +38,7 @@ pub(crate) fn run(arguments: &ClientArguments) -> Result<RunOutcome, Failure> {
         (Some(client), words) => client.command = words.to_vec(),
         (None, words) => system.client = Some(ClientProgram::new(words.to_vec())),
     }
-    terminal::tell(&match &path {
+    console::tell(&match &path {
         Some(path) => format!(
             "checking the client against the cluster of {}",
             path.display()

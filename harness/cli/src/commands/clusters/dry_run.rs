@@ -2,32 +2,37 @@
 
 use std::net::{Ipv4Addr, SocketAddr};
 
-use testimony_engine::{Cluster, ClusterNode, NodeName, NodeSource, RunSpec, Target, span};
+use testimony_engine::{Cluster, ClusterNode, NodeName, NodeSource, RunSpec, Target, quoted, span};
+use testimony_lab::command_line;
 use testimony_lab::compose::ResolvedFile;
-use testimony_lab::{command_line, quoted};
 use testimony_report::RunOutcome;
 
+use crate::commands::args::RunArguments;
+use crate::commands::terminal;
 use crate::running::labs::{own_target, target_of};
-use crate::running::planning::{
-    find_server, info, overridden, resolved, typed, warn_of_unused_keys,
-};
+use crate::running::planning::targets::{find_server, info};
+use crate::running::planning::{overridden, resolved, warn_of_unused_keys};
 use crate::running::runner::{headline, inputs};
 use crate::running::{scenario_file, secrets};
-use crate::shell::args::RunArguments;
+use crate::shell::chance;
 use crate::shell::failure::Failure;
-use crate::shell::{chance, terminal};
 
 /// Labels and their texts.
 type Lines = Vec<(String, String)>;
 
 pub(crate) fn run(arguments: &RunArguments) -> Result<RunOutcome, Failure> {
     let path = arguments.choice().scenario();
-    let mut draft = scenario_file::over(path.as_deref(), typed(arguments)?)?;
+    let mut draft = scenario_file::over(path.as_deref(), arguments.draft()?)?;
     draft.seed.get_or_insert_with(chance::seed);
     let info = info(&draft)?;
     let plan = resolved(draft.clone(), &info, path.as_deref())?;
-    let mut plan = overridden(plan, &arguments.overrides)?;
+    let plan = overridden(plan, &arguments.overrides)?;
     warn_of_unused_keys(&plan, &draft);
+    describe(plan)
+}
+
+/// Prints a plan's run, without the values of its secrets.
+pub(super) fn describe(mut plan: RunSpec) -> Result<RunOutcome, Failure> {
     find_server(&mut plan)?;
     for name in secrets::settle(&mut plan)?.values().keys() {
         plan.add_secret(name, &format!("${{{name}}}"));

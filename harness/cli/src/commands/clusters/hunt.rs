@@ -1,69 +1,72 @@
-//! `testimony hunt`: searches for bugs that it knows nothing about, for as long as it may.
-//!
-//! The engine draws each run. Here the lab is chosen, the runs are made and summed up, and the
-//! first finding is shrunk.
+//! `testimony hunt`: chooses the lab, hunts, and shrinks the first finding.
 
-mod ground;
-mod runs;
-mod search;
-mod tally;
+mod lab;
 
-use std::ffi::OsString;
 use std::os::unix::process::CommandExt;
 use std::path::PathBuf;
 
 use anyhow::Context;
-use testimony_engine::labs::LabKind;
-use testimony_engine::{RunSpec, quoted};
+use testimony_engine::{LabKind, RunSpec, quoted};
 use testimony_report::RunOutcome;
+use testimony_report::junit::Case;
 
-use crate::campaign::results::Results;
+use super::output::Output;
+use super::{dry_run, namespaces, shrink_run};
 use crate::campaign::sweep::Sweep;
-use crate::commands::clusters::shrink_run::{self, Shrunk};
-use crate::files::run_folder::RunFolder;
-use crate::files::runs::Runs;
-use crate::running::runner::Runner;
-use crate::running::{namespaces, scenario_file};
-use crate::shell::args::{HuntArguments, ShrinkArguments};
+use crate::commands::args::HuntArguments;
+use crate::commands::terminal;
+use crate::running::rendered::Rendered;
+use crate::running::scenario_file;
+use crate::search::hunt::{self, Hunted};
+use crate::search::shrink::{self, ShrinkOptions, Shrunk};
 use crate::shell::failure::Failure;
-use crate::shell::{chance, interrupts, terminal};
-use ground::Ground;
-use search::Hunted;
-use tally::Tally;
-
-/// So many causes get a recording and are shown in full.
-const CAUSES_KEPT: usize = 10;
+use crate::shell::{chance, console, interrupts, program};
+use lab::LabChoice;
 
 /// Hunts, here or in a process of the lab's own, and returns the exit code. `inside` says that this
 /// process is in namespaces of its own already.
 pub(crate) fn run(arguments: &HuntArguments, inside: bool) -> Result<u8, Failure> {
-    let mut ground = Ground::choose(arguments, inside)?;
-    if ground.lab.row().has_addresses && !inside {
+    let mut output = Output::new("hunt", arguments);
+    let choice = LabChoice::of(arguments, inside)?;
+    let mut setup = choice.first()?;
+    if arguments.dry_run {
+        setup.announce();
+        let draft = setup
+            .hunt
+            .draft(setup.first_seed.unwrap_or_else(chance::seed))?;
+        console::progress("a hunt measures the failover first, and its times may then differ");
+        return dry_run::describe(setup.plan(draft)?).map(RunOutcome::exit_code);
+    }
+    if setup.lab.row().has_addresses && !inside {
         return match arguments.lab {
             Some(_) => namespaces::enter(),
-            None => start_again_in(ground.lab),
+            None => start_again_in(setup.lab),
         };
     }
-    ground.announce();
-    let Hunted {
-        sweep,
-        mut results,
-        mut tally,
-    } = search::run(&mut ground)?;
-    if let Some(why) = tally.why_nothing_ran(&results)
-        && let Some(lab) = ground.next_lab()
+    setup.announce();
+    let mut hunted = hunt::run(&mut setup)?;
+    if let Some(why) = hunted.tally.why_nothing_ran(&hunted.results)
+        && let Some(lab) = choice.after(setup.lab)
     {
-        let failed = ground.lab;
-        terminal::tell(&format!(
+        let failed = setup.lab;
+        console::tell(&format!(
             "the system does not run in the {failed} lab, so the hunt moves to the {lab} lab: {why}"
         ));
         return start_again_in(lab);
     }
-    let seconds = results.seconds;
-    let first = keep_findings(&ground, &mut results, &mut tally);
-    // The finding is in a shard's file also if the shard is killed while it shrinks.
-    sweep.save(&mut results);
-    let next = first.map(|first| tell_and_shrink(&ground, &sweep, &mut results, &first));
+    let seconds = hunted.results.seconds;
+    let first = hunted.keep_findings(&setup.options);
+    // The finding is in the files also if the hunt is killed while it shrinks.
+    hunted.sweep.save(&mut hunted.results);
+    first
+        .iter()
+        .for_each(|(seed, run)| output.annotate(*seed, run));
+    output.add(case(&hunted, first.as_ref().map(|it| &it.1)));
+    output.close();
+    let next = first.map(|first| tell_and_shrink(arguments, &mut hunted, &first));
+    let Hunted {
+        mut results, tally, ..
+    } = hunted;
     // How soon a hunt finds a bug does not include the shrinking.
     results.seconds = seconds;
     terminal::verdict(&match (arguments.json, arguments.shard) {
@@ -71,30 +74,45 @@ pub(crate) fn run(arguments: &HuntArguments, inside: bool) -> Result<u8, Failure
         (true, None) => tally.to_json(&results),
         (false, _) => tally.to_text(&results) + &next.unwrap_or_default(),
     });
-    if !ground.names_a_system() {
-        terminal::tell(scenario_file::BUNDLED);
+    if !setup.names_a_system {
+        output.warn(scenario_file::BUNDLED);
     }
     Ok(results.outcome().exit_code())
+}
+
+/// A hunt is one test case, since it passes although a few of its runs have tested nothing.
+fn case(hunted: &Hunted<'_>, finding: Option<&Rendered>) -> Case {
+    let (results, summary) = (&hunted.results, hunted.tally.to_text(&hunted.results));
+    let headline = summary.lines().next().unwrap_or_default();
+    Case {
+        name: format!("hunt of {}", results.subject.system()),
+        seconds: results.seconds,
+        outcome: results.outcome(),
+        message: finding.map_or(headline, |it| &it.case.message).to_owned(),
+        text: finding.map_or("", |it| &it.case.text).to_owned() + &summary,
+        properties: vec![("first seed".to_owned(), hunted.tally.first_seed.to_string())],
+    }
 }
 
 /// Tells the finding before it shrinks it, which may take minutes. Returns the line that names the
 /// next command.
 fn tell_and_shrink(
-    ground: &Ground<'_>,
-    sweep: &Sweep<'_>,
-    results: &mut Results,
-    first: &KeptFinding,
+    arguments: &HuntArguments,
+    hunted: &mut Hunted<'_>,
+    (seed, first): &(u64, Rendered),
 ) -> String {
-    let arguments = ground.arguments;
     match arguments.json {
-        true => terminal::tell(&format!("the finding is recorded in {}", first.folder)),
-        false => terminal::verdict(&format!("{}\n", first.report)),
+        true => console::tell(&format!("the finding is recorded in {}", first.folder)),
+        false => terminal::verdict(&format!("{}\n", first.text)),
     }
-    let Some(Shrunk { folder, text }) = shrink(ground, sweep, &first.folder) else {
+    let Hunted { sweep, results, .. } = hunted;
+    let is_repeatable = LabKind::of(&results.subject.lab).row().repeatable;
+    let shrunk = is_repeatable.then(|| shrink(arguments, sweep, &first.folder));
+    let Some(Shrunk { folder, text }) = shrunk.flatten() else {
         return shrink_run::next_after(&first.folder);
     };
     let folder = folder.display().to_string();
-    results.change_run(first.seed, &|found| found.shrunk = Some(folder.clone()));
+    results.change_run(*seed, &|found| found.shrunk = Some(folder.clone()));
     sweep.save(results);
     if !arguments.json {
         terminal::verdict(&format!("{text}\n"));
@@ -102,101 +120,47 @@ fn tell_and_shrink(
     format!("next: testimony confirm {}\n", quoted(&folder))
 }
 
-/// A plan of the hunt with its first seed, and the scenario. What is wrong with that plan is wrong
-/// with all.
+/// Shrinks a run with the hunt's jobs, and in what is left of its time.
+fn shrink(arguments: &HuntArguments, sweep: &Sweep<'_>, folder: &str) -> Option<Shrunk> {
+    if arguments.no_shrink || interrupts::count() > 0 {
+        return None;
+    }
+    let time_left = sweep.duration.map(|it| sweep.watch.left_of(it));
+    if time_left.is_some_and(|it| it.is_zero()) {
+        console::progress("the time of --for is used up, so the finding is not shrunk");
+        return None;
+    }
+    console::progress(&format!("shrinking {folder}; --no-shrink leaves that out"));
+    let shrunk = shrink::shrink(&ShrinkOptions {
+        time_left,
+        jobs: arguments.jobs,
+        ..ShrinkOptions::of(folder.as_ref(), sweep.out, &arguments.limits)
+    });
+    shrunk.inspect_err(|it| console::tell(&it.to_string())).ok()
+}
+
+/// A plan of the hunt with its first seed, and the scenario. A mistake in that plan is one in all.
 pub(crate) fn sample(arguments: &HuntArguments) -> Result<(RunSpec, Option<PathBuf>), Failure> {
-    let ground = Ground::choose(arguments, false)?;
-    let mut plan = ground.usual.into_plan();
-    plan.seed = ground.first_seed.unwrap_or_else(chance::seed);
-    Ok((plan.try_into()?, ground.scenario))
+    let setup = LabChoice::of(arguments, false)?.first()?;
+    let mut plan = setup.usual.into_plan();
+    plan.seed = setup.first_seed.unwrap_or_else(chance::seed);
+    Ok((plan.try_into()?, setup.scenario))
 }
 
 /// Replaces this process by the same command in another lab. A process that has had threads cannot
 /// enter namespaces.
 fn start_again_in(lab: LabKind) -> Result<u8, Failure> {
-    let mut words: Vec<OsString> = std::env::args_os().skip(1).collect();
+    let mut words = program::words();
     let end_of_options = words.iter().position(|word| word == "--");
     words.insert(
         end_of_options.unwrap_or(words.len()),
         format!("--lab={lab}").into(),
     );
     #[expect(clippy::disallowed_methods, reason = "it is this program")]
-    let error = std::process::Command::new(std::env::current_exe()?)
+    let error = std::process::Command::new(program::path()?)
         .args(words)
         .exec();
     Err(error)
         .context("testimony cannot be started again")
         .map_err(Failure::Broken)
-}
-
-/// The smallest run of a cause.
-struct KeptFinding {
-    seed: u64,
-    folder: String,
-    report: String,
-}
-
-/// Records the smallest run of each cause, and returns that of the first.
-fn keep_findings(
-    ground: &Ground<'_>,
-    results: &mut Results,
-    tally: &mut Tally,
-) -> Option<KeptFinding> {
-    let arguments = ground.arguments;
-    let mut runner = Runner {
-        announces: false,
-        ..Runner::new(Runs::new(&arguments.output_args), &arguments.limits)
-    };
-    let mut causes = results.own().causes.clone();
-    causes.retain(|it| it.outcome == RunOutcome::Violation);
-    let mut first = None;
-    // The first comes last, so that `latest` points to it.
-    for cause in causes.iter().take(CAUSES_KEPT).rev() {
-        let (seed, run) = (cause.smallest.seed, tally.take_smallest_run(cause));
-        first = match run.map(|it| (it.rendered, it.plan)) {
-            Some((Some(rendered), _)) => Some((seed, rendered.folder, rendered.text)),
-            Some((None, Some(plan))) => {
-                let judged = runner.perform(&plan);
-                let judged = judged.inspect_err(|it| terminal::tell(&it.to_string()));
-                let kept = judged.map(|it| (seed, it.folder().display().to_string(), it.text()));
-                kept.ok()
-            }
-            _ => None,
-        };
-        if let Some((_, folder, _)) = &first {
-            results.change_run(seed, &|found| found.folder.clone_from(folder));
-        }
-    }
-    let (seed, folder, report) = first?;
-    if let Ok(recorded) = RunFolder::open(folder.as_ref()) {
-        recorded.point_latest_here(&arguments.output_args.out);
-    }
-    Some(KeptFinding {
-        seed,
-        folder,
-        report,
-    })
-}
-
-/// Shrinks a run of a repeatable lab, with the hunt's jobs and in what is left of its time.
-fn shrink(ground: &Ground<'_>, sweep: &Sweep<'_>, folder: &str) -> Option<Shrunk> {
-    if ground.arguments.no_shrink || !ground.lab.row().repeatable || interrupts::count() > 0 {
-        return None;
-    }
-    let time_left = sweep.duration.map(|it| sweep.watch.left_of(it));
-    if time_left.is_some_and(|it| it.is_zero()) {
-        terminal::progress("the time of --for is used up, so the finding is not shrunk");
-        return None;
-    }
-    terminal::progress(&format!("shrinking {folder}; --no-shrink leaves that out"));
-    let arguments = ground.arguments;
-    let shrinking = ShrinkArguments {
-        time_left,
-        jobs: arguments.jobs,
-        ..ShrinkArguments::of(folder.as_ref(), sweep.out, &arguments.limits)
-    };
-    let shrunk = shrink_run::shrink(&shrinking);
-    shrunk
-        .inspect_err(|it| terminal::tell(&it.to_string()))
-        .ok()
 }

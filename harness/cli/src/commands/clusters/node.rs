@@ -10,7 +10,7 @@ use testimony_node::{NodeOptions, PeerAddress, serve_bundled};
 use testimony_report::RunOutcome;
 use testimony_systems::{TargetOptions, target};
 
-use crate::shell::args::NodeArguments;
+use crate::commands::args::NodeArguments;
 use crate::shell::failure::Failure;
 
 /// Serves until SIGTERM.

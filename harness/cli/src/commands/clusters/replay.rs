@@ -4,13 +4,13 @@
 use testimony_engine::{Draft, LabKind, RunSpec};
 use testimony_report::{RunOutcome, counted};
 
+use crate::commands::args::ReplayArguments;
+use crate::commands::terminal;
 use crate::files::run_folder::RunFolder;
 use crate::files::runs::Runs;
 use crate::running::runner::Runner;
 use crate::running::{planning, scenario_file};
-use crate::shell::args::ReplayArguments;
 use crate::shell::failure::Failure;
-use crate::shell::terminal;
 
 /// Repeats a run until a violation, or as often as asked, and says how many were red.
 pub(crate) fn run(arguments: &ReplayArguments) -> Result<RunOutcome, Failure> {
@@ -24,7 +24,7 @@ pub(crate) fn run(arguments: &ReplayArguments) -> Result<RunOutcome, Failure> {
     let tries = tries.unwrap_or(0..arguments.until_violation.into());
     let mut runner = Runner {
         require_recovery: arguments.require_recovery,
-        ..Runner::new(Runs::new(&arguments.output_args), &arguments.limits)
+        ..Runner::new(Runs::new(&arguments.storage), &arguments.limits)
     };
     let mut outcome = RunOutcome::Pass;
     let (mut runs, mut red) = (0, 0);
@@ -64,6 +64,6 @@ fn for_the_virtual_lab(earlier: &RunFolder) -> Result<RunSpec, Failure> {
             ..Draft::default()
         },
     )?;
-    let info = planning::info(&draft)?;
+    let info = planning::targets::info(&draft)?;
     planning::resolved(draft, &info, Some(&path))
 }

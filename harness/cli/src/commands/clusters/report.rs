@@ -2,12 +2,12 @@
 
 use testimony_report::RunOutcome;
 
+use crate::commands::args::ReportArguments;
+use crate::commands::terminal;
 use crate::files::browser;
 use crate::files::run_folder::RunFolder;
 use crate::judge::judged_run::JudgedRun;
-use crate::shell::args::ReportArguments;
 use crate::shell::failure::Failure;
-use crate::shell::terminal;
 
 /// Judges the recording again and writes everything that follows from it.
 pub(crate) fn run(arguments: &ReportArguments) -> Result<RunOutcome, Failure> {

@@ -7,6 +7,7 @@ use std::time::Duration;
 use anyhow::anyhow;
 use testimony_engine::{Draft, FaultKind, Plan, RunSpec};
 use testimony_report::{RunOutcome, counted};
+use testimony_sim::Simulator;
 
 use crate::campaign::regressions::Regressions;
 use crate::campaign::results::Results;
@@ -15,17 +16,19 @@ use crate::campaign::schedule::{RunId, Seeds};
 use crate::campaign::subject::{Method, Subject};
 use crate::campaign::sweep::{Perform, Place, Sweep, Swept};
 use crate::campaign::workers::{self, Workers};
+use crate::commands::args::RunArguments;
+use crate::commands::clusters::output::Output;
 use crate::commands::clusters::shrink_run;
+use crate::commands::terminal;
 use crate::files::run_folder::RunFolder;
 use crate::files::runs::Runs;
-use crate::running::output::Output;
-use crate::running::planning::{info, overridden, resolved, typed, warn_of_unused_keys};
+use crate::running::planning::targets::info;
+use crate::running::planning::{overridden, resolved, warn_of_unused_keys};
 use crate::running::runner::Runner;
 use crate::running::scenario_file;
-use crate::shell::args::RunArguments;
 use crate::shell::failure::Failure;
 use crate::shell::stopwatch::Stopwatch;
-use crate::shell::{chance, terminal};
+use crate::shell::{chance, console};
 
 /// Said after a single pass.
 const ONE_SEED: &str =
@@ -36,18 +39,24 @@ const TIME_SAMPLED: Duration = Duration::from_secs(60);
 
 /// One run, or one for each seed and interleaving.
 pub(crate) fn run(arguments: &RunArguments) -> Result<RunOutcome, Failure> {
-    let mut output = Output::new(arguments);
+    let mut output = Output::new("run", arguments);
     let scenario = arguments.choice().scenario();
-    let draft = scenario_file::over(scenario.as_deref(), typed(arguments)?);
+    let draft = scenario_file::over(scenario.as_deref(), arguments.draft()?);
     let is_named = draft.as_ref().map_or(true, scenario_file::names_a_system);
     if !is_named {
-        terminal::tell(scenario_file::BUNDLED);
+        console::tell(scenario_file::BUNDLED);
     }
     arguments.choice().remark();
+    let is_plan = scenario.as_deref().is_some_and(scenario_file::is_plan);
+    if arguments.limits.time_limit.is_some() && arguments.time.is_none() && !is_plan {
+        console::tell(
+            "warning: --time-limit limits the checker; --time sets how long the run lasts",
+        );
+    }
     let outcome = sweep(arguments, &draft?, scenario.as_deref(), &mut output)?;
     if outcome == RunOutcome::Pass && arguments.seeds.is_none() && arguments.interleavings.is_none()
     {
-        terminal::progress(ONE_SEED);
+        console::progress(ONE_SEED);
     }
     if !is_named {
         output.warn(scenario_file::BUNDLED);
@@ -58,7 +67,7 @@ pub(crate) fn run(arguments: &RunArguments) -> Result<RunOutcome, Failure> {
 /// One of the command's plans. What is wrong with it is wrong with all.
 pub(crate) fn sample(arguments: &RunArguments) -> Result<RunSpec, Failure> {
     let scenario = arguments.choice().scenario();
-    let draft = scenario_file::over(scenario.as_deref(), typed(arguments)?)?;
+    let draft = scenario_file::over(scenario.as_deref(), arguments.draft()?)?;
     plan(arguments, &draft, scenario.as_deref(), RunId::default())
 }
 
@@ -69,7 +78,7 @@ pub(crate) fn sweep(
     scenario: Option<&Path>,
     output: &mut Output,
 ) -> Result<RunOutcome, Failure> {
-    let (seeds, out) = (seeds(arguments, draft), &arguments.output_args.out);
+    let (seeds, out) = (seeds(arguments, draft), &arguments.storage.out);
     let first = RunId {
         seed: seeds.first,
         interleaving: None,
@@ -95,7 +104,7 @@ pub(crate) fn sweep(
     let runner = Runner {
         to_the_end: arguments.to_the_end,
         require_recovery: arguments.require_recovery,
-        ..Runner::new(Runs::new(&arguments.output_args), &arguments.limits)
+        ..Runner::new(Runs::new(&arguments.storage), &arguments.limits)
     };
     let earlier = scenario.and_then(|path| RunFolder::open(path.parent()?).ok());
     if let Some(red) = regression(arguments, &usual, scenario)? {
@@ -166,7 +175,7 @@ fn tell_untried(draft: &Draft, usual: &RunSpec, tried: &BTreeSet<FaultKind>) {
     let kinds = BTreeSet::from_iter(drawn.flat_map(|it| it.injections).map(|it| it.kind));
     let untried = Vec::from_iter(kinds.difference(tried).map(|it| it.name())).join(", ");
     if !untried.is_empty() {
-        terminal::tell(&format!(
+        console::tell(&format!(
             "warning: these seeds never tried {untried}; more --seeds or a longer --time would"
         ));
     }
@@ -184,8 +193,9 @@ fn regression(
         jobs: arguments.jobs,
         shard: arguments.shard,
         time_limit: None,
+        simulator: Simulator::BUNDLED,
         limits: &arguments.limits,
-        out: &arguments.output_args.out,
+        out: &arguments.storage.out,
     };
     match arguments.no_regressions || scenario.is_some_and(scenario_file::is_plan) {
         true => Ok(None),
@@ -232,7 +242,7 @@ fn conclude(
         terminal::verdict(&shrink_run::next_after(&red.smallest.folder));
     }
     match swept.failure {
-        Some(failure) => terminal::unless_violation(failure, results.outcome()),
+        Some(failure) => console::unless_violation(failure, results.outcome()),
         None => Ok(results.outcome()),
     }
 }

@@ -10,6 +10,7 @@ use std::time::Duration;
 use anyhow::anyhow;
 use testimony_engine::{Draft, LabKind, RunSpec, TargetInfo};
 use testimony_report::RunOutcome;
+use testimony_sim::Simulator;
 use testimony_systems::targets;
 
 use crate::campaign::results::Results;
@@ -17,13 +18,14 @@ use crate::campaign::run_result::RunResult;
 use crate::campaign::schedule::{RunId, Seeds};
 use crate::campaign::subject::{Method, Subject};
 use crate::campaign::sweep::{Place, Sweep};
+use crate::commands::args::SimulateArguments;
+use crate::commands::terminal;
 use crate::files::runs::Runs;
 use crate::running::runner::Runner;
 use crate::running::{planning, scenario_file};
-use crate::shell::args::SimulateArguments;
 use crate::shell::failure::Failure;
 use crate::shell::stopwatch::Stopwatch;
-use crate::shell::{interrupts, limits, terminal};
+use crate::shell::{console, interrupts, limits};
 
 /// Runs the seeds.
 pub(crate) fn run(arguments: &SimulateArguments) -> Result<RunOutcome, Failure> {
@@ -31,9 +33,9 @@ pub(crate) fn run(arguments: &SimulateArguments) -> Result<RunOutcome, Failure> 
     let draft = draft(arguments)?;
     let is_named = scenario_file::names_a_system(&draft);
     if !is_named {
-        terminal::tell(scenario_file::BUNDLED);
+        console::tell(scenario_file::BUNDLED);
     }
-    let info = simulated(&planning::target_name(&draft))?;
+    let info = simulated(&planning::targets::target_name(&draft))?;
     let scenario = arguments.choice().scenario();
     let plan = |seed| plan(&draft, &info, seed, scenario.as_deref());
     // What is wrong with the plan is wrong with that of every seed: say it once, before the start.
@@ -50,7 +52,9 @@ pub(crate) fn run(arguments: &SimulateArguments) -> Result<RunOutcome, Failure> 
     let mut results = Results::new(subject(arguments, &draft), &sweep.seeds);
     let make = |id: RunId| {
         Ok(match plan(id.seed) {
-            Ok(plan) => RunResult::simulated(id, plan, &arguments.limits, false),
+            Ok(plan) => {
+                RunResult::simulated(Simulator::BUNDLED, id, plan, &arguments.limits, false)
+            }
             Err(failure) => RunResult::lost(id, failure.to_string()),
         })
     };
@@ -61,24 +65,24 @@ pub(crate) fn run(arguments: &SimulateArguments) -> Result<RunOutcome, Failure> 
             // A campaign may take hours, and be killed: what it has found by then is known.
             Some(found) if run.outcome == RunOutcome::Violation => {
                 if arguments.keep_going {
-                    terminal::tell(&found.to_string());
+                    console::tell(&found.to_string());
                 }
             }
             _ => others.extend(arguments.out.as_ref().map(|_| run.id.seed)),
         }
         true
     });
-    terminal::survive(keep(arguments, sweep.out, &plan, &others, &mut results));
+    console::survive(keep(arguments, sweep.out, &plan, &others, &mut results));
     sweep.save(&mut results);
     terminal::verdict(&match arguments.json {
         true => results.to_json(),
         false => results.to_list(),
     });
     if swept.is_interrupted {
-        results.missing().iter().for_each(|it| terminal::tell(it));
+        results.missing().iter().for_each(|it| console::tell(it));
     }
     if !is_named {
-        terminal::tell(scenario_file::BUNDLED);
+        console::tell(scenario_file::BUNDLED);
     }
     Ok(results.outcome())
 }
@@ -86,7 +90,7 @@ pub(crate) fn run(arguments: &SimulateArguments) -> Result<RunOutcome, Failure> 
 /// One of the command's plans. What is wrong with it is wrong with all.
 pub(crate) fn sample(arguments: &SimulateArguments) -> Result<RunSpec, Failure> {
     let draft = draft(arguments)?;
-    let info = simulated(&planning::target_name(&draft))?;
+    let info = simulated(&planning::targets::target_name(&draft))?;
     plan(&draft, &info, 0, arguments.choice().scenario().as_deref())
 }
 
@@ -127,7 +131,7 @@ fn subject(arguments: &SimulateArguments, draft: &Draft) -> Subject {
     let target = draft.target.clone();
     Subject {
         method: Method::Simulate,
-        target: target.unwrap_or_else(|| planning::target_name(draft)),
+        target: target.unwrap_or_else(|| planning::targets::target_name(draft)),
         bug: draft.bug.clone(),
         lab: LabKind::Sim.to_string(),
         with: typed_words(arguments),

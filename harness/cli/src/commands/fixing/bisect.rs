@@ -11,12 +11,13 @@ use testimony_report::RunOutcome;
 
 use super::red_run::RedRun;
 use crate::campaign::repetition::{Goal, Repetition};
+use crate::commands::args::BisectArguments;
+use crate::commands::terminal;
 use crate::judge::rate::Rate;
 use crate::running::planning;
-use crate::shell::args::BisectArguments;
+use crate::shell::console;
 use crate::shell::failure::Failure;
 use crate::shell::interrupts::{self, Second};
-use crate::shell::terminal;
 use work_tree::WorkTree;
 
 /// What a commit turned out to be.
@@ -50,7 +51,7 @@ pub(crate) fn run(arguments: &BisectArguments) -> Result<RunOutcome, Failure> {
         arguments,
     };
     let passes = rate.passes_needed().unwrap_or_default();
-    terminal::progress(&format!(
+    console::progress(&format!(
         "the rate is {rate}, so a good commit needs {passes} passes"
     ));
     bisection.check_ends()?;
@@ -128,7 +129,7 @@ impl Bisection<'_> {
     fn judge(&self, commit: &str) -> Result<CommitVerdict, Failure> {
         self.tree.check_out(commit).map_err(Failure::Broken)?;
         let commit = self.tree.describe(commit);
-        terminal::progress(&format!("testing {commit}"));
+        console::progress(&format!("testing {commit}"));
         let (verdict, counts) = match self.tree.build(&self.arguments.build) {
             Ok(()) => self.test()?,
             Err(error) => {
@@ -139,7 +140,7 @@ impl Bisection<'_> {
         if interrupts::count() > 0 {
             return Err(Failure::Broken(anyhow!("interrupted")));
         }
-        terminal::tell(&match &verdict {
+        console::tell(&match &verdict {
             CommitVerdict::Good => format!("good     {commit}: {counts}"),
             CommitVerdict::Bad => format!("bad      {commit}: {counts}"),
             CommitVerdict::Skipped(why) => format!("skipped  {commit}: {}", why.trim_end()),

@@ -7,10 +7,11 @@ use testimony_report::{RunOutcome, counted};
 use super::red_run::RedRun;
 use crate::campaign::regressions;
 use crate::campaign::repetition::{Goal, Repetition};
+use crate::commands::args::ConfirmArguments;
+use crate::commands::terminal;
 use crate::running::planning;
-use crate::shell::args::ConfirmArguments;
+use crate::shell::console;
 use crate::shell::failure::Failure;
-use crate::shell::terminal;
 
 /// How long a rate is measured unless another time is typed.
 const USUAL_DURATION: Duration = Duration::from_secs(600);
@@ -31,7 +32,7 @@ fn measure(mut red: RedRun, arguments: &ConfirmArguments) -> Result<RunOutcome, 
         duration: arguments.duration.or(Some(USUAL_DURATION)),
         ..red.repetition(&plan, &arguments.repeating)
     };
-    terminal::progress(&format!("measuring the rate of: {}", red.what));
+    console::progress(&format!("measuring the rate of: {}", red.what));
     let repeated = repetition.until(Goal::Rate(red.measured(&plan).rate))?;
     red.store(&plan, repeated.rate, repeated.made)?;
     let (rate, mut remarks) = (repeated.rate, repeated.remarks());
@@ -70,7 +71,7 @@ fn test_fix(red: &RedRun, arguments: &ConfirmArguments) -> Result<RunOutcome, Fa
     let plan = planning::overridden(red.plan.clone(), &arguments.repeating.overrides)?;
     let was = red.rate_to_beat(&plan)?;
     let passes = was.passes_needed().unwrap_or_default();
-    terminal::progress(&format!(
+    console::progress(&format!(
         "was {was}, so a fix needs {passes} passes in a row"
     ));
     let repetition = Repetition {

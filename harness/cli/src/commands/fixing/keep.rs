@@ -7,11 +7,12 @@ use testimony_report::{RunOutcome, counted};
 
 use super::red_run::RedRun;
 use crate::campaign::regressions;
-use crate::commands::clusters::shrink_run;
+use crate::commands::args::KeepArguments;
+use crate::commands::terminal;
 use crate::files::disk::write_to;
-use crate::shell::args::{KeepArguments, ShrinkArguments};
+use crate::search::shrink::{self, ShrinkOptions};
+use crate::shell::console;
 use crate::shell::failure::Failure;
-use crate::shell::terminal;
 
 /// How often a plan is run whose rate is unknown, and at most in real time.
 const FEW_RUNS: u64 = 5;
@@ -53,10 +54,10 @@ fn smallest(red: RedRun, arguments: &KeepArguments) -> Result<RedRun, Failure> {
     }
     let shrink = || {
         let path = red.folder.path();
-        terminal::progress(&format!("shrinking {}", path.display()));
-        let shrinking = ShrinkArguments::of(path, &arguments.out, &arguments.limits);
-        let shrunk = shrink_run::shrink(&shrinking);
-        let warn = |it: &Failure| terminal::tell(&format!("{it}\nthe plan is kept as it is"));
+        console::progress(&format!("shrinking {}", path.display()));
+        let shrinking = ShrinkOptions::of(path, &arguments.out, &arguments.limits);
+        let shrunk = shrink::shrink(&shrinking);
+        let warn = |it: &Failure| console::tell(&format!("{it}\nthe plan is kept as it is"));
         Some(shrunk.inspect_err(warn).ok()?.folder)
     };
     let is_quick = red.plan.lab_kind().row().repeatable;

@@ -7,12 +7,12 @@ use flate2::write::GzEncoder;
 use indicatif::DecimalBytes;
 use testimony_report::{RunOutcome, counted};
 
+use crate::commands::args::PackArguments;
+use crate::commands::terminal;
 use crate::files::disk::write_to;
 use crate::files::pack::{self, Contents};
 use crate::files::run_folder::RunFolder;
-use crate::shell::args::PackArguments;
 use crate::shell::failure::Failure;
-use crate::shell::terminal;
 
 pub(crate) fn run(arguments: &PackArguments) -> Result<RunOutcome, Failure> {
     let run = RunFolder::open(&arguments.run)?.path().canonicalize()?;

@@ -5,15 +5,17 @@ use std::path::Path;
 use anyhow::anyhow;
 use testimony_engine::RunSpec;
 use testimony_report::RunOutcome;
+use testimony_sim::Simulator;
 
 use super::rates::{Measured, Rates, Settings};
 use crate::campaign::repetition::Repetition;
 use crate::campaign::workers::GRACE;
+use crate::commands::args::Repeating;
 use crate::files::run_folder::RunFolder;
 use crate::judge::judged_run::JudgedRun;
 use crate::judge::rate::Rate;
-use crate::shell::args::{Limits, Repeating};
 use crate::shell::failure::Failure;
+use crate::shell::limits::Limits;
 
 /// A run with a finding.
 pub(super) struct RedRun {
@@ -100,6 +102,7 @@ impl RedRun {
             duration: None,
             grace: GRACE,
             limits: &how.limits,
+            simulator: Simulator::BUNDLED,
             out: &how.out,
         }
     }

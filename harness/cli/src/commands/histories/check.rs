@@ -10,7 +10,9 @@ use testimony_history::intake::read_account;
 use testimony_report::junit::Case;
 use testimony_report::{Report, RunOutcome, junit};
 
+use crate::commands::args::CheckArguments;
 use crate::commands::histories::elle;
+use crate::commands::terminal;
 use crate::files::browser;
 use crate::files::disk::write_to;
 use crate::files::history_file::{self, HistoryFile, history_in};
@@ -22,9 +24,8 @@ use crate::files::source::Source;
 use crate::judge::ambiguity;
 use crate::judge::checked::Checked;
 use crate::judge::judged_run::JudgedRun;
-use crate::shell::args::CheckArguments;
+use crate::shell::console;
 use crate::shell::failure::Failure;
-use crate::shell::terminal;
 
 /// Judges every file; the worst outcome counts. One that cannot be read takes nothing from what is
 /// said of the others, and hides no violation.
@@ -49,12 +50,12 @@ pub(crate) fn run(arguments: &CheckArguments) -> Result<RunOutcome, Failure> {
                 answers.judge_the_run(path, checked);
             }
             Err(failure) if unread.is_none() => unread = Some(failure),
-            Err(failure) => terminal::tell(&failure.to_string()),
+            Err(failure) => console::tell(&failure.to_string()),
         }
     }
     let outcome = answers.close(arguments);
     unread.map_or(Ok(outcome), |failure| {
-        terminal::unless_violation(failure, outcome)
+        console::unless_violation(failure, outcome)
     })
 }
 
@@ -140,12 +141,12 @@ impl Answers {
             (true, false) => self.objects.push(report.to_json()),
             (false, true) => {
                 if case.outcome != RunOutcome::Pass {
-                    terminal::progress(&case.text);
+                    console::progress(&case.text);
                 }
                 let validity = elle::validity(case.outcome);
                 terminal::verdict(&format!("{}\t{validity}\n", case.name));
             }
-            (false, false) => terminal::verdict(&report.to_text(terminal::layout())),
+            (false, false) => terminal::verdict(&report.to_text(console::installed().layout())),
         }
         self.add(case);
         leave_evidence(checked, &report, arguments);
@@ -179,7 +180,7 @@ impl Answers {
         self.count(outcome);
         if outcome != RunOutcome::Pass {
             let path = path.display();
-            terminal::tell(&format!(
+            console::tell(&format!(
                 "{path}: its history passes, but the run does not: {why} To see why: testimony \
                  explain {path}"
             ));
@@ -192,7 +193,7 @@ impl Answers {
             terminal::verdict(&one_or_all(&self.objects));
         }
         if let Some(path) = &arguments.junit {
-            terminal::survive(write_to(path, |out| {
+            console::survive(write_to(path, |out| {
                 junit::write("testimony check", &self.cases, out)
             }));
         }
@@ -208,14 +209,14 @@ fn leave_evidence(checked: &Checked, report: &Report<'_>, arguments: &CheckArgum
         } else {
             folder.clone()
         };
-        if terminal::survive(write_folder(checked, report, &folder)) {
-            terminal::progress(&format!("  evidence   {}", folder.display()));
+        if console::survive(write_folder(checked, report, &folder)) {
+            console::progress(&format!("  evidence   {}", folder.display()));
         }
     }
     if let Some(path) = &arguments.html {
         let (path, page) = (numbered(path, checked, many), report.to_html());
-        if terminal::survive(write_to(&path, |out| out.write_all(page.as_bytes()))) {
-            terminal::progress(&format!("  report     {}", path.display()));
+        if console::survive(write_to(&path, |out| out.write_all(page.as_bytes()))) {
+            console::progress(&format!("  report     {}", path.display()));
             if arguments.open {
                 browser::open(&path);
             }

@@ -7,14 +7,17 @@ use anyhow::anyhow;
 use testimony_history::{Format, Recording, write, write_csv};
 use testimony_report::{RunOutcome, counted};
 
+use crate::commands::args::ConvertArguments;
+use crate::commands::terminal;
 use crate::files::compression;
 use crate::files::disk::write_to;
 use crate::files::history_file::Unpaired;
+use crate::files::reading::options::Reading;
 use crate::files::reading::{format_named, initial};
 use crate::judge::ambiguity::converted;
-use crate::shell::args::{ConvertArguments, Limits, Reading};
+use crate::shell::console;
 use crate::shell::failure::Failure;
-use crate::shell::terminal;
+use crate::shell::limits::Limits;
 
 /// What is written.
 #[derive(Clone, Copy)]
@@ -34,14 +37,14 @@ pub(crate) fn run(arguments: &ConvertArguments) -> Result<RunOutcome, Failure> {
     let doubts = converted::keep(&mut original, &reading, &Limits::for_doubts());
     let (name, mut recording) = (original.name, original.recording);
     for warning in &recording.warnings {
-        terminal::tell(&format!("warning: {name}: {warning}"));
+        console::tell(&format!("warning: {name}: {warning}"));
     }
     for doubt in doubts {
         let fate = match output {
             ConvertOutput::History(_) => "Until then, the converted history is undecided too",
             ConvertOutput::Csv => "A table cannot keep this doubt, so check the original",
         };
-        terminal::tell(&format!("warning: {name}: {doubt}. {fate}"));
+        console::tell(&format!("warning: {name}: {doubt}. {fate}"));
     }
     complete_header(&mut recording, &reading)?;
     if arguments.output.as_os_str() == "-" {
@@ -55,7 +58,7 @@ pub(crate) fn run(arguments: &ConvertArguments) -> Result<RunOutcome, Failure> {
             }
         })?;
         let events = counted(recording.events.len() as u64, "event");
-        terminal::tell(&format!("{}: {events}", arguments.output.display()));
+        console::tell(&format!("{}: {events}", arguments.output.display()));
     }
     Ok(RunOutcome::Pass)
 }

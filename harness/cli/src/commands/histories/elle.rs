@@ -4,8 +4,8 @@ use serde::Serialize;
 use serde_json::Value as Json;
 use testimony_report::{Report, RunOutcome};
 
-use crate::shell::args::{CheckArguments, ElleOutput};
-use crate::shell::terminal;
+use crate::commands::args::{CheckArguments, ElleOutput};
+use crate::shell::console;
 
 /// The same arguments, with what elle-cli's options say in our own.
 pub(super) fn translated(arguments: &CheckArguments) -> CheckArguments {
@@ -27,7 +27,7 @@ pub(super) fn translated(arguments: &CheckArguments) -> CheckArguments {
     ours.json |= elle.output == Some(ElleOutput::Json);
     if ours.reading.is_elle_cli && !ours.json {
         // elle-cli prints JSON when it is verbose; scripts rely on our line of text instead.
-        terminal::detail("note: unlike in elle-cli, --verbose prints no JSON; give --output json");
+        console::detail("note: unlike in elle-cli, --verbose prints no JSON; give --output json");
     }
     ours
 }

@@ -5,12 +5,14 @@ use testimony_checker::{ShrinkLog, Verdict};
 use testimony_report::order::Order;
 use testimony_report::{Report, RunOutcome, json, text};
 
+use crate::commands::args::ExplainArguments;
+use crate::commands::terminal;
 use crate::files::run_folder::RunFolder;
 use crate::judge::checked::Checked;
 use crate::judge::judged_run::JudgedRun;
-use crate::shell::args::{ExplainArguments, Limits};
+use crate::shell::console;
 use crate::shell::failure::Failure;
-use crate::shell::terminal;
+use crate::shell::limits::Limits;
 
 /// Says what is wrong with a history, with the faults around it; or, if nothing is, in which order
 /// it can have happened.
@@ -37,7 +39,7 @@ pub(crate) fn run(arguments: &ExplainArguments) -> Result<RunOutcome, Failure> {
         let checked = Checked::load(input, reading, key, &limits)?;
         let report = checked.report();
         let object = to_json(&report, &checked, arguments);
-        let answer = object.unwrap_or_else(|| report.to_text(terminal::layout()));
+        let answer = object.unwrap_or_else(|| report.to_text(console::installed().layout()));
         (answer, report.outcome(), checked)
     };
     let more = match arguments.json {
@@ -87,7 +89,7 @@ fn order(Checked { file, judged, .. }: &mut Checked) -> Option<String> {
         return None;
     };
     if let Some((levels, database)) = judged.detail.levels.as_ref().zip(file.database.as_ref()) {
-        return Some(terminal::layout().commits(
+        return Some(console::installed().layout().commits(
             witness,
             levels.witnessed?,
             &database.transactions,
@@ -96,5 +98,9 @@ fn order(Checked { file, judged, .. }: &mut Checked) -> Option<String> {
     let order = file.has_order(witness);
     let order = order.then(|| Order::of(witness, &file.history, file.initial.as_ref()))?;
     file.recall(order.operations());
-    Some(terminal::layout().order(&order, &file.recording.events))
+    Some(
+        console::installed()
+            .layout()
+            .order(&order, &file.recording.events),
+    )
 }

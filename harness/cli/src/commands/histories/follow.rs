@@ -12,8 +12,10 @@ use testimony_history::Model;
 use testimony_report::junit::Case;
 use testimony_report::{MANY, RunOutcome, completes_too_few, verdict_name};
 
+use crate::commands::args::CheckArguments;
 use crate::commands::histories::check::Answers;
 use crate::commands::histories::elle;
+use crate::commands::terminal;
 use crate::files::history_file::{HistoryFile, history_in, misspelt};
 use crate::files::piped::Piped;
 use crate::files::reading::{ReadSettings, format_named};
@@ -22,9 +24,8 @@ use crate::files::tail::Tail;
 use crate::judge::ambiguity::converted;
 use crate::judge::checked::Checked;
 use crate::judge::live::{Live, LiveEnd, described, key_of, not_followed};
-use crate::shell::args::CheckArguments;
+use crate::shell::console;
 use crate::shell::failure::Failure;
-use crate::shell::terminal;
 
 /// How often a file is looked at.
 const POLL: Duration = Duration::from_millis(50);
@@ -62,7 +63,7 @@ pub(crate) fn run(arguments: &CheckArguments) -> Result<RunOutcome, Failure> {
             answers.take(&followed.check_fully(source, why, arguments)?, arguments);
         }
         Some(None) if wants_files => {
-            terminal::tell("without a copy of standard input, no report or evidence is written");
+            console::tell("without a copy of standard input, no report or evidence is written");
             answers.add(followed.answer(arguments));
         }
         _ => answers.add(followed.answer(arguments)),
@@ -205,7 +206,7 @@ impl Followed {
             StreamVerdict::Illegal(violation) => Some(described(violation)),
             StreamVerdict::Linearizable | StreamVerdict::Undecided(_) => None,
         };
-        terminal::tell(&format!(
+        console::tell(&format!(
             "{}: {}",
             self.name,
             found.as_deref().unwrap_or(why)

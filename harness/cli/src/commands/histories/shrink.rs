@@ -5,12 +5,13 @@ use std::io::Write;
 use testimony_report::text::Layout;
 use testimony_report::{RunOutcome, counted};
 
+use crate::commands::args::ShrinkArguments;
 use crate::commands::clusters::shrink_run;
+use crate::commands::terminal;
 use crate::files::disk::write_to;
 use crate::judge::checked::Checked;
-use crate::shell::args::ShrinkArguments;
+use crate::shell::console;
 use crate::shell::failure::Failure;
-use crate::shell::terminal;
 
 /// Makes the plan of a run smaller where it can. Of anything else, and where a file is named,
 /// writes the counterexample; a history that is not illegal has none.
@@ -26,7 +27,7 @@ pub(crate) fn run(arguments: &ShrinkArguments) -> Result<RunOutcome, Failure> {
     )?;
     let report = checked.report();
     let Some(found) = report.counterexample() else {
-        terminal::tell(&report.to_text(Layout::new(false)));
+        console::tell(&report.to_text(Layout::new(false)));
         return Ok(report.outcome());
     };
     let write = |out: &mut dyn Write| report.write_counterexample(out);
@@ -36,10 +37,10 @@ pub(crate) fn run(arguments: &ShrinkArguments) -> Result<RunOutcome, Failure> {
     };
     let operations = found.operations.operations().len();
     let from = counted(found.original_operations as u64, "operation");
-    terminal::tell(&format!(
+    console::tell(&format!(
         "{operations} of {from}: {}",
         found.explanation.headline
     ));
-    terminal::survive(written);
+    console::survive(written);
     Ok(report.outcome())
 }

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use testimony_history::{Header, Value};
 
-use crate::shell::args::Reading;
+use crate::files::reading::options::Reading;
 
 const KNOWN: [&str; 13] = [
     "model",

@@ -6,8 +6,8 @@ use testimony_history::compact::Action;
 use testimony_history::{Header, Model, ModelFrom, Promise, Property};
 
 use super::HistoryFile;
+use crate::files::reading::options::Reading;
 use crate::files::reading::{Beginning, promising_model};
-use crate::shell::args::Reading;
 use crate::shell::failure::Failure;
 
 impl Reading {

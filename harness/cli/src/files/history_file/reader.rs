@@ -10,9 +10,9 @@ use testimony_history::{
 };
 
 use super::{hints, misspelt};
+use crate::files::reading::options::Reading;
 use crate::files::reading::{ReadSettings, promising_model};
 use crate::files::source::Source;
-use crate::shell::args::Reading;
 use crate::shell::failure::Failure;
 use crate::shell::{limits, memory};
 

@@ -9,9 +9,9 @@ use testimony_history::{
 
 use super::HistoryFile;
 use crate::files::reading::Beginning;
-use crate::shell::args::Reading;
+use crate::files::reading::options::Reading;
+use crate::shell::console;
 use crate::shell::failure::Failure;
-use crate::shell::terminal;
 
 /// A history of the model `txn`.
 pub(crate) struct Database {
@@ -119,7 +119,7 @@ impl Reading {
         let is_awdit = header.get("source") == Some(&Value::str("awdit"));
         let level = |word: &String| match word.as_str() {
             "read-committed" if is_awdit => {
-                terminal::tell(
+                console::tell(
                     "note: in AWDIT's format read-committed is AWDIT's level, which is called \
                      monotonic-read-committed here; Adya's is --level pl-2",
                 );

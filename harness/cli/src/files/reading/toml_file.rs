@@ -3,11 +3,10 @@
 use std::fmt::Write;
 
 use anyhow::{Context, anyhow};
-use clap::ValueEnum;
 use testimony_history::account::{Account, Doubt, DraftReading};
 use testimony_history::{Entry, Model, Value, Warning};
 
-use crate::shell::args::{FailedCas, Reading, YesOrNo};
+use crate::files::reading::options::{FailedCas, Reading, YesOrNo};
 use crate::shell::failure::Failure;
 
 impl Reading {
@@ -57,8 +56,12 @@ impl Reading {
             }
             "as-text" => self.as_text |= truth?,
             "failed-cas" => {
-                let meaning = FailedCas::from_str(word?, true);
-                let meaning = meaning.map_err(|_| wrong("detect, silent or mismatch"))?;
+                let meaning = match word?.to_lowercase().as_str() {
+                    "detect" => FailedCas::Detect,
+                    "silent" => FailedCas::Silent,
+                    "mismatch" => FailedCas::Mismatch,
+                    _ => return Err(wrong("detect, silent or mismatch")),
+                };
                 if let FailedCas::Detect = self.failed_cas {
                     self.failed_cas = meaning;
                 }

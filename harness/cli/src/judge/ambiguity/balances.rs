@@ -9,8 +9,8 @@ use testimony_history::{
 
 use super::is_linearizable;
 use crate::files::history_file::HistoryFile;
-use crate::shell::args::Limits;
 use crate::shell::failure::Failure;
+use crate::shell::limits::Limits;
 
 /// Whether additions were answered with numbers.
 pub(super) fn are_told(file: &HistoryFile) -> bool {

@@ -4,7 +4,7 @@ use testimony_checker::examination::{Answer, Examination};
 
 use super::is_linearizable;
 use crate::files::history_file::HistoryFile;
-use crate::shell::args::Limits;
+use crate::shell::limits::Limits;
 
 /// Clocks that are further apart than an hour are no excuse.
 const MOST: u64 = 3_600_000_000_000;

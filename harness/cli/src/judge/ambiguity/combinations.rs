@@ -47,7 +47,7 @@ pub(super) fn search(trial: &Rereading<'_>, mut least: u64) -> Result<Option<Vec
         }
         if doubts.len() == 1 {
             watch = Stopwatch::start();
-        } else if combined == BUDGET || watch.seconds() > trial.limits.time_limit.as_secs_f64() {
+        } else if combined == BUDGET || watch.seconds() > trial.limits.time().as_secs_f64() {
             return Err(too_many(open(trial.file), combined));
         } else {
             combined += 1;

@@ -10,7 +10,8 @@ use testimony_history::{Header, Value};
 use super::readings::{Rereading, told};
 use super::{combinations, judge_as_read};
 use crate::files::history_file::Unpaired;
-use crate::shell::args::{Limits, Reading};
+use crate::files::reading::options::Reading;
+use crate::shell::limits::Limits;
 
 /// The key of the header. It holds a list of pairs: a word of [`CONCERNS`], and a sentence.
 const KEY: &str = "doubts";

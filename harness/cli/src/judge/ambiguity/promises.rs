@@ -9,7 +9,7 @@ use testimony_history::{Promise, RecordedHistory};
 use super::{other_readings, unlearnt};
 use crate::files::history_file::HistoryFile;
 use crate::files::reading::Beginning;
-use crate::shell::args::Limits;
+use crate::shell::limits::Limits;
 
 const STARTED_FILLED: &str = "the objects did not start empty (if they did: `--initial null`)";
 const UNLEARNT: &str = "the calls without a recorded argument had other values";

@@ -11,8 +11,9 @@ use testimony_history::{
 use super::{combinations, converted, judge_as_read};
 use crate::files::history_file::{HistoryFile, misspelt};
 use crate::files::reading::Beginning;
+use crate::files::reading::options::{Reading, YesOrNo};
 use crate::judge::judged::Judged;
-use crate::shell::args::{Limits, Reading, YesOrNo};
+use crate::shell::limits::Limits;
 
 pub(super) fn in_words(standing: Standing) -> &'static str {
     match standing {

@@ -11,7 +11,7 @@ use super::Check;
 use crate::files::history_file::{Database, HistoryFile};
 use crate::files::reading::Beginning;
 use crate::judge::judged::Judged;
-use crate::shell::args::Limits;
+use crate::shell::limits::Limits;
 use crate::shell::stopwatch::Stopwatch;
 
 pub(super) struct Isolation;

@@ -15,7 +15,7 @@ use super::{Check, as_recorded, promise};
 use crate::files::history_file::HistoryFile;
 use crate::judge::judged::Judged;
 use crate::judge::simplest_key::{Comparison, Scrutiny};
-use crate::shell::args::Limits;
+use crate::shell::limits::Limits;
 use crate::shell::stopwatch::Stopwatch;
 
 /// Longer histories take too much memory and time to be searched for an order across keys.

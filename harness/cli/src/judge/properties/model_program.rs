@@ -12,8 +12,8 @@ use super::{Check, as_recorded};
 use crate::files::history_file::HistoryFile;
 use crate::files::reading::Beginning;
 use crate::judge::judged::Judged;
-use crate::shell::args::Limits;
 use crate::shell::failure::Failure;
+use crate::shell::limits::Limits;
 use crate::shell::stopwatch::Stopwatch;
 use program::ModelProgram;
 

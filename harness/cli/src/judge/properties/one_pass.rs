@@ -9,7 +9,7 @@ use testimony_report::healed_at;
 use super::{Check, promise};
 use crate::files::history_file::HistoryFile;
 use crate::judge::judged::Judged;
-use crate::shell::args::Limits;
+use crate::shell::limits::Limits;
 use crate::shell::stopwatch::Stopwatch;
 
 /// So many of the last reads are looked at for a mark.

@@ -9,7 +9,7 @@ use testimony_report::neighbours;
 use super::Check;
 use crate::files::history_file::HistoryFile;
 use crate::judge::judged::Judged;
-use crate::shell::args::Limits;
+use crate::shell::limits::Limits;
 use crate::shell::stopwatch::Stopwatch;
 
 /// From so many operations on, queues and leases are judged without a copy of each operation. That

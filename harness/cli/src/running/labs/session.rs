@@ -11,11 +11,11 @@ use tokio::runtime::{Builder, Runtime};
 use tokio::sync::mpsc::unbounded_channel;
 
 use crate::files::run_folder::{self, RunEnd};
-use crate::running::progress::Display;
-use crate::running::stop_on_violation::{Interrupter, StopOnViolation};
+use crate::running::labs::progress::Display;
+use crate::running::labs::stop_on_violation::{Interrupter, StopOnViolation};
 use crate::shell::failure::Failure;
-use crate::shell::interrupts::Signals;
-use crate::shell::terminal;
+use crate::shell::interrupts::signals::Signals;
+use crate::shell::{console, program};
 
 /// How long a cluster that already runs may take to answer.
 const EXTERNAL_DEADLINE: Duration = Duration::from_secs(30);
@@ -58,9 +58,9 @@ pub(crate) fn run(
     folder: &Path,
     to_the_end: bool,
 ) -> Result<RunEnd, Failure> {
-    let program = std::env::current_exe().context("the testimony executable cannot be found");
+    let program = program::path();
     let launcher = Launcher {
-        program: program.map_err(Failure::Broken)?,
+        program: program?,
         args: Vec::new(),
     };
     let (interrupt, interrupts) = unbounded_channel();
@@ -96,7 +96,7 @@ pub(crate) fn run(
     let stopped_early = watcher.and_then(StopOnViolation::end);
     if let Err(error @ LabError::Client(_)) = &ended {
         let noted = std::fs::write(folder.join(run_folder::DISTRUST), format!("{error}\n"));
-        terminal::survive(noted.map_err(Failure::from));
+        console::survive(noted.map_err(Failure::from));
     }
     let where_to_look = || format!("the run in {} broke off", folder.display());
     let (summary, deaths) = match ended {
@@ -128,7 +128,7 @@ async fn forward_interrupts(interrupter: Interrupter) {
     };
     loop {
         signals.next().await;
-        terminal::tell(HEALING);
+        console::tell(HEALING);
         if !interrupter.interrupt() {
             return;
         }

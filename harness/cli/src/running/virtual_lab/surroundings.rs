@@ -14,7 +14,7 @@ use testimony_engine::plan::virtual_lab::{Fingerprint, Virtual};
 
 use crate::files::run_folder::RunFolder;
 use crate::shell::failure::Failure;
-use crate::shell::terminal;
+use crate::shell::{console, program};
 
 /// Where programs look for their parts. None of these holds a secret.
 pub(super) const SEARCH_PATHS: [&str; 12] = [
@@ -86,7 +86,7 @@ impl Surroundings {
                 .insert("RUST_BACKTRACE".to_owned(), "1".to_owned());
             virtual_lab.environment.extend(written);
         } else if fingerprint.is_some_and(lacks_programs) {
-            terminal::tell(
+            console::tell(
                 "some programs of the recorded run are missing, so this run takes your search paths",
             );
             virtual_lab
@@ -101,7 +101,7 @@ impl Surroundings {
             .map(|folder| folder.file(CARRIED))
             .filter(|it| it.is_dir());
         if let Some(source) = carried.filter(|it| !has_any_of(&project, it, Path::new(""))) {
-            terminal::tell(&format!(
+            console::tell(&format!(
                 "the project's files are not here, so this run uses {}",
                 source.display()
             ));
@@ -143,7 +143,7 @@ impl Surroundings {
     pub(super) fn locate(&self, path: &Path) -> Option<PathBuf> {
         match (path.strip_prefix(paths::PROJECT), &self.project) {
             (Ok(relative), Some(project)) => within(project, relative),
-            _ if path == Path::new(paths::PROGRAM) => env::current_exe().ok(),
+            _ if path == Path::new(paths::PROGRAM) => program::path().ok(),
             _ => Some(path.to_owned()),
         }
     }
@@ -162,7 +162,7 @@ impl Surroundings {
             let path = path
                 .trim_start_matches(paths::PROJECT)
                 .trim_start_matches('/');
-            terminal::tell(&format!(
+            console::tell(&format!(
                 "{path} holds a secret, so the run's folder does not carry it"
             ));
         }
@@ -175,7 +175,7 @@ impl Surroundings {
             .filter_map(|it| Some(it.1.metadata().ok()?.len()))
             .sum();
         if bytes > CARRIED_BYTES_MAX {
-            terminal::tell(
+            console::tell(
                 "warning: the run has read over 500 MB of the project, which its folder does not carry",
             );
             return Ok(());

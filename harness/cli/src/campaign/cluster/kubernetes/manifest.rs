@@ -4,8 +4,7 @@
 
 use serde_json::{Value, json};
 
-use crate::campaign::cluster::job::{ATTEMPTS, Job, Retry};
-use crate::shell::args::USUAL_IMAGE;
+use crate::campaign::cluster::job::{ATTEMPTS, Job, Retry, USUAL_IMAGE};
 
 /// The labels of jobs and their pods. Only a retry has the last two.
 pub(super) const CAMPAIGN: &str = "testimony-campaign";

@@ -12,13 +12,13 @@ use testimony_engine::{NodeSource, RunSpec};
 use testimony_report::counted;
 
 use crate::campaign::cluster::folder::LOGS;
-use crate::campaign::cluster::job::{Job, KubernetesOptions, SlurmOptions};
+use crate::campaign::cluster::job::{EngineKind, Job, KubernetesOptions, SlurmOptions};
 use crate::campaign::regressions;
+use crate::commands::args::{Arguments, CampaignArguments, Command};
 use crate::commands::clusters::{hunt, run, simulate};
 use crate::files::run_folder::utc_now;
-use crate::shell::args::{Arguments, CampaignArguments, Command, EngineKind};
 use crate::shell::failure::Failure;
-use crate::shell::{chance, terminal};
+use crate::shell::{chance, console, program};
 
 /// The options that a campaign sets itself, or that mean nothing on another machine.
 const NOT_FOR_SHARDS: [&str; 6] = [
@@ -86,7 +86,7 @@ pub(super) fn job(arguments: &CampaignArguments) -> Result<(Job, PathBuf), Failu
         },
         slurm: SlurmOptions {
             sbatch: arguments.sbatch.clone(),
-            program: text(env::current_exe()?),
+            program: text(program::path()?),
             directory: text(env::current_dir()?),
             logs: text(std::path::absolute(path.join(LOGS))?),
         },
@@ -135,19 +135,19 @@ fn complete(words: &mut Vec<String>) -> Result<Asked, Failure> {
                 .chain(&it.interleavings)
                 .map(length)
                 .reduce(u64::saturating_mul),
-            pairs: it.overrides.variables,
+            pairs: it.overrides.variables.clone(),
             tries_regressions: !it.no_regressions,
         },
         Command::Hunt(it) => {
             let (plan, scenario) = hunt::sample(&it)?;
-            if it.seed.is_none() {
+            if it.seed_range().0.is_none() {
                 words.insert(1, format!("--seed={}", plan.seed));
             }
             Asked {
                 plan,
                 scenario,
-                runs: it.runs,
-                pairs: it.overrides.variables,
+                runs: it.seed_range().1,
+                pairs: it.overrides.variables.clone(),
                 tries_regressions: !it.no_regressions,
             }
         }
@@ -192,7 +192,7 @@ fn check_fit(
     } else {
         let needs_namespaces = lab.row().has_addresses || lab.row().has_interleavings;
         if is_on_kubernetes && needs_namespaces && !arguments.privileged {
-            terminal::tell(&format!(
+            console::tell(&format!(
                 "warning: without --privileged, pods cannot use the {lab} lab; a hunt that names \
                  no lab takes a weaker one"
             ));
@@ -278,7 +278,7 @@ fn settle_variables(job: &mut Job, mut plan: RunSpec, pairs: &[String]) -> Resul
         && job.kubernetes.secrets.is_empty()
     {
         let names = Vec::from_iter(names).join(", ");
-        terminal::tell(&format!(
+        console::tell(&format!(
             "warning: the pods need {names}; --secret names a Secret that has them"
         ));
     }

@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use rustix::process::{Pid, Signal, kill_process_group};
 
-use crate::shell::terminal;
+use crate::shell::console;
 
 /// Waits for the end of a pipe that only this program holds, and then kills the group `$0`. After
 /// Ctrl-C or `kill -9` no code of ours runs, and a model in a loop never sees its input end.
@@ -84,7 +84,7 @@ fn relay(stderr: PipeReader) -> io::Result<Receiver<()>> {
         let _running = running;
         let (mut stderr, mut line) = (BufReader::new(stderr), Vec::new());
         while let Ok(1..) = (&mut stderr).take(PIECE_BYTES).read_until(b'\n', &mut line) {
-            terminal::tell(String::from_utf8_lossy(&line).trim_end_matches('\n'));
+            console::tell(String::from_utf8_lossy(&line).trim_end_matches('\n'));
             line.clear();
         }
     })?;

@@ -1,0 +1,170 @@
+//! `--shard`: which part of a campaign this is, as it was typed or as a scheduler tells it.
+
+/// The number of shards, for a scheduler that does not tell it.
+pub(crate) const SHARDS: &str = "TESTIMONY_SHARDS";
+
+/// One part of a campaign.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct Shard {
+    /// Which part, counted from 0.
+    pub(crate) part: u64,
+    /// Of how many.
+    pub(crate) parts: u64,
+}
+
+/// The variables in which a scheduler tells a job its place.
+struct Scheduler {
+    name: &'static str,
+    index: &'static str,
+    count: &'static str,
+    /// The index of the first job.
+    first: u64,
+}
+
+/// A job that a CI system submits inherits that system's variables, so the clusters come first.
+const SCHEDULERS: [Scheduler; 5] = [
+    // sbatch(1), "Output environment variables".
+    Scheduler {
+        name: "Slurm",
+        index: "SLURM_ARRAY_TASK_ID",
+        count: "SLURM_ARRAY_TASK_COUNT",
+        first: 0,
+    },
+    // https://kubernetes.io/docs/concepts/workloads/controllers/job/#completion-mode
+    Scheduler {
+        name: "Kubernetes",
+        index: "JOB_COMPLETION_INDEX",
+        count: SHARDS,
+        first: 0,
+    },
+    // https://docs.gitlab.com/ci/variables/predefined_variables/
+    Scheduler {
+        name: "GitLab",
+        index: "CI_NODE_INDEX",
+        count: "CI_NODE_TOTAL",
+        first: 1,
+    },
+    // https://buildkite.com/docs/pipelines/environment-variables
+    Scheduler {
+        name: "Buildkite",
+        index: "BUILDKITE_PARALLEL_JOB",
+        count: "BUILDKITE_PARALLEL_JOB_COUNT",
+        first: 0,
+    },
+    // https://circleci.com/docs/variables/#built-in-environment-variables
+    Scheduler {
+        name: "CircleCI",
+        index: "CIRCLE_NODE_INDEX",
+        count: "CIRCLE_NODE_TOTAL",
+        first: 0,
+    },
+];
+
+impl Shard {
+    /// The name of the file with its results.
+    pub(crate) fn file_name(self) -> String {
+        format!("shard-{}-of-{}.json", self.part + 1, self.parts)
+    }
+}
+
+impl std::fmt::Display for Shard {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        write!(f, "{}/{}", self.part + 1, self.parts)
+    }
+}
+
+pub(crate) fn parse_shard(text: &str) -> Result<Shard, String> {
+    if text == "auto" {
+        return told(&|name| std::env::var(name).ok().filter(|it| !it.is_empty()));
+    }
+    let shape = || format!("{text:?} is neither `auto` nor of the form K/N with K from 1 to N");
+    let (part, parts) = text.split_once('/').ok_or_else(shape)?;
+    let (part, parts): (u64, u64) = (
+        part.parse().map_err(|_| shape())?,
+        parts.parse().map_err(|_| shape())?,
+    );
+    match part.checked_sub(1) {
+        Some(part) if part < parts => Ok(Shard { part, parts }),
+        _ => Err(shape()),
+    }
+}
+
+/// The shard that the environment names.
+fn told(variable: &dyn Fn(&str) -> Option<String>) -> Result<Shard, String> {
+    let number = |name: &str| {
+        let parse = |text: String| {
+            let number = text.trim().parse::<u64>();
+            number.map_err(|_| format!("{name} is {text:?}, which is not a number"))
+        };
+        variable(name).map(parse).transpose()
+    };
+    for scheduler in &SCHEDULERS {
+        let Some(index) = number(scheduler.index)? else {
+            continue;
+        };
+        let (mut count, mut first, mut step) = (scheduler.count, scheduler.first, 1);
+        // An array is numbered as its author likes. One that repeats a few tasks has only their
+        // numbers, so its author has to say how many shards there are.
+        if scheduler.name == "Slurm" && variable(SHARDS).is_some() {
+            count = SHARDS;
+        } else if scheduler.name == "Slurm" {
+            first = number("SLURM_ARRAY_TASK_MIN")?.unwrap_or(first);
+            step = number("SLURM_ARRAY_TASK_STEP")?.unwrap_or(step).max(1);
+        }
+        let (name, place) = (scheduler.name, scheduler.index);
+        let lacking = || format!("{place} is set, as under {name}, but {count} is not");
+        let parts = number(count)?.ok_or_else(lacking)?;
+        let part = index.checked_sub(first).map(|it| it / step);
+        let part = part.filter(|part| *part < parts).ok_or_else(|| {
+            format!("{place} is {index} and {count} is {parts}, but the first job has {first}")
+        })?;
+        return Ok(Shard { part, parts });
+    }
+    let names = Vec::from_iter(SCHEDULERS.iter().map(|it| it.index)).join(", ");
+    Err(format!(
+        "no scheduler says which shard this is: none of {names} is set; give K/N instead"
+    ))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn told_by(variables: &str) -> Result<String, String> {
+        let variable = |name: &str| {
+            let mut pairs = variables.split(' ').filter_map(|it| it.split_once('='));
+            pairs.find(|it| it.0 == name).map(|it| it.1.to_owned())
+        };
+        told(&variable).map(|it| it.to_string())
+    }
+
+    #[test]
+    fn every_scheduler_names_the_third_of_four_shards_in_its_own_way() {
+        for variables in [
+            "SLURM_ARRAY_TASK_ID=2 SLURM_ARRAY_TASK_COUNT=4 SLURM_ARRAY_TASK_MIN=0",
+            "SLURM_ARRAY_TASK_ID=3 SLURM_ARRAY_TASK_COUNT=4 SLURM_ARRAY_TASK_MIN=1",
+            "SLURM_ARRAY_TASK_ID=20 SLURM_ARRAY_TASK_COUNT=4 SLURM_ARRAY_TASK_STEP=10",
+            "SLURM_ARRAY_TASK_ID=2 SLURM_ARRAY_TASK_MIN=2 TESTIMONY_SHARDS=4",
+            "JOB_COMPLETION_INDEX=2 TESTIMONY_SHARDS=4 CI_NODE_INDEX=1 CI_NODE_TOTAL=9",
+            "CI_NODE_INDEX=3 CI_NODE_TOTAL=4",
+            "BUILDKITE_PARALLEL_JOB=2 BUILDKITE_PARALLEL_JOB_COUNT=4",
+            "CIRCLE_NODE_INDEX=2 CIRCLE_NODE_TOTAL=4",
+        ] {
+            assert_eq!(told_by(variables).as_deref(), Ok("3/4"), "{variables}");
+        }
+    }
+
+    #[test]
+    fn a_missing_or_impossible_value_is_named() {
+        for (variables, why) in [
+            ("CI_NODE_TOTAL=1", "no scheduler says"),
+            ("JOB_COMPLETION_INDEX=2", "but TESTIMONY_SHARDS is not"),
+            ("CI_NODE_INDEX=0 CI_NODE_TOTAL=4", "the first job has 1"),
+            ("CIRCLE_NODE_INDEX=4 CIRCLE_NODE_TOTAL=4", "is 4 and"),
+            ("CIRCLE_NODE_INDEX=x CIRCLE_NODE_TOTAL=4", "not a number"),
+        ] {
+            let told = told_by(variables).unwrap_err();
+            assert!(told.contains(why), "{told}");
+        }
+    }
+}

@@ -1,0 +1,434 @@
+//! The command line's arguments and their help. Each command interprets them in its own module.
+
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use clap::{Args, ColorChoice, Parser, Subcommand, ValueEnum};
+
+use crate::search::shrink::SHRINK_TRIES;
+
+mod campaign;
+mod choice;
+mod elle;
+mod examples;
+mod fixing;
+mod heading;
+mod hunt;
+mod internal;
+mod maelstrom;
+mod options;
+mod overview;
+mod running;
+mod values;
+
+use crate::files::reading::options::Reading;
+use crate::shell::limits::Limits;
+pub(crate) use campaign::{CampaignArguments, MergeArguments};
+pub(crate) use elle::ElleOutput;
+pub(crate) use fixing::{
+    BisectArguments, ConfirmArguments, KeepArguments, PackArguments, Repeating,
+};
+pub(crate) use hunt::HuntArguments;
+pub(crate) use internal::{
+    EnterArguments, ExecArguments, FirstArguments, NodeArguments, ShardArguments, WorkerArguments,
+};
+pub(crate) use maelstrom::{MaelstromCommand, MaelstromTest};
+pub(crate) use overview::grouped;
+pub(crate) use running::{
+    ClientArguments, ReplayArguments, RunArguments, SharedArguments, SimulateArguments,
+};
+
+/// Tests replicated systems: clients call a cluster while Testimony injects faults, and a checker
+/// decides whether one order of the operations explains every answer.
+#[derive(Debug, Parser)]
+#[command(name = "testimony", version, max_term_width = 100)]
+#[command(after_help = examples::PROGRAM)]
+pub(crate) struct Arguments {
+    /// This process already runs in its own namespaces (internal).
+    #[arg(long, hide = true)]
+    pub(crate) inside: bool,
+    #[command(flatten)]
+    pub(crate) global_args: GlobalArgs,
+    #[command(subcommand)]
+    pub(crate) command: Command,
+}
+
+// The options that every command takes.
+#[derive(Clone, Copy, Debug, Default, Args)]
+#[command(next_display_order = 100)]
+pub(crate) struct GlobalArgs {
+    /// When to use colour; `auto` means on a terminal, unless NO_COLOR is set.
+    #[arg(long, global = true, value_name = "WHEN", default_value_t)]
+    #[arg(help_heading = heading::OUTPUT)]
+    pub(crate) color: ColorChoice,
+    /// Hide progress; print only the result, warnings and errors.
+    #[arg(long, short, global = true, help_heading = heading::OUTPUT)]
+    pub(crate) quiet: bool,
+    /// Show more progress, such as every planned fault of a run.
+    #[arg(long, short, global = true, conflicts_with = "quiet", help_heading = heading::OUTPUT)]
+    pub(crate) verbose: bool,
+}
+
+// Building the options of every command takes longer than checking a small history.
+#[derive(Debug, Subcommand)]
+#[command(defer = true)]
+pub(crate) enum Command {
+    /// Run a cluster under faults and check its history.
+    #[command(after_help = examples::RUN)]
+    Run(RunArguments),
+    /// Search for bugs with many different runs, whose faults strike at rare events.
+    #[command(after_help = examples::HUNT)]
+    Hunt(HuntArguments),
+    /// Simulate many seeds in virtual time, and keep the runs that fail.
+    #[command(after_help = examples::SIMULATE)]
+    Simulate(SimulateArguments),
+    /// Spread run or hunt over a Kubernetes or Slurm cluster, and merge the results.
+    #[command(after_help = examples::CAMPAIGN)]
+    Campaign(CampaignArguments),
+    /// Merge the results of shards, and write a page for the campaign.
+    #[command(after_help = examples::MERGE)]
+    Merge(MergeArguments),
+    /// Check a recorded history for linearizability, a weaker promise or an isolation level.
+    #[command(after_help = examples::CHECK)]
+    Check(CheckArguments),
+    /// Test a Maelstrom program, with Maelstrom's own command line.
+    #[command(subcommand, after_help = examples::MAELSTROM)]
+    Maelstrom(MaelstromCommand),
+    /// Repeat an earlier run from its plan.
+    #[command(after_help = examples::REPLAY)]
+    Replay(ReplayArguments),
+    /// Reduce an illegal history to a few operations, or a failing run to a smaller plan.
+    #[command(after_help = examples::SHRINK)]
+    Shrink(ShrinkArguments),
+    /// Measure how often a run's finding shows, or prove with that rate that it is fixed.
+    #[command(after_help = examples::CONFIRM)]
+    Confirm(ConfirmArguments),
+    /// Find the commit that brought in a run's finding, even if it is rare.
+    #[command(after_help = examples::BISECT)]
+    Bisect(BisectArguments),
+    /// Keep a finding's plan as a regression, which run and hunt try first.
+    #[command(after_help = examples::KEEP)]
+    Keep(KeepArguments),
+    /// Pack a run into one file, which every command takes in place of its folder.
+    #[command(after_help = examples::PACK)]
+    Pack(PackArguments),
+    /// Explain a violation, or show an order that explains every answer.
+    #[command(after_help = examples::EXPLAIN)]
+    Explain(ExplainArguments),
+    /// Regenerate a run's report.html and verdict.json from its recording.
+    #[command(after_help = examples::REPORT)]
+    Report(ReportArguments),
+    /// Convert a history between formats.
+    #[command(after_help = examples::CONVERT)]
+    Convert(ConvertArguments),
+    /// List the targets and their planted bugs.
+    Targets(TargetsArguments),
+    /// Show which labs, faults and systems work on this machine, and how to enable the rest.
+    Doctor,
+    /// Write a commented scenario file to start from.
+    #[command(after_help = examples::INIT)]
+    Init(InitArguments),
+    /// Check that a client program reports outcomes truthfully.
+    #[command(after_help = examples::CLIENT)]
+    Client(ClientArguments),
+    /// Print a page of the manual, or list its pages.
+    #[command(after_help = examples::MANUAL)]
+    Manual(ManualArguments),
+    /// Print a completion script for a shell.
+    #[command(after_help = examples::COMPLETIONS)]
+    Completions(CompletionsArguments),
+    /// Print the man page, or write one for each command.
+    #[command(after_help = examples::MAN)]
+    Man(ManArguments),
+    /// Run one server of a bundled cluster.
+    #[command(hide = true)]
+    Node(NodeArguments),
+    /// Start a program that dies with its parent (internal).
+    #[command(name = "__exec", hide = true)]
+    Exec(ExecArguments),
+    /// Make one of several runs that go on at once (internal).
+    #[command(name = "__run", hide = true)]
+    Worker(WorkerArguments),
+    /// Run one shard of a campaign, and write its results to the log (internal).
+    #[command(name = "__shard", hide = true)]
+    Shard(ShardArguments),
+    /// Enter new namespaces (internal).
+    #[command(name = "__enter", hide = true)]
+    Enter(EnterArguments),
+    /// Act as PID 1 of the new namespaces (internal).
+    #[command(name = "__first", hide = true)]
+    First(FirstArguments),
+    /// Test what the new namespaces allow (internal).
+    #[command(name = "__try", hide = true)]
+    Try,
+    /// Supervise the programs of the virtual lab (internal).
+    #[command(name = "__box", hide = true)]
+    Supervise,
+    /// Run the harness under that supervisor (internal).
+    #[command(name = "__boxed", hide = true)]
+    Virtual,
+    /// Carry the packets of a node in the compose lab (internal).
+    #[command(name = "__sidecar", hide = true)]
+    Sidecar,
+}
+
+impl Command {
+    /// The paths that may name a run, and the folder in which the command keeps runs.
+    pub(crate) fn runs_mut(&mut self) -> (&mut [PathBuf], &Path) {
+        let usual = Path::new("runs");
+        let (run, out) = match self {
+            Command::Check(it) => return (&mut it.files, usual),
+            Command::Replay(it) => (&mut it.run, it.storage.out.as_path()),
+            Command::Shrink(it) => (&mut it.input, it.out.as_path()),
+            Command::Confirm(it) => (&mut it.run, it.repeating.out.as_path()),
+            Command::Bisect(it) => (&mut it.run, it.repeating.out.as_path()),
+            Command::Keep(it) => (&mut it.run, it.out.as_path()),
+            Command::Pack(it) => (&mut it.run, usual),
+            Command::Explain(it) => (&mut it.input, usual),
+            Command::Report(it) => (&mut it.run, usual),
+            Command::Convert(it) => (&mut it.input, usual),
+            _ => return (&mut [], usual),
+        };
+        (std::slice::from_mut(run), out)
+    }
+}
+
+#[derive(Clone, Debug, Args)]
+pub(crate) struct CheckArguments {
+    /// Histories in JSON, CSV, EDN or Jepsen's text formats, or run folders; `-` is standard input.
+    #[arg(required = true)]
+    pub(crate) files: Vec<PathBuf>,
+    /// Check a history in JSON lines while it is being written, until its first violation.
+    #[arg(long)]
+    pub(crate) follow: bool,
+    /// With --follow: stop when the file has not grown for this long.
+    #[arg(long, value_name = "DURATION", requires = "follow",
+          value_parser = humantime::parse_duration)]
+    #[arg(help_heading = heading::INPUT)]
+    pub(crate) until_quiet: Option<Duration>,
+    /// Check only the operations on this key.
+    #[arg(long, conflicts_with = "follow")]
+    pub(crate) key: Option<String>,
+    #[command(flatten)]
+    pub(crate) reading: Reading,
+    /// Print how the file is interpreted, as TOML for --reading, and check nothing.
+    #[arg(long, conflicts_with_all = ["follow", "json", "evidence", "html", "junit", "key"])]
+    #[arg(help_heading = heading::INPUT)]
+    pub(crate) print_reading: bool,
+    /// The share of operations that must complete for a pass, such as 5% or 0.05. [default: 10% in
+    /// histories of 20 or more operations]
+    #[arg(long, value_name = "SHARE", value_parser = values::parse_share)]
+    #[arg(help_heading = heading::PROPERTY)]
+    pub(crate) min_completed: Option<u32>,
+    /// Print one JSON object instead of text (an array for several files).
+    #[arg(long)]
+    pub(crate) json: bool,
+    /// Write verdict.json and the witness or counterexample into this folder.
+    #[arg(long, value_name = "DIR", alias = "directory", short = 'd')]
+    #[arg(help_heading = heading::OUTPUT)]
+    pub(crate) evidence: Option<PathBuf>,
+    /// Write the report as one HTML file.
+    #[arg(long, value_name = "FILE")]
+    pub(crate) html: Option<PathBuf>,
+    /// Open that report in a browser.
+    #[arg(long, requires = "html")]
+    pub(crate) open: bool,
+    /// Write a JUnit file.
+    #[arg(long, value_name = "FILE", help_heading = heading::OUTPUT)]
+    pub(crate) junit: Option<PathBuf>,
+    #[command(flatten)]
+    pub(crate) elle: elle::Elle,
+    #[command(flatten)]
+    pub(crate) limits: Limits,
+}
+
+#[derive(Debug, Args)]
+pub(crate) struct ShrinkArguments {
+    /// A run's folder, or a history.
+    pub(crate) input: PathBuf,
+    /// Check only the operations on this key.
+    #[arg(long)]
+    pub(crate) key: Option<String>,
+    /// Where to write the smaller history. [default: standard output]
+    #[arg(long, short)]
+    pub(crate) output: Option<PathBuf>,
+    /// Shrink the plan of a run in real time, instead of printing its counterexample.
+    #[arg(long, conflicts_with_all = ["key", "output"])]
+    pub(crate) plan: bool,
+    /// For a plan: try at most this many smaller plans.
+    #[arg(long, value_name = "N", default_value_t = SHRINK_TRIES)]
+    pub(crate) tries: u64,
+    /// For a plan: stop after this time. [default: 10m; sim lab: 2m]
+    #[arg(long, value_parser = humantime::parse_duration)]
+    pub(crate) within: Option<Duration>,
+    /// For a plan on real programs: how many tries at a time. [default: one per core in the virtual
+    /// lab, or else a core for each node]
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u16).range(1..))]
+    pub(crate) jobs: Option<u16>,
+    /// For a plan: create the smaller run's folder here.
+    #[arg(long, default_value = "runs")]
+    pub(crate) out: PathBuf,
+    #[command(flatten)]
+    pub(crate) reading: Reading,
+    #[command(flatten)]
+    pub(crate) limits: Limits,
+}
+
+#[derive(Debug, Args)]
+pub(crate) struct ExplainArguments {
+    /// A run's folder, or a history.
+    pub(crate) input: PathBuf,
+    /// Check only the operations on this key.
+    #[arg(long)]
+    pub(crate) key: Option<String>,
+    /// Also show what each pass of the shrinker tried, and why each operation stays.
+    #[arg(long)]
+    pub(crate) shrinking: bool,
+    /// Print one JSON object, as `check --json` and `run --json` do.
+    #[arg(long)]
+    pub(crate) json: bool,
+    #[command(flatten)]
+    pub(crate) reading: Reading,
+    #[command(flatten)]
+    pub(crate) limits: Limits,
+}
+
+#[derive(Debug, Args)]
+pub(crate) struct ReportArguments {
+    /// A run's folder.
+    pub(crate) run: PathBuf,
+    /// Open the report in a browser.
+    #[arg(long)]
+    pub(crate) open: bool,
+    #[command(flatten)]
+    pub(crate) limits: Limits,
+}
+
+#[derive(Debug, Args)]
+pub(crate) struct ConvertArguments {
+    /// The history to read.
+    pub(crate) input: PathBuf,
+    /// The file to write; `-` is standard output. Its extension selects the format, and a further
+    /// `.zst` compresses it.
+    pub(crate) output: PathBuf,
+    /// The format to write: jsonl, edn or csv (a table).
+    #[arg(long)]
+    pub(crate) to: Option<String>,
+    /// Sort the events by time.
+    #[arg(long)]
+    pub(crate) sort_by_time: bool,
+    #[command(flatten)]
+    pub(crate) reading: Reading,
+}
+
+#[derive(Debug, Args)]
+pub(crate) struct TargetsArguments {
+    /// Print one JSON array instead of text.
+    #[arg(long)]
+    pub(crate) json: bool,
+}
+
+#[derive(Debug, Args)]
+pub(crate) struct InitArguments {
+    /// The scenario file to write.
+    #[arg(default_value = "scenario.toml")]
+    pub(crate) file: PathBuf,
+    /// What the scenario tests: `own` (nodes that Testimony starts and calls over HTTP), `client`
+    /// (the same, called through your client program), `external` (a cluster that already runs) or
+    /// `raft` (the bundled Raft).
+    #[arg(long, value_enum, default_value_t = InitKind::Own, hide_possible_values = true)]
+    pub(crate) target: InitKind,
+    /// Test the services of this compose file, in containers. Repeat it for files that Compose
+    /// merges.
+    #[arg(long, value_name = "COMPOSE_FILE")]
+    pub(crate) from: Vec<String>,
+}
+
+/// The kind of scenario that `init` writes.
+#[derive(Clone, Copy, Debug, ValueEnum)]
+pub(crate) enum InitKind {
+    /// A system of your own, whose nodes are started for the run.
+    Own,
+    /// The same, called through a program of yours instead of HTTP.
+    Client,
+    /// A cluster of your own that already runs.
+    External,
+    /// The bundled Raft cluster.
+    Raft,
+}
+
+#[derive(Debug, Args)]
+pub(crate) struct ManualArguments {
+    /// The page's name, such as `tutorial`.
+    pub(crate) page: Option<String>,
+}
+
+#[derive(Debug, Args)]
+pub(crate) struct CompletionsArguments {
+    /// The shell.
+    pub(crate) shell: clap_complete::Shell,
+}
+
+#[derive(Debug, Args)]
+pub(crate) struct ManArguments {
+    /// Write testimony.1, and a page for each command, into this folder.
+    #[arg(long, value_name = "DIR")]
+    pub(crate) out: Option<PathBuf>,
+}
+
+#[cfg(test)]
+mod tests {
+    use clap::CommandFactory;
+
+    use super::*;
+
+    #[test]
+    fn the_command_line_is_consistent() {
+        Arguments::command().debug_assert();
+    }
+
+    #[test]
+    fn no_doc_comment_on_a_struct_of_options_replaces_the_summary_of_a_command() {
+        for command in Arguments::command().get_subcommands_mut() {
+            let summary = command.get_about().cloned();
+            command.build();
+            assert_eq!(command.get_about(), summary.as_ref());
+        }
+    }
+
+    #[test]
+    fn the_common_options_of_every_command_fit_on_one_screen() {
+        let program = Arguments::command().term_width(100);
+        for command in program.get_subcommands().filter(|it| !it.is_hide_set()) {
+            let words = ["testimony", command.get_name(), "--help"];
+            let help = program.clone().try_get_matches_from(words);
+            let help = help.unwrap_err().to_string();
+            let is_later_heading = |line: &str| {
+                let is_heading = line.ends_with(':') && !line.starts_with(' ');
+                is_heading && !["Commands:", "Arguments:", "Options:"].contains(&line)
+            };
+            let first_screen = help.lines().take_while(|line| !is_later_heading(line));
+            assert!(
+                first_screen.count() <= 25,
+                "give the rarer options a `help_heading`:\n{help}"
+            );
+        }
+    }
+
+    #[test]
+    fn every_example_of_the_help_can_be_typed() {
+        let program = Arguments::command();
+        let commands = program.get_subcommands().chain([&program]);
+        let help: String = commands
+            .filter_map(|it| Some(format!("{}\n", it.get_after_help()?)))
+            .collect();
+        let examples: Vec<&str> = help.lines().filter(|line| line.starts_with("  ")).collect();
+        assert!(examples.len() > 20, "{help}");
+        for example in examples {
+            let words = example
+                .split_whitespace()
+                .take_while(|word| !["#", "|", ">"].contains(word));
+            Arguments::try_parse_from(words).expect(example);
+        }
+    }
+}

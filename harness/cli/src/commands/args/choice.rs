@@ -1,0 +1,129 @@
+//! Turns the options of the commands that make runs into a draft.
+
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use anyhow::anyhow;
+use testimony_engine::{Draft, LabKind, NemesisDraft, WorkloadDraft, WorkloadKind};
+
+use super::running::{PropertyArgs, RunArguments, SharedArguments, SimulateArguments};
+use crate::running::scenario_file;
+use crate::shell::console;
+use crate::shell::failure::Failure;
+
+/// The options that `simulate` shares with `run` and `hunt`.
+pub(crate) struct Choice<'a> {
+    pub(crate) scenario: Option<&'a Path>,
+    pub(crate) target: Option<&'a String>,
+    pub(crate) bug: Option<&'a String>,
+    pub(crate) program: &'a [String],
+    pub(crate) time: Option<Duration>,
+    pub(crate) workload: Option<&'a str>,
+    pub(crate) nemesis: Option<&'a Vec<String>>,
+    pub(crate) property: &'a PropertyArgs,
+}
+
+/// The [`Choice`] of a command's arguments, with its program.
+macro_rules! choice {
+    ($arguments:ty, $program:expr) => {
+        impl $arguments {
+            pub(crate) fn choice(&self) -> Choice<'_> {
+                let program: fn(&Self) -> &[String] = $program;
+                Choice {
+                    scenario: self.scenario.as_deref(),
+                    target: self.target.as_ref(),
+                    bug: self.bug.as_ref(),
+                    program: program(self),
+                    time: self.time,
+                    workload: self.workload.as_deref(),
+                    nemesis: self.nemesis.as_ref(),
+                    property: &self.property_args,
+                }
+            }
+        }
+    };
+}
+
+choice!(SharedArguments, |it| &it.program);
+choice!(SimulateArguments, |_| &[]);
+
+impl SharedArguments {
+    /// The typed options, without the scenario.
+    pub(crate) fn draft(&self) -> Result<Draft, Failure> {
+        Ok(Draft {
+            seed: self.seed,
+            lab: self.lab.clone(),
+            nodes: self.nodes,
+            clients: self.clients,
+            clients_at: self.clients_at,
+            rate: self.rate,
+            ..self.choice().draft()?
+        })
+    }
+}
+
+impl RunArguments {
+    /// The same, with the lab that `--interleavings` selects.
+    pub(crate) fn draft(&self) -> Result<Draft, Failure> {
+        let mut draft = self.shared.draft()?;
+        if self.interleavings.is_some() {
+            let lab = draft.lab.get_or_insert(LabKind::Virtual.to_string());
+            if !LabKind::of(lab).row().has_interleavings {
+                return Err(Failure::usage(anyhow!(
+                    "only the virtual lab has interleavings; leave out --lab {lab}, or use --seeds"
+                )));
+            }
+        }
+        Ok(draft)
+    }
+}
+
+impl Choice<'_> {
+    /// The scenario that was typed, or the usual one if it is here and nothing typed names another
+    /// system. A lab does not: the scenario runs there, or the run is refused.
+    pub(crate) fn scenario(&self) -> Option<PathBuf> {
+        match self.target.is_some() || self.bug.is_some() || !self.program.is_empty() {
+            true => self.scenario.map(Path::to_owned),
+            false => scenario_file::or_usual(self.scenario),
+        }
+    }
+
+    /// Says so if the usual scenario is used although it was not typed.
+    pub(crate) fn remark(&self) {
+        if self.scenario.is_none() && self.scenario().is_some() {
+            console::tell("using scenario.toml, since no target or bug was given");
+        }
+    }
+
+    /// These options as a draft.
+    pub(crate) fn draft(&self) -> Result<Draft, Failure> {
+        Ok(Draft {
+            target: self.target.cloned(),
+            bug: self.bug.cloned(),
+            time: self.time,
+            settings: self.property.settings(),
+            workload: self.workload.map(workload).transpose()?,
+            nemesis: nemesis(self.nemesis)?,
+            program: (!self.program.is_empty()).then(|| self.program.to_vec()),
+            ..Draft::default()
+        })
+    }
+}
+
+fn workload(word: &str) -> Result<WorkloadDraft, Failure> {
+    let name = word.parse::<WorkloadKind>();
+    let name = name.map_err(|why| Failure::usage(anyhow!(why)))?;
+    Ok(WorkloadDraft {
+        name: Some(name),
+        ..WorkloadDraft::default()
+    })
+}
+
+fn nemesis(words: Option<&Vec<String>>) -> Result<Option<NemesisDraft>, Failure> {
+    let Some(words) = words else {
+        return Ok(None);
+    };
+    NemesisDraft::from_words(&words.join(","))
+        .map(Some)
+        .map_err(Failure::usage)
+}

@@ -1,0 +1,72 @@
+//! The options of `testimony hunt`.
+
+use std::ops::Deref;
+use std::time::Duration;
+
+use clap::{Arg, Args};
+
+use super::heading;
+use super::running::SharedArguments;
+
+#[derive(Debug, Args)]
+#[command(mut_args(with_help_of_hunt))]
+pub(crate) struct HuntArguments {
+    /// Hunt and shrink for this long. Runs in progress then get 90 s at most to end.
+    /// [default: 10m, or no limit with --seeds]
+    #[arg(long = "for", value_name = "DURATION", value_parser = humantime::parse_duration)]
+    pub(crate) duration: Option<Duration>,
+    /// Stop after this many seeds, over all shards.
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(1..))]
+    #[arg(hide = true, conflicts_with = "seeds")]
+    pub(crate) runs: Option<u64>,
+    /// Keep a finding as it was found. Otherwise it is shrunk, in the sim and the virtual lab.
+    #[arg(long, help_heading = heading::SEARCH)]
+    pub(crate) no_shrink: bool,
+    /// In the sim lab: do not look inside the nodes, and find only what a real run could show.
+    #[arg(long, help_heading = heading::SEARCH)]
+    pub(crate) no_audit: bool,
+    #[command(flatten)]
+    pub(crate) shared: SharedArguments,
+}
+
+impl HuntArguments {
+    /// The first seed and the number of seeds, as far as they were typed.
+    pub(crate) fn seed_range(&self) -> (Option<u64>, Option<u64>) {
+        match &self.seeds {
+            Some(seeds) => (Some(seeds.start), Some(seeds.end - seeds.start)),
+            None => (self.seed, self.runs),
+        }
+    }
+}
+
+impl Deref for HuntArguments {
+    type Target = SharedArguments;
+
+    fn deref(&self) -> &SharedArguments {
+        &self.shared
+    }
+}
+
+/// A hunt draws much that has a default in a run.
+fn with_help_of_hunt(option: Arg) -> Arg {
+    let help = match option.get_id().as_str() {
+        "scenario" => {
+            "A scenario, which the options override. The hunt draws what both leave open. \
+             [default: scenario.toml, unless a target or bug is named]"
+        }
+        "lab" => "The lab. [default: the first of sim, virtual, netns and process that fits]",
+        "seed" => "The first seed; the others follow it. [default: random; 0 with --shard]",
+        "bug" => "Plant a bug. The hunt is the same as without it",
+        "time" => "The time under faults of each run. [default: 30s or more]",
+        "nodes" => "How many nodes. [default: drawn]",
+        "clients" => "How many clients call at a time. [default: drawn]",
+        "rate" => "Operations a second, over all clients. [default: drawn]",
+        "workload" => "The operations, such as `register`, `queue` or `txn`. [default: drawn]",
+        "nemesis" => "Use only these faults, and the strikes that are like them",
+        "keep_going" => "Go on after a finding, and group the findings by their cause",
+        "jobs" => "How many runs at a time. [default: one per core in virtual time, or else 1]",
+        "dry_run" => "Show the run of the first seed, and start nothing",
+        _ => return option,
+    };
+    option.help(help)
+}

@@ -1,0 +1,43 @@
+//! The program's own `--help`, which groups the commands by the user's job.
+
+use std::fmt::Write;
+
+use clap::Command;
+
+const GROUPS: [(&str, &[&str]); 3] = [
+    ("Test", &["init", "doctor", "run", "hunt"]),
+    ("Check", &["check", "convert"]),
+    (
+        "Reproduce",
+        &["replay", "shrink", "confirm", "bisect", "keep", "pack"],
+    ),
+];
+
+/// These keep working, but other commands do their jobs.
+const DOUBLES: [&str; 3] = ["simulate", "explain", "report"];
+
+/// The program with that help. The commands of no group stand on one line.
+pub(crate) fn grouped(program: Command) -> Command {
+    let (header, literal) = (
+        program.get_styles().get_header(),
+        program.get_styles().get_literal(),
+    );
+    let mut text = "{about-with-newline}\n{usage-heading} {usage}\n".to_owned();
+    for (group, names) in GROUPS {
+        let _ = writeln!(text, "\n{header}{group}:{header:#}");
+        for name in names {
+            let about = program.find_subcommand(name).and_then(Command::get_about);
+            let about = about.expect("each command of a group has a summary");
+            let _ = writeln!(text, "  {literal}{name:8}{literal:#} {about}");
+        }
+    }
+    let shown = program.get_subcommands().filter(|it| !it.is_hide_set());
+    let is_left =
+        |name: &&str| !DOUBLES.contains(name) && GROUPS.iter().all(|it| !it.1.contains(name));
+    let more = Vec::from_iter(shown.map(Command::get_name).filter(is_left)).join(", ");
+    let _ = writeln!(
+        text,
+        "\n{header}More:{header:#} {more}\n\n{header}Options:{header:#}"
+    );
+    program.help_template(text + "{options}{after-help}")
+}

@@ -1,0 +1,205 @@
+//! Shows the runs of `run` and `hunt`: text or JSON on stdout, JUnit, GitHub's annotations.
+
+use std::fs::OpenOptions;
+use std::io::{self, Write};
+use std::path::{Path, PathBuf};
+
+use serde_json::json;
+use testimony_report::RunOutcome;
+use testimony_report::github::{self, Annotations, Page};
+use testimony_report::junit::{self, Case};
+
+use crate::commands::args::SharedArguments;
+use crate::commands::terminal;
+use crate::files::disk::write_to;
+use crate::running::rendered::Rendered;
+use crate::shell::console;
+use crate::shell::escaping::Destination;
+use crate::shell::failure::Failure;
+
+/// Collects what can only be written at the end.
+pub(crate) struct Output {
+    command: &'static str,
+    json: bool,
+    junit: Option<PathBuf>,
+    /// Whether the JSON of a shard's results takes the place of that of its runs.
+    is_shard: bool,
+    /// With the seed and the interleaving, by which they are sorted.
+    objects: Vec<((u64, Option<u64>), String)>,
+    cases: Vec<Case>,
+    /// Where GitHub runs this.
+    step: Option<Step>,
+}
+
+impl Output {
+    pub(crate) fn new(command: &'static str, arguments: &SharedArguments) -> Self {
+        let output = Output {
+            command,
+            json: arguments.json,
+            junit: arguments.junit.clone(),
+            is_shard: arguments.shard.is_some(),
+            objects: Vec::new(),
+            cases: Vec::new(),
+            step: Step::here(),
+        };
+        let tried = output.write_junit_so_far();
+        // Its folder may be that of the runs, which the first of them makes.
+        let folder = output.junit.as_deref().and_then(Path::parent);
+        if !folder
+            .is_some_and(|folder| !folder.exists() && arguments.storage.out.starts_with(folder))
+        {
+            console::survive(tried);
+        }
+        output
+    }
+
+    /// Shows one run as soon as it is judged.
+    pub(crate) fn show(&mut self, seed: u64, interleaving: Option<u64>, run: Rendered) {
+        self.annotate(seed, &run);
+        if !self.json {
+            terminal::verdict(&run.text);
+        } else if !self.is_shard {
+            self.objects.push(((seed, interleaving), run.json));
+        }
+        if self.junit.is_some() {
+            self.cases.push(run.case);
+        }
+        // If it cannot be written, that was said at the start and is said at the end.
+        let _ = self.write_junit_so_far();
+    }
+
+    /// Shows a run in the step of a job on GitHub.
+    pub(crate) fn annotate(&mut self, seed: u64, run: &Rendered) {
+        if let Some(step) = &mut self.step {
+            command(
+                &step
+                    .annotations
+                    .push_text(seed, run.case.outcome, run.annotation.clone()),
+            );
+            for warning in &run.warnings {
+                command(&github::warning(warning));
+            }
+            step.append(&run.markdown);
+        }
+    }
+
+    /// Adds a test case that stands for many runs.
+    pub(crate) fn add(&mut self, case: Case) {
+        self.cases.push(case);
+    }
+
+    /// A run broke off before there was anything to judge. The files and the JSON say so too, in
+    /// place of what an earlier run left.
+    pub(crate) fn lose(&mut self, seed: u64, interleaving: Option<u64>, failure: &Failure) {
+        let (outcome, error) = (RunOutcome::Broken, failure.to_string());
+        if self.json && !self.is_shard {
+            let object = json!({ "outcome": outcome, "seed": seed, "error": error });
+            self.objects
+                .push(((seed, interleaving), object.to_string()));
+        }
+        let properties = vec![("seed".to_owned(), seed.to_string())];
+        self.cases.push(Case {
+            properties,
+            ..broken(&format!("seed {seed}"), &error)
+        });
+        if let Some(step) = &mut self.step {
+            command(&step.annotations.lose(seed, &failure.to_string()));
+            step.append(&github::summary_of_lost(seed, &failure.to_string()));
+        }
+    }
+
+    /// The user ended the runs before the last. The files then say that not all passed.
+    pub(crate) fn leave_out(&mut self, what: &str) {
+        console::tell(&format!("interrupted: {what}"));
+        self.cases.push(broken(what, "interrupted"));
+    }
+
+    /// Writes what had to wait for the last run.
+    pub(crate) fn close(&mut self) {
+        console::survive(self.write_junit(&self.cases));
+        if let Some(step) = &mut self.step {
+            command(&step.annotations.rest());
+        }
+        self.objects.sort();
+        match Vec::from_iter(self.objects.iter().map(|it| it.1.as_str())).as_slice() {
+            [] => {}
+            [one] => terminal::verdict(&format!("{one}\n")),
+            many => terminal::verdict(&format!("[{}]\n", many.join(","))),
+        }
+    }
+
+    /// Says on stderr what a reader of the outcome has to know, too.
+    pub(crate) fn warn(&self, what: &str) {
+        match self.step {
+            Some(_) => command(&github::warning(what)),
+            None => console::tell(what),
+        }
+    }
+
+    /// If this process is killed or refuses to run, the file must not say that all passed, neither
+    /// with the results of an earlier call nor with this call's first runs.
+    fn write_junit_so_far(&self) -> Result<(), Failure> {
+        let rest = broken("the rest", "testimony did not finish");
+        self.write_junit(&[&self.cases[..], &[rest]].concat())
+    }
+
+    fn write_junit(&self, cases: &[Case]) -> Result<(), Failure> {
+        let Some(path) = &self.junit else {
+            return Ok(());
+        };
+        write_to(path, |out| {
+            junit::write(&format!("testimony {}", self.command), cases, out)
+        })
+    }
+}
+
+/// A test case of what was not tested.
+fn broken(name: &str, why: &str) -> Case {
+    Case {
+        name: name.to_owned(),
+        seconds: 0.0,
+        outcome: RunOutcome::Broken,
+        message: why.to_owned(),
+        text: why.to_owned(),
+        properties: Vec::new(),
+    }
+}
+
+/// The step of a job on GitHub that this is.
+#[derive(Default)]
+struct Step {
+    annotations: Annotations,
+    page: Page,
+}
+
+impl Step {
+    fn here() -> Option<Self> {
+        Destination::here(false).is_github.then(Step::default)
+    }
+
+    /// The step's page is a courtesy: that it cannot be written does not change the outcome.
+    fn append(&mut self, section: &str) {
+        let Some(path) = std::env::var_os("GITHUB_STEP_SUMMARY").map(PathBuf::from) else {
+            return;
+        };
+        if let Err(error) = self.write(section, &path) {
+            console::tell(&format!("warning: {}: {error}", path.display()));
+        }
+    }
+
+    fn write(&mut self, section: &str, path: &Path) -> io::Result<()> {
+        let mut file = OpenOptions::new().append(true).create(true).open(path)?;
+        let taken = file.metadata()?.len();
+        for part in self.page.add(section, taken) {
+            file.write_all(part.as_bytes())?;
+        }
+        Ok(())
+    }
+}
+
+/// A workflow command, if there is one.
+fn command(line: &str) {
+    if !line.is_empty() {
+        terminal::workflow_command(line.trim_end());
+    }
+}

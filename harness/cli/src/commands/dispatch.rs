@@ -1,0 +1,180 @@
+//! The `testimony` program: one arm for each command, one exit code for each outcome.
+
+use crate::commands::terminal;
+use crate::shell::console;
+use crate::shell::program;
+use std::process::ExitCode;
+
+use crate::commands::args::SharedArguments;
+use crate::commands::args::grouped;
+use crate::shell::program::Invocation;
+use clap::{CommandFactory, FromArgMatches};
+use testimony_lab::Entrance;
+use testimony_report::RunOutcome;
+use tracing_subscriber::filter::{LevelFilter, Targets};
+use tracing_subscriber::fmt;
+use tracing_subscriber::prelude::*;
+
+use crate::campaign::workers;
+use crate::commands::args::Arguments;
+use crate::commands::args::Command;
+use crate::commands::args::ExecArguments;
+use crate::commands::args::HuntArguments;
+use crate::commands::args::MaelstromCommand;
+use crate::commands::args::MaelstromTest;
+use crate::commands::args::ReplayArguments;
+use crate::commands::args::RunArguments;
+use crate::commands::campaigns::{merge, shard, submit};
+use crate::commands::clusters::namespaces;
+use crate::commands::clusters::{client, dry_run, hunt, node, replay, report, run, simulate};
+use crate::commands::fixing::{self, bisect, confirm, keep};
+use crate::commands::histories::{check, convert, explain, follow, shrink};
+use crate::commands::terminal::Diagnostics;
+use crate::commands::{doctor, init, maelstrom, manual, targets};
+use crate::files::{browser, pack};
+use crate::running::runner;
+use crate::shell::failure::Failure;
+
+/// Runs the command line of this process.
+pub fn main() -> ExitCode {
+    program::install(Invocation {
+        path: std::env::current_exe().ok(),
+        words: std::env::args_os().skip(1).collect(),
+    });
+    let parsed = Arguments::from_arg_matches(&grouped(Arguments::command()).get_matches());
+    let mut arguments = parsed.unwrap_or_else(|error| error.exit());
+    terminal::adopt(arguments.global_args);
+    subscribe(&arguments.command);
+    let (runs, out) = arguments.command.runs_mut();
+    let opened = runs.iter_mut().try_for_each(|run| pack::open(run, out));
+    let ended = match &arguments.command {
+        _ if opened.is_err() => opened.map(|()| 0),
+        Command::Run(RunArguments {
+            shared: SharedArguments { storage, .. },
+            ..
+        })
+        | Command::Hunt(HuntArguments {
+            shared: SharedArguments { storage, .. },
+            ..
+        })
+        | Command::Replay(ReplayArguments { storage, .. })
+        | Command::Maelstrom(MaelstromCommand::Test(MaelstromTest { storage, .. }))
+            if storage.open && !arguments.inside =>
+        {
+            browser::after(&storage.out, || dispatch(&arguments))
+        }
+        _ => dispatch(&arguments),
+    };
+    match ended {
+        Ok(code) => ExitCode::from(code),
+        Err(failure) => {
+            console::tell(&failure.to_string());
+            ExitCode::from(failure.exit_code())
+        }
+    }
+}
+
+/// The exit code: of the command, or of this program in the place where its lab is.
+fn dispatch(arguments: &Arguments) -> Result<u8, Failure> {
+    match &arguments.command {
+        Command::Exec(arguments) => exec(arguments),
+        Command::Enter(arguments) => namespaces::cross(arguments),
+        Command::First(arguments) => namespaces::be_first(arguments),
+        Command::Supervise => {
+            testimony_box::supervise();
+            Ok(0)
+        }
+        Command::Sidecar => {
+            testimony_lab::compose::serve_as_sidecar(std::io::stdin().lock(), std::io::stdout())?;
+            Ok(0)
+        }
+        Command::Virtual => runner::real::run_in_the_box().map(|()| 0),
+        Command::Worker(worker) => workers::work(&worker.folder, arguments.inside),
+        Command::Shard(arguments) => shard::run(arguments),
+        Command::Try if arguments.inside => doctor::try_out(),
+        Command::Hunt(hunt) => hunt::run(hunt, arguments.inside),
+        command if !arguments.inside && namespaces::is_elsewhere(command) => namespaces::enter(),
+        command => carry_out(command).map(RunOutcome::exit_code),
+    }
+}
+
+fn carry_out(command: &Command) -> Result<RunOutcome, Failure> {
+    match command {
+        Command::Run(arguments) if arguments.dry_run => dry_run::run(arguments),
+        Command::Run(arguments) => run::run(arguments),
+        Command::Simulate(arguments) => simulate::run(arguments),
+        Command::Maelstrom(MaelstromCommand::Test(arguments)) => maelstrom::test(arguments),
+        Command::Campaign(arguments) => submit::run(arguments),
+        Command::Merge(arguments) => merge::run(arguments),
+        Command::Check(arguments) if arguments.follow => follow::run(arguments),
+        Command::Check(arguments) => check::run(arguments),
+        Command::Replay(arguments) => replay::run(arguments),
+        Command::Shrink(arguments) => shrink::run(arguments),
+        Command::Confirm(arguments) => confirm::run(arguments),
+        Command::Bisect(arguments) => bisect::run(arguments),
+        Command::Keep(arguments) => keep::run(arguments),
+        Command::Pack(arguments) => fixing::pack::run(arguments),
+        Command::Explain(arguments) => explain::run(arguments),
+        Command::Report(arguments) => report::run(arguments),
+        Command::Convert(arguments) => convert::run(arguments),
+        Command::Targets(arguments) => targets::run(arguments),
+        Command::Doctor => doctor::run(),
+        Command::Init(arguments) => init::run(arguments),
+        Command::Client(arguments) => client::run(arguments),
+        Command::Manual(arguments) => manual::page(arguments),
+        Command::Completions(arguments) => manual::completions(arguments),
+        Command::Man(arguments) => manual::man(arguments),
+        Command::Node(arguments) => node::run(arguments),
+        Command::Hunt(_)
+        | Command::Worker(_)
+        | Command::Shard(_)
+        | Command::Exec(_)
+        | Command::Enter(_)
+        | Command::First(_)
+        | Command::Try
+        | Command::Supervise
+        | Command::Sidecar
+        | Command::Virtual => Ok(RunOutcome::Pass),
+    }
+}
+
+/// Becomes another program that dies with its parent; returns only if that failed.
+fn exec(arguments: &ExecArguments) -> Result<u8, Failure> {
+    let [program, rest @ ..] = arguments.program.as_slice() else {
+        return Err(Failure::usage(anyhow::anyhow!("nothing to start")));
+    };
+    let entrance = Entrance {
+        parent: arguments.parent,
+        net: arguments.net.clone(),
+        unprivileged: arguments.unprivileged.clone(),
+        announce_saves: arguments.announce_saves,
+    };
+    let error = entrance.become_node(program.as_ref(), rest);
+    Err(Failure::Broken(error.into()))
+}
+
+/// Diagnostics go to stderr. They are plain warnings, unless `RUST_LOG` chooses them or they are a
+/// node's log.
+fn subscribe(command: &Command) {
+    let chosen: Option<Targets> = std::env::var("RUST_LOG")
+        .ok()
+        .filter(|text| !text.is_empty())
+        .and_then(|text| text.parse().ok());
+    let is_log = chosen.is_some() || matches!(command, Command::Node(_));
+    let log = fmt::layer()
+        .with_writer(|| Diagnostics { prefix: "" })
+        .with_ansi(terminal::is_coloured(&std::io::stderr()));
+    let warnings = fmt::layer()
+        .with_writer(|| Diagnostics {
+            prefix: "warning: ",
+        })
+        .with_ansi(false)
+        .without_time()
+        .with_level(false)
+        .with_target(false);
+    tracing_subscriber::registry()
+        .with(is_log.then_some(log))
+        .with((!is_log).then_some(warnings))
+        .with(chosen.unwrap_or_else(|| Targets::new().with_default(LevelFilter::WARN)))
+        .init();
+}

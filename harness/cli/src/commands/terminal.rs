@@ -1,0 +1,188 @@
+//! Where the answer goes: stdout for the answer itself, stderr for everything else.
+//!
+//! All text leaves through here and is escaped, since any of it may quote a history or a node.
+
+use std::io::{self, BufWriter, IsTerminal, Write};
+use std::sync::{Mutex, MutexGuard, OnceLock, PoisonError};
+
+use anyhow::Context;
+use clap::ColorChoice;
+use indicatif::{ProgressBar, ProgressStyle};
+use rustix::fs::FileType;
+use testimony_report::text::Layout;
+
+use crate::commands::args::GlobalArgs;
+use crate::shell::console::{self, Console, Importance};
+use crate::shell::escaping::{Destination, escaped};
+use crate::shell::failure::Failure;
+
+static GLOBAL_ARGS: OnceLock<GlobalArgs> = OnceLock::new();
+static SOLE_BAR: Mutex<Option<ProgressBar>> = Mutex::new(None);
+
+/// From now on the program talks as was typed.
+pub(crate) fn adopt(global_args: GlobalArgs) {
+    GLOBAL_ARGS.get_or_init(|| global_args);
+    console::install(&Terminal);
+}
+
+struct Terminal;
+
+impl Console for Terminal {
+    /// A closed stderr is no failure.
+    fn say(&self, importance: Importance, line: &str) {
+        let is_shown = match importance {
+            Importance::Detail => global_args().verbose,
+            Importance::Progress => !global_args().quiet,
+            Importance::Warning => true,
+        };
+        if is_shown {
+            let line = escaped(line, Destination::here(false));
+            let _ = beside_the_bar(|| writeln!(io::stderr().lock(), "{line}"));
+        }
+    }
+
+    fn has_colours(&self) -> bool {
+        is_coloured(&io::stdout())
+    }
+
+    fn layout(&self) -> Layout {
+        let layout = Layout::new(self.has_colours());
+        match terminal_size::terminal_size_of(io::stdout()) {
+            Some((width, _)) => layout.columns(width.0.into()),
+            None => layout,
+        }
+    }
+
+    fn begin_bar(&self, length: u64) -> bool {
+        let mut bar = sole();
+        let is_shown = io::stderr().is_terminal() && !global_args().quiet && bar.is_none();
+        if is_shown {
+            let style = bar_style(is_coloured(&io::stderr()));
+            *bar = style.map(|style| ProgressBar::new(length).with_style(style));
+        }
+        is_shown
+    }
+
+    fn move_bar(&self, position: u64, words: String) {
+        if let Some(bar) = &*sole() {
+            bar.set_position(position.min(bar.length().unwrap_or(position)));
+            bar.set_message(words);
+        }
+    }
+
+    fn end_bar(&self) {
+        sole().take().inspect(ProgressBar::finish_and_clear);
+    }
+}
+
+fn bar_style(has_colours: bool) -> Option<ProgressStyle> {
+    let colours = if has_colours { ".cyan/dim" } else { "" };
+    let style = ProgressStyle::with_template(&format!("{{bar:24{colours}}} {{wide_msg}}"));
+    Some(style.ok()?.progress_chars("━╸─"))
+}
+
+fn global_args() -> GlobalArgs {
+    GLOBAL_ARGS.get().copied().unwrap_or_default()
+}
+
+/// Writes the answer to stdout.
+pub(crate) fn answer(text: &str) -> Result<(), Failure> {
+    let text = escaped(text, Destination::here(is_coloured(&io::stdout())));
+    beside_the_bar(|| verbatim(|out| out.write_all(text.as_bytes())))
+}
+
+/// Has a history or a table written to stdout. Escapes would change a table's values, so it is only
+/// escaped on its way to a terminal, or to a pipe that GitHub's runner may read.
+pub(crate) fn answer_with(
+    write: impl FnOnce(&mut dyn Write) -> io::Result<()>,
+) -> Result<(), Failure> {
+    let to = Destination::here(false);
+    let is_file = rustix::fs::fstat(io::stdout())
+        .is_ok_and(|about| FileType::from_raw_mode(about.st_mode).is_file());
+    if is_file || !(to.is_github || io::stdout().is_terminal()) {
+        return verbatim(write);
+    }
+    let mut bytes = Vec::new();
+    write(&mut bytes)?;
+    verbatim(|out| out.write_all(escaped(&String::from_utf8_lossy(&bytes), to).as_bytes()))
+}
+
+/// Has our own text written to stdout as it is. A reader that stops early changes nothing: the exit
+/// code is still that of the verdict.
+pub(crate) fn verbatim(
+    write: impl FnOnce(&mut dyn Write) -> io::Result<()>,
+) -> Result<(), Failure> {
+    let mut out = BufWriter::new(io::stdout().lock());
+    match write(&mut out).and_then(|()| out.flush()) {
+        Err(error) if error.kind() == io::ErrorKind::BrokenPipe => Ok(()),
+        written => written
+            .context("standard output cannot be written")
+            .map_err(Failure::Broken),
+    }
+}
+
+/// Writes a verdict to stdout. If that is a file on a full disk, the exit code still tells it.
+pub(crate) fn verdict(text: &str) {
+    console::survive(answer(text));
+}
+
+/// Whether what goes to a stream may be coloured.
+pub(crate) fn is_coloured(stream: &impl IsTerminal) -> bool {
+    match global_args().color {
+        ColorChoice::Always => true,
+        ColorChoice::Never => false,
+        ColorChoice::Auto => {
+            stream.is_terminal()
+                && std::env::var_os("NO_COLOR").is_none_or(|value| value.is_empty())
+        }
+    }
+}
+
+fn sole() -> MutexGuard<'static, Option<ProgressBar>> {
+    SOLE_BAR.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+fn beside_the_bar<T>(write: impl FnOnce() -> T) -> T {
+    let bar = sole().clone();
+    match bar {
+        Some(bar) => bar.suspend(write),
+        None => write(),
+    }
+}
+
+/// Where diagnostics go: to stderr, escaped. Each write has to be a whole message.
+pub(crate) struct Diagnostics {
+    pub(crate) prefix: &'static str,
+}
+
+impl Write for Diagnostics {
+    fn write(&mut self, message: &[u8]) -> io::Result<usize> {
+        let to = Destination::here(is_coloured(&io::stderr()));
+        let text = escaped(&String::from_utf8_lossy(message), to);
+        io::stderr().write_all([self.prefix, &text].concat().as_bytes())?;
+        Ok(message.len())
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        Ok(())
+    }
+}
+
+/// One of our own commands to GitHub's runner, on stderr.
+pub(crate) fn workflow_command(line: &str) {
+    // Only the command's own start is spared.
+    let rest = escaped(line.trim_start_matches(':'), Destination::here(false));
+    let _ = writeln!(io::stderr().lock(), "::{rest}");
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn the_template_of_the_bar_is_valid() {
+        assert!(
+            super::bar_style(true)
+                .and(super::bar_style(false))
+                .is_some()
+        );
+    }
+}

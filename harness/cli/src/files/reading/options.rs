@@ -1,0 +1,57 @@
+//! The user's instructions for reading a history.
+
+use std::path::PathBuf;
+use std::time::Duration;
+
+/// A field without a comment is the option of that name in `testimony check --help`.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Reading {
+    pub(crate) model: Option<String>,
+    pub(crate) model_program: Option<String>,
+    pub(crate) level: Vec<String>,
+    pub(crate) promised: Option<testimony_history::Promise>,
+    pub(crate) total_amount: Option<i64>,
+    pub(crate) allow_negative_balances: bool,
+    pub(crate) initial: Option<String>,
+    pub(crate) initial_by_key: Option<String>,
+    pub(crate) excerpt: bool,
+    pub(crate) format: Option<String>,
+    pub(crate) failed_cas: FailedCas,
+    pub(crate) keyed: Option<YesOrNo>,
+    pub(crate) as_text: bool,
+    pub(crate) all_succeeded: bool,
+    pub(crate) not_client: Vec<String>,
+    pub(crate) columns: Vec<(String, String)>,
+    pub(crate) clock_error: Option<Duration>,
+    pub(crate) reading_file: Option<PathBuf>,
+    pub(crate) operations: Vec<(String, String)>,
+    pub(crate) outcomes: Vec<(String, String)>,
+    pub(crate) time_unit: Option<String>,
+    /// Whether the command was typed as elle-cli's.
+    pub(crate) is_elle_cli: bool,
+    /// Whether transactions without a level must keep the strongest.
+    pub(crate) defaults_to_strict: bool,
+    /// The entries of the reading's file, and of another reading that is being tried.
+    pub(crate) entries: Vec<testimony_history::Entry>,
+    /// A key that is put into the header, to try what a misspelt one would change.
+    pub(crate) header_key: Option<(&'static str, testimony_history::Value)>,
+    /// How many bytes reading may take.
+    pub(crate) memory: Option<u64>,
+}
+
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) enum FailedCas {
+    /// A mismatch if its error says so; otherwise silent.
+    #[default]
+    Detect,
+    /// The cas did not happen, and says nothing about the value.
+    Silent,
+    /// The cas found another value.
+    Mismatch,
+}
+
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum YesOrNo {
+    Yes,
+    No,
+}

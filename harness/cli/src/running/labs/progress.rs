@@ -1,0 +1,106 @@
+//! What a person sees while a run goes on: a bar on a terminal, a few quiet lines otherwise.
+
+use testimony_engine::{Phase, Plan};
+use testimony_lab::Progress;
+
+use crate::shell::console;
+use crate::shell::console::Bar;
+
+/// Shows how a run goes, on stderr.
+pub(crate) struct Display {
+    bar: Option<Bar>,
+    phase: Option<Phase>,
+}
+
+impl Display {
+    pub(crate) fn new(plan: &Plan) -> Self {
+        let length = (plan.warm_up + plan.time).as_millis();
+        let bar = Bar::of(u64::try_from(length).unwrap_or(u64::MAX));
+        Display { bar, phase: None }
+    }
+
+    /// Called about ten times a second.
+    pub(crate) fn show(&mut self, progress: &Progress) {
+        match &self.bar {
+            Some(bar) => {
+                let passed = u64::try_from(progress.elapsed.as_millis()).unwrap_or(u64::MAX);
+                bar.show(passed, line(progress));
+                if progress.phase == Phase::Done {
+                    (self.bar, self.phase) = (None, Some(Phase::Done));
+                }
+            }
+            None => self.tell_phase(progress),
+        }
+    }
+
+    fn tell_phase(&mut self, progress: &Progress) {
+        if self.phase.replace(progress.phase) != Some(progress.phase) {
+            let at = progress.elapsed.as_secs_f64();
+            console::progress(&format!("{at:6.1}s  {}", line(progress)));
+        }
+    }
+}
+
+fn line(progress: &Progress) -> String {
+    let leader = match (&progress.leader, progress.term) {
+        (Some(leader), Some(term)) => format!("{leader} leads term {term}"),
+        (Some(leader), None) => format!("{leader} leads"),
+        // The nodes do not tell which one leads, or the system has no leader.
+        (None, _) if progress.leaderless => String::new(),
+        (None, _) => "no leader".to_owned(),
+    };
+    let faults: Vec<&str> = progress.faults.iter().map(|kind| kind.name()).collect();
+    let faults = if faults.is_empty() {
+        String::new()
+    } else {
+        format!("  [{}]", faults.join(" "))
+    };
+    format!(
+        "{}  {} ok {} failed {} unknown  {}/s{}{leader}{faults}",
+        progress.phase,
+        progress.completed,
+        progress.failed,
+        progress.unknown,
+        progress.operations_per_second,
+        if leader.is_empty() { "" } else { "  " },
+    )
+}
+
+#[cfg(test)]
+mod tests {
+    use std::time::Duration;
+
+    use super::*;
+
+    #[test]
+    fn a_line_tells_phase_counts_leader_and_faults() {
+        let progress = Progress {
+            phase: Phase::Faults,
+            elapsed: Duration::from_secs(3),
+            operations_per_second: 210,
+            completed: 600,
+            failed: 4,
+            unknown: 2,
+            leader: Some("n2".into()),
+            term: Some(7),
+            leaderless: false,
+            faults: vec![testimony_engine::FaultKind::Halves],
+        };
+        let text = line(&progress);
+        assert_eq!(
+            text,
+            "faults  600 ok 4 failed 2 unknown  210/s  n2 leads term 7  [halves]"
+        );
+        let led_by_nobody = Progress {
+            leader: None,
+            term: None,
+            ..progress
+        };
+        assert!(line(&led_by_nobody).contains("210/s  no leader  [halves]"));
+        let leaderless = Progress {
+            leaderless: true,
+            ..led_by_nobody
+        };
+        assert!(line(&leaderless).ends_with("210/s  [halves]"));
+    }
+}

@@ -1,0 +1,134 @@
+//! Watches the history of a run while it is being written, and ends the run at the first violation.
+//!
+//! It reads the file that the recorder writes, like any other program: neither the engine nor the
+//! lab knows of it. Whatever it finds is judged again, from the whole recording, when the run is
+//! over.
+
+use std::path::Path;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::mpsc::{Receiver, RecvTimeoutError, Sender, TryRecvError, channel};
+use std::thread::{self, JoinHandle};
+use std::time::Duration;
+
+use testimony_engine::Plan;
+use testimony_report::StoppedEarly;
+use tokio::sync::mpsc::UnboundedSender;
+
+use crate::files::tail::Tail;
+use crate::judge::judged_run::as_recorded;
+use crate::judge::live::{Live, described, key_of};
+use crate::shell::console;
+use crate::shell::failure::Failure;
+
+/// How often the history is looked at. The recorder writes it out as often.
+const POLL: Duration = Duration::from_millis(100);
+
+/// Ends the run early. A second interrupt would end it at once, so only the first one counts,
+/// unless the user insists.
+#[derive(Clone)]
+pub(crate) struct Interrupter {
+    interrupt: UnboundedSender<()>,
+    interrupted: Arc<AtomicBool>,
+}
+
+impl Interrupter {
+    pub(crate) fn new(interrupt: UnboundedSender<()>) -> Self {
+        Interrupter {
+            interrupt,
+            interrupted: Arc::new(AtomicBool::new(false)),
+        }
+    }
+
+    /// A person interrupts the run. Whether it still heard that.
+    pub(crate) fn interrupt(&self) -> bool {
+        self.interrupted.store(true, Ordering::Relaxed);
+        self.interrupt.send(()).is_ok()
+    }
+
+    /// A violation interrupts the run, unless it has been interrupted.
+    fn interrupt_once(&self) -> bool {
+        !self.interrupted.swap(true, Ordering::Relaxed) && self.interrupt.send(()).is_ok()
+    }
+}
+
+/// A thread that watches a run.
+pub(crate) struct StopOnViolation {
+    over: Sender<()>,
+    thread: JoinHandle<Option<StoppedEarly>>,
+}
+
+impl StopOnViolation {
+    /// Not under a weaker promise: the live check would stop at a stale read that it allows.
+    pub(crate) fn can_watch(plan: &Plan) -> bool {
+        plan.promise().is_none()
+    }
+
+    /// Starts to watch the run in `folder`.
+    pub(crate) fn start(plan: &Plan, folder: &Path, interrupter: Interrupter) -> Self {
+        let (over, is_over) = channel();
+        let history = folder.join("history.jsonl");
+        let live = Live::new(history.display().to_string(), &as_recorded(plan));
+        let thread = thread::spawn(move || match watch(&history, live, &is_over) {
+            Ok(found) => found.filter(|_| stop(&interrupter)),
+            Err(failure) => {
+                console::tell(&format!("warning: the run is no longer watched: {failure}"));
+                None
+            }
+        });
+        StopOnViolation { over, thread }
+    }
+
+    /// The run is over. What ended it, if it was this.
+    pub(crate) fn end(self) -> Option<StoppedEarly> {
+        drop(self.over);
+        self.thread.join().unwrap_or_else(|_| {
+            console::tell(
+                "warning: watching the run failed; this is a bug in Testimony, please \
+                report it",
+            );
+            None
+        })
+    }
+}
+
+fn stop(interrupter: &Interrupter) -> bool {
+    let stopped = interrupter.interrupt_once();
+    if stopped {
+        console::progress("stopping early: healing and reading every key (--to-the-end goes on)");
+    }
+    stopped
+}
+
+/// Follows the history to its first violation, or until the run is over.
+fn watch(
+    history: &Path,
+    mut live: Live,
+    is_over: &Receiver<()>,
+) -> Result<Option<StoppedEarly>, Failure> {
+    let mut tail = None;
+    while is_over.recv_timeout(POLL) == Err(RecvTimeoutError::Timeout) {
+        if tail.is_none() && history.exists() {
+            tail = Some(Tail::open(history)?);
+        }
+        let Some(tail) = &mut tail else { continue };
+        tail.read(|bytes| {
+            live.feed(bytes)?;
+            // A judgement that lags behind is not awaited, since the whole history is judged again
+            // now.
+            Ok(live.violation().is_some() || is_over.try_recv() == Err(TryRecvError::Disconnected))
+        })?;
+        live.catch_up(false)?;
+        if let Some(violation) = live.violation() {
+            console::progress(&format!("violation: {}", described(violation)));
+            let event = violation.event;
+            return Ok(Some(StoppedEarly {
+                event: event.index,
+                line: event.line,
+                key: key_of(violation),
+                seconds: Duration::from_nanos(event.time.unwrap_or(0)).as_secs_f64(),
+            }));
+        }
+    }
+    Ok(None)
+}

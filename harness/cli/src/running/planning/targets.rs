@@ -1,0 +1,87 @@
+//! Looks up the targets that come with Testimony, and the programs of their servers.
+
+use std::path::Path;
+
+use testimony_engine::{Draft, PlanError, RunSpec, TargetInfo};
+use testimony_lab::maelstrom;
+use testimony_systems::{scenario, targets};
+
+use super::server_line;
+use crate::running::scenario_file;
+use crate::shell::console;
+use crate::shell::failure::Failure;
+
+/// What can be tested of the target that a draft is about.
+pub(crate) fn info(draft: &Draft) -> Result<TargetInfo, Failure> {
+    let name = target_name(draft);
+    match &draft.description() {
+        Some(system) if name == scenario::NAME => Ok(scenario::info_of(system, draft)),
+        _ => {
+            let mut all = targets().into_iter().chain([maelstrom::info()]);
+            let info = all.find(|info| info.name == name);
+            info.ok_or_else(|| Failure::usage(testimony_systems::unknown(&name)))
+        }
+    }
+}
+
+pub(crate) fn target_name(draft: &Draft) -> String {
+    let usual = match &draft.system {
+        Some(_) => scenario::NAME,
+        None if scenario_file::runs_a_program(draft) => &maelstrom::info().name,
+        None => testimony_systems::bundled::raft::NAME,
+    };
+    let target = draft.target.as_deref().unwrap_or(usual);
+    target
+        .split_once(':')
+        .map_or(target, |(name, _)| name)
+        .to_owned()
+}
+
+/// Records the program that a third-party target will run, and says if an earlier run had another.
+pub(crate) fn find_server(plan: &mut RunSpec) -> Result<(), Failure> {
+    let server = &plan.keys().server;
+    // A plan of the virtual lab keeps the `PATH` of its first run, and so the server found there.
+    let keeps_path = plan.virtual_lab().environment.contains_key("PATH");
+    let recorded = server.ran.as_ref().map(|it| Path::new(&it.path));
+    let recorded = recorded.filter(|it| keeps_path && it.is_file());
+    let chosen = server.program.as_deref().map(Path::new).or(recorded);
+    let found = testimony_systems::server_program(&plan.target, chosen);
+    let Some(found) = found.map_err(Failure::usage)? else {
+        return Ok(());
+    };
+    if let Some(earlier) = plan.keys().server.ran.as_ref().filter(|it| **it != found) {
+        let (earlier, found) = (server_line(earlier), server_line(&found));
+        console::tell(&format!(
+            "warning: this plan ran {earlier}, and now runs {found}"
+        ));
+    }
+    plan.change_keys(|keys| keys.server.ran = Some(found));
+    Ok(())
+}
+
+/// Names the target that has the planted bug or the lab which this one lacks.
+pub(super) fn hint(error: &PlanError, info: &TargetInfo, bug: Option<String>) -> Option<String> {
+    let missing = bug.filter(|bug| info.bug(bug).is_none());
+    let has_it = |info: &TargetInfo| missing.as_ref().is_some_and(|bug| info.bug(bug).is_some());
+    let other = targets().into_iter().find(has_it);
+    let hint = other.map(|info| format!("{} has that bug: --target {0}", info.name));
+    let lacks_lab = matches!(error, PlanError::Unknown { what: "lab", .. });
+    hint.or((lacks_lab && info.name == scenario::NAME).then(|| {
+        "to test the Raft that comes with Testimony instead, give --target raft".to_owned()
+    }))
+}
+
+/// A simulated run looks for no program, and so would not refuse one.
+pub(super) fn refuse_unused_server(plan: &RunSpec) -> Result<(), Failure> {
+    if let Some(path) = plan
+        .keys()
+        .server
+        .program
+        .as_ref()
+        .filter(|_| plan.lab_kind().is_simulated())
+    {
+        testimony_systems::server_program(&plan.target, Some(path.as_ref()))
+            .map_err(Failure::usage)?;
+    }
+    Ok(())
+}

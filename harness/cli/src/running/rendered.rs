@@ -1,0 +1,37 @@
+//! A judged run in every format, which can be handed from one process to another.
+
+use serde::{Deserialize, Serialize};
+use testimony_report::junit::Case;
+
+use crate::judge::judged_run::JudgedRun;
+use crate::shell::escaping::Destination;
+
+#[derive(Serialize, Deserialize)]
+pub(crate) struct Rendered {
+    pub(crate) folder: String,
+    pub(crate) text: String,
+    pub(crate) json: String,
+    pub(crate) case: Case,
+    pub(crate) annotation: String,
+    pub(crate) warnings: Vec<String>,
+    pub(crate) markdown: String,
+}
+
+impl Rendered {
+    pub(crate) fn of(run: &JudgedRun) -> Self {
+        let report = run.report_here();
+        let (warnings, markdown) = match Destination::here(false).is_github {
+            true => (report.warnings(), report.to_markdown()),
+            false => Default::default(),
+        };
+        Rendered {
+            folder: run.folder().display().to_string(),
+            text: run.text(),
+            json: run.report().to_json(),
+            case: report.to_junit(),
+            annotation: report.to_annotation(),
+            warnings,
+            markdown,
+        }
+    }
+}

@@ -1,0 +1,47 @@
+//! Runs a plan on real programs.
+
+use testimony_engine::RunSpec;
+use testimony_engine::scenario::secrets::Secrets;
+
+use super::Runner;
+use crate::files::run_folder::RunFolder;
+use crate::judge::judged_run::JudgedRun;
+use crate::running::labs::{self, Launch};
+use crate::running::virtual_lab::VirtualRun;
+use crate::running::{planning, secrets};
+use crate::shell::failure::Failure;
+
+/// A plan that cannot be started is refused before it has a folder.
+pub(super) fn perform(
+    runner: &mut Runner<'_>,
+    mut spec: RunSpec,
+    secrets: &Secrets,
+    earlier: Option<&RunFolder>,
+) -> Result<JudgedRun, Failure> {
+    planning::targets::find_server(&mut spec)?;
+    let launch = labs::launch(&spec, labs::target_of)?;
+    if let Launch::InBox(_) = launch {
+        let virtual_lab = VirtualRun::prepare(&spec, earlier)?;
+        return runner.record(&virtual_lab.plan, |runner, folder| {
+            virtual_lab.perform(folder, runner.repeats_findings, |end| {
+                runner.judge(folder, end)
+            })
+        });
+    }
+    runner.record(&spec, |runner, folder| {
+        let ended = launch.run_here(&spec, folder, runner.to_the_end);
+        secrets::remove_from(folder.path(), secrets);
+        runner.judge(folder, secrets::redact(ended, secrets)?)
+    })
+}
+
+/// Is the harness in the box of the virtual lab. It only records, and goes on to the end: a stop at
+/// the first violation would come at a moment of real time.
+pub(crate) fn run_in_the_box() -> Result<(), Failure> {
+    let folder = RunFolder::open(testimony_box::paths::FOLDER.as_ref())?;
+    let mut spec = folder.plan().map_err(Failure::Broken)?;
+    // The box has another working folder, and may have another `PATH`.
+    spec.change_keys(|keys| keys.server.program = keys.server.ran.clone().map(|it| it.path));
+    let ended = labs::launch(&spec, labs::target_of)?.run_here(&spec, &folder, true);
+    folder.close(&secrets::redact(ended, &secrets::of(&spec)?)?)
+}

@@ -1,0 +1,259 @@
+//! Measures the failover, and then runs the seeds of a hunt until it is decided or its time is up.
+
+mod runs;
+pub(crate) mod setup;
+mod tally;
+
+use std::sync::OnceLock;
+use std::time::Duration;
+
+use testimony_engine::{Draft, span};
+use testimony_report::RunOutcome;
+
+use crate::campaign::regressions::Regressions;
+use crate::campaign::results::Results;
+use crate::campaign::run_result::RunResult;
+use crate::campaign::schedule::{RunId, Seeds};
+use crate::campaign::subject::{Method, Subject};
+use crate::campaign::sweep::{Place, Sweep};
+use crate::campaign::workers;
+use crate::campaign::workers::GRACE;
+use crate::files::run_folder::RunFolder;
+use crate::running::rendered::Rendered;
+use crate::shell::console::TOLD_EVERY;
+use crate::shell::failure::Failure;
+use crate::shell::interrupts::{self, Second};
+use crate::shell::stopwatch::Stopwatch;
+use crate::shell::{chance, console, pool};
+use runs::HuntRuns;
+use setup::{HuntOptions, HuntSetup};
+use tally::Tally;
+
+/// So many causes get a recording and are shown in full.
+const CAUSES_KEPT: usize = 10;
+const USUAL_DURATION: Duration = Duration::from_secs(600);
+/// The runs that measure the failover have this seed, so that a seed gives the same plan wherever
+/// the hunt begins.
+const MEASURING_SEED: u64 = 0;
+
+/// A hunt and what it has come to.
+pub(crate) struct Hunted<'a> {
+    pub(crate) sweep: Sweep<'a>,
+    pub(crate) results: Results,
+    pub(crate) tally: Tally,
+}
+
+pub(crate) fn run<'a>(setup: &mut HuntSetup<'a>) -> Result<Hunted<'a>, Failure> {
+    let mut hunted = Hunted::new(setup)?;
+    let runs = HuntRuns::new(setup.options, &hunted.sweep);
+    if hunted.sweep.place == Place::Workers {
+        interrupts::listen(Second::IsCounted);
+    }
+    hunted.try_regressions(setup)?;
+    hunted.make_first_runs(setup, &runs)?;
+    let Hunted {
+        sweep,
+        results,
+        tally,
+    } = &mut hunted;
+    tally.failover = span::format(setup.hunt.failover());
+    if is_decided(setup.options, results, tally) || runs.is_too_late() {
+        tally.is_out_of_time |= runs.is_too_late();
+        sweep.save(results);
+        return Ok(hunted);
+    }
+    let (first_seed, failover) = (tally.first_seed, &tally.failover);
+    console::progress(&format!(
+        "seeds from {first_seed}, for a failover of {failover}"
+    ));
+    let setup = &*setup;
+    let make = |id: RunId| {
+        let mut run = match setup.hunt.draft(id.seed) {
+            Ok(draft) => runs.perform(setup, id, draft, false)?,
+            Err(error) => RunResult::lost(id, error.to_string()),
+        };
+        mark_if_cut_short(&mut run, &runs);
+        Ok(run)
+    };
+    let swept = sweep.run(results, &make, &mut |results, run| {
+        if run.is_extra {
+            tally.pass_over(results, &run);
+            tally.is_out_of_time = true;
+            return true;
+        }
+        let (seed, is_recorded) = (run.id.seed, run.rendered.is_some());
+        let style = setup.hunt.style(seed);
+        let line = format!("seed {seed} ({style}): {}", run.in_brief());
+        if tally.add(results, run) {
+            // A hunt may take hours and be killed: what it has found by then is known.
+            console::tell(&line);
+        } else if is_recorded || results.count(RunOutcome::Pass) == 0 {
+            console::progress(&line);
+        } else {
+            console::detail(&line);
+        }
+        !tally.is_hopeless(results)
+    });
+    tally.dropped = runs.dropped();
+    tally.is_interrupted |= swept.is_interrupted;
+    if let Some(failure) = swept.failure {
+        console::unless_violation(failure, results.outcome())?;
+    }
+    Ok(hunted)
+}
+
+impl<'a> Hunted<'a> {
+    fn new(setup: &HuntSetup<'a>) -> Result<Self, Failure> {
+        let options = setup.options;
+        // Shards that each drew a seed would not be of one campaign.
+        let drawn = || options.shard.map_or_else(chance::seed, |_| 0);
+        let usual_duration = options.runs.is_none().then_some(USUAL_DURATION);
+        let sweep = Sweep {
+            seeds: Seeds {
+                first: setup.first_seed.unwrap_or_else(drawn),
+                count: options.runs,
+                interleavings: None,
+                shard: options.shard,
+            },
+            duration: options.duration.or(usual_duration),
+            stops_at: (!options.keep_going).then_some(RunOutcome::Violation),
+            jobs: workers::jobs(options.jobs, setup.lab, true)?,
+            place: if setup.lab.is_simulated() {
+                Place::Memory
+            } else {
+                Place::Workers
+            },
+            out: &options.storage.out,
+            watch: Stopwatch::start(),
+        };
+        let subject = Subject::here(Method::Hunt, &setup.usual, setup.scenario.as_deref());
+        let mut tally = Tally::default();
+        tally.first_seed = sweep.seeds.first;
+        Ok(Hunted {
+            results: Results::new(subject, &sweep.seeds),
+            sweep,
+            tally,
+        })
+    }
+
+    /// Records the smallest run of each cause, and returns that of the first with its seed.
+    pub(crate) fn keep_findings(&mut self, options: &HuntOptions<'_>) -> Option<(u64, Rendered)> {
+        let (mut runner, mut first) = (options.runner(), None);
+        let mut causes = self.results.own().causes.clone();
+        causes.retain(|it| it.outcome == RunOutcome::Violation);
+        // The first comes last, so that `latest` points to it.
+        for cause in causes.iter().take(CAUSES_KEPT).rev() {
+            let run = self.tally.take_smallest_run(cause);
+            let recorded = run.and_then(|run| {
+                run.rendered.or_else(|| {
+                    let judged = runner.perform(&run.plan?);
+                    let judged = judged.inspect_err(|it| console::tell(&it.to_string()));
+                    Some(Rendered::of(&judged.ok()?))
+                })
+            });
+            first = recorded.map(|it| (cause.smallest.seed, it));
+            if let Some((seed, run)) = &first {
+                self.results
+                    .change_run(*seed, &|found| found.folder.clone_from(&run.folder));
+            }
+        }
+        if let Ok(recorded) = RunFolder::open(first.as_ref()?.1.folder.as_ref()) {
+            recorded.point_latest_here(self.sweep.out);
+        }
+        first
+    }
+
+    fn try_regressions(&mut self, setup: &HuntSetup<'_>) -> Result<(), Failure> {
+        let options = setup.options;
+        let regressions = Regressions {
+            usual: &setup.usual,
+            overrides: options.overrides,
+            jobs: options.jobs,
+            shard: options.shard,
+            time_limit: self
+                .sweep
+                .duration
+                .map(|it| (self.sweep.watch, it.saturating_add(GRACE))),
+            limits: options.limits,
+            simulator: options.simulator,
+            out: &options.storage.out,
+        };
+        if !options.no_regressions
+            && let Some(red) = regressions.first_red()?
+        {
+            self.tally.add(&mut self.results, red);
+        }
+        Ok(())
+    }
+
+    fn make_first_runs(
+        &mut self,
+        setup: &mut HuntSetup<'_>,
+        runs: &HuntRuns<'_>,
+    ) -> Result<(), Failure> {
+        let calm = setup.hunt.first_run_without_faults(MEASURING_SEED);
+        self.make_first_run(setup, runs, calm, "trying the full rate without faults")?;
+        for draft in setup.hunt.first_runs(MEASURING_SEED) {
+            let what = "measuring how long the cluster takes to replace its leader";
+            if let Some(failover) = self.make_first_run(setup, runs, Some(draft), what)? {
+                setup.hunt.set_failover(failover);
+                break;
+            }
+        }
+        let transactions = setup.hunt.first_run_of_transactions(MEASURING_SEED);
+        self.make_first_run(setup, runs, transactions, "trying transactions")
+            .map(drop)
+    }
+
+    /// Returns the failover that the run shows. It is counted only if it decides something, since
+    /// it has too few faults to be a test.
+    fn make_first_run(
+        &mut self,
+        setup: &HuntSetup<'_>,
+        runs: &HuntRuns<'_>,
+        draft: Option<Draft>,
+        what: &str,
+    ) -> Result<Option<Duration>, Failure> {
+        let is_open = !is_decided(setup.options, &self.results, &self.tally);
+        let Some(draft) = draft.filter(|_| is_open && !runs.is_too_late()) else {
+            return Ok(None);
+        };
+        console::progress(what);
+        let (seed, interleaving) = (MEASURING_SEED, None);
+        let (made, mut silence) = (OnceLock::new(), Stopwatch::start());
+        let work = || {
+            drop(made.set(runs.perform(setup, RunId { seed, interleaving }, draft.clone(), true)));
+        };
+        pool::side_by_side(1, &work, &mut || {
+            if silence.seconds() >= TOLD_EVERY {
+                silence = Stopwatch::start();
+                console::progress(&format!(
+                    "{:.0} s: still {what}",
+                    self.sweep.watch.seconds()
+                ));
+            }
+        });
+        let mut run = made.into_inner().expect("the job has set it")?;
+        mark_if_cut_short(&mut run, runs);
+        let (failover, is_cut_short) = (run.failover, std::mem::replace(&mut run.is_extra, true));
+        self.tally.pass_over(&mut self.results, &run);
+        let is_dead = !self.tally.has_answered && !is_cut_short;
+        if run.outcome == RunOutcome::Violation || run.is_interrupted || is_dead {
+            self.tally.add(&mut self.results, run);
+        }
+        Ok(failover)
+    }
+}
+
+/// A run that the hunt's time has ended is none of its seeds, unless it has found something.
+fn mark_if_cut_short(run: &mut RunResult, runs: &HuntRuns<'_>) {
+    if runs.is_too_late() && interrupts::count() == 0 {
+        let is_cut_short = std::mem::take(&mut run.is_interrupted) || run.rendered.is_none();
+        run.is_extra = is_cut_short && run.outcome == RunOutcome::Broken;
+    }
+}
+
+fn is_decided(options: HuntOptions<'_>, results: &Results, tally: &Tally) -> bool {
+    let has_found = results.count(RunOutcome::Violation) > 0 && !options.keep_going;
+    has_found || tally.is_interrupted || tally.is_hopeless(results)
+}

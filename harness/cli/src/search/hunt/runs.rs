@@ -1,0 +1,104 @@
+//! Makes the single runs of a hunt: within its time, and without faults that cannot take effect.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+use testimony_engine::{Draft, FaultKind, RunSpec};
+
+use super::setup::{HuntOptions, HuntSetup};
+use crate::campaign::run_result::RunResult;
+use crate::campaign::schedule::RunId;
+use crate::campaign::sweep::Sweep;
+use crate::campaign::workers::{GRACE, Urge, Workers};
+use crate::shell::console;
+use crate::shell::failure::Failure;
+use crate::shell::stopwatch::Stopwatch;
+
+pub(super) struct HuntRuns<'a> {
+    workers: Workers<'a>,
+    watch: Stopwatch,
+    /// When the runs in progress have to end.
+    end: Option<Duration>,
+    /// Whether each kind of fault that depends on the server has ever taken effect.
+    effects: Mutex<BTreeMap<FaultKind, bool>>,
+}
+
+impl<'a> HuntRuns<'a> {
+    pub(super) fn new(options: HuntOptions<'a>, sweep: &Sweep<'_>) -> Self {
+        HuntRuns {
+            workers: Workers::apart(options.runner(), None, sweep.jobs),
+            watch: sweep.watch,
+            end: sweep.duration.map(|it| it.saturating_add(GRACE)),
+            effects: Mutex::default(),
+        }
+    }
+
+    /// Whether a run that began now would be ended at once.
+    pub(super) fn is_too_late(&self) -> bool {
+        self.end.is_some_and(|it| self.watch.left_of(it).is_zero())
+    }
+
+    /// The kinds of faults that the hunt has given up.
+    pub(super) fn dropped(&self) -> BTreeSet<FaultKind> {
+        let effects = self.effects();
+        effects.iter().filter(|it| !it.1).map(|it| *it.0).collect()
+    }
+
+    /// A simulated run is recorded only later, if it is kept. Only one that `measures` looks for
+    /// its failover.
+    pub(super) fn perform(
+        &self,
+        setup: &HuntSetup<'_>,
+        id: RunId,
+        draft: Draft,
+        measures: bool,
+    ) -> Result<RunResult, Failure> {
+        let plan = match setup.plan(draft) {
+            Ok(plan) => plan,
+            // The draws of this seed gave no possible plan.
+            Err(failure) if !measures => return Ok(RunResult::lost(id, failure.to_string())),
+            Err(failure) => return Err(failure),
+        };
+        if setup.lab.is_simulated() {
+            return Ok(RunResult::simulated(
+                setup.options.simulator,
+                id,
+                plan,
+                setup.options.limits,
+                measures,
+            ));
+        }
+        let (dropped, had_faults) = (self.dropped(), !plan.injections.is_empty());
+        let mut plan = plan.into_plan();
+        plan.injections.retain(|it| !dropped.contains(&it.kind));
+        let plan = RunSpec::try_from(plan)?;
+        if had_faults && plan.fault_kinds().next().is_none() {
+            let why = "none of its faults can take effect on this server";
+            return Ok(RunResult::lost(id, why.to_owned()));
+        }
+        let urge = || Urge::at(self.watch, self.end, setup.lab);
+        let run = self.workers.perform_until(id, plan, &urge)?;
+        self.note_effects(&run);
+        Ok(run)
+    }
+
+    fn note_effects(&self, run: &RunResult) {
+        let faults = run.summary.injections.iter();
+        let faults =
+            faults.filter(|(kind, it)| kind.depends_on_the_server() && it.verified + it.failed > 0);
+        for (kind, counts) in faults {
+            let mut effects = self.effects();
+            if counts.verified == 0 && !effects.contains_key(kind) {
+                console::tell(&format!(
+                    "{kind} took no effect on this server, so the hunt drops it"
+                ));
+            }
+            *effects.entry(*kind).or_default() |= counts.verified > 0;
+        }
+    }
+
+    fn effects(&self) -> MutexGuard<'_, BTreeMap<FaultKind, bool>> {
+        self.effects.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}

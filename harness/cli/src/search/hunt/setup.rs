@@ -1,0 +1,118 @@
+//! The options of a hunt, and the scenario that it draws its runs from.
+
+use std::path::PathBuf;
+use std::time::Duration;
+
+use testimony_engine::hunt::Hunt;
+use testimony_engine::plan::Choices;
+use testimony_engine::{Draft, LabKind, RunSpec, TargetInfo};
+use testimony_sim::Simulator;
+
+use crate::campaign::schedule::shard::Shard;
+use crate::files::runs::{Runs, Storage};
+use crate::running::planning::Overrides;
+use crate::running::runner::Runner;
+use crate::running::{planning, scenario_file};
+use crate::shell::console;
+use crate::shell::failure::Failure;
+use crate::shell::limits::Limits;
+
+/// A field without a comment is the option of that name in `testimony hunt --help`.
+#[derive(Clone, Copy)]
+pub(crate) struct HuntOptions<'a> {
+    /// No run begins after this time.
+    pub(crate) duration: Option<Duration>,
+    /// How many seeds to run, over all shards.
+    pub(crate) runs: Option<u64>,
+    pub(crate) keep_going: bool,
+    pub(crate) no_regressions: bool,
+    pub(crate) no_audit: bool,
+    pub(crate) jobs: Option<u16>,
+    pub(crate) shard: Option<Shard>,
+    pub(crate) overrides: &'a Overrides,
+    pub(crate) storage: &'a Storage,
+    pub(crate) limits: &'a Limits,
+    pub(crate) simulator: Simulator,
+}
+
+/// A scenario in the lab that was chosen for it.
+pub(crate) struct HuntSetup<'a> {
+    pub(crate) options: HuntOptions<'a>,
+    pub(crate) lab: LabKind,
+    pub(crate) hunt: Hunt,
+    /// The plan of a usual run, for what is the same in all.
+    pub(crate) usual: RunSpec,
+    /// The seed that was typed, or that the scenario has.
+    pub(crate) first_seed: Option<u64>,
+    pub(crate) scenario: Option<PathBuf>,
+    pub(crate) names_a_system: bool,
+    unused_keys: Vec<String>,
+}
+
+impl<'a> HuntOptions<'a> {
+    /// Records the hunt's runs.
+    pub(crate) fn runner(&self) -> Runner<'a> {
+        Runner {
+            announces: false,
+            simulator: self.simulator,
+            ..Runner::new(Runs::new(self.storage), self.limits)
+        }
+    }
+}
+
+impl<'a> HuntSetup<'a> {
+    /// The target declares `choices` for its settings.
+    pub(crate) fn new(
+        options: HuntOptions<'a>,
+        scenario: Option<PathBuf>,
+        mut draft: Draft,
+        mut info: TargetInfo,
+        choices: Choices,
+    ) -> Result<Self, Failure> {
+        Hunt::blind(&mut info);
+        let first_seed = draft.seed.replace(0);
+        // This tells a mistake of the scenario with its line.
+        let usual = planning::resolved(draft.clone(), &info, scenario.as_deref())?;
+        let usual = planning::overridden(usual, options.overrides)?;
+        let names_a_system = scenario_file::names_a_system(&draft);
+        draft.lab = Some(usual.lab.clone());
+        Ok(HuntSetup {
+            options,
+            lab: usual.lab_kind(),
+            // A hunt draws its workloads, so only the lab can leave a key unused.
+            unused_keys: usual.keys_of_other_labs(&draft),
+            hunt: Hunt::new(draft, info, choices)?,
+            usual,
+            first_seed,
+            scenario,
+            names_a_system,
+        })
+    }
+
+    pub(crate) fn announce(&self) {
+        if !self.names_a_system {
+            console::tell(scenario_file::BUNDLED);
+        }
+        for sentence in &self.unused_keys {
+            console::tell(&format!("warning: {sentence}"));
+        }
+        let file = self.scenario.as_ref();
+        let file = file.map_or_else(String::new, |it| format!(" of {}", it.display()));
+        let (name, lab) = (self.usual.system_name(), self.lab);
+        console::progress(&format!("hunting {name}{file} in the {lab} lab"));
+    }
+
+    /// The plan of one of the hunt's drafts.
+    pub(crate) fn plan(&self, draft: Draft) -> Result<RunSpec, Failure> {
+        let plan = planning::resolved(draft, self.hunt.target(), self.scenario.as_deref())?;
+        let mut spec = planning::overridden(plan, self.options.overrides)?;
+        if self.lab.is_simulated() {
+            let events = Hunt::events_max(&spec);
+            spec.change_keys(|keys| {
+                keys.sim.audit &= !self.options.no_audit;
+                keys.sim.events.get_or_insert(events);
+            });
+        }
+        Ok(spec)
+    }
+}

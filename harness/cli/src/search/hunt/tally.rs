@@ -1,0 +1,308 @@
+//! What the runs of a hunt have covered, and its summary in words and in JSON.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fmt::Write;
+
+use serde::Serialize;
+use testimony_engine::FaultKind;
+use testimony_engine::trigger::RareCounts;
+use testimony_report::{RunOutcome, counted};
+
+use crate::campaign::account::Cause;
+use crate::campaign::results::{Results, TROUBLED_SHARE};
+use crate::campaign::run_result::RunResult;
+
+/// A hunt gives up after so many runs if none has passed or found anything.
+const HOPELESS_RUNS: u64 = 12;
+/// So many reasons for broken runs, seeds of a cause, and unstruck events are shown.
+const SHOWN: usize = 5;
+
+/// What a hunt knows of its runs beside their [`Results`].
+#[derive(Default, Serialize)]
+pub(crate) struct Tally {
+    pub(crate) first_seed: u64,
+    pub(crate) failover: String,
+    #[serde(rename = "interrupted")]
+    pub(crate) is_interrupted: bool,
+    /// Whether `--for` has ended a run, or left no time for one.
+    #[serde(skip)]
+    pub(crate) is_out_of_time: bool,
+    /// The kinds of faults that could not take effect.
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    pub(crate) dropped: BTreeSet<FaultKind>,
+    /// The injections that took effect, by kind. The strikes are among them.
+    faults: BTreeMap<&'static str, u64>,
+    strikes: u64,
+    failovers: u64,
+    workloads: BTreeMap<&'static str, u64>,
+    rare_events: BTreeMap<String, RareCounts>,
+    /// Whether the system has answered a call in any run, a measuring one included.
+    #[serde(skip)]
+    pub(crate) has_answered: bool,
+    /// Why the first run that had a plan was broken or undecided.
+    #[serde(skip)]
+    first_trouble: Option<String>,
+    /// Of each violation's cause, by its kind and signature.
+    #[serde(skip)]
+    smallest_runs: BTreeMap<(String, String), RunResult>,
+}
+
+/// The object of `--json`.
+#[derive(Serialize)]
+struct TallyJson<'a> {
+    outcome: RunOutcome,
+    target: &'a str,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    bug: Option<&'a str>,
+    lab: &'a str,
+    seconds: f64,
+    runs: u64,
+    passed: u64,
+    violations: u64,
+    undecided: u64,
+    broken: u64,
+    operations: u64,
+    #[serde(flatten)]
+    tally: &'a Tally,
+    findings: Vec<CauseJson<'a>>,
+    troubles: Vec<CauseJson<'a>>,
+    panics: Vec<String>,
+}
+
+#[derive(Serialize)]
+struct CauseJson<'a> {
+    kind: &'a str,
+    what: &'a str,
+    seeds: &'a [u64],
+    #[serde(skip_serializing_if = "str::is_empty")]
+    folder: &'a str,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    shrunk: Option<&'a str>,
+}
+
+impl Tally {
+    /// Counts a run here and in the results. Returns whether it is a violation of a new cause.
+    pub(crate) fn add(&mut self, results: &mut Results, run: RunResult) -> bool {
+        self.has_answered |= run.summary.completed() > 0;
+        self.failovers += run.summary.leader_changes;
+        self.strikes += run.strikes.injections.len() as u64 + run.unlogged_strikes;
+        self.is_interrupted |= run.is_interrupted;
+        if let Some(plan) = &run.plan {
+            *self.workloads.entry(plan.workload.name.name()).or_default() += 1;
+        }
+        let injections = run.summary.injections.iter();
+        for (kind, counts) in injections.filter(|it| it.1.verified > 0) {
+            *self.faults.entry(kind.name()).or_default() += counts.verified;
+        }
+        for (event, counts) in &run.strikes.rare {
+            let sum = self.rare_events.entry(event.clone()).or_default();
+            sum.seen += counts.seen;
+            sum.struck += counts.struck;
+        }
+        let Some(cause) = results.add(&run) else {
+            return false;
+        };
+        if cause.outcome != RunOutcome::Violation {
+            if run.plan.is_some() && self.first_trouble.is_none() {
+                self.first_trouble = run.cause.map(|it| it.1);
+            }
+            return false;
+        }
+        if cause.smallest.seed == run.id.seed {
+            self.smallest_runs.insert(key(cause), run);
+        }
+        cause.count == 1
+    }
+
+    /// Keeps what matters of a run that is not counted.
+    pub(crate) fn pass_over(&mut self, results: &mut Results, run: &RunResult) {
+        self.has_answered |= run.summary.completed() > 0;
+        results.note_panics(run);
+    }
+
+    pub(crate) fn take_smallest_run(&mut self, cause: &Cause) -> Option<RunResult> {
+        self.smallest_runs.remove(&key(cause))
+    }
+
+    /// Why the system has not answered a single call in the runs that were made.
+    pub(crate) fn why_nothing_ran(&self, results: &Results) -> Option<&str> {
+        let has_found = results.count(RunOutcome::Violation) > 0;
+        let is_dead = !self.has_answered && !has_found && !self.is_interrupted;
+        self.first_trouble.as_deref().filter(|_| is_dead)
+    }
+
+    /// Whether further runs would only be broken too.
+    pub(crate) fn is_hopeless(&self, results: &Results) -> bool {
+        let broken = results.count(RunOutcome::Broken);
+        let all_broken = broken >= HOPELESS_RUNS && broken == counts(results).iter().sum::<u64>();
+        all_broken || self.why_nothing_ran(results).is_some()
+    }
+
+    pub(crate) fn to_json(&self, results: &Results) -> String {
+        let listed = |are_violations| {
+            Vec::from_iter(causes(results, are_violations).map(|it| CauseJson {
+                kind: &it.smallest.finding,
+                what: &it.smallest.what,
+                seeds: &it.seeds,
+                folder: &it.smallest.folder,
+                shrunk: it.smallest.shrunk.as_deref(),
+            }))
+        };
+        let [passed, violations, undecided, broken] = counts(results);
+        let json = TallyJson {
+            outcome: results.outcome(),
+            target: &results.subject.target,
+            bug: results.subject.bug.as_deref(),
+            lab: &results.subject.lab,
+            seconds: results.seconds,
+            runs: passed + violations + undecided + broken,
+            passed,
+            violations,
+            undecided,
+            broken,
+            operations: results.sum(|it| it.operations),
+            tally: self,
+            findings: listed(true),
+            troubles: listed(false),
+            panics: results.panics(),
+        };
+        serde_json::to_string(&json).expect("it is words and numbers") + "\n"
+    }
+
+    pub(crate) fn to_text(&self, results: &Results) -> String {
+        let mut text = format!(
+            "{}  hunt of {} in the {} lab, for {:.1} s from seed {}\n",
+            results.outcome().name().to_uppercase(),
+            results.subject.system(),
+            results.subject.lab,
+            results.seconds,
+            self.first_seed,
+        );
+        for (label, words) in self.rows(results) {
+            let _ = writeln!(text, "  {label:<12} {words}");
+        }
+        text
+    }
+
+    fn rows(&self, results: &Results) -> Vec<(&str, String)> {
+        let mut rows = Vec::from_iter(causes(results, true).map(|it| ("finding", in_words(it))));
+        rows.extend(results.panics().into_iter().map(|it| ("panic", it)));
+        let [passed, violations, undecided, broken] = counts(results);
+        let runs = passed + violations + undecided + broken;
+        let parts = results.accounts.iter().map(|it| it.part);
+        rows.extend(
+            parts
+                .filter(|it| it.of > 1)
+                .map(|it| ("shard", it.to_string())),
+        );
+        rows.push((
+            "runs",
+            format!(
+                "{runs}: {passed} passed, {violations} with a finding, {undecided} undecided, \
+                 {broken} broken"
+            ),
+        ));
+        let (operations, workloads) = (results.sum(|it| it.operations), names(&self.workloads));
+        rows.push((
+            "operations",
+            format!("{operations} completed; workloads {workloads}"),
+        ));
+        rows.extend(self.fault_rows());
+        rows.push(("elections", format!("{} won", self.failovers)));
+        if !self.rare_events.is_empty() {
+            rows.extend(self.rare_rows(violations));
+        }
+        let troubles = causes(results, false).take(SHOWN);
+        rows.extend(troubles.map(|it| ("untested", in_words(it))));
+        let reason = match results.outcome() {
+            RunOutcome::Pass | RunOutcome::Violation => return rows,
+            _ if self.is_interrupted => "the hunt was interrupted".to_owned(),
+            _ if runs == 0 && self.is_out_of_time => {
+                "no run came to its end in the time of --for; give more time".to_owned()
+            }
+            _ if runs == 0 => "it had no seed to run".to_owned(),
+            _ => format!("more than one run in {TROUBLED_SHARE} was broken or undecided"),
+        };
+        rows.push(("no pass", reason));
+        rows
+    }
+
+    fn fault_rows(&self) -> Vec<(&str, String)> {
+        let kinds = counted(self.faults.len() as u64, "kind");
+        let faults = match self.faults.values().sum::<u64>() {
+            0 => "none was injected".to_owned(),
+            all => format!(
+                "{all} of {kinds}, {} of them strikes at events",
+                self.strikes
+            ),
+        };
+        let dropped = self
+            .dropped
+            .iter()
+            .map(|it| ("dropped", format!("{it}, which took no effect")));
+        [("faults", faults)].into_iter().chain(dropped).collect()
+    }
+
+    fn rare_rows(&self, violations: u64) -> Vec<(&str, String)> {
+        let events = || self.rare_events.iter();
+        let (seen, struck) =
+            events().fold((0, 0), |sum, (_, it)| (sum.0 + it.seen, sum.1 + it.struck));
+        let spared = Vec::from_iter(
+            events()
+                .filter(|it| it.1.struck == 0)
+                .map(|it| it.0.as_str()),
+        );
+        let (kinds, struck_kinds) = (events().len(), events().len() - spared.len());
+        let all = counted(kinds as u64, "kind");
+        let mut rows = vec![(
+            "rare events",
+            format!("{seen} of {all} seen, {struck} of {struck_kinds} struck"),
+        )];
+        if !spared.is_empty() && violations == 0 {
+            rows.push(("never struck", some(&spared, "; ")));
+        }
+        rows
+    }
+}
+
+fn key(cause: &Cause) -> (String, String) {
+    (cause.smallest.finding.clone(), cause.signature.clone())
+}
+
+/// How many runs passed, had a finding, were undecided and were broken.
+fn counts(results: &Results) -> [u64; 4] {
+    use RunOutcome::{Broken, Pass, Undecided, Violation};
+    [Pass, Violation, Undecided, Broken].map(|it| results.count(it))
+}
+
+/// The causes of violations, or all others, in the order in which they were found.
+fn causes(results: &Results, are_violations: bool) -> impl Iterator<Item = &Cause> {
+    let all = results.accounts.iter().flat_map(|it| &it.causes);
+    all.filter(move |it| (it.outcome == RunOutcome::Violation) == are_violations)
+}
+
+fn in_words(cause: &Cause) -> String {
+    let seeds = Vec::from_iter(cause.seeds.iter().map(u64::to_string));
+    let noun = if seeds.len() == 1 { "seed" } else { "seeds" };
+    let run = &cause.smallest;
+    let (kind, what, seeds) = (&run.finding, run.brief(), some(&seeds, ", "));
+    let mut words = format!("{kind}: {what} ({noun} {seeds})");
+    let folder = Some(&run.folder).filter(|it| !it.is_empty());
+    for (label, folder) in [("recorded in", folder), ("shrunk in", run.shrunk.as_ref())] {
+        words.extend(folder.map(|it| format!("\n{:15}{label} {it}", "")));
+    }
+    words
+}
+
+fn names(counts: &BTreeMap<&str, u64>) -> String {
+    Vec::from_iter(counts.keys().copied()).join(", ")
+}
+
+/// The first few items, and how many more there are.
+fn some<T: std::borrow::Borrow<str>>(items: &[T], separator: &str) -> String {
+    let shown = items[..items.len().min(SHOWN)].join(separator);
+    match items.len().saturating_sub(SHOWN) {
+        0 => shown,
+        more => format!("{shown} and {more} more"),
+    }
+}

@@ -1,0 +1,278 @@
+//! Shrinks a red run to a smaller plan that shows the same, which is recorded as a run of its own.
+
+mod recorded;
+mod simulated;
+mod symptom;
+mod tries;
+
+use std::cell::Cell;
+use std::fmt::Write as _;
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use anyhow::anyhow;
+use testimony_checker::Counterexample;
+use testimony_engine::finding::FindingKind;
+use testimony_engine::shrink::Shrinker;
+use testimony_engine::trigger::StrikeLog;
+use testimony_engine::workload::steps;
+use testimony_engine::{NodeSource, Plan, RunSpec, Script};
+use testimony_history::{Event, Kind, Process};
+use testimony_report::{RunOutcome, counted};
+use testimony_sim::Simulator;
+
+use crate::files::run_folder::RunFolder;
+use crate::files::runs::Runs;
+use crate::judge::judged_run::JudgedRun;
+use crate::running::runner::Runner;
+use crate::shell::failure::Failure;
+use crate::shell::interrupts;
+use crate::shell::limits::Limits;
+use crate::shell::stopwatch::Stopwatch;
+
+/// How many smaller plans are tried at most, unless another number is typed.
+pub(crate) const SHRINK_TRIES: u64 = 20_000;
+
+/// Which run to shrink, and with how much effort.
+pub(crate) struct ShrinkOptions {
+    pub(crate) input: PathBuf,
+    pub(crate) tries: u64,
+    /// Without it, the lab decides.
+    pub(crate) within: Option<Duration>,
+    /// The rest of the time of a command that shrinks as its last step.
+    pub(crate) time_left: Option<Duration>,
+    pub(crate) jobs: Option<u16>,
+    pub(crate) out: PathBuf,
+    pub(crate) limits: Limits,
+    pub(crate) simulator: Simulator,
+}
+
+impl ShrinkOptions {
+    /// Those of `testimony shrink --plan RUN`.
+    pub(crate) fn of(run: &Path, out: &Path, limits: &Limits) -> Self {
+        ShrinkOptions {
+            input: run.to_owned(),
+            tries: SHRINK_TRIES,
+            within: None,
+            time_left: None,
+            jobs: None,
+            out: out.to_owned(),
+            limits: limits.clone(),
+            simulator: Simulator::BUNDLED,
+        }
+    }
+}
+
+/// The run of the smallest plan that was found.
+pub(crate) struct Shrunk {
+    pub(crate) folder: PathBuf,
+    /// How much smaller it is, and its story.
+    pub(crate) text: String,
+}
+
+pub(crate) fn shrink(options: &ShrinkOptions) -> Result<Shrunk, Failure> {
+    let earlier = RunFolder::open(&options.input)?;
+    let shrunk = match earlier.plan().ok().map(|it| it.lab_kind().row()) {
+        Some(lab) if lab.nodes == NodeSource::Running => Err(Failure::usage(anyhow!(
+            "an external cluster keeps its state from one try to the next, so its plans are not \
+             shrunk"
+        ))),
+        Some(lab) if lab.nodes != NodeSource::Simulated => recorded::run(options, &earlier),
+        _ => simulated::run(options, &earlier),
+    }?;
+    for folder in [earlier, RunFolder::open(&shrunk.folder)?] {
+        folder.note_shrunk(&shrunk.folder);
+    }
+    Ok(shrunk)
+}
+
+/// Carries the smallest plan out as a run of its own, and tells its story after `text`.
+fn conclude(
+    options: &ShrinkOptions,
+    earlier: &RunFolder,
+    shrunk: &RunSpec,
+    text: String,
+) -> Result<Shrunk, Failure> {
+    let mut runner = Runner::new(Runs::usual(&options.out), &options.limits);
+    runner.simulator = options.simulator;
+    let again = runner.repeat(shrunk, earlier)?;
+    if again.outcome != RunOutcome::Violation {
+        let why = anyhow!(
+            "the shrunk plan did not reproduce the finding; this is a bug in \
+            Testimony, please report it"
+        );
+        return Err(Failure::Broken(why));
+    }
+    Ok(told(text, &again))
+}
+
+/// The `text`, and then the folder, the story and the finding of the smallest plan's run.
+fn told(mut text: String, again: &JudgedRun) -> Shrunk {
+    let _ = writeln!(text, "  recorded in {}\n", again.folder().display());
+    let report = again.report();
+    let finding = report
+        .finding()
+        .filter(|it| it.kind != FindingKind::Invariant);
+    let finding = finding.map(|it| format!("  {}", it.text));
+    for sentence in report.story().into_iter().chain(finding) {
+        let _ = writeln!(text, "{sentence}");
+    }
+    if let Some(page) = again.page() {
+        let _ = writeln!(text, "\nreport: {page}");
+    }
+    let folder = again.folder().to_owned();
+    Shrunk { folder, text }
+}
+
+/// The plan that lists the strikes of a run in place of its triggers, so that each is counted, and
+/// can be left out by itself.
+fn with_strikes(plan: &RunSpec, strikes: Option<&StrikeLog>) -> Plan {
+    let pinned = strikes.map(|strikes| plan.pinned(strikes).into_plan());
+    pinned.unwrap_or_else(|| Plan::clone(plan))
+}
+
+/// Shrinks with a judge that also says whether its allowance is spent.
+fn smallest(
+    start: Plan,
+    guesses: &[Vec<usize>],
+    mut judge: impl FnMut(&Plan, &'static str) -> (Option<Plan>, bool),
+) -> Plan {
+    let is_spent = Cell::new(false);
+    let mut shows = |plan: &Plan, what| {
+        let (shown, is_last) = judge(plan, what);
+        is_spent.set(is_last);
+        shown
+    };
+    let is_over = || is_spent.get();
+    Shrinker::new(start, &mut shows)
+        .until(&is_over)
+        .shrink(guesses)
+}
+
+/// How many tries are left, by their number and by time.
+struct Allowance {
+    left: u64,
+    made: u64,
+    seconds_max: f64,
+    watch: Stopwatch,
+}
+
+impl Allowance {
+    fn new(options: &ShrinkOptions, usual: Duration) -> Self {
+        let within = options.within.unwrap_or(usual);
+        let within = options.time_left.map_or(within, |left| left.min(within));
+        Allowance {
+            left: options.tries,
+            made: 0,
+            seconds_max: within.as_secs_f64(),
+            watch: Stopwatch::start(),
+        }
+    }
+
+    /// Whether one more try may be made, which is then counted.
+    fn take(&mut self) -> bool {
+        if self.is_spent() {
+            self.give_up();
+            return false;
+        }
+        self.left -= 1;
+        self.made += 1;
+        true
+    }
+
+    fn is_spent(&self) -> bool {
+        self.left == 0 || self.watch.seconds() > self.seconds_max
+    }
+
+    fn give_up(&mut self) {
+        self.left = 0;
+    }
+
+    fn summary(&self, finding: &str, before: &Size, after: &Size) -> String {
+        let (made, seconds) = (self.made, self.watch.seconds());
+        let bound = match self.is_spent() {
+            true if interrupts::count() > 0 => "; interrupted, so a smaller plan may exist",
+            true => {
+                "; stopped at the limit, so a smaller plan may exist (shrink --tries, --within)"
+            }
+            false => "",
+        };
+        format!("{finding}: from {before}\n  to {after}\n  {made} tries in {seconds:.1} s{bound}\n")
+    }
+}
+
+/// How large a plan is.
+struct Size {
+    operations: Option<usize>,
+    injections: usize,
+    nodes: u32,
+    processes: u32,
+    keys: usize,
+    length: Duration,
+}
+
+impl Size {
+    fn of(plan: &Plan) -> Self {
+        let script = plan.script.as_ref();
+        let keys = |script: &Script| {
+            let keys = script
+                .calls
+                .iter()
+                .flat_map(|call| match steps::of(&call.call()) {
+                    Some(steps) => steps.into_iter().map(|step| Some(step.key)).collect(),
+                    None => vec![call.key.clone()],
+                });
+            keys.collect::<std::collections::BTreeSet<_>>().len()
+        };
+        let last = script.and_then(|script| script.calls.iter().map(|call| call.at).max());
+        Size {
+            operations: script.map(|script| script.calls.len()),
+            injections: plan.injections.len(),
+            nodes: plan.nodes,
+            processes: plan.clients,
+            keys: script.map_or(plan.workload.keys as usize, keys),
+            length: rounded((plan.warm_up + plan.time).max(last.unwrap_or_default())),
+        }
+    }
+}
+
+/// To the next millisecond.
+fn rounded(length: Duration) -> Duration {
+    Duration::from_millis(u64::try_from(length.as_micros().div_ceil(1_000)).unwrap_or(u64::MAX))
+}
+
+impl std::fmt::Display for Size {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        let operations = self
+            .operations
+            .map(|n| counted(n as u64, "operation") + ", ");
+        write!(
+            f,
+            "{}{}, {}, {}, {}, {}",
+            operations.unwrap_or_default(),
+            counted(self.injections as u64, "injection"),
+            counted(self.nodes.into(), "node"),
+            counted(self.processes.into(), "client"),
+            counted(self.keys as u64, "key"),
+            testimony_engine::span::format(self.length),
+        )
+    }
+}
+
+/// The operations that may be all it takes: those of the counterexample, or of its key.
+fn guesses(found: Option<&Counterexample>, events: &[Event]) -> Vec<Vec<usize>> {
+    let Some(found) = found else {
+        return Vec::new();
+    };
+    let called =
+        |event: &&Event| event.kind == Kind::Invoke && matches!(event.process, Process::Client(_));
+    let calls = || events.iter().filter(called).enumerate();
+    let shown = found.operations.operations();
+    let shown: Vec<u64> = shown.iter().map(|op| op.call.index).collect();
+    let of_counterexample = calls().filter(|(_, event)| shown.contains(&event.index));
+    let of_key = calls().filter(|(_, event)| event.key == found.key);
+    vec![
+        of_counterexample.map(|(place, _)| place).collect(),
+        of_key.map(|(place, _)| place).collect(),
+    ]
+}

@@ -1,0 +1,145 @@
+//! Shrinks the plan of a run on real programs, in virtual or in real time.
+//!
+//! Every try is a whole run, in which a race may not happen again. So the likely cuts come first,
+//! and when none shows the finding they are all tried more often. The virtual lab then goes on with
+//! single operations, as the simulator does. The finding's rate among interleavings decides how
+//! often each of those plans is tried.
+
+use std::time::Duration;
+
+use testimony_engine::finding::FindingKind;
+use testimony_engine::shrink::likely_cuts;
+use testimony_engine::trigger::StrikeLog;
+use testimony_engine::{Plan, RunSpec};
+
+use super::symptom::Symptom;
+use super::tries::Tries;
+use super::{
+    Allowance, ShrinkOptions, Shrunk, Size, conclude, guesses, smallest, told, with_strikes,
+};
+use crate::files::disk;
+use crate::files::run_folder::RunFolder;
+use crate::judge::judged_run::JudgedRun;
+use crate::shell::failure::Failure;
+use crate::shell::{console, interrupts};
+
+const WITHIN: Duration = Duration::from_secs(600);
+/// How often each likely cut is tried, round by round. A round in real time takes minutes.
+const VIRTUAL_ROUNDS: [u64; 4] = [1, 2, 4, 8];
+const REAL_ROUNDS: [u64; 2] = [1, 2];
+/// The rate is measured until so many interleavings have shown the finding, or so many have run.
+const HITS: u64 = 3;
+const SAMPLES: u64 = 20;
+/// A plan is tried often enough to show the finding twice, if it keeps the rate.
+const EXPECTED_HITS: u64 = 2;
+
+pub(super) fn run(options: &ShrinkOptions, earlier: &RunFolder) -> Result<Shrunk, Failure> {
+    let allowance = Allowance::new(options, WITHIN);
+    let judged = JudgedRun::of(earlier.clone(), &options.limits)?;
+    let symptom = Symptom::of(&judged)?;
+    let (before, is_virtual) = (size_of(&judged), judged.plan().lab_kind().row().repeatable);
+    let start = resumed(earlier, &symptom, options).unwrap_or(judged);
+    let mut tries = Tries::new(options, earlier, symptom, start, allowance)?;
+    let mut remark = String::new();
+    if is_virtual {
+        cut(&mut tries, &VIRTUAL_ROUNDS)?;
+        remark = shrink_operations(&mut tries)?;
+    } else {
+        console::progress("shrinking in real time: each try runs the cluster (--tries, --within)");
+        cut(&mut tries, &REAL_ROUNDS)?;
+    }
+    let after = size_of(&tries.best);
+    let text = tries
+        .allowance
+        .summary(&tries.symptom.signature, &before, &after)
+        + &remark;
+    if !tries.has_shrunk {
+        return Ok(told(text, &tries.best));
+    }
+    if !is_virtual || interrupts::count() > 0 {
+        tries.best.write();
+        tries.best_folder()?.point_latest_here(&options.out);
+        return Ok(told(text, &tries.best));
+    }
+    // Its second run shows whether the smallest plan is repeatable.
+    let shrunk = conclude(options, &tries.best_folder()?, tries.best.plan(), text)?;
+    console::survive(disk::remove(tries.best.folder()));
+    Ok(shrunk)
+}
+
+/// The run at which an earlier call has stopped.
+fn resumed(earlier: &RunFolder, symptom: &Symptom, options: &ShrinkOptions) -> Option<JudgedRun> {
+    let path = earlier.shrunk()?;
+    let run = JudgedRun::of(RunFolder::open(&path).ok()?, &options.limits).ok()?;
+    symptom.is_shown_by(&run).then(|| {
+        console::progress(&format!("going on from {}", path.display()));
+        run
+    })
+}
+
+pub(super) fn size_of(run: &JudgedRun) -> Size {
+    let mut size = Size::of(run.plan());
+    size.injections += run.strikes();
+    size
+}
+
+fn strikes_of(run: &JudgedRun) -> Option<StrikeLog> {
+    RunFolder::open(run.folder()).ok()?.strikes()
+}
+
+/// Takes likely cuts until none shows the finding in the last of the `rounds`.
+fn cut(tries: &mut Tries<'_>, rounds: &[u64]) -> Result<(), Failure> {
+    let mut round = 0;
+    while let Some(times) = rounds.get(round).filter(|_| !tries.is_over()) {
+        let best = Plan::clone(tries.best.plan());
+        let end = tries.symptom.end_in(&tries.best);
+        let brief = end.map_or(best.clone(), |end| best.until(end));
+        let listed = with_strikes(
+            &RunSpec::try_from(&brief)?,
+            strikes_of(&tries.best).as_ref(),
+        );
+        let mut cuts = likely_cuts(&listed);
+        cuts.extend((listed != brief).then_some(("triggers", listed)));
+        cuts.extend((brief.time + best.call_timeout < best.time).then_some(("time", brief)));
+        match tries.first_of(&cuts, *times)? {
+            true => round = round.saturating_sub(1),
+            false => round += 1,
+        }
+    }
+    Ok(())
+}
+
+/// Leaves out single operations. Returns a line about the rate.
+fn shrink_operations(tries: &mut Tries<'_>) -> Result<String, Failure> {
+    let (hits, samples) = tries.rate(HITS, SAMPLES)?;
+    let remark = format!("  {hits} of {samples} other interleavings showed it");
+    if hits == 0 {
+        return Ok(match tries.is_over() {
+            true => String::new(),
+            false => {
+                remark
+                    + ": that rate is too low to go on, since a smaller plan would not show it either\n"
+            }
+        });
+    }
+    let times = (EXPECTED_HITS * samples).div_ceil(hits);
+    let report = tries.best.report();
+    let events = report.recording.events.as_slice();
+    let guesses = guesses(report.counterexample(), events);
+    let mut listed = tries.best.plan().scripted(events);
+    if let Some(script) = &mut listed.script {
+        script.probes = tries.symptom.kind == Some(FindingKind::Stall);
+    }
+    tries.first_of(&[("list of operations", listed)], times)?;
+    let (start, mut failure) = (Plan::clone(tries.best.plan()), None);
+    smallest(start, &guesses, |plan, what| {
+        let shown = tries.first_of(&[(what, plan.clone())], times);
+        let shown = shown.map_err(|it| failure = Some(it)).unwrap_or(false);
+        (
+            shown.then(|| Plan::clone(tries.best.plan())),
+            tries.is_over(),
+        )
+    });
+    let remark = format!("{remark}, so each plan was tried with up to {times}\n");
+    failure.map_or(Ok(remark), Err)
+}

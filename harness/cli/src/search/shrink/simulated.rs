@@ -1,0 +1,178 @@
+//! Shrinks the plan of a simulated run.
+//!
+//! First a brief run is looked for that shows the same after few faults. The operations that it
+//! called are listed in the plan, so that each can be left out without moving the others. What is
+//! left out moves other things, though: messages take other times. So a plan that does not show
+//! what was found is tried with a few more seeds.
+
+use std::time::Duration;
+
+use testimony_engine::finding::FindingKind;
+use testimony_engine::shrink::{FOLLOWED, excerpt};
+use testimony_engine::{Chance, Plan, RunSpec};
+use testimony_history::Event;
+use testimony_sim::{SimOptions, SimRun, Simulator};
+
+use super::symptom::Symptom;
+use super::{Allowance, ShrinkOptions, Shrunk, Size, conclude, guesses, smallest, with_strikes};
+use crate::files::run_folder::RunFolder;
+use crate::judge::judged_run::JudgedRun;
+use crate::judge::simulated;
+use crate::running::simulation;
+use crate::shell::console;
+use crate::shell::console::TOLD_EVERY;
+use crate::shell::failure::Failure;
+use crate::shell::limits::Limits;
+use crate::shell::stopwatch::Stopwatch;
+
+/// Seeds tried with a plan that has few operations, and with any other.
+const SEEDS_OF_SMALL: u64 = 8;
+const SEEDS: u64 = 2;
+/// Few operations.
+const SMALL: usize = 64;
+/// A plan with a fraction of the operations is worth as many times more seeds, up to so many.
+const SEEDS_MAX: u64 = 64;
+/// So many excerpts in a row may fail to show the finding after fewer faults.
+const MISSES_MAX: u32 = 1_500;
+const WITHIN: Duration = Duration::from_secs(120);
+
+pub(super) fn run(options: &ShrinkOptions, earlier: &RunFolder) -> Result<Shrunk, Failure> {
+    let judged = JudgedRun::of(earlier.clone(), &options.limits)?;
+    let (plan, report) = (judged.plan(), judged.report());
+    let events = report.recording.events.as_slice();
+    let pinned = with_strikes(plan, earlier.strikes().as_ref());
+    let before = Size::of(&pinned.scripted(events));
+    let mut trials = SimulatedTrials {
+        limits: &options.limits,
+        simulator: options.simulator,
+        symptom: Symptom::of(&judged)?,
+        calls: 0,
+        size: before.to_string(),
+        allowance: Allowance::new(options, WITHIN),
+        silence: Stopwatch::start(),
+    };
+    let end = trials.symptom.end_in(&judged).unwrap_or(plan.time);
+    let (start, guesses) = match trials.briefest(plan, pinned.until(end)) {
+        Some(start) => (start, Vec::new()),
+        None => {
+            let listed = trials.listed(&pinned, events);
+            let guesses = guesses(report.counterexample(), events);
+            (listed.unwrap_or_else(|| Plan::clone(plan)), guesses)
+        }
+    };
+    let shrunk = smallest(start, &guesses, |plan, what| {
+        (trials.shows(plan, what), trials.allowance.is_spent())
+    });
+    let shrunk = RunSpec::try_from(shrunk)?;
+    let after = Size::of(&trials.pinned(&shrunk));
+    let summary = (trials.allowance).summary(&trials.symptom.signature, &before, &after);
+    conclude(options, earlier, &shrunk, summary)
+}
+
+/// Carries plans out and looks whether they show what was found; a limited number of times.
+struct SimulatedTrials<'a> {
+    limits: &'a Limits,
+    simulator: Simulator,
+    symptom: Symptom,
+    /// How many operations the last plan has that showed it, and how large it is.
+    calls: usize,
+    size: String,
+    allowance: Allowance,
+    silence: Stopwatch,
+}
+
+impl SimulatedTrials<'_> {
+    /// The listed plan of an excerpt that shows the finding after fewer faults than `best`. The
+    /// search takes a third of the time at most.
+    fn briefest(&mut self, plan: &Plan, mut best: Plan) -> Option<Plan> {
+        let mut chance = Chance::new(plan.seed, "excerpts");
+        let (mut missed, mut has_shrunk) = (0, false);
+        while best.injections.len() > FOLLOWED
+            && missed < MISSES_MAX
+            && !self.allowance.is_spent()
+            && self.allowance.watch.seconds() < self.allowance.seconds_max / 3.0
+        {
+            missed += 1;
+            let listed = excerpt(plan, best.time, &mut chance).and_then(|part| {
+                let part = RunSpec::try_from(part).ok()?;
+                let run = self.try_once(&part, "time")?;
+                let pinned = with_strikes(&part, run.strikes.as_ref());
+                let is_fewer = pinned.injections.len() < best.injections.len();
+                let events = is_fewer.then(|| simulated::events(&part, &run.simulated))??;
+                self.listed(&pinned, &events)
+            });
+            if let Some(listed) = listed {
+                (best, missed, has_shrunk) = (listed, 0, true);
+            }
+        }
+        has_shrunk.then_some(best)
+    }
+
+    /// The plan with its operations listed, if it still shows what was found.
+    fn listed(&mut self, plan: &Plan, events: &[Event]) -> Option<Plan> {
+        let mut listed = plan.scripted(events);
+        if let Some(script) = &mut listed.script {
+            script.probes = self.symptom.kind == Some(FindingKind::Stall);
+        }
+        self.shows(&listed, "list of operations")
+    }
+
+    /// The plan with the strikes of its run, if it has kept its triggers.
+    fn pinned(&self, plan: &RunSpec) -> Plan {
+        let run = self.simulator.run(plan, SimOptions::default()).ok();
+        with_strikes(plan, run.and_then(|it| it.strikes).as_ref())
+    }
+
+    /// The plan, with another seed perhaps, if it shows what was found.
+    fn shows(&mut self, plan: &Plan, what: &'static str) -> Option<Plan> {
+        let calls = plan
+            .script
+            .as_ref()
+            .map_or(usize::MAX, |script| script.calls.len());
+        let usual = if calls <= SMALL {
+            SEEDS_OF_SMALL
+        } else {
+            SEEDS
+        };
+        let gain = (self.calls / calls.max(1)) as u64;
+        let shown = (0..usual.max(gain).min(SEEDS_MAX)).find_map(|more| {
+            let plan = Plan {
+                seed: plan.seed.wrapping_add(more),
+                ..plan.clone()
+            };
+            let plan = RunSpec::try_from(plan).ok()?;
+            self.try_once(&plan, what).map(|_| plan.into_plan())
+        });
+        if let Some(shown) = &shown {
+            (self.calls, self.size) = (calls, Size::of(shown).to_string());
+        }
+        shown
+    }
+
+    /// The run of the plan, if it shows what was found.
+    fn try_once(&mut self, plan: &RunSpec, what: &'static str) -> Option<SimRun> {
+        if !self.allowance.take() {
+            return None;
+        }
+        if self.silence.seconds() > TOLD_EVERY {
+            let (made, size) = (self.allowance.made, &self.size);
+            console::progress(&format!("{made} tries: {size}; trying less: {what}"));
+            self.silence = Stopwatch::start();
+        }
+        // Nodes that disagree may do much useless work, which says nothing more about the finding.
+        let options = SimOptions {
+            until_breach: matches!(
+                self.symptom.kind,
+                Some(FindingKind::Invariant | FindingKind::Divergence)
+            ),
+            ..SimOptions::default()
+        };
+        let run = self.simulator.run(plan, options).ok()?;
+        let signature = simulation::judge(plan, run.clone(), self.limits).signature;
+        let harm = || simulated::harm(plan, &run.simulated, self.limits);
+        let is_shown = self
+            .symptom
+            .is_shown(signature.as_deref(), &run.findings, harm);
+        (is_shown && self.symptom.is_tested_by(plan, &run.simulated.summary)).then_some(run)
+    }
+}

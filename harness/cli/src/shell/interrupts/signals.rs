@@ -1,0 +1,76 @@
+//! Receives the signals of the operating system.
+
+use std::future::poll_fn;
+use std::sync::Once;
+use std::sync::atomic::{AtomicU32, Ordering};
+use std::task::Poll;
+use std::{fs, io};
+
+use tokio::runtime::Builder;
+use tokio::signal::unix::{Signal, SignalKind, signal};
+
+use crate::shell::program;
+
+/// The exit code of a program that Ctrl-C has ended.
+const INTERRUPTED: i32 = 130;
+
+/// Counts the signals from now on. The second ends this process if it `exits`.
+pub(super) fn count_in(count: &'static AtomicU32, exits: bool) {
+    static LISTENS: Once = Once::new();
+    if program::is_running() {
+        // If no handler can be installed, an interrupt ends the process as it did before.
+        LISTENS.call_once(|| drop(start(count, exits)));
+    }
+}
+
+/// The signals, as a runtime receives them.
+pub(crate) struct Signals(Vec<Signal>);
+
+impl Signals {
+    /// Listens in the present runtime.
+    pub(crate) fn new(with_hangup: bool) -> io::Result<Self> {
+        let hangup = with_hangup.then(SignalKind::hangup);
+        let kinds = [SignalKind::interrupt(), SignalKind::terminate()];
+        let signals = kinds.into_iter().chain(hangup).map(signal);
+        Ok(Signals(signals.collect::<io::Result<_>>()?))
+    }
+
+    /// Waits for the next one.
+    pub(crate) async fn next(&mut self) {
+        poll_fn(|context| {
+            let mut signals = self.0.iter_mut();
+            match signals.any(|it| it.poll_recv(context).is_ready()) {
+                true => Poll::Ready(()),
+                false => Poll::Pending,
+            }
+        })
+        .await;
+    }
+}
+
+fn start(count: &'static AtomicU32, exits: bool) -> io::Result<()> {
+    let runtime = Builder::new_current_thread().enable_all().build()?;
+    let mut signals = {
+        let _inside = runtime.enter();
+        Signals::new(!exits && !ignores_hangups())?
+    };
+    let counting = async move {
+        loop {
+            signals.next().await;
+            if count.fetch_add(1, Ordering::Relaxed) > 0 && exits {
+                std::process::exit(INTERRUPTED);
+            }
+        }
+    };
+    std::thread::spawn(move || runtime.block_on(counting));
+    Ok(())
+}
+
+/// Whether this process was started by `nohup`, as far as Linux tells. A handler would undo that.
+fn ignores_hangups() -> bool {
+    let status = fs::read_to_string("/proc/self/status").unwrap_or_default();
+    let mask = status.lines().find_map(|it| it.strip_prefix("SigIgn:"));
+    let mask = mask.and_then(|it| u64::from_str_radix(it.trim(), 16).ok());
+    // SIGHUP is signal 1, and so the lowest bit.
+    mask.is_some_and(|it| it & 1 == 1)
+}

@@ -1,0 +1,34 @@
+//! The `testimony` binary, which starts further copies of itself. In a user's test there is none,
+//! and the library then starts no copy and takes over no signal.
+
+use std::ffi::OsString;
+use std::io;
+use std::path::PathBuf;
+use std::sync::OnceLock;
+
+static PROGRAM: OnceLock<Invocation> = OnceLock::new();
+
+/// How the binary was started.
+pub(crate) struct Invocation {
+    pub(crate) path: Option<PathBuf>,
+    /// The words behind its name.
+    pub(crate) words: Vec<OsString>,
+}
+
+pub(crate) fn install(invocation: Invocation) {
+    PROGRAM.get_or_init(|| invocation);
+}
+
+/// Whether this process is the binary.
+pub(crate) fn is_running() -> bool {
+    PROGRAM.get().is_some()
+}
+
+pub(crate) fn path() -> io::Result<PathBuf> {
+    let path = PROGRAM.get().and_then(|it| it.path.clone());
+    path.ok_or_else(|| io::Error::other("the testimony executable cannot be found"))
+}
+
+pub(crate) fn words() -> Vec<OsString> {
+    PROGRAM.get().map(|it| it.words.clone()).unwrap_or_default()
+}
