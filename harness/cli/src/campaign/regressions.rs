@@ -18,10 +18,10 @@ use crate::files::disk;
 use crate::files::run_folder::RunFolder;
 use crate::running::planning;
 use crate::running::planning::Overrides;
-use crate::shell::console;
 use crate::shell::failure::{Failure, placed};
 use crate::shell::limits::Limits;
 use crate::shell::stopwatch::Stopwatch;
+use crate::shell::{console, program};
 
 /// The folder of the regressions, in the folder where the commands are typed.
 pub(crate) const FOLDER: &str = "testimony-regressions";
@@ -82,7 +82,10 @@ impl Regressions<'_> {
         }
         let files = files();
         let mut tried = files.iter().map(|file| {
-            let hint = "mend or delete that file, or pass --no-regressions";
+            let hint = match program::is_running() {
+                true => "mend or delete that file, or pass --no-regressions",
+                false => "mend or delete that file",
+            };
             let described = |error: anyhow::Error| error.context(file.display().to_string());
             self.try_one(file).map_err(|failure| match failure {
                 Failure::Usage { error, .. } => {
@@ -98,11 +101,8 @@ impl Regressions<'_> {
 
     fn try_one(&self, file: &Path) -> Result<Option<RunResult>, Failure> {
         let (plan, runs) = read(file).map_err(Failure::usage)?;
-        let (own, usual) = (&plan, self.usual);
-        let is_alike = (&own.target, &own.mode, &own.bug, &own.external)
-            == (&usual.target, &usual.mode, &usual.bug, &usual.external);
         let name = file.display();
-        if !is_alike || own.system_name() != usual.system_name() {
+        if !is_same_system(&plan, self.usual) {
             console::progress(&format!("{name} is about another system, and is left out"));
             return Ok(None);
         }
@@ -144,6 +144,13 @@ impl Regressions<'_> {
             ..RunResult::recorded(id, red)
         }))
     }
+}
+
+/// Whether two plans test the same system, in the same mode and with the same planted bug.
+pub(crate) fn is_same_system(one: &RunSpec, other: &RunSpec) -> bool {
+    (&one.target, &one.mode, &one.bug, &one.external)
+        == (&other.target, &other.mode, &other.bug, &other.external)
+        && one.system_name() == other.system_name()
 }
 
 /// The plan of a regression, and how often it is run.

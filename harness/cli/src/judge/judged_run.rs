@@ -110,6 +110,29 @@ impl JudgedRun {
         Ok(run)
     }
 
+    /// The history in a run's folder may pass although the run tested nothing or found something
+    /// else. Then this is the run's outcome, with the reason.
+    pub(crate) fn objection(path: &Path, checked: Checked) -> Option<(RunOutcome, String)> {
+        let passes = checked.report().outcome() == RunOutcome::Pass;
+        if !passes || checked.file.key.is_some() || !path.join("plan.toml").exists() {
+            return None;
+        }
+        let run = RunFolder::open(path).and_then(|folder| {
+            let artifacts = folder.artifacts()?;
+            JudgedRun::of_checked(folder, artifacts, checked)
+        });
+        let (outcome, why) = match run {
+            Ok(run) => (run.outcome, run.report().in_a_sentence()),
+            Err(failure) => (RunOutcome::Broken, failure.to_string()),
+        };
+        let path = path.display();
+        let why = format!(
+            "{path}: its history passes, but the run does not: {why} To see why: testimony \
+             explain {path}"
+        );
+        (outcome != RunOutcome::Pass).then_some((outcome, why))
+    }
+
     /// The report for the run's files. That of a run in virtual time is the same wherever it lies.
     pub(crate) fn report(&self) -> Report<'_> {
         let (mut report, plan) = (self.report_here(), &self.artifacts.plan);

@@ -1,11 +1,13 @@
 //! One run in the simulated lab, and the files that it leaves.
 
+use anyhow::anyhow;
 use testimony_engine::RunSpec;
 use testimony_engine::finding::Finding;
 use testimony_engine::trigger::StrikeLog;
-use testimony_sim::{SimOptions, SimRun, Simulated, Simulator};
+use testimony_sim::{SimError, SimOptions, SimRun, Simulated, Simulator};
 
 use crate::files::run_folder::{RunEnd, RunFolder};
+use crate::judge::judged_run::REPLAY;
 use crate::judge::simulated::{self, Assessed};
 use crate::shell::console;
 use crate::shell::failure::Failure;
@@ -25,7 +27,12 @@ pub(crate) fn perform(
             ..SimOptions::default()
         },
     );
-    let run = run.map_err(|error| Failure::Broken(error.into()))?;
+    let run = run.map_err(|error| match error {
+        SimError::UnknownTarget(name) if name == Simulator::OWN_TARGET => Failure::usage(anyhow!(
+            "this plan's protocol exists only in a Rust test; {REPLAY}=FOLDER cargo test repeats it"
+        )),
+        error => Failure::Broken(error.into()),
+    })?;
     let ended = run.simulated;
     folder.write("history.jsonl", &ended.history)?;
     if let Some(strikes) = run.strikes {

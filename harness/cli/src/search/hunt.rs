@@ -7,6 +7,7 @@ mod tally;
 use std::sync::OnceLock;
 use std::time::Duration;
 
+use testimony_engine::hunt::Style;
 use testimony_engine::{Draft, span};
 use testimony_report::RunOutcome;
 
@@ -41,6 +42,8 @@ pub(crate) struct Hunted<'a> {
     pub(crate) sweep: Sweep<'a>,
     pub(crate) results: Results,
     pub(crate) tally: Tally,
+    /// Whether a kept regression is red again.
+    pub(crate) is_regression: bool,
 }
 
 pub(crate) fn run<'a>(setup: &mut HuntSetup<'a>) -> Result<Hunted<'a>, Failure> {
@@ -50,11 +53,14 @@ pub(crate) fn run<'a>(setup: &mut HuntSetup<'a>) -> Result<Hunted<'a>, Failure> 
         interrupts::listen(Second::IsCounted);
     }
     hunted.try_regressions(setup)?;
-    hunted.make_first_runs(setup, &runs)?;
+    if setup.options.method == Method::Hunt {
+        hunted.make_first_runs(setup, &runs)?;
+    }
     let Hunted {
         sweep,
         results,
         tally,
+        ..
     } = &mut hunted;
     tally.failover = span::format(setup.hunt.failover());
     if is_decided(setup.options, results, tally) || runs.is_too_late() {
@@ -68,7 +74,7 @@ pub(crate) fn run<'a>(setup: &mut HuntSetup<'a>) -> Result<Hunted<'a>, Failure> 
     ));
     let setup = &*setup;
     let make = |id: RunId| {
-        let mut run = match setup.hunt.draft(id.seed) {
+        let mut run = match setup.draft(id.seed) {
             Ok(draft) => runs.perform(setup, id, draft, false)?,
             Err(error) => RunResult::lost(id, error.to_string()),
         };
@@ -82,7 +88,10 @@ pub(crate) fn run<'a>(setup: &mut HuntSetup<'a>) -> Result<Hunted<'a>, Failure> 
             return true;
         }
         let (seed, is_recorded) = (run.id.seed, run.rendered.is_some());
-        let style = setup.hunt.style(seed);
+        let style = match setup.options.method {
+            Method::Hunt => setup.hunt.style(seed),
+            _ => Style::Usual,
+        };
         let line = format!("seed {seed} ({style}): {}", run.in_brief());
         if tally.add(results, run) {
             // A hunt may take hours and be killed: what it has found by then is known.
@@ -126,13 +135,14 @@ impl<'a> Hunted<'a> {
             out: &options.storage.out,
             watch: Stopwatch::start(),
         };
-        let subject = Subject::here(Method::Hunt, &setup.usual, setup.scenario.as_deref());
+        let subject = Subject::here(options.method, &setup.usual, setup.scenario.as_deref());
         let mut tally = Tally::default();
         tally.first_seed = sweep.seeds.first;
         Ok(Hunted {
             results: Results::new(subject, &sweep.seeds),
             sweep,
             tally,
+            is_regression: false,
         })
     }
 
@@ -181,6 +191,7 @@ impl<'a> Hunted<'a> {
         if !options.no_regressions
             && let Some(red) = regressions.first_red()?
         {
+            self.is_regression = true;
             self.tally.add(&mut self.results, red);
         }
         Ok(())

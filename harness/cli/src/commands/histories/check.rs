@@ -19,7 +19,6 @@ use crate::files::history_file::{self, HistoryFile, history_in};
 use crate::files::reading::examples::{examples, written};
 use crate::files::reading::toml_file::Inferred;
 use crate::files::reading::{ReadSettings, toml_file};
-use crate::files::run_folder::RunFolder;
 use crate::files::source::Source;
 use crate::judge::ambiguity;
 use crate::judge::checked::Checked;
@@ -162,28 +161,10 @@ impl Answers {
         self.outcome = Some(self.outcome.map_or(outcome, |worst| worst.worse(outcome)));
     }
 
-    /// The history in a run's folder may pass although the run tested nothing or found something
-    /// else. Then the run's outcome counts.
     fn judge_the_run(&mut self, path: &Path, checked: Checked) {
-        let passes = checked.report().outcome() == RunOutcome::Pass;
-        if !passes || checked.file.key.is_some() || !path.join("plan.toml").exists() {
-            return;
-        }
-        let run = RunFolder::open(path).and_then(|folder| {
-            let artifacts = folder.artifacts()?;
-            JudgedRun::of_checked(folder, artifacts, checked)
-        });
-        let (outcome, why) = match run {
-            Ok(run) => (run.outcome, run.report().in_a_sentence()),
-            Err(failure) => (RunOutcome::Broken, failure.to_string()),
-        };
-        self.count(outcome);
-        if outcome != RunOutcome::Pass {
-            let path = path.display();
-            console::tell(&format!(
-                "{path}: its history passes, but the run does not: {why} To see why: testimony \
-                 explain {path}"
-            ));
+        if let Some((outcome, why)) = JudgedRun::objection(path, checked) {
+            self.count(outcome);
+            console::tell(&why);
         }
     }
 

@@ -5,10 +5,11 @@ use std::time::Duration;
 
 use testimony_engine::hunt::Hunt;
 use testimony_engine::plan::Choices;
-use testimony_engine::{Draft, LabKind, RunSpec, TargetInfo};
+use testimony_engine::{Draft, LabKind, PlanError, RunSpec, TargetInfo};
 use testimony_sim::Simulator;
 
 use crate::campaign::schedule::shard::Shard;
+use crate::campaign::subject::Method;
 use crate::files::runs::{Runs, Storage};
 use crate::running::planning::Overrides;
 use crate::running::runner::Runner;
@@ -20,6 +21,8 @@ use crate::shell::limits::Limits;
 /// A field without a comment is the option of that name in `testimony hunt --help`.
 #[derive(Clone, Copy)]
 pub(crate) struct HuntOptions<'a> {
+    /// With [`Method::Run`] a seed draws only its faults and operations.
+    pub(crate) method: Method,
     /// No run begins after this time.
     pub(crate) duration: Option<Duration>,
     /// How many seeds to run, over all shards.
@@ -47,6 +50,7 @@ pub(crate) struct HuntSetup<'a> {
     pub(crate) scenario: Option<PathBuf>,
     pub(crate) names_a_system: bool,
     unused_keys: Vec<String>,
+    draft: Draft,
 }
 
 impl<'a> HuntOptions<'a> {
@@ -81,7 +85,8 @@ impl<'a> HuntSetup<'a> {
             lab: usual.lab_kind(),
             // A hunt draws its workloads, so only the lab can leave a key unused.
             unused_keys: usual.keys_of_other_labs(&draft),
-            hunt: Hunt::new(draft, info, choices)?,
+            hunt: Hunt::new(draft.clone(), info, choices)?,
+            draft,
             usual,
             first_seed,
             scenario,
@@ -100,6 +105,17 @@ impl<'a> HuntSetup<'a> {
         let file = file.map_or_else(String::new, |it| format!(" of {}", it.display()));
         let (name, lab) = (self.usual.system_name(), self.lab);
         console::progress(&format!("hunting {name}{file} in the {lab} lab"));
+    }
+
+    /// The run of a seed.
+    pub(crate) fn draft(&self, seed: u64) -> Result<Draft, PlanError> {
+        match self.options.method {
+            Method::Hunt => self.hunt.draft(seed),
+            _ => Ok(Draft {
+                seed: Some(seed),
+                ..self.draft.clone()
+            }),
+        }
     }
 
     /// The plan of one of the hunt's drafts.

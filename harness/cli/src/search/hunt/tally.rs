@@ -11,6 +11,7 @@ use testimony_report::{RunOutcome, counted};
 use crate::campaign::account::Cause;
 use crate::campaign::results::{Results, TROUBLED_SHARE};
 use crate::campaign::run_result::RunResult;
+use crate::campaign::subject::Method;
 
 /// A hunt gives up after so many runs if none has passed or found anything.
 const HOPELESS_RUNS: u64 = 12;
@@ -171,8 +172,9 @@ impl Tally {
 
     pub(crate) fn to_text(&self, results: &Results) -> String {
         let mut text = format!(
-            "{}  hunt of {} in the {} lab, for {:.1} s from seed {}\n",
+            "{}  {} of {} in the {} lab, for {:.1} s from seed {}\n",
             results.outcome().name().to_uppercase(),
+            results.subject.method.name(),
             results.subject.system(),
             results.subject.lab,
             results.seconds,
@@ -221,6 +223,9 @@ impl Tally {
                 "no run came to its end in the time of --for; give more time".to_owned()
             }
             _ if runs == 0 => "it had no seed to run".to_owned(),
+            _ if results.subject.method != Method::Hunt => {
+                "a run was broken or undecided".to_owned()
+            }
             _ => format!("more than one run in {TROUBLED_SHARE} was broken or undecided"),
         };
         rows.push(("no pass", reason));

@@ -8,6 +8,7 @@ use testimony_sim::Simulator;
 use testimony_systems::bundled::setting_choices;
 use testimony_systems::targets;
 
+use crate::campaign::subject::Method;
 use crate::commands::args::HuntArguments;
 use crate::running::planning::targets::info;
 use crate::running::{scenario_file, virtual_lab};
@@ -36,6 +37,7 @@ impl<'a> LabChoice<'a> {
             draft.target = owner.map(|info| info.name);
         }
         let options = HuntOptions {
+            method: Method::Hunt,
             duration: arguments.duration,
             runs,
             keep_going: arguments.keep_going,

@@ -1,0 +1,78 @@
+//! The options of a test of a protocol.
+
+use std::ops::Range;
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+/// How a protocol is simulated, and for how long.
+#[derive(Clone, Debug)]
+pub struct Options {
+    pub(super) name: String,
+    pub(super) scenario: String,
+    pub(super) faults: String,
+    pub(super) seeds: Option<Range<u64>>,
+    pub(super) duration: Option<Duration>,
+    out: Option<PathBuf>,
+}
+
+impl Options {
+    /// The name appears in reports, and tells the protocol's regressions from those of others.
+    pub fn new(name: &str) -> Self {
+        Options {
+            name: name.to_owned(),
+            scenario: String::new(),
+            faults: String::new(),
+            seeds: None,
+            duration: None,
+            out: None,
+        }
+    }
+
+    /// The text of a scenario in TOML, such as `nodes = 5`. Each node gets its `mode` and its
+    /// `[settings]` at the start, and a hunt draws the settings that `[hunt.settings]` names.
+    #[must_use]
+    pub fn scenario(mut self, toml: &str) -> Self {
+        toml.clone_into(&mut self.scenario);
+        self
+    }
+
+    /// Further faults that the protocol has to survive, such as `snapshot-now,transfer-leader`.
+    /// The usual ones need nothing of it: partitions, bad links, kills, pauses, disks and clocks.
+    #[must_use]
+    pub fn faults(mut self, kinds: &str) -> Self {
+        kinds.clone_into(&mut self.faults);
+        self
+    }
+
+    /// Runs these seeds. By default the first is random, and the others follow it.
+    #[must_use]
+    pub fn seeds(mut self, seeds: Range<u64>) -> Self {
+        self.seeds = Some(seeds);
+        self
+    }
+
+    /// Begins no run after this time: 30 s by default, and no limit with [`seeds`](Self::seeds).
+    #[must_use]
+    pub fn duration(mut self, duration: Duration) -> Self {
+        self.duration = Some(duration);
+        self
+    }
+
+    /// Where red runs are recorded; by default in `testimony` in cargo's `target` folder.
+    #[must_use]
+    pub fn out(mut self, folder: impl Into<PathBuf>) -> Self {
+        self.out = Some(folder.into());
+        self
+    }
+
+    pub(super) fn out_folder(&self) -> PathBuf {
+        self.out.clone().unwrap_or_else(|| {
+            // Cargo tells a running test neither that folder nor the workspace, but marks the folder.
+            let test = std::env::current_exe().unwrap_or_default();
+            let target = test
+                .ancestors()
+                .find(|it| it.join("CACHEDIR.TAG").is_file());
+            target.unwrap_or(Path::new("target")).join("testimony")
+        })
+    }
+}

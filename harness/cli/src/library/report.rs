@@ -1,0 +1,86 @@
+//! The results of the library's functions.
+
+use std::fmt;
+use std::path::{Path, PathBuf};
+
+use testimony_report::RunOutcome;
+
+use crate::judge::judged_run::JudgedRun;
+use crate::shell::escaping::{Destination, escaped};
+use crate::shell::failure::Failure;
+
+/// An outcome with its reasons. It displays as the text that the command line prints.
+#[derive(Clone)]
+pub struct Report {
+    pub(super) outcome: RunOutcome,
+    pub(super) text: String,
+    pub(super) folder: Option<PathBuf>,
+}
+
+/// Anything but a pass: a violation, an undecided or broken test, or input that cannot be used.
+pub struct Error(Result<Report, Failure>);
+
+impl Report {
+    /// Pass, violation, undecided or broken.
+    pub fn outcome(&self) -> RunOutcome {
+        self.outcome
+    }
+
+    /// The folder of the run that it is about, with `report.html` and `verdict.json`.
+    pub fn folder(&self) -> Option<&Path> {
+        self.folder.as_deref()
+    }
+
+    pub(super) fn of_run(run: &JudgedRun) -> Self {
+        Report {
+            outcome: run.outcome,
+            text: run.text(),
+            folder: Some(run.folder().to_owned()),
+        }
+    }
+}
+
+impl Error {
+    /// The report, unless the input could not be used or Testimony itself failed.
+    pub fn report(&self) -> Option<&Report> {
+        self.0.as_ref().ok()
+    }
+}
+
+/// Only a pass is `Ok`, so that a test which ignores its report cannot stay green.
+pub(super) fn passed(ended: Result<Report, Failure>) -> Result<Report, Error> {
+    match ended {
+        Ok(report) if report.outcome == RunOutcome::Pass => Ok(report),
+        other => Err(Error(other)),
+    }
+}
+
+impl fmt::Display for Report {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&escaped(&self.text, Destination::here(false)))
+    }
+}
+
+impl fmt::Display for Error {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match &self.0 {
+            Ok(report) => write!(f, "{report}"),
+            Err(failure) => f.write_str(&escaped(&failure.to_string(), Destination::here(false))),
+        }
+    }
+}
+
+// `unwrap` and a test that returns an error print these forms, behind words of their own.
+impl fmt::Debug for Report {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "\n\n{self}")
+    }
+}
+
+impl fmt::Debug for Error {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "\n\n{self}")
+    }
+}
+
+impl std::error::Error for Error {}
