@@ -1,6 +1,6 @@
 //! What an examination answers.
 
-use testimony_history::{Answer as Told, Call, Operation, Promise, Value};
+use testimony_history::{Answer as RecordedAnswer, Call, Operation, Promise, Value};
 
 use crate::spec::verdict::Standing;
 
@@ -76,7 +76,7 @@ pub struct Staleness {
     pub histogram: Vec<Bucket>,
     /// The operation that replaced the value of the worst stale answer, and that answer's
     /// operation.
-    pub worst: Vec<Operation<Call, Told>>,
+    pub worst: Vec<Operation<Call, RecordedAnswer>>,
 }
 
 /// Elements of logs and sets that the last whole read of their key does not show, though they were
@@ -227,7 +227,7 @@ pub struct Example {
     pub key: Option<Value>,
     /// The operations, with their places in the file. If `direct`, one process called the first
     /// and then the second, and the second saw a version older than that of the first.
-    pub operations: Vec<Operation<Call, Told>>,
+    pub operations: Vec<Operation<Call, RecordedAnswer>>,
     /// Whether the first two operations suffice.
     pub direct: bool,
 }

@@ -59,7 +59,7 @@ struct Reviewer<B: Decode> {
 /// What was told of one key.
 struct Story<B: Decode> {
     key: Option<Value>,
-    told: Vec<Told<B::Input, B::Output>>,
+    told: Vec<LoggedOperation<B::Input, B::Output>>,
     /// Those that have not ended, by the number in their ticket.
     open: FxHashMap<u64, u32>,
     bytes: usize,
@@ -73,7 +73,7 @@ struct Story<B: Decode> {
 }
 
 /// An operation that was told of.
-struct Told<I, O> {
+struct LoggedOperation<I, O> {
     input: I,
     fate: Fate<O>,
     called: Position,
@@ -263,7 +263,7 @@ impl<B: Decode> Story<B> {
     /// How many bytes that takes.
     fn call(&mut self, op: u64, input: B::Input, after: Option<u32>, called: Position) -> usize {
         self.open.insert(op, narrow(self.told.len()));
-        self.told.push(Told {
+        self.told.push(LoggedOperation {
             input,
             fate: Fate::Open,
             called,
@@ -271,7 +271,7 @@ impl<B: Decode> Story<B> {
             event: Origin::default(),
             after,
         });
-        size_of::<Told<B::Input, B::Output>>()
+        size_of::<LoggedOperation<B::Input, B::Output>>()
     }
 
     fn end(&mut self, op: u64, fate: Fate<B::Output>, ended: Position, event: Origin) {
@@ -314,8 +314,9 @@ impl<B: Decode> Story<B> {
     /// The event that made it illegal. Where a prefix cannot be decided a later one is named, which
     /// is illegal for certain.
     fn first_illegal(&self, object: &Reviewer<B>, budget: &Budget) -> WatchState {
-        let is_new = |op: &&Told<_, _>| op.ended > self.legal && op.ended < Position::MAX;
-        let mut ends: Vec<&Told<_, _>> = self.told.iter().filter(is_new).collect();
+        let is_new =
+            |op: &&LoggedOperation<_, _>| op.ended > self.legal && op.ended < Position::MAX;
+        let mut ends: Vec<&LoggedOperation<_, _>> = self.told.iter().filter(is_new).collect();
         ends.order_by(|op| op.ended);
         let (mut legal, mut illegal) = (0, ends.len().saturating_sub(1));
         while legal < illegal {
@@ -375,7 +376,8 @@ impl<B: Decode> Story<B> {
                 }),
             })
             .collect();
-        let failed = |op: &Told<_, _>| matches!(op.fate, Fate::Failed) && op.ended <= until;
+        let failed =
+            |op: &LoggedOperation<_, _>| matches!(op.fate, Fate::Failed) && op.ended <= until;
         let keep: Vec<bool> = self.told[..ops.len()]
             .iter()
             .map(|op| !failed(op))
@@ -384,7 +386,7 @@ impl<B: Decode> Story<B> {
     }
 }
 
-impl<I, O> Told<I, O> {
+impl<I, O> LoggedOperation<I, O> {
     /// What had been answered until then.
     fn seen(&self, until: Position) -> Option<&O> {
         match &self.fate {

@@ -27,32 +27,32 @@ impl Meter {
 
 /// A write, or a read.
 #[derive(Debug)]
-struct Deed {
+struct MeteredInput {
     meter: Arc<Meter>,
     write: Option<u32>,
 }
 
-impl Clone for Deed {
+impl Clone for MeteredInput {
     fn clone(&self) -> Self {
         if self.meter.stop.load(Relaxed) {
             self.meter.copies_after.fetch_add(1, Relaxed);
         }
-        Deed {
+        MeteredInput {
             meter: self.meter.clone(),
             write: self.write,
         }
     }
 }
 
-impl PartialEq for Deed {
+impl PartialEq for MeteredInput {
     fn eq(&self, other: &Self) -> bool {
         self.write == other.write
     }
 }
 
-impl Eq for Deed {}
+impl Eq for MeteredInput {}
 
-impl Hash for Deed {
+impl Hash for MeteredInput {
     fn hash<H: Hasher>(&self, state: &mut H) {
         self.write.hash(state);
     }
@@ -62,7 +62,7 @@ impl Hash for Deed {
 struct Register;
 
 impl Model for Register {
-    type Input = Deed;
+    type Input = MeteredInput;
     type Output = u32;
     type State = u32;
 
@@ -70,7 +70,7 @@ impl Model for Register {
         0
     }
 
-    fn step(&self, state: &u32, input: &Deed, seen: Option<&u32>) -> Option<u32> {
+    fn step(&self, state: &u32, input: &MeteredInput, seen: Option<&u32>) -> Option<u32> {
         input.meter.step();
         match (input.write, seen) {
             (Some(value), _) => Some(value),
@@ -79,7 +79,7 @@ impl Model for Register {
         }
     }
 
-    fn is_pure(&self, input: &Deed, _seen: Option<&u32>) -> bool {
+    fn is_pure(&self, input: &MeteredInput, _seen: Option<&u32>) -> bool {
         input.write.is_none()
     }
 }
@@ -88,14 +88,14 @@ const OPERATIONS: u32 = 4_000;
 
 /// Writes and reads by turns, each open together with its neighbours; somewhere in the middle a
 /// read sees a value of long ago.
-fn history(meter: &Arc<Meter>) -> History<Deed, u32> {
+fn history(meter: &Arc<Meter>) -> History<MeteredInput, u32> {
     let operation = |number: u32| {
         let write = number.is_multiple_of(2).then_some(number + 1);
         let stale = number == OPERATIONS / 2 + 1;
         let seen = if stale { 1 } else { number };
         Operation {
             process: u64::from(number % 4),
-            input: Deed {
+            input: MeteredInput {
                 meter: meter.clone(),
                 write,
             },

@@ -30,18 +30,18 @@ fn part(of: u64) -> Range<u64> {
 
 /// An operation is called, or ends. An unknown outcome is learnt at once or never.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-enum Told {
+enum StreamEvent {
     Call(usize),
     End(usize),
 }
 
 /// What a stream is told of a history, in the order of positions.
-fn told(history: &RecordedHistory) -> Vec<Told> {
-    let mut events: Vec<(Position, Told)> = Vec::new();
+fn stream_events(history: &RecordedHistory) -> Vec<StreamEvent> {
+    let mut events: Vec<(Position, StreamEvent)> = Vec::new();
     for (number, op) in history.operations().iter().enumerate() {
-        events.push((op.called, Told::Call(number)));
+        events.push((op.called, StreamEvent::Call(number)));
         let learnt = op.returned.is_some() || number % 2 == 0;
-        events.extend(learnt.then(|| (end_of(op), Told::End(number))));
+        events.extend(learnt.then(|| (end_of(op), StreamEvent::End(number))));
     }
     events.sort();
     events.into_iter().map(|(_, event)| event).collect()
@@ -98,15 +98,15 @@ impl<'a> Telling<'a> {
         &self.history.operations()[number]
     }
 
-    fn tell(&mut self, event: Told) {
+    fn tell(&mut self, event: StreamEvent) {
         match event {
-            Told::Call(number) => {
+            StreamEvent::Call(number) => {
                 let op = self.op(number);
                 let after: Vec<Ticket> = self.before(number);
                 let ticket = self.stream.call(op.process, &op.input, &after);
                 self.tickets.insert(number, ticket);
             }
-            Told::End(number) => {
+            StreamEvent::End(number) => {
                 let op = self.op(number);
                 let origin = Origin {
                     index: u64::from(end_of(op)),
@@ -179,10 +179,12 @@ fn first_illegal(schedule: &Schedule, history: &RecordedHistory) -> Option<Posit
     if is_legal(schedule, history) {
         return None;
     }
-    let ends = told(history).into_iter().filter_map(|event| match event {
-        Told::End(number) => history.operations()[number].returned,
-        Told::Call(_) => None,
-    });
+    let ends = stream_events(history)
+        .into_iter()
+        .filter_map(|event| match event {
+            StreamEvent::End(number) => history.operations()[number].returned,
+            StreamEvent::Call(_) => None,
+        });
     let illegal = |&end: &Position| !is_legal(schedule, &prefix(history, end));
     Some(
         ends.into_iter()
@@ -230,12 +232,12 @@ fn agrees_with_brute_force(model: Model, limits: StreamLimits, seeds: Range<u64>
 
         let mut patient = Telling::new(&schedule, &history, limits, false);
         let mut impatient = Telling::new(&schedule, &history, limits, true);
-        for event in told(&history) {
+        for event in stream_events(&history) {
             patient.tell(event);
             impatient.tell(event);
             let now = match event {
-                Told::Call(number) => history.operations()[number].called,
-                Told::End(number) => end_of(&history.operations()[number]),
+                StreamEvent::Call(number) => history.operations()[number].called,
+                StreamEvent::End(number) => end_of(&history.operations()[number]),
             };
             let due = expected.filter(|&first| first <= now);
             assert_eq!(impatient.violation(), due, "at {now}, {}", name());
@@ -306,7 +308,7 @@ fn long_histories_are_judged_as_by_the_search_and_so_are_their_prefixes() {
             let schedule = medium(model, &mut rng);
             let (history, _) = simulate(&schedule, &mut rng);
             let mut telling = Telling::new(&schedule, &history, FOLLOWING, false);
-            told(&history)
+            stream_events(&history)
                 .into_iter()
                 .for_each(|event| telling.tell(event));
             let judged = |history: &RecordedHistory| {
@@ -507,7 +509,7 @@ mod slow {
             telling.stream.call(1_000_000, &write, &[]);
         }
         let mut most = StreamSize::default();
-        for (number, event) in told(&history).into_iter().enumerate() {
+        for (number, event) in stream_events(&history).into_iter().enumerate() {
             telling.tell(event);
             if number % 64 == 0 {
                 let size = telling.stream.size();

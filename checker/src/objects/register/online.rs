@@ -108,7 +108,7 @@ struct Written {
 /// An operation that stands for some of a register's past, with when it happened.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Past {
-    did: Did,
+    access: PastAccess,
     /// Its number, if it is open.
     op: Option<u64>,
     called: RegisterMoment,
@@ -118,7 +118,7 @@ pub(crate) struct Past {
 
 /// What an operation of the past did.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Did {
+pub(crate) enum PastAccess {
     Write(Value),
     /// It read this value, if that is known.
     Read(Option<Value>),
@@ -245,15 +245,15 @@ impl ZonedRegister {
         for WrittenZone { f, s, value } in self.line.iter() {
             // Of the initial value no more is known than that it was there from the start.
             if *f > 0 {
-                past.push(Past::done(Did::Write(value.clone()), *f.min(s), *f));
+                past.push(Past::done(PastAccess::Write(value.clone()), *f.min(s), *f));
             }
             if f < s {
-                past.push(Past::done(Did::Read(Some(value.clone())), *s, *s));
+                past.push(Past::done(PastAccess::Read(Some(value.clone())), *s, *s));
             }
         }
         for (value, written) in self.values.iter().filter(|(_, it)| it.began.is_none()) {
             past.push(Past {
-                did: Did::Write(value.clone()),
+                access: PastAccess::Write(value.clone()),
                 op: written.writer,
                 called: written.called,
                 returned: None,
@@ -263,7 +263,7 @@ impl ZonedRegister {
         for (&op, doing) in &self.open {
             match doing {
                 Doing::Read { called } => past.push(Past {
-                    did: Did::Read(None),
+                    access: PastAccess::Read(None),
                     op: Some(op),
                     called: *called,
                     returned: None,
@@ -279,9 +279,9 @@ impl ZonedRegister {
 }
 
 impl Past {
-    fn done(did: Did, called: RegisterMoment, returned: RegisterMoment) -> Self {
+    fn done(access: PastAccess, called: RegisterMoment, returned: RegisterMoment) -> Self {
         Past {
-            did,
+            access,
             op: None,
             called,
             returned: Some(returned),
@@ -395,9 +395,9 @@ impl FastPath<Cell> for ZonedRegister {
 
 /// An operation of the past in the terms of the model.
 fn earlier(past: Past) -> Earlier<Cell> {
-    let (input, output) = match past.did {
-        Did::Write(value) => (CellInput::Write(value), CellOutput::Done),
-        Did::Read(value) => (
+    let (input, output) = match past.access {
+        PastAccess::Write(value) => (CellInput::Write(value), CellOutput::Done),
+        PastAccess::Read(value) => (
             CellInput::Read,
             CellOutput::Value(value.unwrap_or_default()),
         ),

@@ -45,7 +45,7 @@ use rustc_hash::FxHashMap;
 
 use crate::parallel;
 use crate::spec::partition::narrow;
-use blocks::{ClusterChain, Laid};
+use blocks::{BlockLayout, ClusterChain};
 use cluster::{Cluster, START};
 pub(crate) use conflict::Conflict;
 pub(crate) use stretch::{StretchBorder, ZoneStretch};
@@ -303,19 +303,19 @@ impl Zones {
             } else {
                 part.len()
             };
-            let mut laid = Laid::of(room);
+            let mut layout = BlockLayout::of(room);
             for first in part {
-                laid.add(self.block(times, narrow(first)));
+                layout.add(self.block(times, narrow(first)));
             }
-            laid.sort();
-            laid
+            layout.sort();
+            layout
         });
-        let laid = Laid::together(parts);
-        laid.clashes.into_iter().for_each(|it| self.clashed(it));
+        let layout = BlockLayout::together(parts);
+        layout.clashes.into_iter().for_each(|it| self.clashed(it));
         if !self.swaps.is_empty() {
-            self.find_circles(&laid.blocks);
+            self.find_circles(&layout.blocks);
         }
-        laid.blocks
+        layout.blocks
     }
 
     /// The block that begins with a cluster, if one does: its value was written, not by a

@@ -22,7 +22,7 @@ use crate::objects::mutex::model::{Mutex, MutexInput, MutexOutput};
 use crate::objects::object::Object;
 use crate::search::{Limits, Prunings, SearchAnswer, search};
 use crate::simulated::Schedule;
-use crate::simulated::schedule::Wish;
+use crate::simulated::schedule::CallChooser;
 use crate::spec::budget::Budget;
 use crate::spec::decode::{Decode, decode_by_key};
 use crate::spec::model::Model;
@@ -185,7 +185,7 @@ impl AlgorithmTally {
 fn agrees(
     model: Kind,
     algorithm: Algorithm,
-    wish: Wish,
+    choose_call: CallChooser,
     told: &[f64],
     initial: &Value,
     share: f64,
@@ -199,7 +199,7 @@ fn agrees(
         } else {
             &Value::Null
         };
-        let mix = small(mixed(model, wish, told, start), &mut rng);
+        let mix = small(mixed(model, choose_call, told, start), &mut rng);
         let history = draw(&mix, &mut rng);
         for history in [mutate(&history, &mut rng), history] {
             let truth = || judge_recorded(model, Some(&mix.initial), &history).ok()?;
@@ -215,7 +215,7 @@ fn agrees(
         } else {
             &Value::Null
         };
-        let mix = large(mixed(model, wish, told, start), &mut rng);
+        let mix = large(mixed(model, choose_call, told, start), &mut rng);
         let history = draw(&mix, &mut rng);
         for history in [mutate(&history, &mut rng), history] {
             let truth = || searched(&mix, &history, 20_000);
@@ -244,7 +244,7 @@ fn nothing_is_linearizable() {
 
 #[test]
 fn growing_counters_are_judged_as_by_brute_force() {
-    fn wish(_: i64, die: u32) -> (Function, Option<Value>) {
+    fn choose_call(_: i64, die: u32) -> (Function, Option<Value>) {
         match die {
             0..55 => (Function::Add, Some(Value::Int(1))),
             55..60 => (Function::Add, Some(Value::Int(0))),
@@ -254,7 +254,7 @@ fn growing_counters_are_judged_as_by_brute_force() {
     agrees(
         Kind::Counter,
         Algorithm::CounterGreedy,
-        wish,
+        choose_call,
         &[0.0, 0.5, 1.0],
         &Value::Int(3),
         0.9,
@@ -263,7 +263,7 @@ fn growing_counters_are_judged_as_by_brute_force() {
 
 #[test]
 fn shrinking_counters_are_judged_as_by_brute_force() {
-    fn wish(_: i64, die: u32) -> (Function, Option<Value>) {
+    fn choose_call(_: i64, die: u32) -> (Function, Option<Value>) {
         match die {
             0..60 => (Function::Add, Some(Value::Int(-2))),
             _ => (Function::Read, None),
@@ -272,7 +272,7 @@ fn shrinking_counters_are_judged_as_by_brute_force() {
     agrees(
         Kind::Counter,
         Algorithm::CounterGreedy,
-        wish,
+        choose_call,
         &[0.0, 0.5, 1.0],
         &Value::Int(3),
         0.9,
@@ -281,7 +281,7 @@ fn shrinking_counters_are_judged_as_by_brute_force() {
 
 #[test]
 fn counters_that_tell_their_sums_are_judged_as_by_brute_force() {
-    fn wish(_: i64, die: u32) -> (Function, Option<Value>) {
+    fn choose_call(_: i64, die: u32) -> (Function, Option<Value>) {
         match die {
             0..60 => (Function::Add, Some(Value::Int(1 + i64::from(die % 4)))),
             _ => (Function::Read, None),
@@ -290,7 +290,7 @@ fn counters_that_tell_their_sums_are_judged_as_by_brute_force() {
     agrees(
         Kind::Counter,
         Algorithm::CounterGreedy,
-        wish,
+        choose_call,
         &[1.0],
         &Value::Int(3),
         0.5,
@@ -299,7 +299,7 @@ fn counters_that_tell_their_sums_are_judged_as_by_brute_force() {
 
 #[test]
 fn logs_are_judged_as_by_brute_force() {
-    fn wish(written: i64, die: u32) -> (Function, Option<Value>) {
+    fn choose_call(written: i64, die: u32) -> (Function, Option<Value>) {
         match die {
             0..55 => (Function::Append, Some(Value::Int(written + 10))),
             55..75 => (Function::Read, Some(Value::Int(i64::from(die % 5)))),
@@ -310,7 +310,7 @@ fn logs_are_judged_as_by_brute_force() {
     agrees(
         Kind::Log,
         Algorithm::LogGreedy,
-        wish,
+        choose_call,
         &[0.0, 0.5, 1.0],
         &initial,
         0.9,
@@ -319,7 +319,7 @@ fn logs_are_judged_as_by_brute_force() {
 
 #[test]
 fn logs_with_repeated_elements_are_judged_as_by_brute_force() {
-    fn wish(written: i64, die: u32) -> (Function, Option<Value>) {
+    fn choose_call(written: i64, die: u32) -> (Function, Option<Value>) {
         match die {
             0..55 => (Function::Append, Some(Value::Int(written % 3))),
             55..75 => (Function::Read, Some(Value::Int(i64::from(die % 5)))),
@@ -330,7 +330,7 @@ fn logs_with_repeated_elements_are_judged_as_by_brute_force() {
     agrees(
         Kind::Log,
         Algorithm::LogGreedy,
-        wish,
+        choose_call,
         &[0.0, 0.5, 1.0],
         &initial,
         0.4,
@@ -339,7 +339,7 @@ fn logs_with_repeated_elements_are_judged_as_by_brute_force() {
 
 #[test]
 fn sets_without_full_reads_are_judged_as_by_brute_force() {
-    fn wish(_: i64, die: u32) -> (Function, Option<Value>) {
+    fn choose_call(_: i64, die: u32) -> (Function, Option<Value>) {
         let element = Some(Value::Int(i64::from(die % 3)));
         match die {
             0..35 => (Function::Add, element),
@@ -348,12 +348,19 @@ fn sets_without_full_reads_are_judged_as_by_brute_force() {
         }
     }
     let initial = Value::list([Value::Int(1), Value::Int(2)]);
-    agrees(Kind::Set, Algorithm::SetGreedy, wish, &[1.0], &initial, 0.9);
+    agrees(
+        Kind::Set,
+        Algorithm::SetGreedy,
+        choose_call,
+        &[1.0],
+        &initial,
+        0.9,
+    );
 }
 
 #[test]
 fn sets_that_tell_little_are_judged_as_by_brute_force() {
-    fn wish(_: i64, die: u32) -> (Function, Option<Value>) {
+    fn choose_call(_: i64, die: u32) -> (Function, Option<Value>) {
         let element = Some(Value::Int(i64::from(die % 3)));
         match die {
             0..35 => (Function::Add, element),
@@ -365,7 +372,7 @@ fn sets_that_tell_little_are_judged_as_by_brute_force() {
     agrees(
         Kind::Set,
         Algorithm::SetGreedy,
-        wish,
+        choose_call,
         &[0.0, 0.5],
         &initial,
         0.7,
@@ -374,7 +381,7 @@ fn sets_that_tell_little_are_judged_as_by_brute_force() {
 
 #[test]
 fn growing_sets_are_judged_as_by_brute_force() {
-    fn wish(written: i64, die: u32) -> (Function, Option<Value>) {
+    fn choose_call(written: i64, die: u32) -> (Function, Option<Value>) {
         let element = Value::Int(if die.is_multiple_of(2) {
             written
         } else {
@@ -390,7 +397,7 @@ fn growing_sets_are_judged_as_by_brute_force() {
     agrees(
         Kind::Set,
         Algorithm::SetChain,
-        wish,
+        choose_call,
         &[0.0, 0.5, 1.0],
         &initial,
         0.7,
@@ -399,7 +406,7 @@ fn growing_sets_are_judged_as_by_brute_force() {
 
 #[test]
 fn mutexes_are_judged_as_by_brute_force() {
-    fn wish(_: i64, die: u32) -> (Function, Option<Value>) {
+    fn choose_call(_: i64, die: u32) -> (Function, Option<Value>) {
         match die {
             0..60 => (Function::Acquire, None),
             _ => (Function::Release, None),
@@ -408,7 +415,7 @@ fn mutexes_are_judged_as_by_brute_force() {
     agrees(
         Kind::Mutex,
         Algorithm::MutexHolds,
-        wish,
+        choose_call,
         &[0.0, 0.5, 1.0],
         &Value::Null,
         0.9,
@@ -417,7 +424,7 @@ fn mutexes_are_judged_as_by_brute_force() {
 
 #[test]
 fn cells_that_are_emptied_are_judged_as_by_brute_force() {
-    fn wish(written: i64, die: u32) -> (Function, Option<Value>) {
+    fn choose_call(written: i64, die: u32) -> (Function, Option<Value>) {
         match die {
             0..35 => (Function::Write, Some(Value::Int(written + 10))),
             35..55 => (Function::Remove, None),
@@ -427,7 +434,7 @@ fn cells_that_are_emptied_are_judged_as_by_brute_force() {
     agrees(
         Kind::Kv,
         Algorithm::CellGreedy,
-        wish,
+        choose_call,
         &[0.0],
         &Value::Int(3),
         0.5,
@@ -436,7 +443,7 @@ fn cells_that_are_emptied_are_judged_as_by_brute_force() {
 
 #[test]
 fn cells_that_are_swapped_and_emptied_are_judged_as_by_brute_force() {
-    fn wish(written: i64, die: u32) -> (Function, Option<Value>) {
+    fn choose_call(written: i64, die: u32) -> (Function, Option<Value>) {
         let new = Value::Int(written + 10);
         let old = Value::Int((written + 9 - i64::from(die % 3)).max(3));
         match die {
@@ -450,7 +457,7 @@ fn cells_that_are_swapped_and_emptied_are_judged_as_by_brute_force() {
     agrees(
         Kind::Kv,
         Algorithm::CellGreedy,
-        wish,
+        choose_call,
         &[0.0, 0.5, 1.0],
         &Value::Int(3),
         0.3,
@@ -459,7 +466,7 @@ fn cells_that_are_swapped_and_emptied_are_judged_as_by_brute_force() {
 
 #[test]
 fn appended_texts_are_judged_as_by_brute_force() {
-    fn wish(written: i64, die: u32) -> (Function, Option<Value>) {
+    fn choose_call(written: i64, die: u32) -> (Function, Option<Value>) {
         let unique = Some(Value::str(&format!("{written} ")));
         match die {
             0..12 => (Function::Write, unique),
@@ -474,12 +481,19 @@ fn appended_texts_are_judged_as_by_brute_force() {
         }
     }
     let initial = Value::str("a");
-    agrees(Kind::Kv, Algorithm::Zones, wish, &[0.0], &initial, 0.6);
+    agrees(
+        Kind::Kv,
+        Algorithm::Zones,
+        choose_call,
+        &[0.0],
+        &initial,
+        0.6,
+    );
 }
 
 #[test]
 fn queues_are_judged_as_by_brute_force() {
-    fn wish(written: i64, die: u32) -> (Function, Option<Value>) {
+    fn choose_call(written: i64, die: u32) -> (Function, Option<Value>) {
         match die {
             0..50 => (Function::Enqueue, Some(Value::Int(written + 10))),
             _ => (Function::Dequeue, None),
@@ -489,7 +503,7 @@ fn queues_are_judged_as_by_brute_force() {
     agrees(
         Kind::Queue,
         Algorithm::QueueSweep,
-        wish,
+        choose_call,
         &[0.0],
         &initial,
         0.9,

@@ -11,7 +11,7 @@ use testimony_history::{
 use super::object::{Fault, Object};
 
 /// Chooses a call from the number of calls so far and a die from 0 to 99.
-pub(crate) type Wish = fn(i64, u32) -> (Function, Option<Value>);
+pub(crate) type CallChooser = fn(i64, u32) -> (Function, Option<Value>);
 
 /// The size and the hazards of a simulated history.
 #[derive(Clone, Debug)]
@@ -37,7 +37,7 @@ pub(crate) struct Schedule {
     /// What every object starts as.
     pub(crate) initial: Value,
     /// The mix of calls. Without it, a history has all calls of its model.
-    pub(crate) wish: Option<Wish>,
+    pub(crate) choose_call: Option<CallChooser>,
     /// The chance that an answer has its optional parts.
     pub(crate) told: f64,
     /// Whether the first operation stays open to the end.
@@ -62,7 +62,7 @@ impl Schedule {
             haste: 0.5,
             actual: false,
             initial: Value::Null,
-            wish: None,
+            choose_call: None,
             told: 0.5,
             spanning: false,
             resuming: false,
@@ -282,7 +282,7 @@ impl<R: Rng> Run<'_, R> {
 
     fn call(&mut self) -> Call {
         let key = (self.schedule.keys > 0).then(|| self.rng.random_range(0..self.schedule.keys));
-        let (f, value) = self.wish(key.unwrap_or(0));
+        let (f, value) = self.choose_call(key.unwrap_or(0));
         let name = |key: u64| Value::from(format!("k{key}").as_str());
         Call {
             f,
@@ -291,12 +291,12 @@ impl<R: Rng> Run<'_, R> {
         }
     }
 
-    fn wish(&mut self, key: u64) -> (Function, Option<Value>) {
+    fn choose_call(&mut self, key: u64) -> (Function, Option<Value>) {
         use Function::*;
         let dice = self.rng.random_range(0..100);
-        if let Some(wish) = self.schedule.wish {
+        if let Some(choose_call) = self.schedule.choose_call {
             self.written += 1;
-            return wish(self.written - 1, dice);
+            return choose_call(self.written - 1, dice);
         }
         match self.schedule.model {
             Model::Register if dice < 45 => (Write, Some(self.value())),

@@ -27,15 +27,15 @@ impl ClusterChain {
 }
 
 /// What was made of some clusters.
-pub(super) struct Laid {
+pub(super) struct BlockLayout {
     pub(super) blocks: Vec<ClusterChain>,
     pub(super) clashes: Vec<Clash>,
 }
 
-impl Laid {
+impl BlockLayout {
     /// Nothing yet, and room for what comes of so many clusters.
     pub(super) fn of(clusters: usize) -> Self {
-        Laid {
+        BlockLayout {
             blocks: Vec::with_capacity(clusters),
             clashes: Vec::new(),
         }
@@ -56,13 +56,16 @@ impl Laid {
     }
 
     /// All parts, each of which is in order, as one that is.
-    pub(super) fn together(parts: Vec<Laid>) -> Laid {
-        parts.into_iter().reduce(Laid::with).unwrap_or(Laid::of(0))
+    pub(super) fn together(parts: Vec<BlockLayout>) -> BlockLayout {
+        parts
+            .into_iter()
+            .reduce(BlockLayout::with)
+            .unwrap_or(BlockLayout::of(0))
     }
 
     /// Takes more, which is in order as well. Few blocks of the one belong among those of the
     /// other, and only these are looked at.
-    fn with(mut self, more: Laid) -> Laid {
+    fn with(mut self, more: BlockLayout) -> BlockLayout {
         let last = self.blocks.last().map(ClusterChain::place);
         let first = more.blocks.first().map(ClusterChain::place);
         let place = |block: &ClusterChain| Some(block.place());

@@ -5,7 +5,7 @@ use super::*;
 use crate::entry::oracle::judge_recorded;
 use crate::spec::decode::Decode;
 
-const TEXTS: Wish = |_, die| {
+const TEXTS: CallChooser = |_, die| {
     let text = |die| Value::str(["a", "b", "ab", "ba"][die as usize % 4]);
     match die {
         0..45 => (Function::Append, Some(text(die))),
@@ -15,7 +15,7 @@ const TEXTS: Wish = |_, die| {
     }
 };
 
-const ELEMENTS: Wish = |_, die| match die {
+const ELEMENTS: CallChooser = |_, die| match die {
     0..70 => (Function::Append, Some(Value::Int(i64::from(die % 3)))),
     _ => (Function::Read, None),
 };
@@ -32,7 +32,7 @@ fn has_order(mix: &Schedule, history: &RecordedHistory) -> bool {
     })
 }
 
-fn says_the_same(model: Kind, wish: Wish, initial: &Value) {
+fn says_the_same(model: Kind, choose_call: CallChooser, initial: &Value) {
     let mut illegal = 0;
     for seed in 0..count() / 4 {
         let mut rng = ChaCha8Rng::seed_from_u64(seed);
@@ -41,7 +41,7 @@ fn says_the_same(model: Kind, wish: Wish, initial: &Value) {
             Kind::Log => [0.0, 0.5, 1.0][rng.random_range(0..3)],
             _ => 0.0,
         };
-        let mix = small(mixed(model, wish, told, initial), &mut rng);
+        let mix = small(mixed(model, choose_call, told, initial), &mut rng);
         let history = draw(&mix, &mut rng);
         for history in [mutate(&history, &mut rng), history] {
             let truth = judge_recorded(model, Some(initial), &history);

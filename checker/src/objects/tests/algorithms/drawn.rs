@@ -3,14 +3,19 @@
 use rand::{Rng, RngExt};
 use testimony_history::{History, Model, Outcome, RecordedHistory, Value};
 
-use crate::simulated::schedule::Wish;
+use crate::simulated::schedule::CallChooser;
 use crate::simulated::{Fault, Schedule, simulate};
 
-/// One object, which gets the calls of `wish` and starts as `initial`.
-pub(super) fn mixed(model: Model, wish: Wish, told: f64, initial: &Value) -> Schedule {
+/// One object, which gets the calls of `choose_call` and starts as `initial`.
+pub(super) fn mixed(
+    model: Model,
+    choose_call: CallChooser,
+    told: f64,
+    initial: &Value,
+) -> Schedule {
     Schedule {
         initial: initial.clone(),
-        wish: Some(wish),
+        choose_call: Some(choose_call),
         told,
         keys: u64::from(model == Model::Kv),
         actual: true,

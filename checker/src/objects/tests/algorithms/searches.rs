@@ -2,12 +2,12 @@
 
 use super::*;
 
-const REPEATED_VALUES: Wish = |written, die| match die {
+const REPEATED_VALUES: CallChooser = |written, die| match die {
     0..50 => (Function::Enqueue, Some(Value::Int(written * 7 % 5 % 3))),
     _ => (Function::Dequeue, None),
 };
 
-const WHOLE_SETS: Wish = |_, die| {
+const WHOLE_SETS: CallChooser = |_, die| {
     let element = Some(Value::Int(i64::from(die % 3)));
     match die {
         0..30 => (Function::Add, element),
@@ -17,7 +17,7 @@ const WHOLE_SETS: Wish = |_, die| {
     }
 };
 
-const DIFFERENT_ADDS: Wish = |_, die| match die {
+const DIFFERENT_ADDS: CallChooser = |_, die| match die {
     0..60 => (Function::Add, Some(Value::Int(i64::from(die % 4)))),
     _ => (Function::Read, None),
 };
@@ -65,7 +65,7 @@ fn counters_of_different_adds_are_judged_as_by_brute_force() {
 }
 
 /// Two thousand operations by ten processes, without a fault.
-fn long(model: Kind, wish: Wish, unknown: f64, tie: f64) -> Schedule {
+fn long(model: Kind, choose_call: CallChooser, unknown: f64, tie: f64) -> Schedule {
     Schedule {
         operations: 2_000,
         processes: 10,
@@ -73,20 +73,20 @@ fn long(model: Kind, wish: Wish, unknown: f64, tie: f64) -> Schedule {
         failed: 0.01,
         tie,
         haste: 0.6,
-        ..mixed(model, wish, 0.0, &Value::Null)
+        ..mixed(model, choose_call, 0.0, &Value::Null)
     }
 }
 
 /// The general search gives up on most of these.
 #[test]
 fn dozens_of_unknown_outcomes_among_thousands_of_operations_are_explained() {
-    for (model, wish) in [
+    for (model, choose_call) in [
         (Kind::Queue, REPEATED_VALUES),
         (Kind::Set, WHOLE_SETS),
         (Kind::Counter, DIFFERENT_ADDS),
     ] {
         for seed in 0..4 {
-            let mix = long(model, wish, 0.01, 0.0);
+            let mix = long(model, choose_call, 0.01, 0.0);
             let history = draw(&mix, &mut ChaCha8Rng::seed_from_u64(seed));
             let decided = decided_within(1_000_000, &mix, &history);
             let order = decided.and_then(|decided| decided.order);
@@ -100,18 +100,18 @@ fn dozens_of_unknown_outcomes_among_thousands_of_operations_are_explained() {
     }
 }
 
-const UNIQUE_VALUES: Wish = |written, die| match die {
+const UNIQUE_VALUES: CallChooser = |written, die| match die {
     0..50 => (Function::Enqueue, Some(Value::Int(written))),
     _ => (Function::Dequeue, None),
 };
 
-const REPEATED_ELEMENTS: Wish = |written, die| match die {
+const REPEATED_ELEMENTS: CallChooser = |written, die| match die {
     0..50 => (Function::Append, Some(Value::Int(written % 700))),
     50..90 => (Function::Read, Some(Value::Int(written / 3))),
     _ => (Function::Read, None),
 };
 
-const SINGLE_ELEMENTS: Wish = |_, die| {
+const SINGLE_ELEMENTS: CallChooser = |_, die| {
     let element = Some(Value::Int(i64::from(die % 20)));
     match die {
         0..30 => (Function::Add, element),
@@ -120,7 +120,7 @@ const SINGLE_ELEMENTS: Wish = |_, die| {
     }
 };
 
-const EQUAL_ADDS: Wish = |_, die| match die {
+const EQUAL_ADDS: CallChooser = |_, die| match die {
     0..60 => (Function::Add, Some(Value::Int(1))),
     _ => (Function::Read, None),
 };
@@ -128,14 +128,14 @@ const EQUAL_ADDS: Wish = |_, die| match die {
 /// Many events have the same time, so that a process often calls again when it has just returned.
 #[test]
 fn histories_of_a_coarse_clock_are_explained_without_a_search() {
-    for (model, wish) in [
+    for (model, choose_call) in [
         (Kind::Queue, UNIQUE_VALUES),
         (Kind::Log, REPEATED_ELEMENTS),
         (Kind::Set, SINGLE_ELEMENTS),
         (Kind::Counter, EQUAL_ADDS),
     ] {
         for seed in 0..4 {
-            let mix = long(model, wish, 0.0005, 0.95);
+            let mix = long(model, choose_call, 0.0005, 0.95);
             let history = draw(&mix, &mut ChaCha8Rng::seed_from_u64(seed));
             let links = history.operations().iter().filter(|op| op.after.is_some());
             assert!(links.count() > 500, "{model}, seed {seed}");

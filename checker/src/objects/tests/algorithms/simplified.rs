@@ -5,7 +5,7 @@ use super::*;
 use crate::entry::oracle::judge_recorded;
 use crate::spec::decode::Decode;
 
-const FEW_VALUES: Wish = |_, die| {
+const FEW_VALUES: CallChooser = |_, die| {
     let (old, new) = (i64::from(die % 4), i64::from(die / 4 % 4));
     match die {
         0..30 => (Function::Write, Some(Value::Int(new))),
@@ -17,7 +17,7 @@ const FEW_VALUES: Wish = |_, die| {
     }
 };
 
-const PRESENCE: Wish = |_, die| {
+const PRESENCE: CallChooser = |_, die| {
     let value = |die| match die % 3 {
         0 => Value::Null,
         other => Value::Int(i64::from(other)),
@@ -34,12 +34,12 @@ const PRESENCE: Wish = |_, die| {
     }
 };
 
-const NULL_ELEMENTS: Wish = |_, die| match die {
+const NULL_ELEMENTS: CallChooser = |_, die| match die {
     0..20 => (Function::Append, Some(Value::Null)),
     _ => FEW_ELEMENTS(0, die),
 };
 
-const FEW_ELEMENTS: Wish = |_, die| match die {
+const FEW_ELEMENTS: CallChooser = |_, die| match die {
     0..70 => (Function::Append, Some(Value::Int(i64::from(die % 3)))),
     70..85 => (Function::Read, Some(Value::Int(i64::from(die % 4)))),
     _ => (Function::Read, None),
@@ -61,14 +61,14 @@ fn simplified(mix: &Schedule, history: &RecordedHistory) -> ([usize; 2], bool) {
 
 /// Judges histories in which up to half of all outcomes are unknown. Answers what part of these
 /// operations is left.
-fn is_left_as_it_was(model: Kind, wish: Wish, initial: &Value) -> f64 {
+fn is_left_as_it_was(model: Kind, choose_call: CallChooser, initial: &Value) -> f64 {
     let (mut unknown, mut left, mut illegal) = (0, 0, 0);
     for seed in 0..count() / 4 {
         let mut rng = ChaCha8Rng::seed_from_u64(seed);
         let told = [0.0, 0.5, 1.0][rng.random_range(0..3)];
         let mix = Schedule {
             unknown: [0.1, 0.3][rng.random_range(0..2)],
-            ..small(mixed(model, wish, told, initial), &mut rng)
+            ..small(mixed(model, choose_call, told, initial), &mut rng)
         };
         let history = draw(&mix, &mut rng);
         for history in [mutate(&history, &mut rng), history] {

@@ -5,8 +5,8 @@ use rand::seq::SliceRandom;
 use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 use testimony_history::{
-    Answer as Told, Call, CompactHistory, Function, History, Model as Kind, Operation, Origin,
-    Outcome, RecordedHistory, Value,
+    Answer as RecordedAnswer, Call, CompactHistory, Function, History, Model as Kind, Operation,
+    Origin, Outcome, RecordedHistory, Value,
 };
 
 use crate::objects::counter::model::Counter;
@@ -22,19 +22,19 @@ use crate::spec::decode::{decode_key, decode_one, verify_recorded_witness};
 use crate::spec::verdict::{PartitionWitness, Witness};
 
 /// Draws a call and an answer, which need not fit the state.
-type Draw = fn(&mut ChaCha8Rng) -> (Function, Option<Value>, Told);
+type Draw = fn(&mut ChaCha8Rng) -> (Function, Option<Value>, RecordedAnswer);
 
-fn saw(value: Value) -> Told {
-    Told {
+fn saw(value: Value) -> RecordedAnswer {
+    RecordedAnswer {
         value: Some(value),
-        ..Told::default()
+        ..RecordedAnswer::default()
     }
 }
 
-fn perhaps(result: Value, rng: &mut ChaCha8Rng) -> Told {
-    Told {
+fn perhaps(result: Value, rng: &mut ChaCha8Rng) -> RecordedAnswer {
+    RecordedAnswer {
         result: rng.random_bool(0.8).then_some(result),
-        ..Told::default()
+        ..RecordedAnswer::default()
     }
 }
 
@@ -154,15 +154,15 @@ fn cells_agree_with_their_model() {
         });
         let truth = rng.random_bool(0.5);
         match rng.random_range(0..12) {
-            0..2 => (Function::Write, Some(one), Told::default()),
+            0..2 => (Function::Write, Some(one), RecordedAnswer::default()),
             2 => (Function::Remove, None, perhaps(truth.into(), rng)),
             3 => (Function::Contains, None, perhaps(truth.into(), rng)),
             4..7 => {
                 let actual = (!truth && actual != one && rng.random_bool(0.5)).then_some(actual);
-                let told = Told {
+                let told = RecordedAnswer {
                     swapped: Some(truth),
                     actual,
-                    ..Told::default()
+                    ..RecordedAnswer::default()
                 };
                 (Function::Cas, Some(Value::list([one, other])), told)
             }
@@ -176,8 +176,12 @@ fn texts_agree_with_their_model() {
     agrees(Kind::Kv, &Cell::new(Value::Null), |rng| {
         let [one, other] = [(); 2].map(|()| ["", "a", "seven.."][rng.random_range(0..3)]);
         match rng.random_range(0..8) {
-            0 => (Function::Write, Some(one.into()), Told::default()),
-            1 => (Function::Append, Some(one.into()), Told::default()),
+            0 => (Function::Write, Some(one.into()), RecordedAnswer::default()),
+            1 => (
+                Function::Append,
+                Some(one.into()),
+                RecordedAnswer::default(),
+            ),
             2 => (Function::Read, None, saw(Value::Null)),
             _ => (
                 Function::Read,
@@ -212,6 +216,6 @@ fn mutexes_agree_with_their_model() {
             None,
             perhaps(rng.random_bool(0.5).into(), rng),
         ),
-        _ => (Function::Release, None, Told::default()),
+        _ => (Function::Release, None, RecordedAnswer::default()),
     });
 }
