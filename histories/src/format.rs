@@ -71,8 +71,8 @@ pub fn read_accounted(
     conventions: &Conventions,
 ) -> Result<(Recording, Option<Account>), ReadError> {
     match read_told(bytes, options, conventions)? {
-        Told::Stated(recording) => Ok((*recording, None)),
-        Told::Settled(mut settled) => {
+        ParsedFile::Stated(recording) => Ok((*recording, None)),
+        ParsedFile::Settled(mut settled) => {
             settled.unpack_all()?;
             Ok((settled.recording, Some(settled.account)))
         }
@@ -117,17 +117,17 @@ pub fn draft(
 }
 
 /// A file that has been read.
-pub(crate) enum Told {
+pub(crate) enum ParsedFile {
     /// Its format states what each part is, and a person has added nothing.
     Stated(Box<Recording>),
     Settled(Box<Settled>),
 }
 
-impl Told {
+impl ParsedFile {
     fn warn(&mut self, warning: Warning) {
         match self {
-            Told::Stated(recording) => recording.warnings.push(warning),
-            Told::Settled(settled) => settled.recording.warnings.push(warning),
+            ParsedFile::Stated(recording) => recording.warnings.push(warning),
+            ParsedFile::Settled(settled) => settled.recording.warnings.push(warning),
         }
     }
 }
@@ -143,7 +143,7 @@ pub(crate) fn read_told(
     bytes: &[u8],
     options: &ReadOptions,
     conventions: &Conventions,
-) -> Result<Told, ReadError> {
+) -> Result<ParsedFile, ReadError> {
     let binary = sessions::detect_binary(bytes);
     if let Some(format) = binary.filter(|it| options.format.is_none_or(|told| told == *it)) {
         return read_foreign(format, bytes, options, conventions);
@@ -182,10 +182,11 @@ fn read_foreign(
     bytes: &[u8],
     options: &ReadOptions,
     conventions: &Conventions,
-) -> Result<Told, ReadError> {
+) -> Result<ParsedFile, ReadError> {
     if is_read_in_parts(format) {
         let text = &mut Window::whole(encoding::utf8(bytes)?);
-        return read_window(format, text, options, conventions).map(|it| Told::Settled(it.into()));
+        return read_window(format, text, options, conventions)
+            .map(|it| ParsedFile::Settled(it.into()));
     }
     let mut raw = Raw::new(format, options, conventions)?;
     // The conventions form keys and transactions, for every format.
@@ -209,12 +210,12 @@ fn read_foreign(
     };
     match stated {
         Some(recording) if !rereads(options, conventions) && conventions.clock_error == 0 => {
-            return Ok(Told::Stated(recording.into()));
+            return Ok(ParsedFile::Stated(recording.into()));
         }
         Some(recording) => raw.take_settled(recording)?,
         None => {}
     }
-    raw.settle().map(|it| Told::Settled(it.into()))
+    raw.settle().map(|it| ParsedFile::Settled(it.into()))
 }
 
 /// Whether a format can be read through a [`Window`].

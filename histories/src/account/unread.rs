@@ -60,7 +60,7 @@ const OF_TIMES: &str = "time timestamp ts at date clock mono monotonic wall tick
 
 /// What kind of operation a record with some value is.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Bearer {
+pub(crate) enum RecordClass {
     Update,
     /// A read with an answer that no program would write in place of none.
     Answered,
@@ -73,11 +73,11 @@ pub(crate) enum Bearer {
 /// What the values of an unread field are like.
 #[derive(Default)]
 pub(crate) struct Profile {
-    /// Its values while they are few, each with its first line and its bearers.
+    /// Its values while they are few, each with its first line and its count by class.
     values: Vec<(Value, u32, [u64; 4])>,
     has_many: bool,
-    /// How many records have it, by bearer.
-    bearers: [u64; 4],
+    /// How many records have it, by class.
+    by_class: [u64; 4],
     line: u32,
     calls: u64,
     seen: FxHashSet<Value>,
@@ -202,8 +202,8 @@ impl Profile {
     }
 
     /// Notes its value on a completion.
-    pub(crate) fn note_end(&mut self, value: &Value, bearer: Bearer, line: u32) {
-        self.bearers[bearer as usize] += 1;
+    pub(crate) fn note_end(&mut self, value: &Value, class: RecordClass, line: u32) {
+        self.by_class[class as usize] += 1;
         let known = self.values.iter().position(|it| it.0 == *value);
         if known.is_none() && self.values.len() == VALUES_MAX {
             self.has_many = true;
@@ -213,7 +213,7 @@ impl Profile {
             self.values.push((value.clone(), line, [0; 4]));
             self.values.len() - 1
         });
-        self.values[at].2[bearer as usize] += 1;
+        self.values[at].2[class as usize] += 1;
     }
 
     pub(crate) fn at(line: u32) -> Self {
@@ -305,7 +305,7 @@ impl Profile {
 
     /// The one value that stands beside every real answer, and on most updates.
     fn usual(&self) -> Option<&Value> {
-        let [updates, answered, ..] = self.bearers;
+        let [updates, answered, ..] = self.by_class;
         let is_usual = |it: &[u64; 4]| it[1] == answered && 2 * it[0] >= updates && it[0] > 0;
         self.values
             .iter()
@@ -325,8 +325,8 @@ impl Profile {
 
     fn is_on_unanswered_reads(&self) -> bool {
         let is_flag = |it: &(Value, u32, [u64; 4])| matches!(it.0, Value::Bool(_));
-        self.bearers[Bearer::Unanswered as usize] > 0
-            && self.bearers[Bearer::Answered as usize] == 0
+        self.by_class[RecordClass::Unanswered as usize] > 0
+            && self.by_class[RecordClass::Answered as usize] == 0
             && !self.values.iter().all(is_flag)
     }
 
@@ -339,8 +339,8 @@ impl Profile {
         let is_flag = may_tell && self.values.iter().all(|it| is_bit(&it.0));
         let is_node = |value: &&Value| matches!(value, Value::Str(_)) && names_no_object(value);
         let usual = self.usual().filter(|it| may_tell && !is_node(it));
-        for (value, line, bearers) in self.values.iter().filter(|_| !self.has_many) {
-            let [updates, answered, unanswered, _] = *bearers;
+        for (value, line, by_class) in self.values.iter().filter(|_| !self.has_many) {
+            let [updates, answered, unanswered, _] = *by_class;
             let word = word_of(value);
             let familiar = Meaning::of_familiar(&word);
             let is_word = matches!(value, Value::Str(_)) || (is_code && word != "1".into());
@@ -358,7 +358,7 @@ impl Profile {
                 ledger.doubt(Doubt::new(concern, *line, question, otherwise).confirmed_by(ignore));
             };
             // A flag that all updates share is a default of the recorder.
-            let is_default = is_flag && updates == self.bearers[Bearer::Update as usize];
+            let is_default = is_flag && updates == self.by_class[RecordClass::Update as usize];
             let is_default = is_default && updates > 1 && updates * 2 > around.completed;
             // Whatever its name, a field with one usual value may tell trouble by another.
             let usual = usual.filter(|usual| *usual != value && updates + unanswered > 0);
@@ -472,7 +472,7 @@ pub(crate) fn doubt_all(
         }
         if around.lacks_arguments
             && profile.updates > 0
-            && profile.bearers[Bearer::Answered as usize] == 0
+            && profile.by_class[RecordClass::Answered as usize] == 0
             && may_name_argument(name, profile)
         {
             let question = format!("a write has no argument, and {name:?} is not read");
@@ -483,7 +483,7 @@ pub(crate) fn doubt_all(
         let is_of_a_part = Named::of(name).is_some_and(|it| it.part != Part::Output);
         let signs = [
             may_name_answer(name),
-            profile.bearers[Bearer::Update as usize] == 0,
+            profile.by_class[RecordClass::Update as usize] == 0,
         ];
         // That a field's values explain every read is a sign too.
         let concerns = match signs {

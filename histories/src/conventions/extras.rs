@@ -8,7 +8,7 @@ use rustc_hash::FxHashMap;
 use super::rules::roles::{Role, Usage};
 use super::rules::synonyms::is_read;
 use crate::account::ledger::Ledger;
-use crate::account::unread::{Bearer, Profile};
+use crate::account::unread::{Profile, RecordClass};
 use crate::events::event::Event;
 use crate::packed::Pair;
 use crate::reading::definition::{Entry, is_same_word};
@@ -137,7 +137,7 @@ impl Extras {
         &mut self,
         event: &Event,
         (number, line): (u32, u32),
-        (is_update, bearer): (Option<bool>, Option<Bearer>),
+        (is_update, class): (Option<bool>, Option<RecordClass>),
         ledger: &mut Ledger,
     ) {
         let extra = event.extra.iter().flatten();
@@ -155,8 +155,8 @@ impl Extras {
             if let Some(is_update) = is_update {
                 profile.note_call(value, &event.process, is_update);
             }
-            if let Some(bearer) = bearer {
-                profile.note_end(value, bearer, line);
+            if let Some(class) = class {
+                profile.note_end(value, class, line);
             }
         }
     }

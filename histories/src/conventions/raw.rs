@@ -12,7 +12,7 @@ use super::rules::keys::Pairs;
 use super::rules::synonyms::{is_read, known, of_store, removes, writes};
 use super::updates::Updates;
 use crate::account::ledger::{Ledger, Why};
-use crate::account::unread::Bearer;
+use crate::account::unread::RecordClass;
 use crate::events::event::{Event, Extra, Kind, Process};
 use crate::events::recording::{Counted, Header, Order, Recording, Warning};
 use crate::models::function::Function;
@@ -395,16 +395,16 @@ impl<'a> Raw<'a> {
         for placed in pair.events().filter(|it| it.event.extra.is_some()) {
             let event = &placed.event;
             let is_update = !is_read(&event.f);
-            let bearer = match event.kind {
+            let class = match event.kind {
                 Kind::Invoke => None,
-                Kind::Ok if is_update => Some(Bearer::Update),
-                Kind::Ok if is_answered(event) => Some(Bearer::Answered),
-                _ if !is_update => Some(Bearer::Unanswered),
-                _ => Some(Bearer::Incomplete),
+                Kind::Ok if is_update => Some(RecordClass::Update),
+                Kind::Ok if is_answered(event) => Some(RecordClass::Answered),
+                _ if !is_update => Some(RecordClass::Unanswered),
+                _ => Some(RecordClass::Incomplete),
             };
-            let as_call = (is_whole || bearer.is_none()).then_some(is_update);
+            let as_call = (is_whole || class.is_none()).then_some(is_update);
             self.extras
-                .see(event, (number, placed.line), (as_call, bearer), ledger);
+                .see(event, (number, placed.line), (as_call, class), ledger);
         }
         if is_whole && let (Some(call), Some(end)) = (&mut pair.call, &mut pair.end) {
             call.event.extra = end.event.extra.take();

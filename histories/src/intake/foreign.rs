@@ -16,7 +16,7 @@ use crate::events::place::excerpt;
 use crate::events::recording::Recording;
 use crate::events::words::Words;
 use crate::format::jsonl::EventLine;
-use crate::format::{self, Told, detection};
+use crate::format::{self, ParsedFile, detection};
 use crate::models::table::Model;
 use crate::reading::encoding::Saved;
 use crate::reading::errors::{ReadError, ReadProblem};
@@ -36,7 +36,7 @@ pub(super) fn read<'a>(
     open: &mut dyn FnMut() -> io::Result<Source<'a>>,
     options: &ReadOptions,
     conventions: &Conventions,
-) -> Result<Told, CompactError> {
+) -> Result<ParsedFile, CompactError> {
     let format = options
         .format
         .or_else(|| detection::detect(&start, conventions));
@@ -48,7 +48,7 @@ pub(super) fn read<'a>(
         let read = Window::over(&start, &mut source)
             .and_then(|mut text| format::read_window(format, &mut text, options, conventions));
         match read {
-            Ok(settled) => return Ok(Told::Settled(Box::new(settled))),
+            Ok(settled) => return Ok(ParsedFile::Settled(Box::new(settled))),
             Err(error) if error.problem == ReadProblem::OutOfMemory => return Err(error.into()),
             // The whole text shows whether it is an error, and has the right words for it.
             Err(_) => (start, source) = (Vec::new(), open()?),
@@ -62,7 +62,7 @@ fn read_from<'a, R: Read + Send + 'a>(
     mut open: impl FnMut() -> io::Result<R>,
     options: &ReadOptions,
     conventions: &Conventions,
-) -> Result<Told, CompactError> {
+) -> Result<ParsedFile, CompactError> {
     let mut open = || Ok(Box::new(open()?) as Source<'a>);
     let mut source = open()?;
     read(
@@ -86,8 +86,8 @@ pub fn read_events<R: Read + Send>(
     keeps: &dyn Fn(&Event, u32) -> bool,
 ) -> Result<Vec<(Event, u32)>, CompactError> {
     let recording = match read_from(open, options, conventions)? {
-        Told::Stated(recording) => *recording,
-        Told::Settled(mut settled) => {
+        ParsedFile::Stated(recording) => *recording,
+        ParsedFile::Settled(mut settled) => {
             settled.unpack(&|placed| keeps(&placed.event, placed.line))?;
             settled.recording
         }
@@ -108,7 +108,7 @@ pub fn read_account<R: Read + Send>(
 ) -> Result<Option<(Account, Option<Model>)>, CompactError> {
     let mut conventions = conventions.clone();
     conventions.drops_extras = true;
-    let Told::Settled(settled) = read_from(open, options, &conventions)? else {
+    let ParsedFile::Settled(settled) = read_from(open, options, &conventions)? else {
         return Ok(None);
     };
     let model = conventions.model.or(settled.recording.header.model);
@@ -117,13 +117,13 @@ pub fn read_account<R: Read + Send>(
 
 /// Pairs the events of a file that has been read.
 pub(super) fn pair(
-    told: Told,
+    told: ParsedFile,
     options: &CompactOptions,
     takes_transactions: bool,
 ) -> Result<Intake, CompactError> {
     let mut settled = match told {
-        Told::Settled(settled) => *settled,
-        Told::Stated(recording) => {
+        ParsedFile::Settled(settled) => *settled,
+        ParsedFile::Stated(recording) => {
             let suggested = Words::of(&recording.events).suggested_model();
             let model = model_of(&recording, options, suggested).ok_or(CompactError::NoModel)?;
             return of_recording(*recording, model).map(Intake::stated);
