@@ -38,7 +38,7 @@ pub struct Ledger<M: StateMachine> {
 }
 
 /// What changes the state, and what does not.
-pub(crate) enum Wish<M: StateMachine> {
+pub(crate) enum LedgerRequest<M: StateMachine> {
     /// An update.
     Update(Update<M::Command>),
     /// A query.
@@ -49,23 +49,25 @@ pub(crate) enum Wish<M: StateMachine> {
     Reform,
 }
 
-impl<M: StateMachine> Wish<M> {
+impl<M: StateMachine> LedgerRequest<M> {
     /// What a request comes to; a session that it opens gets this number.
     pub(crate) fn of(request: Request<M>, session: u64) -> Self {
         match request {
-            Request::OpenSession => Wish::Update(Update::Open { session }),
+            Request::OpenSession => LedgerRequest::Update(Update::Open { session }),
             Request::Apply {
                 session,
                 sequence,
                 command,
-            } => Wish::Update(Update::Apply {
+            } => LedgerRequest::Update(Update::Apply {
                 session,
                 sequence,
                 command,
             }),
-            Request::Query(query) => Wish::Query(query),
-            Request::Snapshot => Wish::Snapshot,
-            Request::AddNode(_) | Request::RemoveNode(_) | Request::Transfer(_) => Wish::Reform,
+            Request::Query(query) => LedgerRequest::Query(query),
+            Request::Snapshot => LedgerRequest::Snapshot,
+            Request::AddNode(_) | Request::RemoveNode(_) | Request::Transfer(_) => {
+                LedgerRequest::Reform
+            }
         }
     }
 }

@@ -38,7 +38,7 @@ use rand_chacha::ChaCha8Rng;
 
 use super::snapshots::Snapshots;
 use super::state::PaxosState;
-use super::synod::{Deed, Instance, Site};
+use super::synod::{Instance, Site, SynodEffect};
 use super::{PaxosSnapshot, Position, Synod};
 use crate::machine::StateMachine;
 use crate::replica::node_id::NodeId;
@@ -167,31 +167,31 @@ impl<M: StateMachine> Paxos<M> {
             now: self.now,
             backs_off: true,
             chance: &mut self.chance,
-            deeds: Vec::new(),
+            effects: Vec::new(),
         };
         act(instance, &mut site);
-        for deed in site.deeds {
-            self.carry_out(position, deed);
+        for effect in site.effects {
+            self.carry_out(position, effect);
         }
     }
 
-    fn carry_out(&mut self, position: Position, deed: Deed<Batch<M::Command>>) {
-        match deed {
-            Deed::Save(kept) => self.save(LogRecord::Open { position, kept }),
-            Deed::Tell(to, said) => self.send(to, Said::Synod(position, said)),
-            Deed::TellAll(said) => {
+    fn carry_out(&mut self, position: Position, effect: SynodEffect<Batch<M::Command>>) {
+        match effect {
+            SynodEffect::Save(kept) => self.save(LogRecord::Open { position, kept }),
+            SynodEffect::Tell(to, said) => self.send(to, Said::Synod(position, said)),
+            SynodEffect::TellAll(said) => {
                 for &to in Arc::clone(&self.acceptors).iter() {
                     self.send(to, Said::Synod(position, said.clone()));
                 }
             }
-            Deed::Begins(ballot) => {
+            SynodEffect::Begins(ballot) => {
                 self.rounds += 1;
                 let campaigns = Note::Campaigns(ballot.number());
                 self.outputs.push(Output::Note(campaigns));
                 let says = format!("begins round {ballot} for position {position}");
                 self.outputs.push(Output::Note(Note::Says(says)));
             }
-            Deed::Chosen(batch) => {
+            SynodEffect::Chosen(batch) => {
                 let own = self.id;
                 for &to in Arc::clone(&self.acceptors).iter().filter(|to| **to != own) {
                     let batches = vec![batch.clone()];
@@ -200,7 +200,7 @@ impl<M: StateMachine> Paxos<M> {
                 }
                 self.learn(position, batch);
             }
-            Deed::Unclaimed { .. } => {}
+            SynodEffect::Unclaimed { .. } => {}
         }
     }
 

@@ -30,7 +30,7 @@ use std::sync::Arc;
 use rand_chacha::ChaCha8Rng;
 use serde_json::Value;
 
-use super::synod::{Deed, Instance, Site};
+use super::synod::{Instance, Site, SynodEffect};
 use crate::machine::store::{Command, Query, Response, Store};
 use crate::replica::node_id::NodeId;
 use crate::replica::{Note, Output, Reply, Request};
@@ -61,7 +61,7 @@ pub struct PaxosRegister {
 struct Key {
     instance: Instance<Proposal>,
     chosen: Option<Proposal>,
-    wishes: Vec<WaitingRequest>,
+    requests: Vec<WaitingRequest>,
 }
 
 /// A request that waits.
@@ -83,7 +83,7 @@ impl Key {
         Key {
             instance,
             chosen: None,
-            wishes: Vec::new(),
+            requests: Vec::new(),
         }
     }
 
@@ -98,11 +98,11 @@ impl Key {
     }
 
     /// What the node proposes if it may: what was asked of it first.
-    fn wish(wishes: &[WaitingRequest], node: NodeId) -> Option<Proposal> {
-        wishes.iter().find_map(|wish| match &wish.want {
+    fn proposal(requests: &[WaitingRequest], node: NodeId) -> Option<Proposal> {
+        requests.iter().find_map(|request| match &request.want {
             Want::Propose(value) => Some(Proposal {
                 node,
-                ticket: wish.ticket,
+                ticket: request.ticket,
                 value: value.clone(),
             }),
             Want::Read | Want::Contains => None,
@@ -148,7 +148,7 @@ impl PaxosRegister {
     fn want(&mut self, key: &str, ticket: u64, want: Want) {
         let state = self.key(key);
         let after = state.instance.round();
-        state.wishes.push(WaitingRequest {
+        state.requests.push(WaitingRequest {
             ticket,
             want,
             after,
@@ -177,9 +177,9 @@ impl PaxosRegister {
                 let node = self.id;
                 self.at(&key, |state, site| {
                     let Key {
-                        instance, wishes, ..
+                        instance, requests, ..
                     } = state;
-                    instance.hear(from, said, || Key::wish(wishes, node), site);
+                    instance.hear(from, said, || Key::proposal(requests, node), site);
                 });
             }
         }
@@ -198,46 +198,48 @@ impl PaxosRegister {
             now: self.now,
             backs_off: self.backs_off,
             chance: &mut self.chance,
-            deeds: Vec::new(),
+            effects: Vec::new(),
         };
         act(state, &mut site);
-        let deeds = site.deeds;
+        let effects = site.effects;
         if state.instance.is_idle() {
             self.active.remove(key);
         } else if !self.active.contains(key) {
             self.active.insert(key.to_owned());
         }
-        deeds.into_iter().for_each(|deed| self.carry_out(key, deed));
+        effects
+            .into_iter()
+            .for_each(|effect| self.carry_out(key, effect));
     }
 
-    fn carry_out(&mut self, key: &str, deed: Deed<Proposal>) {
-        match deed {
-            Deed::Save(kept) => {
+    fn carry_out(&mut self, key: &str, effect: SynodEffect<Proposal>) {
+        match effect {
+            SynodEffect::Save(kept) => {
                 let key = key.to_owned();
                 self.outputs
                     .push(Output::Save(RegisterRecord { key, kept }));
             }
-            Deed::Tell(to, said) => self.send(to, key.to_owned(), RegisterBody::Synod(said)),
-            Deed::TellAll(said) => {
+            SynodEffect::Tell(to, said) => self.send(to, key.to_owned(), RegisterBody::Synod(said)),
+            SynodEffect::TellAll(said) => {
                 for &to in Arc::clone(&self.acceptors).iter() {
                     self.send(to, key.to_owned(), RegisterBody::Synod(said.clone()));
                 }
             }
-            Deed::Begins(ballot) => {
+            SynodEffect::Begins(ballot) => {
                 self.rounds += 1;
                 let campaigns = Note::Campaigns(ballot.number());
                 self.outputs.push(Output::Note(campaigns));
                 let says = format!("begins round {ballot} for `{key}`");
                 self.outputs.push(Output::Note(Note::Says(says)));
             }
-            Deed::Chosen(proposal) => {
+            SynodEffect::Chosen(proposal) => {
                 self.learn(key, &proposal);
                 let own = self.id;
                 for &to in Arc::clone(&self.acceptors).iter().filter(|to| **to != own) {
                     self.send(to, key.to_owned(), RegisterBody::Chosen(proposal.clone()));
                 }
             }
-            Deed::Unclaimed { round } => self.unclaimed(key, round),
+            SynodEffect::Unclaimed { round } => self.unclaimed(key, round),
         }
     }
 
@@ -245,18 +247,19 @@ impl PaxosRegister {
     /// came later needs another round.
     fn unclaimed(&mut self, key: &str, round: u64) {
         let state = self.key(key);
-        let wishes = std::mem::take(&mut state.wishes);
-        let (known, waiting): (Vec<WaitingRequest>, _) =
-            wishes.into_iter().partition(|wish| wish.after < round);
+        let requests = std::mem::take(&mut state.requests);
+        let (known, waiting): (Vec<WaitingRequest>, _) = requests
+            .into_iter()
+            .partition(|request| request.after < round);
         let is_over = waiting.is_empty();
-        state.wishes = waiting;
-        for wish in known {
-            let response = match wish.want {
+        state.requests = waiting;
+        for request in known {
+            let response = match request.want {
                 Want::Contains => Response::Found(false),
                 Want::Read | Want::Propose(_) => Response::Value(Value::Null),
             };
             let reply = Reply::Answer(response);
-            let ticket = wish.ticket;
+            let ticket = request.ticket;
             self.outputs.push(Output::Reply { ticket, reply });
         }
         if !is_over {
@@ -281,7 +284,7 @@ impl PaxosRegister {
         let Some(chosen) = state.chosen.clone() else {
             return;
         };
-        for WaitingRequest { ticket, want, .. } in std::mem::take(&mut state.wishes) {
+        for WaitingRequest { ticket, want, .. } in std::mem::take(&mut state.requests) {
             let is_own = (chosen.node, chosen.ticket) == (node, ticket);
             let reply = match want {
                 Want::Propose(_) if is_own => Reply::Applied(Response::Swapped),

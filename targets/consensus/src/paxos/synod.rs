@@ -97,7 +97,7 @@ enum Attempt<V> {
 
 /// What an instance wants done, in order.
 #[derive(Clone, Debug, PartialEq)]
-pub(super) enum Deed<V> {
+pub(super) enum SynodEffect<V> {
     Save(Kept<V>),
     Tell(NodeId, Synod<V>),
     /// All acceptors, this node too if it is one.
@@ -120,7 +120,7 @@ pub(super) struct Site<'a, V> {
     pub(super) now: u64,
     pub(super) backs_off: bool,
     pub(super) chance: &'a mut ChaCha8Rng,
-    pub(super) deeds: Vec<Deed<V>>,
+    pub(super) effects: Vec<SynodEffect<V>>,
 }
 
 impl<V> Synod<V> {
@@ -195,15 +195,16 @@ impl<V: Clone> Instance<V> {
             round: self.kept.round,
             node: site.id,
         };
-        site.deeds.push(Deed::Save(self.kept.clone()));
-        site.deeds.push(Deed::Begins(ballot));
+        site.effects.push(SynodEffect::Save(self.kept.clone()));
+        site.effects.push(SynodEffect::Begins(ballot));
         self.attempt = Attempt::Prepares {
             ballot,
             promised: BTreeSet::new(),
             best: None,
             until: self.deadline(site.now),
         };
-        site.deeds.push(Deed::TellAll(Synod::Prepare(ballot)));
+        site.effects
+            .push(SynodEffect::TellAll(Synod::Prepare(ballot)));
     }
 
     /// Gives up what waited for too long, and goes on after a pause.
@@ -218,19 +219,19 @@ impl<V: Clone> Instance<V> {
         }
     }
 
-    /// Hears a message. `wish` is what the node proposes if it is free to.
+    /// Hears a message. `own_value` is what the node proposes if it is free to.
     pub(super) fn hear(
         &mut self,
         from: NodeId,
         said: Synod<V>,
-        wish: impl FnOnce() -> Option<V>,
+        own_value: impl FnOnce() -> Option<V>,
         site: &mut Site<'_, V>,
     ) {
         match said {
             Synod::Prepare(ballot) => self.on_prepare(from, ballot, site),
             Synod::Accept { ballot, value } => self.on_accept(from, ballot, value, site),
             Synod::Promise { ballot, accepted } => {
-                self.on_promise(from, ballot, accepted, wish, site);
+                self.on_promise(from, ballot, accepted, own_value, site);
             }
             Synod::Accepted(ballot) => self.on_accepted(from, ballot, site),
             Synod::Refuse { ballot, promised } => {
@@ -250,11 +251,11 @@ impl<V: Clone> Instance<V> {
         }
         if ballot > self.kept.promised {
             self.kept.promised = ballot;
-            site.deeds.push(Deed::Save(self.kept.clone()));
+            site.effects.push(SynodEffect::Save(self.kept.clone()));
         }
         let accepted = self.kept.accepted.clone();
         let promise = Synod::Promise { ballot, accepted };
-        site.deeds.push(Deed::Tell(from, promise));
+        site.effects.push(SynodEffect::Tell(from, promise));
     }
 
     /// The acceptor's half of phase 2.
@@ -266,15 +267,16 @@ impl<V: Clone> Instance<V> {
         if !self.kept.accepted.as_ref().is_some_and(has_it) {
             self.kept.promised = ballot;
             self.kept.accepted = Some((ballot, value));
-            site.deeds.push(Deed::Save(self.kept.clone()));
+            site.effects.push(SynodEffect::Save(self.kept.clone()));
         }
-        site.deeds.push(Deed::Tell(from, Synod::Accepted(ballot)));
+        site.effects
+            .push(SynodEffect::Tell(from, Synod::Accepted(ballot)));
     }
 
     fn refuse(&mut self, from: NodeId, ballot: Ballot, site: &mut Site<'_, V>) {
         let promised = self.kept.promised;
         let refusal = Synod::Refuse { ballot, promised };
-        site.deeds.push(Deed::Tell(from, refusal));
+        site.effects.push(SynodEffect::Tell(from, refusal));
     }
 
     /// The proposer's half of phase 1.
@@ -283,7 +285,7 @@ impl<V: Clone> Instance<V> {
         from: NodeId,
         answered: Ballot,
         accepted: Option<(Ballot, V)>,
-        wish: impl FnOnce() -> Option<V>,
+        own_value: impl FnOnce() -> Option<V>,
         site: &mut Site<'_, V>,
     ) {
         let Attempt::Prepares {
@@ -307,12 +309,12 @@ impl<V: Clone> Instance<V> {
             return;
         }
         let bound = best.take().map(|(_, value)| value);
-        match bound.or_else(wish) {
+        match bound.or_else(own_value) {
             Some(value) => self.propose(answered, value, site),
             None => {
                 self.attempt = Attempt::Idle;
                 let round = answered.round;
-                site.deeds.push(Deed::Unclaimed { round });
+                site.effects.push(SynodEffect::Unclaimed { round });
             }
         }
     }
@@ -325,7 +327,7 @@ impl<V: Clone> Instance<V> {
             until: self.deadline(site.now),
         };
         let accept = Synod::Accept { ballot, value };
-        site.deeds.push(Deed::TellAll(accept));
+        site.effects.push(SynodEffect::TellAll(accept));
     }
 
     /// The proposer's half of phase 2.
@@ -344,7 +346,7 @@ impl<V: Clone> Instance<V> {
         }
         accepted.insert(from);
         if accepted.len() >= site.majority {
-            site.deeds.push(Deed::Chosen(value.clone()));
+            site.effects.push(SynodEffect::Chosen(value.clone()));
             self.attempt = Attempt::Idle;
             self.failures = 0;
         }

@@ -24,7 +24,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::machine::StateMachine;
 use crate::parts::journal::{Journal, UPDATES_MAX};
-use crate::parts::ledger::{Ledger, Update, Wish};
+use crate::parts::ledger::{Ledger, LedgerRequest, Update};
 use crate::replica::node_id::NodeId;
 use crate::replica::{
     Description, Disk, Input, NoAudit, Note, Output, Replica, Reply, Role, Setup, StartError, View,
@@ -139,8 +139,8 @@ impl<M: StateMachine> Replica for PrimaryBackup<M> {
             Input::Tick => self.tick(outputs),
             Input::Message { from, message } => self.receive(from, message, outputs),
             Input::Request { ticket, request } => {
-                let wish = Wish::of(request, self.next_session());
-                self.serve(ticket, wish, outputs);
+                let request = LedgerRequest::of(request, self.next_session());
+                self.serve(ticket, request, outputs);
             }
         }
     }
@@ -184,18 +184,18 @@ impl<M: StateMachine> PrimaryBackup<M> {
         self.primary() == self.id
     }
 
-    fn serve(&mut self, ticket: u64, wish: Wish<M>, outputs: &mut Vec<Output<Self>>) {
-        let reply = match wish {
-            Wish::Snapshot => {
+    fn serve(&mut self, ticket: u64, request: LedgerRequest<M>, outputs: &mut Vec<Output<Self>>) {
+        let reply = match request {
+            LedgerRequest::Snapshot => {
                 self.compact(outputs);
                 Reply::Done
             }
             _ if !self.leads() => Reply::NotLeader {
                 leader: Some(self.primary()),
             },
-            Wish::Update(update) => return self.update(ticket, update, outputs),
-            Wish::Query(query) => self.ledger.query(&query),
-            Wish::Reform => Reply::Refused("the next primary is the next node".to_owned()),
+            LedgerRequest::Update(update) => return self.update(ticket, update, outputs),
+            LedgerRequest::Query(query) => self.ledger.query(&query),
+            LedgerRequest::Reform => Reply::Refused("the next primary is the next node".to_owned()),
         };
         outputs.push(Output::Reply { ticket, reply });
     }

@@ -15,7 +15,7 @@ use serde::{Deserialize, Serialize};
 use crate::bug::Bug;
 use crate::machine::StateMachine;
 use crate::parts::journal::{Journal, UPDATES_MAX};
-use crate::parts::ledger::{Ledger, Update, Wish};
+use crate::parts::ledger::{Ledger, LedgerRequest, Update};
 use crate::replica::node_id::NodeId;
 use crate::replica::{
     Description, Disk, Input, NoAudit, Output, Replica, Reply, Role, Setup, StartError, View,
@@ -93,8 +93,8 @@ impl<M: StateMachine> Replica for Single<M> {
             Input::Tick => {}
             Input::Message { message, .. } => match message {},
             Input::Request { ticket, request } => {
-                let wish = Wish::of(request, self.next_session(now));
-                let reply = self.serve(wish, outputs);
+                let request = LedgerRequest::of(request, self.next_session(now));
+                let reply = self.serve(request, outputs);
                 outputs.push(Output::Reply { ticket, reply });
             }
         }
@@ -127,7 +127,7 @@ impl<M: StateMachine> Replica for Single<M> {
 }
 
 impl<M: StateMachine> Single<M> {
-    fn serve(&mut self, wish: Wish<M>, outputs: &mut Vec<Output<Self>>) -> Reply<M> {
+    fn serve(&mut self, request: LedgerRequest<M>, outputs: &mut Vec<Output<Self>>) -> Reply<M> {
         if self.id != self.server {
             return Reply::NotLeader {
                 leader: Some(self.server),
@@ -136,14 +136,14 @@ impl<M: StateMachine> Single<M> {
         if self.is_recovering {
             return Reply::NotLeader { leader: None };
         }
-        match wish {
-            Wish::Update(update) => self.update(update, outputs),
-            Wish::Query(query) => self.ledger.query(&query),
-            Wish::Snapshot => {
+        match request {
+            LedgerRequest::Update(update) => self.update(update, outputs),
+            LedgerRequest::Query(query) => self.ledger.query(&query),
+            LedgerRequest::Snapshot => {
                 self.compact(outputs);
                 Reply::Done
             }
-            Wish::Reform => Reply::Refused("one node serves, always the same".to_owned()),
+            LedgerRequest::Reform => Reply::Refused("one node serves, always the same".to_owned()),
         }
     }
 

@@ -24,7 +24,7 @@ use std::time::Duration;
 use crate::bug::Bug;
 use crate::machine::StateMachine;
 use crate::parts::journal::UPDATES_MAX;
-use crate::parts::ledger::{Ledger, Update, Wish};
+use crate::parts::ledger::{Ledger, LedgerRequest, Update};
 use crate::replica::node_id::NodeId;
 use crate::replica::{
     Description, Input, NoAudit, Output, Replica, Reply, Request, Role, Setup, StartError, View,
@@ -157,25 +157,25 @@ impl<M: StateMachine> TwoPhaseCommit<M> {
 
     fn serve(&mut self, ticket: u64, request: Request<M>, outputs: &mut Vec<Output<Self>>) {
         // The session's number is chosen when its transaction begins.
-        let reply = match Wish::of(request, 0) {
-            Wish::Snapshot => {
+        let reply = match LedgerRequest::of(request, 0) {
+            LedgerRequest::Snapshot => {
                 self.compact(outputs);
                 Reply::Done
             }
-            wish => {
+            request => {
                 let TwoPhaseRole::Coordinator { waiting, .. } = &mut self.post else {
                     let leader = Some(self.coordinator);
                     let reply = Reply::NotLeader { leader };
                     outputs.push(Output::Reply { ticket, reply });
                     return;
                 };
-                match wish {
-                    Wish::Update(update) => {
+                match request {
+                    LedgerRequest::Update(update) => {
                         waiting.push((ticket, update));
                         return;
                     }
-                    Wish::Query(query) => self.ledger.query(&query),
-                    Wish::Snapshot | Wish::Reform => {
+                    LedgerRequest::Query(query) => self.ledger.query(&query),
+                    LedgerRequest::Snapshot | LedgerRequest::Reform => {
                         Reply::Refused("all nodes vote, always the same".to_owned())
                     }
                 }

@@ -6,7 +6,7 @@ pub(super) mod transfer;
 
 use super::{TikvProposal, TikvRaft};
 use crate::machine::StateMachine;
-use crate::parts::ledger::{Update, Wish};
+use crate::parts::ledger::{LedgerRequest, Update};
 use crate::replica::{Reply, Request};
 
 impl<M: StateMachine> TikvRaft<M> {
@@ -38,9 +38,9 @@ impl<M: StateMachine> TikvRaft<M> {
             Request::RemoveNode(id) => self.remove_node(ticket, id),
             Request::Transfer(to) => self.transfer(ticket, to),
             // A session has the number of the entry that opens it.
-            request => match Wish::of(request, self.node.raft.raft_log.last_index() + 1) {
-                Wish::Update(update) => self.propose(ticket, &update),
-                Wish::Query(_) | Wish::Snapshot | Wish::Reform => {}
+            request => match LedgerRequest::of(request, self.node.raft.raft_log.last_index() + 1) {
+                LedgerRequest::Update(update) => self.propose(ticket, &update),
+                LedgerRequest::Query(_) | LedgerRequest::Snapshot | LedgerRequest::Reform => {}
             },
         }
     }
