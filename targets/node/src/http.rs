@@ -55,7 +55,7 @@ use answer::{Outcome, Standing};
 use operation::Malformed;
 
 /// What the handlers share: the service that answers, and the addresses that they may name.
-pub(crate) struct Desk {
+pub(crate) struct HttpState {
     id: NodeId,
     bug: Option<Bug>,
     /// Where clients reach the other nodes.
@@ -67,11 +67,11 @@ pub(crate) struct Desk {
 /// Small enough for a full batch of entries to fit into one frame between nodes.
 const BODY_BYTES_MAX: usize = 128 * 1024;
 
-type Shared = State<Arc<Desk>>;
+type Shared = State<Arc<HttpState>>;
 type Body = Result<Bytes, BytesRejection>;
 
 /// All routes.
-pub(crate) fn router(desk: Arc<Desk>) -> Router {
+pub(crate) fn router(state: Arc<HttpState>) -> Router {
     Router::new()
         .route("/v1/session", post(session))
         .route("/v1/operation", post(operate))
@@ -85,54 +85,54 @@ pub(crate) fn router(desk: Arc<Desk>) -> Router {
         })
         .fallback(async || refused(StatusCode::NOT_FOUND, "no such path"))
         .layer(DefaultBodyLimit::max(BODY_BYTES_MAX))
-        .with_state(desk)
+        .with_state(state)
 }
 
-async fn session(State(desk): Shared, uri: Uri) -> Answer {
-    desk.settle(Request::OpenSession, uri.path()).await
+async fn session(State(state): Shared, uri: Uri) -> Answer {
+    state.settle(Request::OpenSession, uri.path()).await
 }
 
-async fn operate(State(desk): Shared, uri: Uri, body: Body) -> Answer {
-    let has_sessions = desk.service.has_sessions();
+async fn operate(State(state): Shared, uri: Uri, body: Body) -> Answer {
+    let has_sessions = state.service.has_sessions();
     match understood(body, |body| operation::operation(body, has_sessions)) {
-        Ok(request) => desk.settle(request, uri.path()).await,
+        Ok(request) => state.settle(request, uri.path()).await,
         Err(answer) => answer,
     }
 }
 
-async fn members(State(desk): Shared, uri: Uri, body: Body) -> Answer {
+async fn members(State(state): Shared, uri: Uri, body: Body) -> Answer {
     match understood(body, operation::members) {
-        Ok((request, node)) => desk.settle_about(node, request, uri.path()).await,
+        Ok((request, node)) => state.settle_about(node, request, uri.path()).await,
         Err(answer) => answer,
     }
 }
 
-async fn transfer(State(desk): Shared, uri: Uri, body: Body) -> Answer {
+async fn transfer(State(state): Shared, uri: Uri, body: Body) -> Answer {
     match understood(body, operation::transfer) {
-        Ok((request, node)) => desk.settle_about(node, request, uri.path()).await,
+        Ok((request, node)) => state.settle_about(node, request, uri.path()).await,
         Err(answer) => answer,
     }
 }
 
-async fn snapshot(State(desk): Shared, uri: Uri) -> Answer {
-    desk.settle(Request::Snapshot, uri.path()).await
+async fn snapshot(State(state): Shared, uri: Uri) -> Answer {
+    state.settle(Request::Snapshot, uri.path()).await
 }
 
-async fn status(State(desk): Shared) -> Answer {
-    let mut body = json!(desk.service.view());
-    let traffic = desk.service.traffic();
-    body["id"] = json!(desk.id);
-    body["bug"] = json!(desk.bug.map(Bug::name));
-    body["members"] = json!(desk.service.members());
+async fn status(State(state): Shared) -> Answer {
+    let mut body = json!(state.service.view());
+    let traffic = state.service.traffic();
+    body["id"] = json!(state.id);
+    body["bug"] = json!(state.bug.map(Bug::name));
+    body["members"] = json!(state.service.members());
     body["peer_sent"] = json!(traffic.sent);
     body["peer_received"] = json!(traffic.received);
     Answer::done(body)
 }
 
-async fn digest(State(desk): Shared) -> Answer {
-    match timeout(desk.patience, desk.service.state()).await {
-        Ok(Some((applied, state))) => {
-            let digest = format!("{:08x}", crc32fast::hash(&state));
+async fn digest(State(state): Shared) -> Answer {
+    match timeout(state.patience, state.service.state()).await {
+        Ok(Some((applied, bytes))) => {
+            let digest = format!("{:08x}", crc32fast::hash(&bytes));
             Answer::done(json!({"applied": applied, "digest": digest}))
         }
         _ => refused(StatusCode::SERVICE_UNAVAILABLE, "no digest"),
@@ -148,10 +148,10 @@ fn refused(status: StatusCode, why: &str) -> Answer {
     Answer::error(status, why, Outcome::Failed)
 }
 
-impl Desk {
+impl HttpState {
     pub(crate) fn new(options: &NodeOptions, service: Box<dyn AnyService>) -> Self {
         let peers = options.peers.iter();
-        Desk {
+        HttpState {
             id: options.id,
             bug: options.bug,
             book: peers.map(|(&peer, address)| (peer, address.http)).collect(),

@@ -12,7 +12,7 @@ use tokio::task::JoinSet;
 use tokio::time::timeout;
 
 use crate::error::NodeError;
-use crate::http::{self, Desk};
+use crate::http::{self, HttpState};
 use crate::listen::listen;
 use crate::options::NodeOptions;
 use crate::service::AnyService;
@@ -24,7 +24,7 @@ const DRAIN: Duration = Duration::from_secs(1);
 pub(crate) struct Front {
     listener: TcpListener,
     address: SocketAddr,
-    desk: Desk,
+    state: HttpState,
 }
 
 impl Front {
@@ -39,7 +39,7 @@ impl Front {
         Ok(Front {
             address: address.map_err(NodeError::system(no_address))?,
             listener,
-            desk: Desk::new(options, service),
+            state: HttpState::new(options, service),
         })
     }
 
@@ -60,7 +60,7 @@ impl Front {
         let listener = self
             .listener
             .tap_io(|stream| drop(stream.set_nodelay(true)));
-        let server = axum::serve(listener, http::router(Arc::new(self.desk)))
+        let server = axum::serve(listener, http::router(Arc::new(self.state)))
             .with_graceful_shutdown(async { drop(drained.await) });
         let mut task = JoinSet::new();
         task.spawn(server.into_future());
