@@ -10,7 +10,7 @@ use tokio::time::{Instant, sleep, timeout};
 use super::proxy::Proxy;
 use crate::scenario::address::{Address, PAUSE};
 use crate::scenario::program::protocol::Outcome;
-use crate::scenario::program::session::{Session, Told};
+use crate::scenario::program::session::{AnswerLine, Session};
 
 /// How long a program may take to work without faults; its cluster may be electing a leader.
 const RECOVERY: Duration = Duration::from_secs(10);
@@ -102,16 +102,16 @@ impl<'a> Candidate<'a> {
         call(f, &[Verb::Read], item, None)
     }
 
-    pub(super) fn send(&self, process: u64, call: &Call) -> Result<Receiver<Told>, String> {
+    pub(super) fn send(&self, process: u64, call: &Call) -> Result<Receiver<AnswerLine>, String> {
         self.session.call(ProcessId(process), &self.to, call)
     }
 
     /// Waits longer than a run does, to hear what the program makes of its own timeout.
-    pub(super) async fn wait(&self, answer: Receiver<Told>) -> Option<Told> {
+    pub(super) async fn wait(&self, answer: Receiver<AnswerLine>) -> Option<AnswerLine> {
         timeout(self.plan.call_timeout * 3, answer).await.ok()?.ok()
     }
 
-    pub(super) async fn ask(&self, call: &Call) -> Result<Option<Told>, String> {
+    pub(super) async fn ask(&self, call: &Call) -> Result<Option<AnswerLine>, String> {
         Ok(self.wait(self.send(0, call)?).await)
     }
 
@@ -159,19 +159,19 @@ impl<'a> Candidate<'a> {
     }
 
     /// The lie, if the answer shows an item that another call asked for.
-    pub(super) fn mix_up(&self, told: &Told, foreign: Item) -> Option<String> {
+    pub(super) fn mix_up(&self, told: &AnswerLine, foreign: Item) -> Option<String> {
         let line = self.session.cite(told);
         shows(told, foreign)?.then(|| format!("a read received the answer to another call {line}"))
     }
 
-    fn does_not_work(&self, told: Option<&Told>) -> String {
+    fn does_not_work(&self, told: Option<&AnswerLine>) -> String {
         format!(
             "the client program does not work even without faults: it {}",
             self.words(told)
         )
     }
 
-    fn words(&self, told: Option<&Told>) -> String {
+    fn words(&self, told: Option<&AnswerLine>) -> String {
         let answered = |told| format!("answered {}", self.session.cite(told));
         told.map_or_else(|| "did not answer".to_owned(), answered)
     }
@@ -193,7 +193,7 @@ fn call(f: Function, verbs: &[Verb], item: Item, value: Option<Value>) -> Call {
 }
 
 /// Whether an observation shows the item; `None` if it did not complete.
-pub(super) fn shows(told: &Told, item: Item) -> Option<bool> {
+pub(super) fn shows(told: &AnswerLine, item: Item) -> Option<bool> {
     let Outcome::Completed(answer) = &told.outcome else {
         return None;
     };

@@ -35,7 +35,7 @@ pub(crate) struct OwnClient {
 }
 
 /// What came of one request.
-enum Met {
+enum RequestOutcome {
     /// The operation is over.
     End(Ending),
     /// Certainly not applied: ask the node at that place, or the next one.
@@ -58,10 +58,10 @@ impl OwnClient {
         let (mut attempts, mut redirects) = (0, 0);
         loop {
             attempts += 1;
-            let (met, heard) = self.ask(at, call, &request, deadline).await;
-            let (place, error) = match met {
-                Met::End(ending) => return self.reply(attempts, at, ending, heard),
-                Met::Ask(place, error) => (place, error),
+            let (outcome, heard) = self.ask(at, call, &request, deadline).await;
+            let (place, error) = match outcome {
+                RequestOutcome::End(ending) => return self.reply(attempts, at, ending, heard),
+                RequestOutcome::Ask(place, error) => (place, error),
             };
             match place.filter(|_| redirects < REDIRECTS_MAX) {
                 Some(place) => (at, redirects) = (place, redirects + 1),
@@ -83,7 +83,7 @@ impl OwnClient {
         call: &Call,
         request: &Request,
         deadline: Instant,
-    ) -> (Met, Option<Heard>) {
+    ) -> (RequestOutcome, Option<Heard>) {
         let (node, url) = &self.nodes[at];
         let exchange = self.exchange(url, request);
         let (heard, location) = match timeout_at(deadline, exchange).await {
@@ -91,7 +91,7 @@ impl OwnClient {
             Ok(Ok((None, _))) => return (unknown(call, TOO_LONG), None),
             Ok(Err(error)) if error.is_connect() => {
                 return (
-                    Met::Ask(None, tls_trouble(&error).unwrap_or("refused".to_owned())),
+                    RequestOutcome::Ask(None, tls_trouble(&error).unwrap_or("refused".to_owned())),
                     None,
                 );
             }
@@ -105,24 +105,26 @@ impl OwnClient {
         let heard = decoded(heard, &request.operation, &self.system);
         tracing::trace!(%node, f = %call.f, heard.status, ?meaning, "answered");
         let status = || format!("status-{}", heard.status);
-        let met = match meaning {
+        let outcome = match meaning {
             Meaning::Ok | Meaning::NoMatch | Meaning::Absent => {
                 let answer = |heard: &Heard| {
                     answer::answer(call, self.workload, &request.operation, meaning, heard)
                 };
                 match answer(&heard) {
-                    Ok(answer) => Met::End(Ending::Ok(answer)),
+                    Ok(answer) => RequestOutcome::End(Ending::Ok(answer)),
                     Err(error) => {
                         unknown(call, &answer(&self.redacted(&heard)).err().unwrap_or(error))
                     }
                 }
             }
-            Meaning::Failed => Met::End(Ending::Fail(status().into())),
-            Meaning::Elsewhere => Met::Ask(None, status()),
-            Meaning::Redirect => Met::Ask(location.and_then(|at| self.place(&at)), status()),
+            Meaning::Failed => RequestOutcome::End(Ending::Fail(status().into())),
+            Meaning::Elsewhere => RequestOutcome::Ask(None, status()),
+            Meaning::Redirect => {
+                RequestOutcome::Ask(location.and_then(|at| self.place(&at)), status())
+            }
             Meaning::Unknown => unknown(call, &status()),
         };
-        (met, Some(heard))
+        (outcome, Some(heard))
     }
 
     pub(super) async fn exchange(
@@ -193,8 +195,8 @@ impl OwnClient {
 }
 
 /// The outcome is unknown, unless the call changes nothing: such a call certainly had no effect.
-fn unknown(call: &Call, error: &str) -> Met {
-    Met::End(match only_reads(call) {
+fn unknown(call: &Call, error: &str) -> RequestOutcome {
+    RequestOutcome::End(match only_reads(call) {
         true => Ending::Fail(error.into()),
         false => Ending::Info(error.into()),
     })

@@ -9,7 +9,7 @@ use tokio::sync::oneshot;
 use tokio::time::{Instant, sleep, timeout, timeout_at};
 
 use super::protocol::Outcome;
-use super::session::{Session, Told};
+use super::session::{AnswerLine, Session};
 use crate::client::errors::{CallError, reply};
 use crate::scenario::address::{Address, PAUSE};
 
@@ -20,7 +20,7 @@ pub(crate) struct ProgramClient {
     pub(crate) nodes: Vec<Address>,
     pub(crate) timeout: Duration,
     /// The last call and its node, if the program had not answered it by the timeout.
-    pub(crate) overdue: Option<(NodeName, Call, oneshot::Receiver<Told>)>,
+    pub(crate) overdue: Option<(NodeName, Call, oneshot::Receiver<AnswerLine>)>,
 }
 
 impl ProgramClient {

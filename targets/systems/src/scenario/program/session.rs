@@ -40,7 +40,7 @@ pub(crate) struct Session {
 struct Calls {
     next_id: u64,
     /// A call stays here after its timeout, so that a late answer differs from an invented one.
-    open: BTreeMap<u64, (Asked, oneshot::Sender<Told>)>,
+    open: BTreeMap<u64, (Asked, oneshot::Sender<AnswerLine>)>,
     /// The latest call of each operation on each node, and when it was sent.
     latest: BTreeMap<(NodeName, String), (u64, Instant)>,
     /// When the first request after the program's last line was sent.
@@ -48,7 +48,7 @@ struct Calls {
 }
 
 /// An answer, and the line that gave it.
-pub(crate) struct Told {
+pub(crate) struct AnswerLine {
     pub(crate) outcome: Outcome,
     number: u64,
     text: String,
@@ -77,7 +77,7 @@ impl Session {
         let (_, answer) = session.send(protocol::init(plan), Asked::Init);
         tokio::spawn(Arc::clone(&session).listen());
         match timeout(START_PATIENCE, answer).await {
-            Ok(Ok(Told {
+            Ok(Ok(AnswerLine {
                 outcome: Outcome::Offers(offers),
                 ..
             })) => {
@@ -107,7 +107,7 @@ impl Session {
         process: ProcessId,
         to: &Address,
         call: &Call,
-    ) -> Result<oneshot::Receiver<Told>, String> {
+    ) -> Result<oneshot::Receiver<AnswerLine>, String> {
         let question = Question::of(call, process, &self.prefix);
         if !self.offers(question.name) {
             return Err(format!("the client program offers no `{}`", question.name));
@@ -164,7 +164,7 @@ impl Session {
     }
 
     /// Names an answer's line, and quotes it.
-    pub(crate) fn cite(&self, told: &Told) -> String {
+    pub(crate) fn cite(&self, told: &AnswerLine) -> String {
         self.line(told.number, &told.text)
     }
 
@@ -186,7 +186,7 @@ impl Session {
         Some((kind.clone(), *call))
     }
 
-    fn send(&self, line: Json, asked: Asked) -> (u64, oneshot::Receiver<Told>) {
+    fn send(&self, line: Json, asked: Asked) -> (u64, oneshot::Receiver<AnswerLine>) {
         let (sender, answer) = oneshot::channel();
         let mut calls = self.calls();
         let id = calls.next_id;
@@ -239,7 +239,7 @@ impl Session {
         let (outcome, text) = (line.outcome(asked, self.workload)?, text.to_owned());
         if let Some((_, caller)) = calls.open.remove(&id) {
             // After its timeout the caller may have gone, and then the outcome stays unknown.
-            let _ = caller.send(Told {
+            let _ = caller.send(AnswerLine {
                 outcome,
                 number,
                 text,
