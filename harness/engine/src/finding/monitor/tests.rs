@@ -338,21 +338,21 @@ fn a_fault_that_waits_for_progress_makes_up_for_starved_time() {
     }
 }
 
-type Told = [(u64, u64); 3];
+type ReportedStates = [(u64, u64); 3];
 
 /// Each node's position, if it is not 0, and its digest.
-fn states(told: Told) -> BTreeMap<NodeName, ReplicaState> {
+fn states(reported: ReportedStates) -> BTreeMap<NodeName, ReplicaState> {
     let state = |(position, digest): (u64, u64)| {
         let position = (position > 0).then(|| position.to_string());
         ReplicaState::of_digest(digest.to_string(), position)
     };
-    (1..).map(n).zip(told.map(state)).collect()
+    (1..).map(n).zip(reported.map(state)).collect()
 }
 
 /// The second at which the comparison ends, and what it finds.
-fn settle(promise: Convergence, told: impl Fn(u64) -> Told) -> (u64, Vec<Severity>) {
+fn settle(promise: Convergence, reported: impl Fn(u64) -> ReportedStates) -> (u64, Vec<Severity>) {
     let (mut monitor, nodes) = (usual(), [1, 2, 3].map(|it| (n(it), promise)));
-    let is_over = |it: &u64| monitor.settle(at(*it), nodes.clone().into(), states(told(*it)));
+    let is_over = |it: &u64| monitor.settle(at(*it), nodes.clone().into(), states(reported(*it)));
     ((0..10_000).find(is_over).unwrap(), severities(&monitor))
 }
 
@@ -378,12 +378,12 @@ fn replicas_that_lag_or_tear_single_answers_never_diverge() {
             let level = second * 10;
             // Two answers in a row of one node are torn at most, and then all nodes agree.
             let must_agree = second % 3 == 0;
-            let told = [(); 3].map(|()| {
+            let reported = [(); 3].map(|()| {
                 let position = level - u64::from(!must_agree && chance.percent(30));
                 let torn = u64::from(!must_agree && chance.percent(30));
                 (position, position + torn)
             });
-            monitor.compare(at(second), states(told));
+            monitor.compare(at(second), states(reported));
         }
         assert_eq!(severities(&monitor), [], "seed {seed}");
     }
