@@ -15,7 +15,7 @@ use tokio::signal::unix::{Signal as Signals, SignalKind, signal};
 pub(super) fn to_its_end(child: &Child) -> io::Result<u8> {
     let pid = super::enter::pid_of(child)?;
     runtime()?.block_on(async {
-        let mut told = Told::listen()?;
+        let mut stop_signals = StopSignals::listen()?;
         let mut deaths = signal(SignalKind::child())?;
         loop {
             // It may have ended before the signal handler was installed.
@@ -23,7 +23,7 @@ pub(super) fn to_its_end(child: &Child) -> io::Result<u8> {
                 return Ok(code);
             }
             tokio::select! {
-                signal = told.next() => pass_on(pid, signal),
+                signal = stop_signals.next() => pass_on(pid, signal),
                 _ = deaths.recv() => {}
             }
         }
@@ -34,7 +34,7 @@ pub(super) fn to_its_end(child: &Child) -> io::Result<u8> {
 /// `mortality` is closed at its other end, this returns, by which everything ends.
 pub(super) fn as_first(mut command: Command, mortality: OwnedFd) -> io::Result<u8> {
     runtime()?.block_on(async {
-        let mut told = Told::listen()?;
+        let mut stop_signals = StopSignals::listen()?;
         let mut deaths = signal(SignalKind::child())?;
         let mut mortality = pipe::Receiver::from_owned_fd(mortality)?;
         let pid = super::enter::pid_of(&command.spawn()?)?;
@@ -43,7 +43,7 @@ pub(super) fn as_first(mut command: Command, mortality: OwnedFd) -> io::Result<u
                 return Ok(code);
             }
             tokio::select! {
-                signal = told.next() => pass_on(pid, signal),
+                signal = stop_signals.next() => pass_on(pid, signal),
                 _ = deaths.recv() => {}
                 // The parent is gone, so nothing reads the exit code.
                 _ = mortality.read_u8() => return Ok(u8::MAX),
@@ -59,15 +59,15 @@ fn runtime() -> io::Result<Runtime> {
 }
 
 /// What a person or a service manager says.
-struct Told {
+struct StopSignals {
     interrupt: Signals,
     terminate: Signals,
     hang_up: Signals,
 }
 
-impl Told {
+impl StopSignals {
     fn listen() -> io::Result<Self> {
-        Ok(Told {
+        Ok(StopSignals {
             interrupt: signal(SignalKind::interrupt())?,
             terminate: signal(SignalKind::terminate())?,
             hang_up: signal(SignalKind::hangup())?,
