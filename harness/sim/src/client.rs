@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use testimony_engine::map_lock::{self, LockStep};
 use testimony_engine::{Nanos, NodeName, ProcessId};
-use testimony_history::{Answer, Call, Ending, Model, Reply as Told};
+use testimony_history::{Answer, Call, Ending, Model, Reply as RecordedReply};
 
 use super::translation::{Asked, Reply, Request, Wrong, answer, asked};
 
@@ -79,7 +79,7 @@ pub(super) enum Move {
     /// Waits.
     Wait(Duration),
     /// Knows what became of the call.
-    End { call: Call, told: Told },
+    End { call: Call, told: RecordedReply },
 }
 
 /// What came of a request.
@@ -303,8 +303,8 @@ impl Client {
     }
 }
 
-fn told(ending: Ending, attempts: u32, node: &NodeName) -> Told {
-    Told {
+fn told(ending: Ending, attempts: u32, node: &NodeName) -> RecordedReply {
+    RecordedReply {
         ending,
         attempts,
         node: Some(Arc::from(node.as_str())),

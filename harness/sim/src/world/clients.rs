@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use testimony_engine::story::{call_in_words, ending_in_words};
 use testimony_engine::{Happening, Nanos, NodeName, ProcessId, Signal, Site};
-use testimony_history::{Call, Ending, Reply as Told};
+use testimony_history::{Call, Ending, Reply as RecordedReply};
 
 use super::{Asker, Event, World};
 use crate::client::{Client, Heard, Move};
@@ -103,7 +103,7 @@ impl World<'_> {
         distance + self.network.latency_of_call(process.0, self.now)
     }
 
-    fn ended(&mut self, process: ProcessId, call: Call, told: &Told) {
+    fn ended(&mut self, process: ProcessId, call: Call, told: &RecordedReply) {
         self.recording.now(self.now);
         let called = self.called_at.remove(&process);
         if let (Some(called), Ending::Ok(_)) = (called, &told.ending) {
