@@ -11,7 +11,7 @@ use testimony_checker::{Counterexample, Explanation, Why};
 use testimony_history::{Answer, Call, Event, Function, Operation, Reach};
 
 /// An answer, and how far the system was when it gave it.
-struct Told<'a> {
+struct AnswerWithReach<'a> {
     operation: &'a Operation<Call, Answer>,
     /// What was called, which a counterexample may have weakened: a cas to a write.
     f: &'a Function,
@@ -24,8 +24,8 @@ struct Told<'a> {
 /// Two answers that contradict each other, of which the second was asked for when the first had
 /// been given.
 struct Pair<'a> {
-    first: &'a Told<'a>,
-    then: &'a Told<'a>,
+    first: &'a AnswerWithReach<'a>,
+    then: &'a AnswerWithReach<'a>,
 }
 
 /// Lets an explanation blame the answer that was behind, if the recording shows it. `events` are at
@@ -45,8 +45,8 @@ pub fn sharpen(found: &mut Counterexample, events: &[Event]) {
 /// The answer that was furthest behind, by the index of its call, and a sentence about it. Where
 /// histories have diverged, neither can be called behind.
 fn blamed(found: &Counterexample, events: &[Event]) -> Option<(Option<u64>, String)> {
-    let told = told(found, events);
-    let pairs = pairs(&found.explanation, &told);
+    let answers = answers(found, events);
+    let pairs = pairs(&found.explanation, &answers);
     let behind = pairs.iter().filter(|pair| pair.lag().is_some());
     if let Some(pair) = behind.max_by_key(|pair| pair.lag()) {
         let accused = pair.then.operation.call.index;
@@ -57,38 +57,44 @@ fn blamed(found: &Counterexample, events: &[Event]) -> Option<(Option<u64>, Stri
 }
 
 /// The answers of a counterexample whose reach is known, by the index of the call.
-fn told<'a>(found: &'a Counterexample, events: &'a [Event]) -> BTreeMap<u64, Told<'a>> {
+fn answers<'a>(
+    found: &'a Counterexample,
+    events: &'a [Event],
+) -> BTreeMap<u64, AnswerWithReach<'a>> {
     let events: HashMap<u64, &Event> = events.iter().map(|event| (event.index, event)).collect();
     let operations = found.operations.operations().iter();
-    let told = operations.filter_map(|operation| {
+    let answers = operations.filter_map(|operation| {
         let event = events.get(&operation.end?.index)?;
-        let told = Told {
+        let answer = AnswerWithReach {
             operation,
             f: &event.f,
             node: event.node.as_deref()?,
             relayed: Reach::is_relayed(event),
             reach: Reach::of(event)?,
         };
-        Some((operation.call.index, told))
+        Some((operation.call.index, answer))
     });
-    told.collect()
+    answers.collect()
 }
 
 /// The pairs that an explanation is about. Others say little: a node that misses a change may be
 /// right about an object that it left alone.
-fn pairs<'a>(explanation: &Explanation, told: &'a BTreeMap<u64, Told<'a>>) -> Vec<Pair<'a>> {
+fn pairs<'a>(
+    explanation: &Explanation,
+    answers: &'a BTreeMap<u64, AnswerWithReach<'a>>,
+) -> Vec<Pair<'a>> {
     let accusations = explanation.accusations.iter();
     let accusations = accusations.map(|it| (it.than, it.operation));
     let edges = explanation.cycle.iter().flatten();
     let edges = edges.filter(|edge| edge.why == Why::RealTime);
     let edges = edges.map(|edge| (edge.from, edge.to));
     let few = match explanation.marked[..] {
-        [one] => told.keys().map(|&other| (other, one)).collect(),
+        [one] => answers.keys().map(|&other| (other, one)).collect(),
         [one, other] => vec![(one, other), (other, one)],
         _ => Vec::new(),
     };
     let pair = |(first, then)| {
-        let (first, then) = (told.get(&first)?, told.get(&then)?);
+        let (first, then) = (answers.get(&first)?, answers.get(&then)?);
         let ended = first.operation.returned?;
         (ended < then.operation.called).then_some(Pair { first, then })
     };
@@ -121,7 +127,7 @@ impl Pair<'_> {
     }
 }
 
-impl Told<'_> {
+impl AnswerWithReach<'_> {
     /// The node that answered.
     fn who(&self) -> String {
         match self.relayed {

@@ -7,7 +7,7 @@ use testimony_checker::examination::{
     Answer, Bucket, Counted, Delta, Doubt, Examination, Example, Guarantees, Missing, StaleRead,
     Unit,
 };
-use testimony_history::{Answer as Told, Call, Function, Operation, Promise};
+use testimony_history::{Answer as RecordedAnswer, Call, Function, Operation, Promise};
 
 use crate::words::phrase::{self, json};
 
@@ -75,12 +75,12 @@ fn doubt(why: Doubt) -> String {
 }
 
 /// An operation as one would say it.
-fn deed(operation: &Operation<Call, Told>) -> String {
+fn deed(operation: &Operation<Call, RecordedAnswer>) -> String {
     phrase::operation(&operation.input, &operation.outcome, VALUE_MAX)
 }
 
 /// The same, with its process.
-fn said(operation: &Operation<Call, Told>) -> String {
+fn said(operation: &Operation<Call, RecordedAnswer>) -> String {
     format!("{} by p{}", deed(operation), operation.process)
 }
 

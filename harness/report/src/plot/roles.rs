@@ -19,7 +19,7 @@ const STALE: u64 = 2_000_000_000;
 
 /// What a node was, as a lane tells it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Was {
+enum LaneState {
     Leader(Option<u64>),
     Candidate,
     Follower,
@@ -31,7 +31,7 @@ enum Was {
 struct Stretch {
     from: u64,
     to: u64,
-    was: Was,
+    state: LaneState,
 }
 
 /// The drawing; nothing if no node ever said anything.
@@ -72,8 +72,8 @@ fn stretches(end: u64, samples: &[StatusSample]) -> BTreeMap<NodeName, Vec<Stret
             let from = sample.time.0;
             let until = samples.get(number + 1).map_or(end, |next| next.time.0);
             let to = until.clamp(from, from.saturating_add(STALE));
-            if let Some(was) = sample.nodes.get(name).map(was) {
-                extend(&mut lane, Stretch { from, to, was });
+            if let Some(state) = sample.nodes.get(name).map(state) {
+                extend(&mut lane, Stretch { from, to, state });
             }
         }
         lanes.insert(name.clone(), lane);
@@ -81,19 +81,21 @@ fn stretches(end: u64, samples: &[StatusSample]) -> BTreeMap<NodeName, Vec<Stret
     lanes
 }
 
-fn was(status: &NodeStatus) -> Was {
+fn state(status: &NodeStatus) -> LaneState {
     match status.role {
-        _ if !status.alive => Was::Down,
-        Some(Role::Leader) => Was::Leader(status.term.filter(|it| *it > 0)),
-        Some(Role::Candidate | Role::PreCandidate) => Was::Candidate,
-        Some(Role::Follower) | None => Was::Follower,
+        _ if !status.alive => LaneState::Down,
+        Some(Role::Leader) => LaneState::Leader(status.term.filter(|it| *it > 0)),
+        Some(Role::Candidate | Role::PreCandidate) => LaneState::Candidate,
+        Some(Role::Follower) | None => LaneState::Follower,
     }
 }
 
 /// Adds a stretch, as part of the last one where it goes on being the same.
 fn extend(lane: &mut Vec<Stretch>, stretch: Stretch) {
     match lane.last_mut() {
-        Some(last) if last.was == stretch.was && last.to >= stretch.from => last.to = stretch.to,
+        Some(last) if last.state == stretch.state && last.to >= stretch.from => {
+            last.to = stretch.to;
+        }
         _ => lane.push(stretch),
     }
 }
@@ -104,22 +106,22 @@ fn drawn(frame: &Frame, node: &NodeName, stretch: &Stretch, middle: f64) -> Mark
         frame.x(stretch.to).min(frame.sheet.right()),
     );
     let long = (to - from).max(1.5);
-    let (class, thick) = match stretch.was {
-        Was::Leader(_) => ("leader", THICK),
-        Was::Candidate => ("candidate", THICK * 0.6),
-        Was::Follower => ("follower", THIN),
-        Was::Down => ("down", 0.0),
+    let (class, thick) = match stretch.state {
+        LaneState::Leader(_) => ("leader", THICK),
+        LaneState::Candidate => ("candidate", THICK * 0.6),
+        LaneState::Follower => ("follower", THIN),
+        LaneState::Down => ("down", 0.0),
     };
     html! {
         g {
             title { (title(node, stretch)) }
-            @if stretch.was == Was::Down {
+            @if stretch.state == LaneState::Down {
                 line class="down" x1=(Px(from)) x2=(Px(from + long)) y1=(Px(middle)) y2=(Px(middle)) {}
             } @else {
                 rect class=(class) x=(Px(from)) y=(Px(middle - thick / 2.0)) width=(Px(long))
                     height=(Px(thick)) rx="2" {}
             }
-            @if let Was::Leader(Some(term)) = stretch.was {
+            @if let LaneState::Leader(Some(term)) = stretch.state {
                 @if let Some(label) = fitting(term, long) {
                     text class="on-leader" x=(Px(from + 5.0)) y=(Px(middle + 4.0)) { (label) }
                 }
@@ -137,12 +139,12 @@ fn fitting(term: u64, room: f64) -> Option<String> {
 }
 
 fn title(node: &NodeName, stretch: &Stretch) -> String {
-    let what = match stretch.was {
-        Was::Leader(Some(term)) => format!("led in term {term}"),
-        Was::Leader(None) => "led".to_owned(),
-        Was::Candidate => "asked for votes".to_owned(),
-        Was::Follower => "followed".to_owned(),
-        Was::Down => "did not answer".to_owned(),
+    let what = match stretch.state {
+        LaneState::Leader(Some(term)) => format!("led in term {term}"),
+        LaneState::Leader(None) => "led".to_owned(),
+        LaneState::Candidate => "asked for votes".to_owned(),
+        LaneState::Follower => "followed".to_owned(),
+        LaneState::Down => "did not answer".to_owned(),
     };
     let instants = Instants::telling_apart([]);
     format!(
@@ -184,12 +186,12 @@ mod tests {
             Stretch {
                 from: 0,
                 to: 2_000_000_000,
-                was: Was::Leader(Some(2)),
+                state: LaneState::Leader(Some(2)),
             },
             Stretch {
                 from: 2_000_000_000,
                 to: 3_000_000_000,
-                was: Was::Down,
+                state: LaneState::Down,
             },
         ];
         assert_eq!(lanes[&NodeName::from("n1")], expected);

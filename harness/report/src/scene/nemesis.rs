@@ -19,7 +19,7 @@ use words::Word;
 const VALUE_MAX: usize = 160;
 
 /// Something that a nemesis did.
-struct Deed<'a> {
+struct NemesisAction<'a> {
     /// The nemesis.
     who: &'a str,
     word: Word,
@@ -31,9 +31,9 @@ struct Deed<'a> {
     value: Option<&'a Value>,
 }
 
-/// A fault, and the deed that ended it.
+/// A fault, and the action that ended it.
 struct Fault<'a> {
-    deed: Deed<'a>,
+    action: NemesisAction<'a>,
     ended: Option<u64>,
 }
 
@@ -52,7 +52,7 @@ pub(crate) fn faults(recording: &Recording) -> Vec<Band> {
     }
     by_name.retain(|name, events| is_nemesis(name, events));
     for (who, events) in by_name {
-        let faults = faults_of(deeds(who, &events));
+        let faults = faults_of(actions(who, &events));
         bands.extend(faults.iter().map(Fault::band));
     }
     bands.sort_by_key(|band| (band.from, band.to));
@@ -72,17 +72,17 @@ fn is_nemesis(name: &str, events: &[&Event]) -> bool {
 
 /// What a nemesis did, in order. If it always says the same twice it says when it begins and when
 /// it is done.
-fn deeds<'a>(who: &'a str, events: &[&'a Event]) -> Vec<Deed<'a>> {
+fn actions<'a>(who: &'a str, events: &[&'a Event]) -> Vec<NemesisAction<'a>> {
     let runs = || events.chunk_by(|one, next| one.f == next.f);
     let step = if runs().all(|run| run.len() % 2 == 0) {
         2
     } else {
         1
     };
-    let deed = |same: &[&'a Event]| {
+    let action = |same: &[&'a Event]| {
         let (first, last) = (same[0], same[same.len() - 1]);
         let told = |event: &&&'a Event| event.value.as_ref().is_some_and(|it| *it != Value::Null);
-        Deed {
+        NemesisAction {
             who,
             word: Word::of(first.f.name()),
             from: first.time.unwrap_or_default(),
@@ -94,21 +94,27 @@ fn deeds<'a>(who: &'a str, events: &[&'a Event]) -> Vec<Deed<'a>> {
                 .and_then(|event| event.value.as_ref()),
         }
     };
-    runs().flat_map(|run| run.chunks(step)).map(deed).collect()
+    runs()
+        .flat_map(|run| run.chunks(step))
+        .map(action)
+        .collect()
 }
 
-/// Which deeds were faults, and which of them ended others.
-fn faults_of(deeds: Vec<Deed<'_>>) -> Vec<Fault<'_>> {
+/// Which actions were faults, and which of them ended others.
+fn faults_of(actions: Vec<NemesisAction<'_>>) -> Vec<Fault<'_>> {
     let mut faults: Vec<Fault<'_>> = Vec::new();
-    for deed in deeds {
+    for action in actions {
         let open = faults.iter_mut().filter(|fault| fault.ended.is_none());
         let mut ends: Vec<_> = open
-            .filter(|fault| deed.word.ends(&fault.deed.word))
+            .filter(|fault| action.word.ends(&fault.action.word))
             .collect();
         ends.iter_mut()
-            .for_each(|fault| fault.ended = Some(deed.to));
-        if ends.is_empty() && !deed.word.is_end() {
-            faults.push(Fault { deed, ended: None });
+            .for_each(|fault| fault.ended = Some(action.to));
+        if ends.is_empty() && !action.word.is_end() {
+            faults.push(Fault {
+                action,
+                ended: None,
+            });
         }
     }
     faults
@@ -116,13 +122,13 @@ fn faults_of(deeds: Vec<Deed<'_>>) -> Vec<Fault<'_>> {
 
 impl Fault<'_> {
     fn band(&self) -> Band {
-        let Deed {
+        let NemesisAction {
             who,
             word,
             from,
             to,
             value,
-        } = &self.deed;
+        } = &self.action;
         let instants = Instants::telling_apart([]);
         let name = phrase::printable(word.name().unwrap_or(who));
         let begins = instants.say(*from);
