@@ -315,7 +315,7 @@ fn undecided<'a, I, O>(operations: usize, reason: Reason) -> Decision<'a, I, O> 
     Decision::concluded(judgement)
 }
 
-/// What a decision holds until its counterexample is found; it is never shown.
+/// The placeholder in a decision until its counterexample is found. It is never shown.
 fn not_concluded(key: &Option<Value>, furthest: Option<u32>) -> Exhausted {
     let reason = Reason::EvidenceFailed("the counterexample was not looked for".to_owned());
     Exhausted {

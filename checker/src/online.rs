@@ -52,7 +52,7 @@ pub struct Stream {
     keys: Box<dyn Watched>,
 }
 
-/// What a stream may spend before it gives a key up, honestly.
+/// The resources that a stream may spend on a key before it reports the key as given up.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct StreamLimits {
     /// Configurations of one key.
@@ -86,7 +86,7 @@ pub struct Violation {
     pub event: Origin,
 }
 
-/// What a stream knows when the history is over.
+/// A stream's verdict at the end of the history.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum StreamVerdict {
     /// Some order explains everything.

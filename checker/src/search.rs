@@ -153,7 +153,7 @@ struct Frame {
     stage: FrameProgress,
 }
 
-/// What a frame has tried.
+/// The candidates that a frame has tried.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum FrameProgress {
     Nothing,

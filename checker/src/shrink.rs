@@ -86,7 +86,7 @@ fn explain<I, O>(
     if count <= EXPLAINED_MOST {
         return judge.explain(operations, original, anchor);
     }
-    // What is left is cut where it becomes illegal, so that its end is the place to look at.
+    // The remainder is cut where it becomes illegal, so its end is the place to look at.
     let last = operations.operations().iter().max_by_key(|op| op.returned);
     let last = last.expect("there are more than are explained");
     let end = judge.sentence(last, original);

@@ -1,4 +1,4 @@
-//! What linearizable means: models, verdicts, the verifier of witnesses, and brute force.
+//! The definition of linearizability: models, verdicts, the verifier of witnesses, and brute force.
 
 pub mod budget;
 pub(crate) mod decode;

@@ -94,7 +94,7 @@ impl Case {
         format!("{object}/{operations}/{processes}p/{unknown}u/{kind}")
     }
 
-    /// What the cases of one series have in common: all but the number of operations.
+    /// The name of the case's series: its own name without the number of operations.
     pub(crate) fn series(&self) -> String {
         let operations = format!("/{}/", self.load.operations);
         self.name().replacen(&operations, "/", 1)

@@ -18,7 +18,7 @@ use crate::memory;
 use crate::peer::{self, Prepared};
 use crate::recorded::Set;
 
-/// What one checker did with one row's histories.
+/// The result of one checker on the histories of one row.
 #[derive(Clone, Debug)]
 pub(crate) enum Measured {
     /// It decided.

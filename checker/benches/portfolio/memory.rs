@@ -9,7 +9,7 @@ pub(crate) struct Counting;
 static NOW: AtomicUsize = AtomicUsize::new(0);
 static MOST: AtomicUsize = AtomicUsize::new(0);
 
-/// What `work` returns, and the most bytes in use during it beyond those in use before.
+/// Runs `work`, and returns its result and the peak of the additional bytes in use.
 pub(crate) fn peak<T>(work: impl FnOnce() -> T) -> (T, usize) {
     let before = NOW.load(Ordering::Relaxed);
     MOST.store(before, Ordering::Relaxed);

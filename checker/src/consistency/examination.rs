@@ -1,29 +1,29 @@
-//! What an examination answers.
+//! The results of an examination.
 
 use testimony_history::{Answer as RecordedAnswer, Call, Operation, Promise, Value};
 
 use crate::spec::verdict::Standing;
 
-/// What a history is besides not linearizable.
+/// The staleness, losses and remaining guarantees of a history that is not linearizable.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Examination {
-    /// What lags and Δ are counted in.
+    /// The unit of lags and Δ.
     pub unit: Unit,
-    /// What a stale answer lacks.
+    /// The kind of item that a stale answer lacks.
     pub counted: Counted,
     /// How many answers there were, and how many of them could be asked about.
     pub answers: Answers,
     /// How far behind answers were.
     pub staleness: Staleness,
-    /// What is gone in the end.
+    /// The updates that are missing at the end.
     pub missing: Missing,
     /// The least Δ for which the history is Δ-atomic.
     pub delta: Delta,
-    /// What still holds.
+    /// The guarantees that still hold.
     pub guarantees: Guarantees,
 }
 
-/// What lags and Δ are counted in.
+/// The unit of lags and Δ.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Unit {
     /// Nanoseconds of the recording's times.
@@ -32,7 +32,7 @@ pub enum Unit {
     Events,
 }
 
-/// What is counted in [`StaleRead::versions`].
+/// The unit of [`StaleRead::versions`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Counted {
     /// Versions of a register or a key, each made by an update.

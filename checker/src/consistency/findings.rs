@@ -1,4 +1,4 @@
-//! What has been found on the keys looked at so far.
+//! Collects the findings of an examination, key by key.
 
 use testimony_history::{Outcome, RecordedHistory, Value};
 
@@ -16,7 +16,7 @@ use crate::spec::operations::Recorded;
 /// Examines every key of a history whose objects start as the given value.
 pub(crate) type Examiner = fn(Option<&Value>, &mut Findings<'_>) -> Result<Counted, String>;
 
-/// What has been found on the keys so far.
+/// The findings on the keys examined so far.
 pub(crate) struct Findings<'a> {
     pub(crate) history: &'a RecordedHistory,
     /// Of each operation.

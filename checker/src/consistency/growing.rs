@@ -26,7 +26,7 @@ pub(crate) struct Entry {
     maker: u32,
 }
 
-/// What an answer shows.
+/// The contents that an answer reveals.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Shown {
     /// All the entries that are there, in their order if there is one.
@@ -37,7 +37,7 @@ pub(crate) struct Shown {
     pub(crate) most: u64,
 }
 
-/// What an act saw.
+/// The state that an operation observed.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Observation {
     /// Nothing: it has no answer, or one that says nothing.
@@ -190,7 +190,7 @@ impl Growing {
         }
     }
 
-    /// What the last read of all entries lacks. O(n).
+    /// The entries missing from the last full read. O(n).
     pub(crate) fn missing(&self) -> Missing {
         let whole = self.acts.iter().filter(|act| act.end.is_some());
         let whole = whole.filter_map(|act| Some((act.start, act.shown()?.all.as_deref()?)));

@@ -15,16 +15,16 @@ pub(crate) type MakeReader =
 
 /// Reads the operations of one key.
 pub(crate) trait Reader {
-    /// What an operation's answer needs.
+    /// The conditions under which an operation's answer is right.
     fn needs(&self, op: &Recorded) -> Result<Vec<Rc<Need>>, String>;
 
-    /// What an update adds to a [`Sum`].
+    /// The amount that an update adds to a [`Sum`].
     fn amount(&self, _update: &Recorded) -> Result<i128, String> {
         Ok(0)
     }
 }
 
-/// What the visible updates of a key must be like for an answer to be right.
+/// A condition that the visible updates of a key must meet for an answer to be right.
 pub(crate) enum Need {
     Ending(Ending),
     Sum(Sum),

@@ -1,4 +1,4 @@
-//! What a search goes on from next, where every step can be regretted much later.
+//! Chooses the next state to expand, in searches where a wrong step shows only much later.
 //!
 //! An operation with an unknown outcome explains almost anything, and is missing afterwards. A
 //! search that goes on from whatever got furthest uses up all of them on a wrong way; one that

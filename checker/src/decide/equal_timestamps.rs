@@ -10,7 +10,7 @@
 //!   returned. What explains it explains the partition. An honest recorder writes events down in
 //!   their order, so if the history is right there is nearly always such an order.
 //!
-//! What both leave open is for the general search.
+//! The general search takes the cases that both leave open.
 
 use super::hints::{Decided, Hints};
 use crate::search::{Found, Limits, SearchAnswer, Work};
@@ -130,7 +130,7 @@ impl<I, O> Neighbour<I, O> {
         }
     }
 
-    /// What was found here, with the numbers of the partition.
+    /// Renumbers the operations of a result as in the partition.
     fn numbered(&self, mut found: Found) -> Found {
         let number = |op: u32| self.ops[op as usize].source;
         if let SearchAnswer::Order(order) = &mut found.answer {

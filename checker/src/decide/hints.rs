@@ -1,5 +1,5 @@
-//! What is known of a model beyond its steps: simplifications before the search, and algorithms
-//! that decide a partition without one. This is the place for special algorithms.
+//! Model-specific knowledge: simplifications before the search, and algorithms that decide a
+//! partition without one. This is the place for special algorithms.
 
 use testimony_history::Position;
 
@@ -90,7 +90,7 @@ pub(crate) trait Hints<M: Model>: Sync {
     }
 }
 
-/// What is left to search.
+/// A simplified partition, which remains to be searched.
 pub(crate) struct Simplified<M: Model> {
     /// The model to search with, if not the given one.
     pub(crate) model: Option<M>,
@@ -110,16 +110,16 @@ impl<M: Model> Simplified<M> {
     }
 }
 
-/// What a special algorithm found.
+/// The decision of a special algorithm.
 pub(crate) struct Decided {
     pub(crate) algorithm: Algorithm,
     /// The order, by number in the history, if there is one.
     pub(crate) order: Option<Vec<u32>>,
-    /// What it cost, comparable to steps of a search.
+    /// The cost, comparable to steps of a search.
     pub(crate) steps: u64,
 }
 
-/// What an algorithm made of a partition; operations by number in it.
+/// An algorithm's result for a partition. Operations are numbered within the partition.
 pub(crate) enum PartitionResult {
     Order(Vec<u32>),
     Contradiction,

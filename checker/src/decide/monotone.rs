@@ -29,7 +29,7 @@ use super::timeline::{Event, Timeline};
 /// How high the object is. Wide enough for sums of a history's numbers.
 pub(crate) type Height = i128;
 
-/// What an operation has to do with the height.
+/// How an operation relates to the height.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Role {
     /// It makes a step that no other operation can make.

@@ -27,8 +27,8 @@ const FIRST_ROUND: u64 = 1 << 12;
 const FIRST_ROUND_EACH: u64 = 16;
 /// The search with lazy writes has fewer for each operation.
 const LAZY_EACH: u64 = 2;
-/// What part of a round's steps the refutation of windows has; less where nothing has been searched
-/// at length. A contradiction in a small window is found in few steps, if at all.
+/// The refutation of windows gets one in this many of a round's steps, and fewer before any long
+/// search. A contradiction in a small window is found in few steps, if at all.
 const REFUTATION: u64 = 4;
 const FIRST_REFUTATION: u64 = 32;
 /// How many times more steps each round has than the one before, as a power of two.
@@ -181,7 +181,7 @@ struct Searches<'a, M: Model> {
     ops: &'a [Op<M::Input, M::Output>],
     /// The steps that all together may take.
     all: u64,
-    /// What each may take.
+    /// The limits of each search.
     limits: Limits<'a>,
 }
 

@@ -42,7 +42,7 @@ use crate::spec::partition::{Op, narrow, select};
 const SMALLEST: usize = 8;
 const GROWTH: usize = 4;
 
-/// What came of it.
+/// The result and cost of trying to refute windows.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub(crate) struct Refutation {
     /// The operation whose return nothing gets past, if a window was refuted; by number in the

@@ -18,14 +18,14 @@ use crate::spec::model::Model;
 use crate::spec::partition::Partition;
 use crate::spec::verdict::{Algorithm, Difficulty, Exhausted, Reason};
 
-/// What became of all partitions.
+/// The combined result of all partitions.
 pub(crate) struct Outcome {
     pub(crate) finding: RoundFinding,
     pub(crate) work: Work,
     pub(crate) algorithms: Vec<Algorithm>,
 }
 
-/// What was found; operations by number in the history.
+/// The result of the rounds. Operations are numbered as in the history.
 pub(crate) enum RoundFinding {
     /// An order for each partition.
     Orders(Vec<Vec<u32>>),

@@ -1,4 +1,4 @@
-//! What the algorithms answer about the partitions of a history, named by their keys.
+//! The algorithms' results for the partitions of a history, by key.
 
 use testimony_history::Value;
 

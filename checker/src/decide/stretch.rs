@@ -9,18 +9,17 @@ pub(crate) const MOST_STATES: usize = 512;
 
 /// The operations of a stretch, and what came before.
 pub(crate) struct Stretch<'a, I, O> {
-    /// What must have happened before it begins.
+    /// The operations that must have taken effect before the stretch begins.
     pub(crate) old: Vec<&'a Op<I, O>>,
     /// When the last of these returned. What was called by then and is not old may have happened
     /// before the stretch begins, or happens in it, or never.
     pub(crate) begins: Position,
-    /// What was called since, and what may have been called before; but for what is pure and may
-    /// have been.
+    /// The operations called after `begins`, and the impure ones that were open then.
     pub(crate) ops: Vec<Op<I, O>>,
 }
 
 impl<I, O> Stretch<'_, I, O> {
-    /// What may have happened before it begins.
+    /// The operations that may have taken effect before the stretch begins.
     pub(crate) fn open(&self) -> impl Iterator<Item = &Op<I, O>> {
         self.ops.iter().filter(|op| op.called <= self.begins)
     }

@@ -15,7 +15,7 @@ pub(crate) const NEVER: u32 = u32::MAX;
 /// positions put nothing in order.
 #[derive(Debug)]
 pub(crate) struct Timeline {
-    /// What happens at each place.
+    /// The event at each place.
     pub(crate) events: Vec<Event>,
     /// The place of each operation's call.
     pub(crate) calls: Vec<u32>,

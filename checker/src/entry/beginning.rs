@@ -18,7 +18,7 @@ use crate::spec::budget::Budget;
 use crate::spec::operations::Recorded;
 use crate::spec::verdict::{Counterexample, Exhausted, Judgement, Reason, Verdict, Witness};
 
-/// What a history comes to whose objects may have started as anything.
+/// The result for a history whose initial values are unknown.
 #[derive(Clone, Debug)]
 pub struct AnyBeginning {
     /// Linearizable if each key has a first value that explains it; illegal if a key has none.

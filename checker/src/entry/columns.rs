@@ -172,7 +172,7 @@ impl<'a> ColumnCheck<'a> {
         })
     }
 
-    /// What is known before there is a verdict.
+    /// The parts of the judgement that do not depend on the verdict.
     fn judgement(&self, excused: &[bool]) -> Judgement {
         let judged = (0..self.keys.len()).filter(|&key| !excused[key as usize]);
         let steps: usize = judged.map(|key| self.keys.operations(key)).sum();
@@ -284,7 +284,7 @@ fn threads_for(history: &CompactHistory, budget: &Budget) -> usize {
     budget.threads.clamp(1, worthwhile.max(1))
 }
 
-/// What a thread must have to do: to start one takes as long as to judge some thousand operations.
+/// The minimum work per thread: starting one costs as much as judging a few thousand operations.
 const OPERATIONS_EACH: usize = 1 << 14;
 
 fn undecided(reason: Reason, steps: u64) -> Exhausted {

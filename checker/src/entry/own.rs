@@ -45,7 +45,8 @@ impl OwnModel {
     }
 }
 
-/// What the entry points for bundled models say of a history of [`testimony_history::Model::Own`].
+/// The decision that the entry points for bundled models return for
+/// [`testimony_history::Model::Own`].
 pub(super) fn without_program<'a>(operations: usize) -> Decision<'a> {
     undecided(
         operations,

@@ -122,8 +122,8 @@ fn by_numbers<I, O>(
     }
 }
 
-/// What an operation could have been answered from: the states in which any order lets it take
-/// effect, if they are few and it is illegal in each. `reached` are all configurations.
+/// The states in which some order lets an operation take effect, if they are few and the operation
+/// is illegal in each. `reached` are all configurations.
 fn states_refusing<I, O>(
     model: NextState<'_>,
     operations: &[Operation<I, O>],

@@ -7,7 +7,7 @@ use crate::spec::explanation::{CycleEdge, Explanation, Why};
 use crate::spec::operations::{answer, precedes, result};
 use crate::spec::values::items;
 
-/// What is known, and how to speak of it. Operations are numbers.
+/// The operations to explain, and the wording for them. Operations are numbers.
 pub(crate) struct Scene<'a> {
     pub(crate) operations: &'a [Operation<Call, Answer>],
     pub(crate) initial: &'a Value,
@@ -35,7 +35,7 @@ impl Scene<'_> {
         answer(&self.operations[op])
     }
 
-    /// What the operation was told; null is nothing.
+    /// The operation's result; null counts as none.
     pub(crate) fn result(&self, op: usize) -> Option<&Value> {
         result(&self.operations[op])
     }
@@ -61,7 +61,7 @@ impl Scene<'_> {
             .position(|it| it.call == operation.call)
     }
 
-    /// What the object starts with.
+    /// The object's initial elements.
     pub(crate) fn start(&self) -> &[Value] {
         items(self.initial)
     }
@@ -71,7 +71,7 @@ impl Scene<'_> {
         count(self.start(), value)
     }
 
-    /// What an operation did, and when it began.
+    /// Describes an operation and the time of its call.
     pub(crate) fn deed_at(&self, op: usize) -> String {
         self.words.deed_at(op)
     }

@@ -1,4 +1,4 @@
-//! What an object tells the sentences about it.
+//! The object-specific wording of explanations.
 
 use testimony_history::Function;
 
@@ -13,7 +13,7 @@ pub(crate) struct Wording {
     pub(crate) noun: &'static str,
     /// Whether the key alone names the object: "x", not "the key x".
     pub(crate) named_by_key: bool,
-    /// What an operation did, where the usual words for its function do not fit the object.
+    /// Describes an operation where the usual words for its function do not fit the object.
     pub(crate) predicate: fn(&Words<'_>, usize) -> Option<String>,
     /// The clause for an operation that stands for several in a counterexample.
     pub(crate) merged: fn(&Words<'_>, usize) -> Option<String>,

@@ -452,7 +452,7 @@ impl<'a> Words<'a> {
         if whole.len() <= NAMED {
             return None;
         }
-        // What a set started with may be told of a read that did not have it.
+        // `kept` may include initial elements of a set that this read did not return.
         let there: FxHashSet<&Value> = whole.iter().collect();
         let kept = kept.iter().filter(|element| there.contains(element));
         let kept: Vec<Value> = kept.cloned().collect();

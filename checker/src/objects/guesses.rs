@@ -1,4 +1,4 @@
-//! What an object may have been before its first recorded operation.
+//! Guesses the value of an object before its first recorded operation.
 //!
 //! Of a register, a map's key or a counter these are all values that matter. Sets, queues and logs
 //! grow: there an element counts as having been there at first only if an operation saw it before
@@ -26,7 +26,7 @@ pub(crate) struct Guesses {
 }
 
 impl Guesses {
-    /// What an object with these operations may have started as.
+    /// The candidate initial values of an object with these operations.
     pub(crate) fn of(history: &RecordedHistory, guess: fn(&[&Recorded]) -> Self) -> Self {
         let happened = |op: &&Recorded| !matches!(op.outcome, Outcome::Failed);
         let mut operations: Vec<&Recorded> = history.operations().iter().filter(happened).collect();

@@ -1,4 +1,4 @@
-//! What the engines ask of a bundled object.
+//! The interface between the engines and a bundled object.
 
 pub(crate) mod rows;
 
@@ -41,14 +41,14 @@ pub(crate) trait Object: Follow {
         Box::new(NoReductions)
     }
 
-    /// What follows its keys while a history is written.
+    /// The watcher that checks the object's keys while a history is written.
     fn watcher(&self, limits: StreamLimits) -> Box<dyn Watched> {
         let followed = Box::new(WatchedKeys::new(self.clone(), limits));
         reviewed(followed, self.clone(), Self::hints(), limits)
     }
 
-    /// What it may have started as, given its operations in the order of their returns. Without
-    /// guesses, an illegal history that leaves its beginning open is undecided.
+    /// The candidate initial values, given the object's operations in the order of their returns.
+    /// Without guesses, an illegal history that leaves its beginning open is undecided.
     fn first_values(_operations: &[&Recorded]) -> Guesses {
         Guesses::default()
     }

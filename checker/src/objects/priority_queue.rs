@@ -27,7 +27,7 @@ pub(crate) enum Input {
 
 impl Model for PriorityQueue {
     type Input = Input;
-    /// What a dequeue took; null if the queue was empty, and for an enqueue.
+    /// The dequeued element; null if the queue was empty, and for an enqueue.
     type Output = Value;
     /// Descending, so that equal contents are equal states.
     type State = Vec<i64>;

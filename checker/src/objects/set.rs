@@ -54,7 +54,7 @@ impl Object for Set {
 }
 
 impl Follow for Set {
-    /// What happens to an element matters to operations about the same one.
+    /// An operation affects those on the same element.
     fn matters(input: &SetInput, other: &SetInput) -> bool {
         input.element() == other.element()
     }

@@ -1,4 +1,4 @@
-//! What a model may tell a stream, so that fewer configurations are kept.
+//! Model hints that let a stream keep fewer configurations.
 
 use std::borrow::Cow;
 
@@ -43,9 +43,8 @@ pub(crate) trait Follow: Decode {
         true
     }
 
-    /// What has to be done before an operation can happen that sees all parts of an object, if no
-    /// two of these inputs are about the same part: each of them once, in any order. `None` of all
-    /// other operations.
+    /// The inputs that must precede an operation that observes all parts of an object: each once,
+    /// in any order, provided that no two concern the same part. `None` for all other operations.
     fn needs(
         _state: &Self::State,
         _input: &Self::Input,
@@ -77,7 +76,7 @@ pub(crate) trait FastPath<M: Model>: Send {
     fn hand_over(&self) -> Handover<M>;
 }
 
-/// What an event makes of the history so far.
+/// The verdict on the history up to an event.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Judged {
     Legal,
@@ -85,7 +84,7 @@ pub(crate) enum Judged {
     NotCovered,
 }
 
-/// What the search needs to go on where a [`FastPath`] stopped.
+/// The state from which the search continues where a [`FastPath`] stopped.
 pub(crate) struct Handover<M: Model> {
     /// In the order of their calls, each with its number if it is still open.
     pub(crate) earlier: Vec<(Option<u64>, Earlier<M>)>,
@@ -104,7 +103,7 @@ pub(crate) struct Earlier<M: Model> {
     pub(crate) returned: Option<u64>,
 }
 
-/// What became of an operation, as far as it is known.
+/// The outcome of an operation, as far as it is known.
 pub(crate) enum Fate<O> {
     Open,
     Completed(O),

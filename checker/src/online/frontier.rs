@@ -23,7 +23,7 @@ use closure::Closure;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct TooMany;
 
-/// What one frontier may grow to.
+/// The limits of one frontier.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Bounds {
     pub(super) configurations: usize,
@@ -218,7 +218,7 @@ impl Frontier {
         }
     }
 
-    /// What every configuration has used is no longer optional, and need not be remembered.
+    /// Forgets the optional operations that every configuration has used.
     fn forget_used_up(&mut self) {
         for class in (0..self.classes.len()).rev() {
             let at = self.rows.width() - self.classes.len() + class;

@@ -29,7 +29,7 @@ pub(crate) struct WatchedKeys<B: Follow> {
     found: Option<(EventId, Violation)>,
 }
 
-/// What is noted of an object.
+/// The bookkeeping for one object.
 #[derive(Clone, Copy, Default)]
 struct KeyNote {
     /// It is among those of which something is held.

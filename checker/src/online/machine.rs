@@ -121,7 +121,7 @@ pub(super) trait Steps {
     fn ahead(&mut self, label: MachineLabel) -> MachineLabel;
     /// Whether it can matter to another operation that one happens before it.
     fn matters(&self, label: MachineLabel, other: MachineLabel) -> bool;
-    /// What has to happen before an operation, if that can be said.
+    /// The labels that must precede an operation, if they are known.
     fn needs(&mut self, state: MachineState, label: MachineLabel) -> Option<Arc<[MachineLabel]>>;
     /// Whether an operation has the input of one that is needed.
     fn asks(&self, label: MachineLabel, need: MachineLabel) -> bool;

@@ -42,7 +42,7 @@ pub(super) struct Reviewed<B: Decode> {
     followed: Box<dyn Following>,
     object: Reviewer<B>,
     limits: StreamLimits,
-    /// What each key was told, by its number; `None` if that was too much to remember.
+    /// The recorded operations of each key, by its number; `None` if they were too many to keep.
     stories: Vec<Option<Story<B>>>,
     /// Operations ended.
     ended: EventId,
@@ -50,13 +50,13 @@ pub(super) struct Reviewed<B: Decode> {
     found: Option<(EventId, Violation)>,
 }
 
-/// What judges a key whole.
+/// Judges the whole history of a key.
 struct Reviewer<B: Decode> {
     model: B,
     hints: &'static dyn Hints<B>,
 }
 
-/// What was told of one key.
+/// The recorded operations of one key.
 struct Story<B: Decode> {
     key: Option<Value>,
     told: Vec<LoggedOperation<B::Input, B::Output>>,
@@ -359,7 +359,7 @@ impl<B: Decode> Story<B> {
         }
     }
 
-    /// What had been told until then, in which what ended later is open.
+    /// The operations called up to `until`. Those that ended later are open.
     fn prefix(&self, until: Position) -> Vec<Op<B::Input, B::Output>> {
         let told = self.told.iter().take_while(|op| op.called <= until);
         let ops: Vec<Op<_, _>> = (0..)
@@ -387,7 +387,7 @@ impl<B: Decode> Story<B> {
 }
 
 impl<I, O> LoggedOperation<I, O> {
-    /// What had been answered until then.
+    /// The output, if the operation had completed by `until`.
     fn seen(&self, until: Position) -> Option<&O> {
         match &self.fate {
             Fate::Completed(output) if self.ended <= until => Some(output),

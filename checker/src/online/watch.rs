@@ -70,7 +70,7 @@ pub(crate) struct Watch<M: Follow> {
     late: bool,
 }
 
-/// What is known of an object.
+/// The verdict on an object so far.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum WatchState {
     /// Legal so far, as far as it has been looked at.

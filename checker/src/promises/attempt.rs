@@ -1,4 +1,4 @@
-//! What every decider of a promise is given, and what it answers.
+//! The input and result types of every decider of a promise.
 
 use std::cell::Cell;
 

@@ -45,7 +45,7 @@ pub(super) fn occasions(
     occasions
 }
 
-/// What all of these histories lack to test a promise about sessions.
+/// Why none of these histories tests a promise about sessions, if none does.
 pub(super) fn gap(
     attempt: &Attempt<'_>,
     promise: Promise,

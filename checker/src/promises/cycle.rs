@@ -65,7 +65,7 @@ pub(super) fn shortest(
     joints.map(edge).collect()
 }
 
-/// What completed operations need to have seen.
+/// The endings that completed operations must have observed.
 fn endings<'a>(
     all: &'a [Recorded],
     facts: &'a [OperationFacts],

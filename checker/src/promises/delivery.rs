@@ -90,7 +90,7 @@ impl fmt::Display for Undelivered {
     }
 }
 
-/// What happened to one value.
+/// The enqueues and deliveries of one value.
 #[derive(Clone, Default)]
 struct ValueFate {
     value: Value,

@@ -8,7 +8,7 @@ use crate::objects::for_object;
 use crate::objects::object::Object;
 use crate::spec::operations::Recorded;
 
-/// What is known of one operation.
+/// The needs of one operation, and the other operations on its key.
 #[derive(Clone, Default)]
 pub(super) struct OperationFacts {
     pub(super) needs: Vec<Rc<Need>>,
@@ -18,7 +18,7 @@ pub(super) struct OperationFacts {
     pub(super) neighbours: Rc<[u32]>,
     /// The updates among them.
     pub(super) updates: Rc<[u32]>,
-    /// What it adds to a counter, or to the length of a log.
+    /// The amount that it adds to a counter, or to the length of a log.
     pub(super) amount: i128,
     /// The sum that it found, if its key only grows.
     pub(super) height: Option<i128>,

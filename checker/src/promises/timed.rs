@@ -53,8 +53,8 @@ pub(super) fn backdated(
     Ok(retimed(moved, &spans))
 }
 
-/// What each client's own order demands of one key under bounded staleness: an update comes after
-/// all that its client completed, and a read after its client's updates of more than `lag` ago.
+/// The order that bounded staleness imposes on each client of one key: an update follows all that
+/// its client completed, and a read follows its client's updates of more than `lag` ago.
 pub(super) fn in_stale_sessions(
     attempt: &Attempt<'_>,
     all: &[Recorded],

@@ -25,7 +25,7 @@ const FEW: usize = 8;
 /// The most operations that sentences name.
 const TOLD_MAX: usize = 12;
 
-/// What a promise demands, in a sentence.
+/// The definition of a promise, in one sentence.
 pub fn meaning(promise: Promise) -> String {
     let demand = match promise {
         Promise::Sequential => {

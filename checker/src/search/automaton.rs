@@ -30,7 +30,7 @@ pub(crate) struct Automaton<'m> {
     looked: u64,
 }
 
-/// What a model says of an operation, whatever the state.
+/// The properties of an operation that hold in every state.
 #[derive(Clone, Copy, Debug)]
 struct Nature {
     pure: bool,
@@ -100,7 +100,7 @@ impl<'m> Problem<'m> {
     }
 }
 
-/// What an automaton asks of its model when it meets something new.
+/// The queries that an automaton makes to its model for a new state or label.
 trait Numbered {
     fn step(&mut self, state: StateId, label: Label) -> Option<StateId>;
     fn is_lost(&self, state: StateId, label: Label) -> bool;

@@ -47,7 +47,7 @@ pub(super) struct Breadth<'a, 'm> {
     turns: u64,
 }
 
-/// What a configuration has besides the operations that have happened.
+/// The part of a configuration other than its set of linearized operations.
 #[derive(Clone, Copy)]
 struct Head {
     state: StateId,

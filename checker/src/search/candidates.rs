@@ -1,4 +1,4 @@
-//! What a search tries next from a configuration, and in which order.
+//! Lists and orders the operations that a search tries next from a configuration.
 
 use super::Prunings;
 use super::automaton::{Automaton, Label, StateId};

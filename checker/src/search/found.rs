@@ -1,10 +1,10 @@
-//! What a search found, and what that cost.
+//! The result and the cost of a search.
 
 use std::ops::AddAssign;
 
 use crate::spec::verdict::Reason;
 
-/// What a search found.
+/// The result of a search.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Found {
     pub(crate) answer: SearchAnswer,

@@ -6,7 +6,7 @@ use crate::spec::verdict::Reason;
 /// How often memory is looked at, in turns.
 const TURNS_PER_LOOK: u64 = 64;
 
-/// What a search may spend.
+/// The resource limits of a search.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Limits<'a> {
     pub(crate) steps: u64,
@@ -15,7 +15,7 @@ pub(crate) struct Limits<'a> {
 }
 
 impl Limits<'_> {
-    /// What has run out after so many steps, if anything has. In most turns `bytes` is not asked.
+    /// The limit that is exhausted after `steps`, if any. Most turns do not call `bytes`.
     pub(crate) fn exhausted(
         &self,
         steps: u64,

@@ -18,7 +18,7 @@ const EMPTY: u32 = u32::MAX;
 struct Slots {
     slots: Vec<u32>,
     used: usize,
-    /// What the table was before it grew, until all has been copied.
+    /// The table from before the last growth, kept until all of it is copied.
     old: Vec<u32>,
     /// How many of the old slots have been copied.
     copied: usize,

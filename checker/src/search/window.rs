@@ -34,7 +34,7 @@ pub(crate) enum Alike {
     All,
 }
 
-/// What never changes while a partition is searched.
+/// The data that stays constant while a partition is searched.
 #[derive(Debug)]
 pub(crate) struct Window {
     pub(crate) label: Vec<Label>,

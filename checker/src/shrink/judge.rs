@@ -1,4 +1,4 @@
-//! What the shrinker asks about a history, be it typed or recorded.
+//! The shrinker's queries about a typed or recorded history.
 
 use testimony_history::{History, Operation, Position, Value};
 

@@ -1,4 +1,4 @@
-//! What the shrinker did, and why it stopped.
+//! A log of the shrinker's passes, and its reason for stopping.
 
 use std::fmt;
 
@@ -18,7 +18,7 @@ pub struct ShrinkLog {
 pub struct PassLog {
     /// A short name.
     pub name: &'static str,
-    /// What the pass does.
+    /// A description of the pass.
     pub does: &'static str,
     /// Candidates that it had checked.
     pub tried: u64,

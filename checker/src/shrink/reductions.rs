@@ -99,7 +99,7 @@ pub(crate) struct NoReductions;
 
 impl<I, O> Reductions<I, O> for NoReductions {}
 
-/// What probably suffices for a contradiction; operations by their place.
+/// The part of a history that probably suffices for a contradiction. Operations go by their place.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Lead {
     /// These operations; the object proves that it is sound to drop all others.
@@ -117,11 +117,11 @@ pub(crate) enum Lead {
 pub(crate) struct Relaxed<I, O> {
     pub(crate) input: I,
     pub(crate) outcome: Outcome<O>,
-    /// What was relaxed, for people.
+    /// A readable description of the relaxation.
     pub(crate) text: &'static str,
 }
 
-/// What is known after an operation, whatever was before.
+/// The state after an operation, regardless of the state before it.
 pub(crate) enum Anchor<I, O> {
     /// The state that objects start with.
     Start,
@@ -129,15 +129,15 @@ pub(crate) enum Anchor<I, O> {
     State(Relaxed<I, O>),
 }
 
-/// What the notes of a counterexample say of the operation that stands for all before it, where
-/// that is by what it saw. The counterexample has it as what would have led there.
+/// The note on an anchor whose observed state is taken as given. The counterexample shows the
+/// anchor as an update that leads to that state.
 pub const GIVEN: &str = "what it saw is taken as given, so that nothing before it matters";
 
 /// The note of an update that stands for all operations before it, since it overwrites them.
 pub const OVERWRITES: &str = "nothing before it matters";
 
-/// What the notes of a counterexample say of an operation that is told without some elements: its
-/// answer names the others only, and its offset counts without them.
+/// The note on an operation from which some elements are elided: its answer names only the others,
+/// and its offset counts without them.
 pub const ELIDED: &str = "elements that play no part are left out of its answer, or in it if the set started with them, \
     and offsets count without them";
 
@@ -157,7 +157,7 @@ pub(crate) struct Folded<I, O> {
     /// All of them; which are left is said by `keep`.
     pub(crate) operations: Vec<Operation<I, O>>,
     pub(crate) keep: Vec<bool>,
-    /// What is to be said of each that is another now.
+    /// The note for each operation that was changed.
     pub(crate) text: &'static str,
     /// Whether an order that explains what is left also gives one of all.
     pub(crate) exact: bool,

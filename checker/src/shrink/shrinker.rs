@@ -66,7 +66,7 @@ const SEARCHED_MOST: u64 = 8_000_000;
 /// when enough reads are dropped. Giving up before costs more, since so many are hard to judge
 /// again.
 const FOLDING: u64 = 20;
-/// What a judgement costs for each operation, beyond the steps of its search.
+/// The cost of a judgement per operation, beyond the steps of its search.
 const STEPS_PER_OPERATION: u64 = 10;
 
 /// More operations than this are cut and anchored first.
@@ -86,7 +86,7 @@ const RETRIED: usize = 1024;
 
 const LEFT_OPEN: &str = "whether and when it returned is left open";
 
-/// What shrinking leaves.
+/// The result of shrinking.
 pub(super) struct Shrunk<I, O> {
     pub(super) operations: Vec<Operation<I, O>>,
     pub(super) notes: Vec<Note>,
@@ -95,10 +95,10 @@ pub(super) struct Shrunk<I, O> {
     pub(super) anchor: Option<u64>,
 }
 
-/// What is forgotten of an operation that changes the object.
+/// The part of an update that the shrinker forgets.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Forget {
-    /// What it was told, if its meaning allows.
+    /// Its answer, if the operation's meaning allows that.
     Answer,
     /// Whether it happened.
     Outcome,
@@ -110,7 +110,7 @@ pub(super) struct Shrinker<'a, I, O> {
     reductions: &'a dyn Reductions<I, O>,
     budget: &'a Budget,
     spent: u64,
-    /// What all phases have spent, and may spend.
+    /// The steps that all phases have spent, and their limit.
     spent_in_all: u64,
     most: u64,
     /// Of these, what the searches took, and may take.
@@ -118,7 +118,7 @@ pub(super) struct Shrinker<'a, I, O> {
     searched_most: u64,
     steps_each: u64,
     steps_all: u64,
-    /// What is left; known to be illegal.
+    /// The remaining operations, which are known to be illegal.
     current: Vec<Operation<I, O>>,
     notes: Vec<Note>,
     anchor: Option<u64>,
@@ -163,7 +163,7 @@ impl<'a, I: Clone + Eq, O: Clone + Eq> Shrinker<'a, I, O> {
         }
     }
 
-    /// What is left in the end, and what was relaxed.
+    /// Returns the remaining operations and the notes on their relaxations.
     pub(super) fn shrink(&mut self) -> Shrunk<I, O> {
         let lead = self.reductions.lead(&self.current);
         if let Some(Lead::Only(places)) = &lead {
@@ -232,8 +232,9 @@ impl<'a, I: Clone + Eq, O: Clone + Eq> Shrinker<'a, I, O> {
         }
         self.afresh().relax();
         let from_start = self.shrunk();
-        // What begins at the beginning is easier to follow than a start in the middle, unless long,
-        // or about one element: of that two answers are enough, whatever it was before.
+        // A counterexample from the initial state is easier to follow than one from an anchor,
+        // unless it is long or concerns one element. For one element, two answers suffice whatever
+        // its earlier state.
         let is_brief = from_start.operations.len() <= SMALL && from_start.anchor.is_none();
         if is_brief
             && self
@@ -256,7 +257,7 @@ impl<'a, I: Clone + Eq, O: Clone + Eq> Shrinker<'a, I, O> {
         self.anchor = earlier.anchor;
     }
 
-    /// What it takes to find all that is left illegal, without a limit; `None` if it was stopped.
+    /// The cost of finding the remaining operations illegal, without limits; `None` if stopped.
     fn judged_again(&mut self) -> Option<u64> {
         self.pass = Pass::MEASURE;
         self.without_limits();
@@ -292,7 +293,7 @@ impl<'a, I: Clone + Eq, O: Clone + Eq> Shrinker<'a, I, O> {
             self.current = fewer;
             self.count_removed(Pass::UNNOTICED, before.len());
             self.notes.extend(notes);
-            // What is certain can be folded, what is open often cannot.
+            // Completed operations can be folded, but open ones often cannot.
             if self.reductions.folds() {
                 self.relax_groups(Forget::Answer);
                 self.fold();
@@ -345,7 +346,7 @@ impl<'a, I: Clone + Eq, O: Clone + Eq> Shrinker<'a, I, O> {
             return false;
         }
         let left = match self.steps_each {
-            // What has to be known is found out.
+            // A judgement that is indispensable runs without a limit.
             u64::MAX => u64::MAX,
             _ => self.searched_most - self.searched,
         };
@@ -407,7 +408,7 @@ impl<'a, I: Clone + Eq, O: Clone + Eq> Shrinker<'a, I, O> {
         let Some(end) = illegal.checked_sub(1).map(|last| ends[last]) else {
             return;
         };
-        // What was called after the last return, and never returned, goes too.
+        // This also drops operations that were called after the last return and never returned.
         let prefix = self.prefix(end);
         if prefix.len() < self.current.len() || illegal < ends.len() {
             self.accept(prefix);

@@ -17,12 +17,12 @@ use super::witness::{Meaning, WitnessError, replay_witness};
 pub(crate) trait Decode: Model + Clone + Send + 'static {
     /// The object that starts as `initial`; an error says why there is none.
     fn starting_as(initial: Option<&Value>) -> Result<Self, String>;
-    /// What a call asks for.
+    /// Decodes a call into the model's input.
     fn decode_call(process: u64, call: &Call) -> Result<Self::Input, String>;
-    /// What the answer to a call says.
+    /// Decodes the answer to a call into the model's output.
     fn decode_answer(call: &Call, answer: &Answer) -> Result<Self::Output, String>;
-    /// What an operation in columns asked for and was answered, where its row says that plainly;
-    /// every other is put together as a call first.
+    /// Decodes input and output directly from a row, where the row is plain enough. Any other row
+    /// is first rebuilt as a call.
     fn decode_plain(_values: &Values, _row: &Row) -> Option<(Self::Input, Option<Self::Output>)> {
         None
     }
@@ -65,7 +65,7 @@ fn decode_operation<B: Decode>(
     })
 }
 
-/// What one operation asks for, and what it was answered if it completed; the error names it.
+/// Decodes an operation's input, and its output if it completed. The error names the operation.
 pub(crate) fn decode_one<B: Decode>(
     operation: &Operation<Call, Answer>,
 ) -> Result<(B::Input, Option<B::Output>), String> {

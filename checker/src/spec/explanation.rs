@@ -8,7 +8,7 @@ pub const NAMED: usize = 3;
 pub struct Explanation {
     /// The contradiction in one sentence.
     pub headline: String,
-    /// What happened, step by step.
+    /// The account of the violation, step by step.
     pub sentences: Vec<String>,
     /// The `index` of the invocation of each operation that takes part in the contradiction.
     pub marked: Vec<u64>,

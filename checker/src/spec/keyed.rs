@@ -13,7 +13,7 @@ pub struct Keyed<M>(pub M);
 pub struct KeyedInput<I> {
     /// Which object; a history of one object has no keys.
     pub key: Option<Value>,
-    /// What is asked of it.
+    /// The call to the object at that key.
     pub input: I,
 }
 

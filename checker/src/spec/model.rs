@@ -1,4 +1,4 @@
-//! What an object means: its sequential behaviour, one operation at a time.
+//! The sequential behaviour of an object, one operation at a time.
 
 use std::fmt::Debug;
 use std::hash::Hash;
@@ -14,12 +14,12 @@ use testimony_history::Value;
 /// same successor (or one from which at least as much is possible). [`breach`] looks for a
 /// violation of it among given samples; put it into a property test of your model.
 pub trait Model: Sync {
-    /// What a process asks for.
+    /// The call that a process makes.
     type Input: Clone + Eq + Hash + Debug + Send + Sync;
-    /// What it is answered.
+    /// The answer to a call.
     type Output: Clone + Eq + Hash + Debug + Send + Sync;
-    /// What the object is between two operations. Equality must be exact: two states that are equal
-    /// must behave the same for ever. Cloning should be cheap.
+    /// The state of the object between two operations. Equality must be exact: two states that are
+    /// equal must behave the same for ever. Cloning should be cheap.
     type State: Clone + Eq + Hash + Debug + Send + Sync;
 
     /// The object before the first operation.

@@ -22,9 +22,9 @@ pub(crate) fn precedes<I, O>(operations: &[Operation<I, O>], first: usize, then:
         || earlier.find(|&at| at <= first) == Some(first)
 }
 
-/// What was known at a time: later calls left out, later returns unknown. Not of operations that
-/// are known to have changed nothing: a comparison that did not match must not seem to have
-/// written.
+/// The history as of `until`: later calls are left out, and later returns become unknown.
+/// Operations known to have changed nothing do not become unknown: a comparison that did not match
+/// must not seem to have written.
 pub(crate) fn prefix<I: Clone, O: Clone>(
     operations: &[Operation<I, O>],
     until: Position,

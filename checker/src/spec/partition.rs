@@ -14,7 +14,6 @@ use crate::sorting::Sorting;
 pub(crate) struct Op<I, O> {
     /// Its number in the whole history.
     pub(crate) source: u32,
-    /// What was asked.
     pub(crate) input: I,
     /// The answer, if one was recorded.
     pub(crate) seen: Option<O>,
@@ -42,7 +41,7 @@ pub(crate) struct Stall {
     pub(crate) steps: u64,
 }
 
-/// What is asked of the object with a key, and what was answered.
+/// A call to the object at one key, and its answer.
 pub(crate) struct Asked<J, P> {
     pub(crate) input: J,
     pub(crate) seen: Option<P>,
@@ -163,7 +162,7 @@ fn predecessor<I, O>(
     }
 }
 
-/// What is wrong with a history that cannot be judged, if anything is.
+/// Why a history cannot be judged, if it is malformed.
 pub(crate) fn malformed<I, O>(history: &History<I, O>) -> Option<String> {
     let operations = history.operations();
     let problems = operations.iter().enumerate();
@@ -191,7 +190,7 @@ pub(crate) fn malformed<I, O>(history: &History<I, O>) -> Option<String> {
     too_many(operations.len()).or_else(|| problems.next())
 }
 
-/// What is wrong with so many operations, if anything is.
+/// An error message if the number of operations is over the limit.
 pub(crate) fn too_many(operations: usize) -> Option<String> {
     let many = operations >= MOST_OPERATIONS;
     many.then(|| format!("more than {MOST_OPERATIONS} operations"))

@@ -1,4 +1,4 @@
-//! What a check answers: a verdict with its evidence, never a bool.
+//! The result of a check: a verdict with its evidence, never a bool.
 
 use std::fmt;
 
@@ -63,7 +63,7 @@ impl<I, O> Verdict<I, O> {
     }
 }
 
-/// What is known of a property, without the evidence.
+/// The verdict on a property, without the evidence.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Standing {
     /// The history has it.
@@ -152,7 +152,7 @@ pub struct PartitionWitness {
 /// Why a check gave up, and where.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Exhausted {
-    /// What ran out.
+    /// Why the check gave up.
     pub reason: Reason,
     /// The partition; the smallest key of those undecided.
     pub key: Option<Value>,
@@ -162,12 +162,12 @@ pub struct Exhausted {
     pub furthest: Option<u64>,
     /// Steps spent on that partition.
     pub steps: u64,
-    /// What made it hard, if the search got stuck somewhere.
+    /// The cause of the difficulty, if the search got stuck somewhere.
     pub difficulty: Option<Difficulty>,
 }
 
-/// What made a partition hard where the search got stuck: every set of open operations may have
-/// happened, in many orders.
+/// The operations that were open where the search got stuck: any subset of them may have taken
+/// effect, in many orders.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Difficulty {
     /// The `index` of the invocations of the operations that were open at the furthest return, and
@@ -179,7 +179,7 @@ pub struct Difficulty {
     pub states: u64,
 }
 
-/// What ran out. Later releases may add variants.
+/// Why a check gave up. Later releases may add variants.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Reason {
     /// The step budget.
@@ -212,9 +212,9 @@ pub struct Counterexample<I = Call, O = Answer> {
     pub key: Option<Value>,
     /// The operations that contradict each other, with their original places in the file.
     pub operations: History<I, O>,
-    /// What was relaxed, operation by operation.
+    /// The relaxations, operation by operation.
     pub notes: Vec<Note>,
-    /// What judged it again.
+    /// The method that confirmed the counterexample.
     pub confirmed_by: ConfirmedBy,
     /// The contradiction in words.
     pub explanation: Explanation,
@@ -227,12 +227,12 @@ pub struct Counterexample<I = Call, O = Answer> {
 pub struct Note {
     /// The `index` of its invocation.
     pub operation: u64,
-    /// What was relaxed, such as "its return does not matter".
+    /// The relaxation, such as "its return does not matter".
     pub text: String,
 }
 
-/// What judged a counterexample again, apart from the algorithm that found it; or that one, without
-/// its prunings. Later releases may add variants.
+/// The method that confirmed a counterexample: an independent algorithm, or the original one
+/// without its prunings. Later releases may add variants.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum ConfirmedBy {
     /// Brute force over every order.

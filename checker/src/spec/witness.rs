@@ -58,9 +58,9 @@ pub fn verify_witness<M: Model>(
     replay_witness(&AsGiven(model), history, witness)
 }
 
-/// What the operations of a history mean, to the verifier.
+/// The semantics by which the verifier replays the operations of a history.
 pub(crate) trait Meaning<I, O> {
-    /// What the object is between two operations.
+    /// The state of the object between two operations.
     type State;
     /// The object before the first operation.
     fn init(&self) -> Self::State;

@@ -1,11 +1,11 @@
-//! What is asked of a history of transactions, and what is found.
+//! The question put to a history of transactions, and the resulting assessment.
 
 use testimony_history::{FirstValues, Header, Level, Precedence, Value};
 
 use crate::spec::explanation::Why;
 use crate::spec::verdict::{Counterexample, Standing};
 
-/// What a history is judged by.
+/// The levels and invariants that a history is judged by.
 #[derive(Clone, Debug)]
 pub struct Question {
     pub(super) levels: Vec<Level>,
@@ -69,7 +69,8 @@ pub struct Assessment {
     pub strongest: Vec<Level>,
     /// The weakest levels that are broken.
     pub broken_at: Vec<Level>,
-    /// What breaks them. If the verdict is illegal, its counterexample is the first.
+    /// The contradictions that break those levels. If the verdict is illegal, its counterexample is
+    /// the first.
     pub contradictions: Vec<Contradiction>,
     /// The anomalies that were met, by Elle's names; the history may have others too.
     pub anomalies: Vec<String>,
@@ -91,7 +92,7 @@ pub struct Contradiction {
     pub dependencies: Vec<Dependency>,
     /// The erased history, and its words. They call its transactions T1, T2, ... in their order.
     pub evidence: Counterexample,
-    /// What the keys of the erased history start as, unless null stands for that.
+    /// The initial values of the erased history's keys, where null does not stand for them.
     pub first_values: FirstValues,
     /// Whether it may keep its level if keys are deleted as in SQL.
     pub(super) rests_on_deletes: bool,

@@ -45,7 +45,7 @@ impl<'a> LevelDecider<'a> {
         }
     }
 
-    /// What the answers show to a rule.
+    /// The versions that the answers reveal under a rule.
     pub(super) fn versions(&self, rule: Rule) -> &Versions<'a> {
         let allows_phantoms = rule == Rule::RepeatableRead && self.history.has_predicates();
         let recover = || Versions::of(self.history, allows_phantoms);

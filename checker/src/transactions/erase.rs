@@ -6,7 +6,7 @@
 use rustc_hash::{FxHashMap, FxHashSet};
 use testimony_history::{FirstValues, Micro, Transaction, Value, Verb};
 
-/// What must be known of the whole history.
+/// The facts about the whole history that erasing needs.
 #[derive(Default)]
 pub(super) struct Eraser {
     /// Registers, whose value stays whole even if it is a list.

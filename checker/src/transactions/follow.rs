@@ -54,7 +54,7 @@ pub struct Follower {
     violation: Option<Violation>,
 }
 
-/// What the window shows.
+/// The verdict on the window.
 enum WindowFinding {
     Holds(Box<Transactions>, Vec<u32>),
     Violation,

@@ -19,7 +19,7 @@ fn glance(history: &Transactions) -> u64 {
         + GLANCE.2 * history.absences().len() as u64
 }
 
-/// What is known of each level.
+/// The results so far for each level.
 pub(super) struct Ladder<'a> {
     pub(super) decider: LevelDecider<'a>,
     pub(super) question: &'a Question,

@@ -154,7 +154,7 @@ struct Oracle<'a> {
     tries: u32,
 }
 
-/// What a read shows of the commits before it.
+/// The earlier commits that a read saw and missed.
 struct View {
     saw: Subset,
     missed: Subset,
@@ -290,7 +290,7 @@ impl Oracle<'_> {
             let is_first = self.earlier(&|it| self.appends_before(next, it)) == 0;
             return Some(Vec::from_iter(is_first.then_some(0)));
         }
-        // What earlier statements saw, what all reads saw, and what they missed.
+        // Each choice holds the commits seen by earlier statements, seen by all reads, and missed.
         let (mut choices, mut statement) = (vec![(0, 0, 0)], None);
         for (at, read) in micros.iter().enumerate().filter(|it| it.1.verb.reads()) {
             let is_new = statement.replace(self.statements[next][at]) != statement;

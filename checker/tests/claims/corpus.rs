@@ -49,7 +49,7 @@ fn judge(file: &Path, model: Option<Model>, initial: Option<Value>) -> Judged {
     }
 }
 
-/// What the verdict is, after its evidence has been checked once more.
+/// The name of the verdict, after its evidence has been checked again.
 fn word(judged: &Judged, file: &Path) -> &'static str {
     let Judged {
         model,

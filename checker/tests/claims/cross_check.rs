@@ -185,7 +185,7 @@ fn holds(
     }
 }
 
-/// What was judged, and by what.
+/// Counts the judged histories by verdict and by algorithm.
 #[derive(Default)]
 struct Tally {
     linearizable: u64,

@@ -16,7 +16,7 @@ fn all() -> Range<u64> {
     history_seeds(100, 1)
 }
 
-/// What an open operation has done.
+/// The progress of an open operation.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Doing {
     Enqueue { value: i64, done: bool },

@@ -1,4 +1,4 @@
-//! What is said of illegal histories, against brute force: loops find the stale answers,
+//! Compares the examination of illegal histories with brute force: loops find the stale answers,
 //! and the oracle judges histories whose reads were called earlier or whose times are forgotten.
 //!
 //! `TESTIMONY_CROSS_CHECK=N` sets how many histories; the default takes seconds.

@@ -28,8 +28,8 @@ struct Open {
     told: Option<Value>,
 }
 
-/// What a key has, and what is open by process. Whose outcome is unknown stays open under a number
-/// of its own.
+/// A key's value, and the open operations by process. An operation of unknown outcome stays open
+/// under a number of its own.
 type State = (Value, BTreeMap<u64, Open>);
 
 /// Lets an operation take effect, if it can.

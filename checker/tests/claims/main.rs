@@ -1,5 +1,5 @@
-//! What the checker claims, on histories of all sizes. Files are tests; folders make histories for
-//! them, or judge these by simpler means.
+//! Tests of the checker's claims, on histories of all sizes. Files are tests; folders make
+//! histories for them, or judge these by simpler means.
 
 mod brute;
 mod columns;

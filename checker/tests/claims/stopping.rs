@@ -136,7 +136,7 @@ fn shrinking_ends_soon_after_the_stop_flag_is_raised() {
     for tenth in 1..10 {
         let raise_at = all * tenth / 10;
         let (steps, copies) = checked(raise_at);
-        // What is left is said, judged once more and explained; nothing else is tried.
+        // The remainder is reported, judged once more and explained; nothing else is tried.
         assert!(
             copies <= u64::from(OPERATIONS) * 4,
             "raised at {raise_at}: {copies} copies"

@@ -35,7 +35,7 @@ enum StreamEvent {
     End(usize),
 }
 
-/// What a stream is told of a history, in the order of positions.
+/// The calls and ends of a history as a stream receives them, in the order of positions.
 fn stream_events(history: &RecordedHistory) -> Vec<StreamEvent> {
     let mut events: Vec<(Position, StreamEvent)> = Vec::new();
     for (number, op) in history.operations().iter().enumerate() {
@@ -144,7 +144,7 @@ impl<'a> Telling<'a> {
     }
 }
 
-/// What was known of a history at a position.
+/// The history as it was known at a position.
 fn prefix(history: &RecordedHistory, end: Position) -> RecordedHistory {
     let all = history.operations();
     let is_known = |op: &Operation<Call, Answer>| op.returned.is_some_and(|at| at <= end);

@@ -1,8 +1,7 @@
 //! How long ago what an answer lacks had been there.
 //!
-//! What is there stays there. So an answer is stale if it was asked for after an element that it
-//! lacks was surely there; and an answer that says how long a log is, if the log surely was longer
-//! than that by then.
+//! Elements are never removed. So an answer is stale if it lacks an element that was certainly
+//! present before the call, or reports a length that the log had certainly exceeded by then.
 
 use rustc_hash::FxHashMap;
 
@@ -21,7 +20,7 @@ struct Arrivals<'a> {
     met: Vec<u32>,
 }
 
-/// What an answer lacks.
+/// The elements missing from an answer.
 struct Lack {
     since: Moment,
     by: u32,
@@ -97,7 +96,7 @@ impl<'a> Arrivals<'a> {
         }
     }
 
-    /// What an answer with a number lacks that was asked for at a moment.
+    /// The elements missing from answer `number`, whose call was at `asked`.
     fn lacking(&mut self, shown: &Shown, number: u32, asked: Moment) -> Option<Lack> {
         let effect = |entry: u32| self.key.entries[entry as usize].effect;
         let lack = |entry: u32, elements: u64| Lack {

@@ -10,8 +10,8 @@ use crate::objects::tests::arbitrary::{KINDS, history};
 
 const SEEDS: u32 = 300;
 
-/// What objects of a kind may start as, as far as these histories can tell it apart. What grows may
-/// have begun with what was put there once more, and is not tried from there.
+/// The initial values that these histories can distinguish. A growing object may have started with
+/// an element that is later added again; such values are not tried.
 fn beginnings(kind: Kind) -> Vec<Value> {
     let texts = ["a", "b", "ab", "ba", "aab", "bab", "aba", "bba", "", "z"];
     match kind {

@@ -135,7 +135,7 @@ impl<'a> Rest<'a> {
         }
     }
 
-    /// What is wrong with the history, if it is one that cannot be judged.
+    /// Why the history cannot be judged, if it is malformed.
     fn malformed(&self) -> Option<String> {
         let rows = self.numbers.iter();
         let mut rows = rows.map(|&number| &self.history.rows()[number as usize]);

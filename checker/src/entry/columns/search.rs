@@ -13,7 +13,7 @@ use crate::spec::budget::Budget;
 use crate::spec::partition::{narrow, too_many};
 use crate::spec::verdict::Reason;
 
-/// What the search made of one key.
+/// The search result for one key.
 pub(super) struct Searched {
     pub(super) key: u32,
     /// An order is by number in the history and has been replayed; `furthest` is a place in

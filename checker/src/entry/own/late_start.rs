@@ -26,7 +26,7 @@ const MOST_STEPS: u64 = 20_000_000;
 /// A state, and a bit for each open operation that has happened.
 type Candidate = (u32, u128);
 
-/// What is possible after a return.
+/// A summary of the possible configurations after a return.
 struct Cut {
     /// The operations that have been called, and those of them that are open.
     called: usize,

@@ -9,7 +9,7 @@ use crate::search::table::Interner;
 use crate::spec::values::owned_bytes;
 use crate::spec::verdict::Reason;
 
-/// What a table takes for an entry, besides its values.
+/// The size of a table entry, excluding its values.
 const ENTRY_BYTES: usize = 192;
 
 /// A possible answer (null is none), and the state after it.

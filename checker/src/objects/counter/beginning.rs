@@ -1,4 +1,4 @@
-//! What a counter may have held before its first recorded operation.
+//! Guesses the value of a counter before its first recorded operation.
 
 use testimony_history::{Function, Value};
 

@@ -105,7 +105,7 @@ impl CounterKey {
         answers
     }
 
-    /// What was found, if it can be asked about.
+    /// The value that an operation observed, if it can be examined.
     fn asked(&self, act: &CounterAct) -> Option<i128> {
         act.found.filter(|_| !act.wrong && !self.wavers)
     }

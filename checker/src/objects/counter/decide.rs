@@ -1,4 +1,4 @@
-//! What is known of counters: how to judge those that only grow, or only shrink, without a search.
+//! Judges counters that only grow, or only shrink, without a search.
 //!
 //! An add that tells its result tells where it stands. Those that do not must all add the same: to
 //! find which of several sums makes a number is NP-hard (Gibbons and Korach 1997). Counters that go
@@ -60,9 +60,9 @@ impl Hints<Counter> for CounterHints {
         Some((found, Algorithm::CounterLevels))
     }
 
-    /// What is old has been added. Of what was open, silent adds that came before may as well come
-    /// first in the stretch: no operation was told what they made. An add that told its sum may
-    /// have come before, or may not.
+    /// The old adds have taken effect. An open silent add that preceded the stretch may as well
+    /// come first in it, since no operation observed its sum. An open add that returned its sum may
+    /// or may not precede the stretch.
     fn possible_states(
         &self,
         model: &Counter,
@@ -184,8 +184,8 @@ fn direction(ops: &[CounterOp]) -> Option<Height> {
     }
 }
 
-/// What each silent add adds: all completed ones the same. If there are only unknown ones, and they
-/// differ, or there are none, 0: then none of them is used.
+/// The amount of a silent add, which must be the same for all completed ones. If there are only
+/// unknown ones, and they differ, or there are none, 0: then none of them is used.
 fn stride(ops: &[CounterOp]) -> Option<i128> {
     let amounts = |returned: bool| {
         ops.iter()

@@ -1,4 +1,4 @@
-//! What all that is added to a counter has in common: a divisor.
+//! The common divisor of all amounts added to a counter.
 //!
 //! A counter to which only tens are added is never at 5 more than it began with, whatever happened
 //! in which order, and whether or not it did. To find that by trying which of fifty unknown

@@ -134,7 +134,7 @@ impl<'a> CounterScene<'a> {
         Some(bounds)
     }
 
-    /// What the counter was told to be by the operation that stands for all before it.
+    /// The counter's value according to the anchor.
     fn anchored(&self) -> i128 {
         let anchor = self.scene.words.anchor().map(|anchor| &anchor.call);
         let mut adds = self.adds.iter();
@@ -170,7 +170,7 @@ impl<'a> CounterScene<'a> {
     }
 }
 
-/// What the additions came to that one operation stands for.
+/// Describes the sum of the adds that were merged into one operation.
 pub(super) fn merged(words: &Words<'_>, op: usize) -> Option<String> {
     let call = &words.relaxed(op).input;
     let is_merged = *call != words.recorded(op).input && !words.is_anchor(op);

@@ -122,7 +122,7 @@ impl LeapCounter {
         }));
     }
 
-    /// What unknown ones may have made of 0 that were called by a moment, and how many they are.
+    /// The bounds on the sum of the unknown adds called by position `by`, and their number.
     fn unknown(&self, by: Position) -> (LeapBounds, usize) {
         let called = self.unknown.partition_point(|it| it.0 <= by);
         let last = called.checked_sub(1).map(|last| self.unknown[last].1);

@@ -12,7 +12,7 @@ pub struct Counter {
     initial: i128,
 }
 
-/// What is asked of a [`Counter`].
+/// A call to a [`Counter`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum CounterInput {
     /// Its value?
@@ -21,7 +21,7 @@ pub enum CounterInput {
     Add(i128),
 }
 
-/// What a [`Counter`] answers.
+/// An answer from a [`Counter`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum CounterOutput {
     /// Done; to an add that tells nothing.

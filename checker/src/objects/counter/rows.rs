@@ -12,7 +12,7 @@ use crate::search::lazy::arithmetic::{Arithmetic, Formula, States};
 /// From so far from zero, 2^30 amounts of 32 bits cannot leave 64 bits.
 const FURTHEST_START: u64 = 1 << 62;
 
-/// What an operation adds, and whether it tells the value after that.
+/// The amount that an operation adds, and whether it returns the resulting value.
 struct Addition {
     amount: i32,
     tells: bool,

@@ -1,4 +1,4 @@
-//! What a log may have held before its first recorded operation.
+//! Guesses the contents of a log before its first recorded operation.
 
 use std::collections::HashSet;
 

@@ -22,7 +22,7 @@ enum Appender {
     Several,
 }
 
-/// What there is to look up.
+/// Lookup tables over the appends to one log.
 struct LogIndex<'a> {
     initial: &'a [Value],
     makers: FxHashMap<&'a Value, Appender>,
@@ -100,7 +100,7 @@ impl<'a> LogIndex<'a> {
         }
     }
 
-    /// What a completed operation saw.
+    /// The observation of a completed operation.
     fn sight(
         &mut self,
         operation: &KeyedLogOp,

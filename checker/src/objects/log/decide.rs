@@ -1,5 +1,5 @@
-//! What is known of logs: elements that were read were appended, and how to judge a log without a
-//! search if it is known which append made which element.
+//! Hints for logs: an element that was read must have been appended, and no search is needed if
+//! each element's append is known.
 
 mod abstraction;
 mod contents;

@@ -41,7 +41,7 @@ struct LogScene<'a> {
     appends: Vec<usize>,
     /// All that happened.
     certain: Vec<usize>,
-    /// What stands where, and which operation says so.
+    /// The element at each offset, and the operation that reports it.
     facts: Vec<OffsetFact<'a>>,
     /// The appends of all processes, including those that are not shown.
     all: Appends<'a>,
@@ -300,7 +300,7 @@ fn told_offset(scene: &Scene<'_>, op: usize) -> Option<u64> {
     scene.result(op)?.to_u64().filter(|_| append)
 }
 
-/// What an operation says of which offset.
+/// The offsets and elements that an operation reports.
 fn facts<'a>(scene: &'a Scene<'_>, op: usize) -> Vec<OffsetFact<'a>> {
     if let Some(elements) = elements(scene, op) {
         let facts = (0..).zip(elements);

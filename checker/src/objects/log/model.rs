@@ -20,7 +20,7 @@ pub struct Log {
     abstraction: Option<Arc<LogAbstraction>>,
 }
 
-/// What is asked of a [`Log`].
+/// A call to a [`Log`].
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub enum LogInput {
     /// This element at the end.
@@ -31,7 +31,7 @@ pub enum LogInput {
     ReadAt(u64),
 }
 
-/// What a [`Log`] answers.
+/// An answer from a [`Log`].
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub enum LogOutput {
     /// Done; to an append that tells nothing.
@@ -104,7 +104,7 @@ impl Log {
 }
 
 impl LogAbstraction {
-    /// What stands for a log.
+    /// The abstract state that represents a log.
     fn blur(&self, log: &LogState) -> LogState {
         let length = usize::try_from(log.length()).unwrap_or(usize::MAX);
         match self.kept.get(log) {
@@ -286,7 +286,7 @@ impl Model for Log {
         matches!(input, LogInput::Append(_))
     }
 
-    /// What is there stays where it is.
+    /// An element never leaves its offset.
     fn is_lost(&self, state: &LogState, input: &LogInput, seen: Option<&LogOutput>) -> bool {
         match (input, seen) {
             (LogInput::Read, Some(LogOutput::Elements(elements))) => !state.begins(elements),

@@ -58,8 +58,8 @@ impl MutexAnomaly {
         }
     }
 
-    /// What a counterexample keeps. To drop other holds is sound once all refusals are dropped:
-    /// the mutex is free before and after each hold, and fewer tokens still rise.
+    /// The operations that a counterexample keeps. To drop other holds is sound once all refusals
+    /// are dropped: the mutex is free before and after each hold, and fewer tokens still rise.
     pub(super) fn lead(self) -> Option<Lead> {
         match self {
             MutexAnomaly::HeldTwice(first, then) | MutexAnomaly::StaleToken(first, then) => {

@@ -1,4 +1,4 @@
-//! What is known of mutexes: how to judge one without a search.
+//! Judges a mutex without a search.
 //!
 //! Only the holder releases, so a grant and the same process's next release are one *hold*. It
 //! lasts at least from the return of the grant to the call of the release, and two holds never last

@@ -11,7 +11,7 @@ use crate::spec::values::unknown_word;
 #[derive(Clone, Debug, Default)]
 pub struct Mutex;
 
-/// What is asked of a [`Mutex`]. It matters which process asks.
+/// A call to a [`Mutex`]. It matters which process asks.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum MutexInput {
     /// The process wants to hold it.
@@ -26,7 +26,7 @@ pub enum MutexInput {
     },
 }
 
-/// What a [`Mutex`] answers.
+/// An answer from a [`Mutex`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum MutexOutput {
     /// It was free and is the caller's, perhaps with a fencing token.

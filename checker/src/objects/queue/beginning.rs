@@ -1,4 +1,4 @@
-//! What a queue may have held before its first recorded operation.
+//! Guesses the contents of a queue before its first recorded operation.
 
 use testimony_history::{Function, Value};
 

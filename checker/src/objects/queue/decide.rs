@@ -1,4 +1,4 @@
-//! What is known of queues: how to judge one whose values are enqueued once each, without a search.
+//! Judges a queue without a search if each value is enqueued once.
 //!
 //! Each value has an interval for its enqueue and one for its dequeue. A value is in the queue for
 //! certain between the end of the one and the beginning of the other. There is no order exactly if

@@ -19,7 +19,7 @@ pub struct Queue {
     initial: Vec<Value>,
 }
 
-/// What is asked of a [`Queue`].
+/// A call to a [`Queue`].
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub enum QueueInput {
     /// This value at the end.
@@ -28,7 +28,7 @@ pub enum QueueInput {
     Dequeue,
 }
 
-/// What a [`Queue`] answers.
+/// An answer from a [`Queue`].
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub enum QueueOutput {
     /// Done; to an enqueue.

@@ -14,7 +14,7 @@ use crate::online::{
 };
 use loose::LooseQueue;
 
-/// What a queue proper may spend: a part of what a loose one may.
+/// An exact queue gets the limits of a loose one, divided by this.
 const PART: usize = 4;
 
 /// All queues of a stream.

@@ -1,4 +1,4 @@
-//! What a register may have held before its first recorded operation.
+//! Guesses the value of a register before its first recorded operation.
 
 use std::collections::VecDeque;
 
@@ -48,7 +48,7 @@ pub(super) fn guesses(operations: &[&Recorded]) -> Guesses {
     }
 }
 
-/// What some of these numbers may add up to; more than [`MOST`] if it may be too much.
+/// The subset sums of these numbers. A list longer than [`MOST`] means that there are too many.
 fn sums(numbers: impl Iterator<Item = i64>) -> Vec<i64> {
     let mut sums = vec![0];
     for number in numbers {
@@ -64,7 +64,7 @@ fn sums(numbers: impl Iterator<Item = i64>) -> Vec<i64> {
     sums
 }
 
-/// What an operation says was there when it took effect.
+/// The value that an operation found when it took effect.
 fn told_of_cell(op: &Recorded) -> Option<Value> {
     let answer = answer(op)?;
     match (&op.input.f, &op.input.value) {
@@ -92,7 +92,7 @@ fn appended(op: &Recorded) -> Option<&str> {
     }
 }
 
-/// What a text was before some of the appended ones were put behind it.
+/// The texts that remain when some of the appended suffixes are stripped.
 fn before_appends(told: Vec<Value>, appended: &[&str]) -> Vec<Value> {
     let mut open: VecDeque<Value> = told.into();
     let mut all = Vec::new();

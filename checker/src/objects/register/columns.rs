@@ -162,7 +162,7 @@ impl Times for Columns<'_> {
     }
 }
 
-/// What an operation saw and made; `None` if that does not say it all.
+/// The values that an operation read and wrote; `None` if they do not describe it fully.
 fn role(row: &compact::Row) -> Option<(ValueId, ValueId)> {
     let (argument, answer) = (row.argument, row.answer);
     match (row.action, row.fate) {

@@ -1,5 +1,5 @@
-//! What is known of cells: which operations can have written what was seen, and which values no
-//! operation tells apart.
+//! Hints for cells: which operations can have written an observed value, and which values no
+//! operation distinguishes.
 //!
 //! Four simplifications, each with its proof beside it; all hold for whatever mix of operations a
 //! partition has. Values that many operations write are left to the search.
@@ -175,7 +175,7 @@ fn blur(op: &mut CellOp, abstraction: &RegisterAbstraction) {
         }
         CellInput::Cas(_, new) => *new = abstraction.blur(new.clone()),
         CellInput::Append(text) if abstraction.spoils(text) => {
-            // What it makes is some text, whatever it is.
+            // The result is abstracted to `some_text`, whichever text is appended.
             if let Value::Str(some_text) = &abstraction.some_text {
                 *text = some_text.clone();
             }

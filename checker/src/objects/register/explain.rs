@@ -56,7 +56,7 @@ pub(super) fn explain(scene: &Scene<'_>) -> Option<Explanation> {
     }
     let told = with_sums(operations, words)?;
     let operations = &*told;
-    // What an operation that stands for all before it left is as good as a start.
+    // The value that the anchor left serves as the initial value.
     let is_replaced = words.anchor().is_some_and(|anchor| words.shows(anchor));
     let groups = match groups((!is_replaced).then_some(initial), operations) {
         Ok(groups) => groups,
@@ -450,7 +450,7 @@ mod tests {
         assert_eq!(edges, [(3, 5, Why::RealTime), (5, 3, Why::WriteOrder)]);
     }
 
-    /// What is shown has one write of 1 and one read of it.
+    /// The counterexample has one write of 1 and one read of it.
     #[test]
     fn a_value_that_came_back_is_not_said_to_have_been_there_once() {
         let history = history(

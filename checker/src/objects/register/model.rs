@@ -19,7 +19,7 @@ pub struct Cell {
     abstraction: Option<Arc<RegisterAbstraction>>,
 }
 
-/// What is asked of a [`Cell`]. Later releases may have more of it.
+/// A call to a [`Cell`]. Later releases may add variants.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub enum CellInput {
     /// Its value?
@@ -38,7 +38,7 @@ pub enum CellInput {
     Add(i64),
 }
 
-/// What a [`Cell`] answers.
+/// An answer from a [`Cell`].
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub enum CellOutput {
     /// Done; to a write, an append, and whatever tells nothing.
@@ -124,7 +124,7 @@ impl RegisterAbstraction {
             && !self.texts.iter().any(|other| other.contains(text))
     }
 
-    /// What stands for a value.
+    /// The abstract value that represents `value`.
     pub(crate) fn blur(&self, value: Value) -> Value {
         match value {
             Value::Null => Value::Null,

@@ -41,8 +41,8 @@
 //! and that is no assumption: no operation can still mean the old one. A read of a closed value
 //! that was not written again is a read of a value that no operation wrote.
 //!
-//! What is held is open operations, values that began since the horizon, a few that may still be
-//! there, and unknown writes that no operation has read: there is no end to the time they may take.
+//! Memory holds the open operations, the values that began since the horizon, a few that may still
+//! be current, and the unread unknown writes, which may take effect at any later time.
 //!
 //! # What zones do not cover
 //!
@@ -116,7 +116,7 @@ pub(crate) struct Past {
     returned: Option<RegisterMoment>,
 }
 
-/// What an operation of the past did.
+/// A past write or read.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum PastAccess {
     Write(Value),

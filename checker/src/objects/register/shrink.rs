@@ -79,7 +79,7 @@ fn known_after(call: &Call, answer: &Answer) -> Option<(Value, &'static str)> {
     }
 }
 
-/// What is said of a compare-and-set that was weakened.
+/// The note on a weakened compare-and-set.
 pub(crate) const AS_WRITE: &str = "a compare-and-set that matched, taken as a write";
 const SUM_AS_WRITE: &str = "an increment that was told the number, taken as a write of it";
 

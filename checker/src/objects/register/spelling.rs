@@ -20,7 +20,7 @@ pub(super) enum Spelling {
     Several,
 }
 
-/// What is known of the first bytes of a text.
+/// The ways to split a prefix of a text into appends.
 #[derive(Clone, Copy, Default)]
 struct TextPrefix {
     /// The number of its splits, up to 2.

@@ -15,7 +15,7 @@
 //! outside all forward ones, and in the order of these moments and of the forward zones every
 //! cluster can come before all later ones.
 //!
-//! What is added to the textbook:
+//! Extensions to the textbook algorithm:
 //!
 //! - A compare-and-set that matched puts its cluster right behind that of the old value. Clusters
 //!   linked so are a *chain*: one block, with the least `f` and the greatest `s`, whose inner order
@@ -69,7 +69,7 @@ pub(crate) struct ZoneRow {
     pub(crate) made: u32,
 }
 
-/// What zones say of some registers.
+/// The result of the zone algorithm for some registers.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Zoned {
     /// The rows of all registers that have an order, in one, which is cut into pieces: those of
@@ -98,7 +98,7 @@ pub(crate) struct Zones {
     /// For each row that read: the last one before it that read the same.
     earlier: Vec<u32>,
     swaps: Vec<Swap>,
-    /// What compare-and-sets do to each cluster; empty if there are none.
+    /// The compare-and-set links of each cluster; empty if there are none.
     links: Vec<ClusterLink>,
     /// Registers that zones say nothing of, or that have clashed.
     out_of_play: Vec<bool>,
@@ -113,7 +113,7 @@ struct Swap {
     to: u32,
 }
 
-/// What compare-and-sets do to a cluster.
+/// The links that compare-and-sets give a cluster.
 #[derive(Clone, Copy, Debug)]
 struct ClusterLink {
     /// Whether one wrote it.

@@ -1,4 +1,4 @@
-//! What a set may have held before its first recorded operation.
+//! Guesses the contents of a set before its first recorded operation.
 
 use rustc_hash::FxHashSet;
 use testimony_history::{Function, Value};

@@ -18,7 +18,7 @@ use toggles::ToggleEffect;
 
 pub(super) type KeyedSetOp = Operation<KeyedInput<SetInput>, SetOutput>;
 
-/// What there is to look up.
+/// Lookup tables over the elements of one set.
 struct SetIndex<'a> {
     added: FxHashMap<&'a Value, u32>,
     /// Those that may have been removed.
@@ -127,7 +127,7 @@ impl<'a> SetIndex<'a> {
         toggles::stale(&removed, deeds)
     }
 
-    /// What a completed operation saw.
+    /// The observation of a completed operation.
     fn sight(&self, operation: &KeyedSetOp) -> Observation {
         let Outcome::Completed(output) = &operation.outcome else {
             return Observation::Nothing;

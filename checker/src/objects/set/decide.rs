@@ -1,5 +1,5 @@
-//! What is known of sets: elements that were seen were added, and what no operation can notice; and
-//! how to judge most sets without a search.
+//! Hints for sets: an observed element must have been added, some updates cannot be noticed, and
+//! most sets need no search.
 //!
 //! An operation on one element takes no notice of the others. So unless some operation reads all of
 //! them, each element is an object of its own.
@@ -33,7 +33,7 @@ type SetOp = Op<SetInput, SetOutput>;
 /// Knows sets.
 pub(crate) struct SetHints;
 
-/// What completed operations say about elements.
+/// The elements that completed operations found present or missing.
 #[derive(Default)]
 struct Sightings {
     /// When an element must have been there, at the latest.
@@ -128,7 +128,7 @@ fn judge(model: &Set, ops: &[SetOp], elements: &Elements<'_>) -> PartitionResult
     )
 }
 
-/// What an element is judged by.
+/// The algorithm that judges an element.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Covered {
     Growing,
@@ -136,7 +136,7 @@ enum Covered {
     Searched,
 }
 
-/// What each element is judged by; `None` if they cannot be judged one by one.
+/// The algorithm for each element; `None` if they cannot be judged one by one.
 fn covers(ops: &[SetOp], elements: &Elements<'_>) -> Option<Vec<Covered>> {
     let mut facts = vec![ElementUsage::default(); elements.count()];
     for (number, op) in ops.iter().enumerate() {
@@ -158,7 +158,7 @@ fn covers(ops: &[SetOp], elements: &Elements<'_>) -> Option<Vec<Covered>> {
     facts.iter().map(covered).collect()
 }
 
-/// What the operations on one element are like.
+/// The kinds of operation that occur on one element.
 #[derive(Clone, Copy, Default)]
 struct ElementUsage {
     /// A completed operation changed it, or not, and was not told which.

@@ -78,7 +78,7 @@ fn no_time(scene: &Scene<'_>, read: usize, elements: &[ElementFacts<'_>]) -> Opt
     Some(scene.tell(headline, &involved))
 }
 
-/// What was done to an element that is there now, or missing.
+/// The verb for the update that leaves an element present or missing.
 fn done(there: bool) -> &'static str {
     if there { "added" } else { "removed" }
 }
@@ -113,7 +113,7 @@ fn elements(scene: &Scene<'_>) -> Vec<Value> {
     sorted_once(named.chain(listed).chain(start))
 }
 
-/// What is known of one element.
+/// The updates and observations of one element.
 struct ElementFacts<'a> {
     scene: &'a Scene<'a>,
     element: &'a Value,
@@ -185,7 +185,7 @@ impl<'a> ElementFacts<'a> {
         changes.copied().find(|change| is_between(&change))
     }
 
-    /// What an operation found.
+    /// Whether an operation found the element present.
     fn found(&self, op: usize) -> Option<bool> {
         let found = self.found.iter().find(|(other, _)| *other == op)?;
         Some(found.1)
@@ -256,15 +256,15 @@ impl<'a> ElementFacts<'a> {
         Some(scene.tell(headline, &[earlier, op]))
     }
 
-    /// What must have been done to the element if one read came before another, where no operation
-    /// can have done so.
+    /// Describes the change that the element needs between two reads, if no operation can have made
+    /// it.
     fn lacks_change(&self, first: usize, then: usize) -> Option<String> {
         let (was, there) = (self.found(first)?, self.found(then)?);
         let lacks = was != there && !self.changed(Some(first), then, there);
         lacks.then(|| format!("{} {}", done(there), self.element))
     }
 
-    /// What the operation did, and what it says of the element.
+    /// Describes the operation and its observation of the element.
     fn about(&self, op: usize, there: bool) -> String {
         let deed = self.scene.deed_at(op);
         let listed = self.scene.operations[op].input.f == Function::Read;
@@ -275,7 +275,7 @@ impl<'a> ElementFacts<'a> {
         }
     }
 
-    /// What a read says of the element.
+    /// Says whether a read included the element.
     fn seen(&self, there: bool) -> String {
         let with = if there { "with" } else { "without" };
         format!("{with} {} in it", self.element)
@@ -293,7 +293,7 @@ fn may_change(operation: &Recorded, f: &Function, element: &Value) -> bool {
     operation.input.f == *f && about.as_ref() == Some(element) && told != Some(&Value::Bool(false))
 }
 
-/// What was done to one element of a set.
+/// Describes an operation on one element of a set.
 pub(super) fn predicate(words: &Words<'_>, op: usize) -> Option<String> {
     let operation = words.recorded(op);
     let (f, set) = (&operation.input.f, words.it(op));

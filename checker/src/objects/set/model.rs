@@ -20,7 +20,7 @@ pub struct Set {
     initial: Arc<[Value]>,
 }
 
-/// What is asked of a [`Set`].
+/// A call to a [`Set`].
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub enum SetInput {
     /// This element too.
@@ -45,7 +45,7 @@ impl SetInput {
     }
 }
 
-/// What a [`Set`] answers.
+/// An answer from a [`Set`].
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub enum SetOutput {
     /// Done; to whatever tells nothing.

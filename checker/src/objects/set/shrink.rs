@@ -84,9 +84,9 @@ fn element(operation: &Recorded) -> Option<&Value> {
     call.value.as_ref().filter(|_| call.f != Function::Read)
 }
 
-/// What a set is after an operation if no other element ever changes. That is told as what was done
-/// to the element, also where the set is as at the start: then people see both operations that
-/// contradict each other.
+/// The state of a set after an operation, if no other element ever changes. It is given as an
+/// update of the element even where the set equals its initial value, so that the reader sees both
+/// of the contradicting operations.
 fn only_of_a_set(only: &Value, call: &Call, answer: &Answer) -> Option<Anchor<Call, Answer>> {
     let has = |elements: &[Value]| elements.iter().any(|element| canonical(element) == *only);
     let (there, text) = match (&call.f, &answer.result, &answer.value) {

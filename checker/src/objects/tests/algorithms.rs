@@ -42,7 +42,7 @@ fn ops<B: Object>(history: &RecordedHistory) -> Vec<Op<B::Input, B::Output>> {
     parts.into_iter().flat_map(|part| part.ops).collect()
 }
 
-/// What the object says of a history of one object, by an algorithm or a search of its own.
+/// Decides a history of one object by the object's own algorithm or search.
 fn decided(mix: &Schedule, history: &RecordedHistory) -> Option<Decided> {
     decided_within(20_000, mix, history)
 }
@@ -73,7 +73,7 @@ fn decided_within(steps: u64, mix: &Schedule, history: &RecordedHistory) -> Opti
     })
 }
 
-/// What the search says that knows no object.
+/// The verdict of the generic search.
 fn searched(mix: &Schedule, history: &RecordedHistory, steps: u64) -> Option<bool> {
     let budget = Budget::for_tests();
     let limits = Limits {

@@ -16,7 +16,7 @@ pub(crate) const KINDS: [Kind; 6] = [
     Kind::Log,
 ];
 
-/// What an object starts as: now and then a list with an element.
+/// A random initial value: occasionally a list with one element.
 pub(crate) fn initial(kind: Kind, rng: &mut ChaCha8Rng) -> Value {
     match (kind, rng.random_range(0..3)) {
         (Kind::Queue | Kind::Set | Kind::Log, 0) => Value::list([Value::from(1_i32)]),
@@ -24,7 +24,7 @@ pub(crate) fn initial(kind: Kind, rng: &mut ChaCha8Rng) -> Value {
     }
 }
 
-/// What is asked and answered.
+/// A call and its answer.
 type Exchange = (Function, Option<Value>, Answer);
 
 fn small(rng: &mut ChaCha8Rng) -> Value {

@@ -1,4 +1,4 @@
-//! What can happen before one return.
+//! Explores the operations that can take effect before one return.
 //!
 //! Beside the rules of [`crate::search`], which ask what happens next, two ask what for. Cut the
 //! operations that happened into one part for each return, and among the shortest orders choose one
@@ -116,7 +116,7 @@ impl<'f> Closure<'f> {
         }
     }
 
-    /// What an open operation does now.
+    /// The label under which an open operation takes effect now.
     fn label(&self, number: usize, slot: &Slot) -> MachineLabel {
         if slot.pure || number == self.returning {
             slot.label

@@ -78,7 +78,7 @@ struct Glance<'a> {
     follows_from_sequential: bool,
 }
 
-/// What the attempts at one promise have shown so far.
+/// The results of the attempts at one promise so far.
 #[derive(Default)]
 struct Attempts {
     steps: u64,

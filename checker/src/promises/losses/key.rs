@@ -4,7 +4,7 @@ use rustc_hash::FxHashSet;
 use testimony_history::compact::{Action, Fate, Row, ValueId};
 use testimony_history::{CompactHistory, Position, Promise, Value};
 
-/// What is known of a history beside its operations.
+/// The context of a history, beyond its operations.
 #[derive(Clone, Copy, Debug, Default)]
 #[non_exhaustive]
 pub struct Setting<'a> {
@@ -130,7 +130,7 @@ impl LossTally {
     }
 }
 
-/// What a read returned; a missing value is null.
+/// The value that a read returned; a missing value is null.
 pub(super) fn returned(row: &Row) -> ValueId {
     match row.answer {
         ValueId::ABSENT => ValueId::NULL,

@@ -25,7 +25,7 @@ pub use key::Setting;
 use key::{KeyOperations, LossTally};
 pub use restart::lost_in_restart;
 
-/// What [`Losses`] counts.
+/// The kind of update that [`Losses`] counts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Updates {
@@ -43,11 +43,11 @@ pub enum Updates {
     Amounts,
 }
 
-/// What became of the acknowledged updates of a history.
+/// How many acknowledged updates of a history were lost.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Losses {
-    /// What is counted.
+    /// The kind of update counted.
     pub updates: Updates,
     /// How many were acknowledged.
     pub acknowledged: u64,

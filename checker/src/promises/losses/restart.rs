@@ -16,7 +16,7 @@ use super::registers::written;
 use super::{Losses, Updates, by_key};
 use crate::spec::values::canonical;
 
-/// What the answers after the kill show of the writes to one key before it.
+/// The writes to one key that survived the kill, according to later answers.
 #[derive(Default)]
 struct Survivors {
     /// The latest call and the latest return of a write whose value was seen again.

@@ -1,4 +1,4 @@
-//! What became of the updates of a history, whatever its verdict.
+//! Counts the updates of a history by their fate, whatever the verdict.
 
 use std::fmt;
 
@@ -21,7 +21,7 @@ pub(super) const EXCUSED: &str = "excused by unknown outcomes";
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Census {
-    /// What is counted, such as `elements`.
+    /// The name of the counted items, such as `elements`.
     pub subject: &'static str,
     /// The total, and then the parts of it that are worth telling.
     pub counts: Vec<CensusCount>,

@@ -26,7 +26,7 @@ pub(super) struct FinalStretch {
     /// The reads from this operation on are final, if they follow all updates.
     from: u32,
     updates: LastUpdates,
-    /// What a read showed before this position has had the quiet time to spread.
+    /// A value that was read before this position has had the quiet time to spread.
     pub(super) calm: Position,
 }
 

@@ -9,11 +9,11 @@ use crate::spec::budget::Budget;
 use crate::spec::values::numbered;
 use crate::spec::verdict::{Counterexample, Reason};
 
-/// What is known of a history beside its operations.
+/// The context of a history, beyond its operations.
 #[derive(Clone, Copy, Debug, Default)]
 #[non_exhaustive]
 pub struct Circumstances<'a> {
-    /// What each object started as.
+    /// The initial value of each object.
     pub initial: Option<&'a Value>,
     /// When the last fault was healed, in nanoseconds; `u64::MAX` if one never was.
     pub healed_at: u64,
@@ -28,7 +28,7 @@ pub struct Circumstances<'a> {
 }
 
 impl<'a> Circumstances<'a> {
-    /// What a header says. It knows no faults.
+    /// The circumstances that a header states. A header records no faults.
     pub fn of(header: &'a Header) -> Self {
         Circumstances {
             initial: header.initial.as_ref(),
@@ -125,7 +125,7 @@ pub(super) fn key(history: &CompactHistory, op: u32) -> Option<Value> {
     numbered(history.values(), row(history, op).key)
 }
 
-/// What an operation was answered; null if nothing.
+/// An operation's answer; null if it has none.
 pub(super) fn answer(history: &CompactHistory, op: u32) -> Value {
     numbered(history.values(), row(history, op).answer).unwrap_or_default()
 }

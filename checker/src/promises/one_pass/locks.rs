@@ -33,7 +33,7 @@ struct HeldSpan {
     last: u32,
 }
 
-/// What one process has done to one lock.
+/// The grants and releases of one lock by one process.
 #[derive(Default)]
 struct HolderState {
     /// Its grants less its completed releases, and never below zero.

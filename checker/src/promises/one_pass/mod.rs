@@ -1,9 +1,9 @@
 //! The promises that need no search: eventual consistency, streams, watches, locks with several
 //! holds, unique ids and echoes.
 //!
-//! They are judged on the columns of a history, in time that is linear in its size but for sorting.
-//! What holds for all of them stands once: `inspection` hides failed calls and keeps the limits,
-//! `order` keeps the calls of a client in order, and [`judge`] confirms every counterexample.
+//! They are judged on the columns of a history, in linear time apart from sorting. They share three
+//! parts: `inspection` hides failed calls and keeps the limits, `order` keeps the calls of a client
+//! in order, and [`judge`] confirms every counterexample.
 
 mod answers;
 mod census;

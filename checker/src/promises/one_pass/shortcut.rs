@@ -15,7 +15,7 @@ use crate::spec::verdict::{Algorithm, Exhausted, Judgement, Standing, Verdict, W
 /// The steps for each operation in which linearizability is tried beside the promise.
 const BRIEF_STEPS: u64 = 300;
 
-/// What an [`Inquiry`] would have found.
+/// The results that an [`Inquiry`] would have given.
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub struct Shortcut {

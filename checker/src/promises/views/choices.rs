@@ -23,7 +23,7 @@ pub(super) struct Clause {
     pub(super) missed: Option<(u32, u32)>,
 }
 
-/// What settling a clause did.
+/// The effect of settling a clause.
 pub(super) enum ClauseStep {
     Nothing,
     Added,
@@ -113,7 +113,8 @@ impl ViewChoices {
         fits
     }
 
-    /// What rules an edge out. Of several lemmas, the one with the oldest guesses leads furthest.
+    /// The reasons that rule an edge out. Of several lemmas, the one with the oldest guesses leads
+    /// furthest.
     fn obstacle(&self, graph: &mut ViewGraph<'_>, edge: ViewEdge) -> Option<Vec<EdgeReason>> {
         graph.attempt.visit(8);
         let Some(&number) = self.numbers.get(&edge) else {

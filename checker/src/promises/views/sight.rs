@@ -21,7 +21,7 @@ pub(super) enum Repair {
     Before(u32, u32),
 }
 
-/// What one operation sees at present.
+/// The current view of one operation.
 pub(super) struct Sight<'a> {
     rules: &'a PromiseRules<'a>,
     graph: &'a ViewGraph<'a>,

@@ -72,7 +72,7 @@ pub(crate) struct Arithmetic {
     pub(crate) states: States,
 }
 
-/// What the numbers stand for. That decides where a window may start.
+/// The meaning of the state numbers. That decides where a window may start.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum States {
     /// Values below [`States::UNNAMED`], which are only set and tested for equality.

@@ -1,4 +1,4 @@
-//! What can be done about an operation that returns and has not happened, and what to try first.
+//! Lists and orders the moves for an operation that returns before it has been linearized.
 
 use std::hint::select_unpredictable;
 
@@ -9,7 +9,7 @@ use super::trail::{HIDDEN, WRITE};
 /// How many calls a guess looks ahead for a read.
 const AHEAD: usize = 6;
 
-/// What happens to the operation in a slot.
+/// Where the operation in a slot is linearized.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Move {
     Now(u8),

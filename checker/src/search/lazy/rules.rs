@@ -1,4 +1,4 @@
-//! What the search asks of an object, and the answers of any model's automaton.
+//! The search's interface to an object, and its implementation for any model's automaton.
 
 use testimony_history::Position;
 

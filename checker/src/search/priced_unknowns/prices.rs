@@ -1,9 +1,9 @@
-//! What unknown operations cost.
+//! The prices of operations with unknown outcomes.
 
 use crate::search::window::{Class, Window};
 use crate::spec::partition::narrow;
 
-/// What each costs at first. Prices are whole numbers: the same on every machine.
+/// The initial price of each operation. Prices are whole numbers: the same on every machine.
 const FIRST: i64 = 1 << 16;
 /// At first it costs so much more of that to use all of one kind early, as a part.
 const EARLY: i64 = 16;
@@ -61,7 +61,6 @@ impl<'w> Prices<'w> {
         prices
     }
 
-    /// What an operation costs.
     pub(super) fn of(&self, op: u32) -> i64 {
         self.each[op as usize]
     }

@@ -66,11 +66,11 @@ pub(super) struct Walk<'a, 'm> {
     prices: &'a Prices<'a>,
     prunings: Prunings,
     position: usize,
-    /// What must happen, and has been called and not returned, in the order of the calls.
+    /// The required operations that are open, in the order of their calls.
     open: Vec<Open>,
     /// How many have been called.
     arrived: u32,
-    /// What all optional operations called by now cost together.
+    /// The total price of the optional operations called so far.
     afforded: i64,
     /// Classes of which one has been called.
     offered: Vec<u32>,
@@ -86,7 +86,7 @@ pub(super) struct Walk<'a, 'm> {
     stored: u64,
     turns: u64,
     limits: Limits<'a>,
-    /// What had been looked up before it began.
+    /// The number of lookups before the walk began.
     looked: u64,
 }
 

@@ -215,7 +215,7 @@ impl<'w> Configuration<'w> {
         }
     }
 
-    /// What was called since the last return.
+    /// The operations called since the last return.
     pub(crate) fn arrivals(&self) -> Range<u32> {
         let position = self.position as usize;
         let from = if position == 0 {

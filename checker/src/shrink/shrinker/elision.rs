@@ -22,7 +22,7 @@ const MANY: usize = 256;
 const HALVES: [[usize; 2]; 6] = [[2, 3], [1, 2], [0, 1], [1, 3], [0, 2], [0, 3]];
 /// In how many parts they are cut if no half will do.
 const PARTS: [usize; 3] = [4, 8, 16];
-/// What trying one element alone may cost, in times of what it costs to look at all operations.
+/// The budget for trying one element alone, as a multiple of one pass over all operations.
 const EACH_ALONE: u64 = 4;
 /// The most steps of trying them all: about a second.
 const ALONE_MOST: u64 = 20_000_000;
@@ -88,8 +88,8 @@ impl<I: Clone + Eq, O: Clone + Eq> Shrinker<'_, I, O> {
 
     fn erase_all_but_few(&mut self, elements: &[Value]) {
         let all: FxHashSet<Value> = elements.iter().cloned().collect();
-        // What nothing gets past is most likely about an element of its own, unless it is a read of
-        // them all.
+        // The operation that no order gets past most likely names the culprit element, unless it is
+        // a full read.
         let last = self.current.iter().max_by_key(|op| op.returned);
         let own = last.map_or_else(Vec::new, |op| self.reductions.elements(slice::from_ref(op)));
         let suspects = if own.len() <= FEW { &*own } else { &[] };

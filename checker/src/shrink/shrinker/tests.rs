@@ -15,7 +15,7 @@ use crate::spec::operations::Recorded;
 
 const SEEDS: u32 = 4_000;
 
-/// What some steps make of operations that have an order.
+/// The histories that some shrinking steps derive from a linearizable one.
 type Weakened = fn(&Shrinker<'_, Call, Answer>) -> Vec<Vec<Recorded>>;
 
 /// Takes steps from each history that has an order; how many they were.

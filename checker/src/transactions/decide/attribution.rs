@@ -25,7 +25,7 @@ const WINDOW: usize = 24;
 /// So many times longer are the windows of the next round.
 const GROWTH: usize = 6;
 
-/// What a step of a history costs each time that it is copied and decided.
+/// The cost of copying and deciding one step of a history.
 const STEP_PRICE: usize = 16;
 
 /// Decides a history without open reads.

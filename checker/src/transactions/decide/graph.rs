@@ -14,7 +14,7 @@ pub(super) const TO: usize = 1;
 #[derive(Clone, Copy)]
 pub(super) struct Edge {
     pub(super) ends: [u32; 2],
-    /// What its maker wants to remember; `NONE` for a certain dependency.
+    /// A tag chosen by the code that adds the edge; `NONE` for a certain dependency.
     pub(super) cause: u32,
     next: [u32; 2],
 }
@@ -23,7 +23,7 @@ pub(super) struct Edge {
 /// then junctions, which save edges between every two of many transactions.
 pub(super) struct Graph {
     transactions: u32,
-    /// What is added to a commit to give its start.
+    /// The offset from a transaction's commit to its start.
     to_start: u32,
     first: Vec<[u32; 2]>,
     pub(super) edges: Vec<Edge>,
@@ -136,7 +136,7 @@ pub(super) struct BreadthFirst {
     pub(super) steps: usize,
 }
 
-/// What a walk does at an edge.
+/// How a walk treats an edge.
 pub(super) enum EdgeAction {
     Skip,
     /// Follows it before all edges that have a price.

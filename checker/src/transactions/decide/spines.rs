@@ -1,4 +1,4 @@
-//! What the answers show: the longest list of each key, and which transactions committed.
+//! Derives from the answers the longest list of each key, and which transactions committed.
 
 use rustc_hash::FxHashSet;
 use testimony_history::Transactions;

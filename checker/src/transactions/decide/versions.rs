@@ -10,7 +10,7 @@ use super::flaw::{Flaws, Kind};
 use super::meter::number;
 use super::spines::{Spines, reads};
 
-/// What one transaction did to one key. Each version may be `NONE`.
+/// One transaction's reads and writes of one key. Each version may be `NONE`.
 #[derive(Clone, Copy)]
 pub(crate) struct Access {
     pub(crate) transaction: u32,
@@ -196,7 +196,7 @@ impl<'a> Versions<'a> {
         &self.accesses[self.starts[at] as usize..self.starts[at + 1] as usize]
     }
 
-    /// What a transaction did to a key.
+    /// A transaction's access to a key.
     pub(crate) fn access(&self, transaction: u32, key: usize) -> Option<&Access> {
         let accesses = self.of_transaction(transaction);
         accesses.get(

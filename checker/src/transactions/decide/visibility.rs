@@ -20,7 +20,7 @@ struct VisibilityEdges<'a> {
     versions: &'a Versions<'a>,
     /// The cause of each edge that is added here is the reader.
     graph: &'a mut Graph,
-    /// What leads to what, if the level is causal.
+    /// The graph of causal dependencies, if the level is causal.
     causes: Option<&'a Graph>,
 }
 

@@ -16,7 +16,7 @@ const FIRST_VALUES_MAX: usize = 8;
 pub(super) struct Account {
     pub(super) name: &'static str,
     pub(super) anomalies: Vec<String>,
-    /// What follows the name in the headline.
+    /// The text after the name in the headline.
     pub(super) gist: String,
     pub(super) sentences: Vec<String>,
     pub(super) dependencies: Vec<Dependency>,

@@ -1,4 +1,4 @@
-//! What is left of the transactions that a follower has forgotten: the state of each key.
+//! The state of each key after the transactions that a follower has forgotten.
 
 use std::hash::{DefaultHasher, Hash, Hasher};
 

@@ -8,7 +8,7 @@ use testimony_history::{Answer, Builder, Call, Function, History, OpId, Recorded
 
 use super::{Load, Object};
 
-/// What a client asks of a cell; null is no value.
+/// A client's call to a cell; null is no value.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Request {
     Read,
@@ -21,7 +21,7 @@ struct Pending {
     op: OpId,
     cell: usize,
     request: Request,
-    /// What it answered, once it has taken effect: the value read, and whether it swapped.
+    /// The answer, once the call has taken effect: the value read, and whether it swapped.
     answer: Option<(Option<i64>, bool)>,
     /// Whether its outcome will be unknown.
     lost: bool,

@@ -9,7 +9,7 @@ mod clients;
 
 use testimony_history::{Model, RecordedHistory};
 
-/// What the clients use.
+/// The kind of object that the clients call.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Object {
     /// A register; every value is written once.

@@ -1,7 +1,7 @@
 //! Leaving out everything about one element of a set, a queue or a log.
 //!
-//! What is left happens as before, only without the element: the other elements keep their order.
-//! An unknown dequeue that took the element need not have happened.
+//! The remaining operations run as before without the element, and the other elements keep their
+//! order. An unknown dequeue that took the element need not have happened.
 
 use std::collections::BTreeSet;
 

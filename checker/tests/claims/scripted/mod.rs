@@ -16,7 +16,7 @@ pub(crate) struct Step {
     pub(crate) f: F,
     pub(crate) argument: Option<i64>,
     pub(crate) ending: Kind,
-    /// What it was answered, if it completed.
+    /// The answer, if the operation completed.
     pub(crate) answer: Value,
     pub(crate) called: usize,
     pub(crate) ended: usize,

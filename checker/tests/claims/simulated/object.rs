@@ -15,7 +15,7 @@ pub(crate) enum Object {
     Log(Vec<Value>),
 }
 
-/// What a faulty object does now and then.
+/// The mistake that a faulty object makes now and then.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Fault {
     /// Answers from an older state.

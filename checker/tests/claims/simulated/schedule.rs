@@ -34,7 +34,7 @@ pub(crate) struct Schedule {
     pub(crate) haste: f64,
     /// Whether a compare-and-set that did not match always tells the value.
     pub(crate) actual: bool,
-    /// What every object starts as.
+    /// The initial value of every object.
     pub(crate) initial: Value,
     /// The mix of calls. Without it, a history has all calls of its model.
     pub(crate) choose_call: Option<CallChooser>,
@@ -73,7 +73,7 @@ impl Schedule {
 struct Pending {
     process: u64,
     call: Call,
-    /// What it answered, once it has taken effect.
+    /// The answer, once the call has taken effect.
     answer: Option<Answer>,
     /// Whether its process has stopped waiting for it.
     abandoned: bool,
@@ -368,7 +368,7 @@ impl<R: Rng> Run<'_, R> {
         }
     }
 
-    /// What to swap from and to: half the time from what is there.
+    /// The old and new values of a swap. Half the time, the old one is the current value.
     fn pair(&mut self, key: u64) -> Value {
         let erases = self.schedule.values > 0 && self.rng.random_bool(0.15);
         let new = if erases {

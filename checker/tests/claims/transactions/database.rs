@@ -8,7 +8,7 @@ use rand_chacha::ChaCha8Rng;
 
 const CLIENTS: usize = 10;
 
-/// What the clients do, and what the database gives them.
+/// The clients' transactions, and the database's guarantees.
 #[derive(Clone, Copy)]
 pub(crate) struct Workload {
     pub(crate) transactions: u64,

@@ -68,7 +68,7 @@ pub(crate) fn with_earlier_reads(
     ranked(moved)
 }
 
-/// What an update that tells what it found has read.
+/// The read implied by an update that returns the state it found.
 fn found(model: Model, op: &Op) -> Option<Op> {
     let result = completed(op)?.result.clone()?;
     let (f, value, answer) = match model {

@@ -20,7 +20,7 @@ pub(super) fn broken(initial: i128, ops: &[CounterOp], timeline: &Timeline) -> b
         .any(|sign| Floors::new(sign, initial, ops, timeline).broken())
 }
 
-/// What the counter was at least; the counter upside down where the sign is negative.
+/// Lower bounds on the counter, or on its negation if the sign is negative.
 struct Floors<'a> {
     sign: i128,
     ops: &'a [CounterOp],
@@ -90,7 +90,7 @@ impl<'a> Floors<'a> {
         if let Some(CounterOutput::Value(told)) = self.ops[op as usize].seen {
             let told = self.sign * told;
             broken = told < highest + self.may_be_gone + amount.max(0);
-            // What was not gone when it was called may have been taken away after it.
+            // A subtraction that had not returned before this call may take effect after it.
             self.floors.push(Floor {
                 since: self.timeline.returns[op as usize],
                 least: told - gone,

@@ -112,7 +112,7 @@ impl LevelSearch<'_> {
         });
     }
 
-    /// What the next way from the last state leads to, if that is new.
+    /// Tries the next choice from the last state, and returns the resulting state if it is new.
     fn next(&mut self) -> Next {
         let stage = self.frames.len() - 1;
         let Some(frame) = self.frames.last_mut() else {
@@ -182,7 +182,7 @@ impl LevelSearch<'_> {
     }
 }
 
-/// What a way led to.
+/// The result of trying a choice.
 enum Next {
     State(LevelState),
     /// Nothing, or nothing new.

@@ -11,7 +11,7 @@ use crate::decide::monotone::Height;
 use crate::decide::timeline::{Event, Timeline};
 use crate::objects::counter::model::{CounterInput, CounterOutput};
 
-/// What a sum seen leaves open, of adds that may have come before.
+/// The slack that an observed sum leaves for adds that may precede it.
 struct SumObservation {
     /// The place of its return.
     until: u32,
@@ -45,7 +45,7 @@ pub(super) fn noticed(initial: i128, ops: &[CounterOp]) -> Vec<bool> {
 
 /// Every sum that was seen, in the order of the returns.
 fn sights(initial: i128, ops: &[CounterOp], timeline: &Timeline) -> Vec<SumObservation> {
-    // What was added and taken away by the calls so far, and by the returns so far.
+    // The totals added and subtracted by the calls so far, and by the returns so far.
     let (mut called_up, mut called_down) = (initial, initial);
     let (mut certain_up, mut certain_down) = (0, 0);
     let mut floors: Vec<(Height, Height)> = vec![(0, 0); ops.len()];

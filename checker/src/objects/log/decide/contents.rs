@@ -1,4 +1,4 @@
-//! What a log is known to hold: its start, what was read, and what appends were told.
+//! The known contents of a log, from its initial value, its reads and the offsets of its appends.
 //!
 //! A log never changes but at its end, so an element at an offset is there for good. Whatever two
 //! operations say of one offset must agree, in any mix of operations.
@@ -10,7 +10,7 @@ use super::LogOp;
 use crate::objects::log::model::{Log, LogInput, LogOutput};
 use crate::spec::partition::narrow;
 
-/// What is known of each offset.
+/// The element and the append at each offset, where known.
 #[derive(Debug, Default)]
 pub(super) struct LogContents<'a> {
     /// From offset 0; `None` where it is unknown.

@@ -34,7 +34,7 @@ struct Silence<'a> {
     classes: u32,
 }
 
-/// What a log looks like to a climber.
+/// The result of viewing a log as a monotone object.
 pub(super) enum Growth {
     /// And whether it proves that there is no order if it cannot be climbed.
     MonotoneObject(MonotoneObject, bool),

@@ -1,7 +1,7 @@
 //! How many unknown appends can matter.
 //!
-//! What stands behind all that answers speak of makes no difference to any answer. So some order
-//! has elements of unknown appends only where answers say that there was one: at an offset that was
+//! Elements past the last offset that any answer mentions affect no answer. So some order has
+//! elements of unknown appends only where answers say that there was one: at an offset that was
 //! read, and then it is the element that was read there; or at one of those before an offset that
 //! was told, whose contents are unknown, and there all elements are alike. No more appends are
 //! needed than that, and those called first can take the places of the others.

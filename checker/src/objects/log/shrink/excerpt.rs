@@ -1,11 +1,11 @@
 //! An excerpt of a log: what stands at some offsets, and nothing else.
 //!
-//! What stands at an offset stays there. Take an order of a history, and of each state the elements
-//! at these offsets only, behind those that the log starts with. An append that was told one of
-//! them adds there as before, and one that was told another adds nothing. Of one that was told
-//! nothing it is open whether it adds anything. A read sees the part of what it saw. So whatever
-//! explains a history explains each of its excerpts; and where hundreds of elements make an order
-//! hard to find, two that clash are easily found in the excerpt of their offset.
+//! The element at an offset never changes. Take an order of a history, and of each state the
+//! elements at these offsets only, behind those that the log starts with. An append that was told
+//! one of them adds there as before, and one that was told another adds nothing. Of one that was
+//! told nothing it is open whether it adds anything. A read sees the part of what it saw. So
+//! whatever explains a history explains each of its excerpts; and where hundreds of elements make
+//! an order hard to find, two that clash are easily found in the excerpt of their offset.
 
 mod clash;
 

@@ -159,7 +159,7 @@ pub(super) fn is_append(operation: &Recorded) -> bool {
     operation.input.f == Function::Append
 }
 
-/// What a read of a whole log saw.
+/// The elements that a read of a whole log returned.
 pub(super) fn whole(operation: &Recorded) -> Option<&[Value]> {
     let all = operation
         .input

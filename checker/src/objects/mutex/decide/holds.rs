@@ -42,7 +42,7 @@ impl Hold {
     }
 }
 
-/// What one process has done so far.
+/// The state of one process after its operations so far.
 #[derive(Default)]
 struct Process {
     last: Option<u32>,

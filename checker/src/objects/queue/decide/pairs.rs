@@ -167,7 +167,7 @@ impl PairSearch<'_> {
             state.make(next, self.lanes, &mut |point| points.push(point));
         }
         state.leave(self.lanes, &mut |point| points.push(point));
-        // What is there from the start has a point, too, but was no operation.
+        // Initial elements have points too, but are not operations.
         points.retain(|point| point.op != NONE);
         let shift = self.lanes.from_start;
         points.iter_mut().for_each(|point| point.place -= shift);

@@ -5,9 +5,10 @@
 //! *a* can have been. The times of the two enqueues are cut to that, those of the dequeues too, and
 //! then the links are forgotten.
 //!
-//! What explains the rest may have *b* before *a*. Then let them change places, at both ends of the
-//! queue: the times of *a* begin and end no later than those of *b*, so each fits where the other
-//! was. So there is an order with the links exactly if there is one of the rest without them.
+//! An order that explains the rest may have *b* before *a*. Then let them change places, at both
+//! ends of the queue: the times of *a* begin and end no later than those of *b*, so each fits where
+//! the other was. So there is an order with the links exactly if there is one of the rest without
+//! them.
 
 use rustc_hash::FxHashMap;
 use testimony_history::Value;

@@ -1,10 +1,10 @@
 //! A `drain` of a queue in a stream: as many dequeues, called when it was, each after the one
 //! before it.
 //!
-//! What it took is known when it returns. Until then whatever is told is held, so that its dequeues
-//! can be told first. A drain that never returns took any number of elements: as many dequeues of
-//! unknown outcome are told as there may be elements, and one more with each enqueue from then on.
-//! Of several such drains the first can take what any of them did.
+//! A drain's elements are known only when it returns. Later events are held until then, so that its
+//! dequeues can be passed on first. A drain that never returns took any number of elements: it
+//! becomes one dequeue of unknown outcome for each element that may be present, and one more for
+//! each later enqueue. Of several such drains, the first can take the elements of all.
 
 use std::collections::VecDeque;
 
@@ -20,15 +20,15 @@ pub(crate) struct Drained {
     initial: u64,
     /// How many events are held at most.
     window: usize,
-    /// What was told since the call of the oldest drain whose end is not known.
+    /// The events since the call of the oldest drain whose end is not known.
     held: VecDeque<HeldReport>,
     /// How many operations were held so far.
     numbers: u64,
-    /// What became of the drains among them, as far as it is known.
+    /// The outcomes of the held drains, where known.
     drains: FxHashMap<u64, Option<Outcome<Answer>>>,
-    /// What others know those by that have not ended.
+    /// The tickets under which `queues` knows the operations that have not ended.
     told: FxHashMap<u64, Vec<Ticket>>,
-    /// What may be in each queue, by the number of its key.
+    /// The possible contents of each queue, by the number of its key.
     contents: Vec<DrainContents>,
 }
 
@@ -341,7 +341,7 @@ impl Watched for Drained {
     }
 }
 
-/// What a drain does again and again.
+/// The dequeue that a drain repeats.
 fn dequeue(drain: &Call) -> Call {
     Call {
         f: Function::Dequeue,
@@ -357,7 +357,7 @@ fn took(element: &Value) -> Outcome<Answer> {
     })
 }
 
-/// What a list has. A null is no element: it says that there was none.
+/// The elements of a list. A null is skipped, since it marks the absence of an element.
 fn elements(list: Option<&Value>) -> impl Iterator<Item = &Value> {
     let items: &[Value] = match list {
         Some(Value::List(items)) => items,

@@ -61,7 +61,7 @@ use crate::spec::values::list_bytes;
 #[derive(Clone, Debug)]
 pub(super) struct LooseQueue(pub(super) Queue);
 
-/// What is asked of it.
+/// A call to a loose queue.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(super) enum LooseInput {
     Enqueue(QueuedValue),
@@ -90,7 +90,7 @@ pub(super) struct QueuedValues {
     all: Vec<QueuedValue>,
     /// Of the numbers. Many states have the same entries, and are hashed often.
     digest: u64,
-    /// What the values own.
+    /// The heap size of the values.
     bytes: usize,
 }
 
@@ -112,7 +112,7 @@ impl From<Vec<QueuedValue>> for QueuedValues {
     }
 }
 
-/// What is in the queue, and what is about to happen by operations with unknown outcomes.
+/// The queue's entries, and the pending effects of operations with unknown outcomes.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub(super) struct QueueContents {
     entries: Arc<QueuedValues>,
@@ -300,7 +300,7 @@ impl Follow for LooseQueue {
         })
     }
 
-    /// What is there from the start counts as enqueued by the first operations.
+    /// Initial elements count as enqueued by the first operations.
     fn placed<'a>(&self, input: &'a LooseInput, place: Place) -> Cow<'a, LooseInput> {
         let LooseInput::Enqueue(entry) = input else {
             return Cow::Borrowed(input);

@@ -23,7 +23,7 @@ pub(crate) struct Turns {
     starts: Vec<usize>,
 }
 
-/// What an operation does to the order of values.
+/// An operation's effect on the order of values.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum QueueEffect {
     Enqueue,

@@ -36,7 +36,7 @@ pub(crate) fn registers(
     whole.nothing_is_missing(excused)
 }
 
-/// What happened in a part of an order.
+/// The replay of one part of an order.
 struct PartReplay<'a> {
     history: &'a CompactHistory,
     keys: &'a Keys,
@@ -45,7 +45,7 @@ struct PartReplay<'a> {
     placed: Vec<u64>,
 }
 
-/// What happened to a register.
+/// The net effect of a replay on one register.
 #[derive(Clone)]
 struct RegisterReplay {
     /// The value that had to be there before; absent if any would do.
@@ -154,8 +154,8 @@ impl<'a> PartReplay<'a> {
     }
 }
 
-/// What an operation found in its register, absent if it does not tell, and what it left there;
-/// `None` if it cannot have happened, or not to a register.
+/// The value that an operation found (absent if it does not say) and the value that it left; `None`
+/// if it cannot have taken effect on a register.
 fn effect(row: &Row) -> Option<(ValueId, ValueId)> {
     let effect = match (row.action, row.fate) {
         (Action::Read, Fate::Completed) => (row.answer, row.answer),

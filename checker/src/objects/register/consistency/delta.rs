@@ -82,7 +82,7 @@ fn zones(key: &KeyVersions) -> Vec<VersionZone> {
     zones
 }
 
-/// What a compare-and-set of unknown outcome saw, if an operation saw what it made.
+/// The version that a compare-and-set of unknown outcome replaced, if its new value was observed.
 fn seen_unnoticed(key: &KeyVersions, deed: &RegisterEffect) -> Option<u32> {
     match (deed.end, deed.made, deed.sight) {
         (None, Some(made), VersionObservation::Version(version)) => {

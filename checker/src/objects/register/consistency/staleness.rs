@@ -6,8 +6,8 @@
 //! once that update has surely taken effect the version has been replaced, and no later call may
 //! see it.
 //!
-//! What others merely read is no evidence that a version was replaced: their answers may be the
-//! stale ones. That a value was seen at all is evidence that it had been made.
+//! Other reads do not prove that a version was replaced, since they may be the stale ones. A read
+//! does prove that its value had been written.
 
 use super::versions::KeyVersions;
 use crate::consistency::staleness::Stale;

@@ -16,7 +16,7 @@ use crate::spec::partition::narrow;
 /// The version that was there from the start.
 const INITIAL: u32 = 0;
 
-/// What an answer shows.
+/// The version information that an answer reveals.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum VersionObservation {
     /// Nothing of the value.
@@ -45,7 +45,7 @@ pub(super) struct RegisterEffect {
     pub(super) made: Option<u32>,
 }
 
-/// What one update makes, or the start.
+/// The value written by one update, or the initial value.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Version {
     /// When its maker was called.
@@ -225,7 +225,7 @@ struct Makers {
     grown: FxHashMap<u32, Arc<str>>,
 }
 
-/// What an update makes.
+/// The value or suffix that an update writes.
 enum Made<'a> {
     Value(&'a Value),
     Longer(&'a Arc<str>),
@@ -290,7 +290,7 @@ impl Makers {
         Some(version)
     }
 
-    /// What an operation saw, or sees if it takes effect.
+    /// The version that an operation observed, or observes if it takes effect.
     fn sight(&mut self, op: &KeyedCellOp) -> VersionObservation {
         let seen = match &op.outcome {
             testimony_history::Outcome::Completed(output) => Some(output),
@@ -424,8 +424,8 @@ impl Makers {
     }
 }
 
-/// What an operation makes, if it takes effect. A compare-and-set of a value with itself makes
-/// nothing.
+/// The value or suffix that an operation writes, if it takes effect. A compare-and-set of a value
+/// with itself writes nothing.
 fn made(op: &KeyedCellOp) -> Option<Made<'_>> {
     const NOTHING: &Value = &Value::Null;
     let told_no = matches!(

@@ -20,7 +20,7 @@ pub(super) const NONE: u32 = u32::MAX;
 /// The value that is there at first; always number 0.
 const INITIAL: u32 = 0;
 
-/// What an operation does or says, as far as blocks go.
+/// An operation's role in building blocks.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum BlockRole {
     /// It is one of a block: it makes or sees its value.
@@ -53,14 +53,14 @@ pub(super) struct Block {
 
 /// A cell as blocks, and what else happens to it.
 pub(super) struct Blocks {
-    /// What each operation is.
+    /// The role of each operation.
     pub(super) parts: Vec<BlockRole>,
     pub(super) all: Vec<Block>,
     /// The operations of each block in their order, one block after the other.
     pub(super) members: Vec<u32>,
 }
 
-/// What is made of a cell.
+/// The result of building the blocks of a cell.
 pub(super) enum Built {
     /// With the places of the operations, which are not needed before there are blocks.
     Blocks(Blocks, Timeline),
@@ -70,7 +70,7 @@ pub(super) enum Built {
     NotCovered,
 }
 
-/// What is known of a value.
+/// The writer, readers and swaps of one value.
 #[derive(Clone, Copy)]
 struct ValueFacts {
     by: u32,

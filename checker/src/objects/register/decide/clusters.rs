@@ -72,7 +72,7 @@ fn zones(initial: &Value, ops: &[CellOp]) -> Option<Zones> {
     Some(zones)
 }
 
-/// What an operation does in a register.
+/// Whether an operation reads a value, writes one, or both.
 enum ClusterRole<'a> {
     /// It saw a value.
     Reader(&'a Value),

@@ -28,7 +28,7 @@ use crate::decide::hints::PartitionResult;
 use crate::decide::timeline::{Event, NEVER, Point, Timeline};
 use crate::spec::partition::narrow;
 
-/// What a block does at the place of an event.
+/// A block's transition at the place of an event.
 #[derive(Clone, Copy)]
 enum Turn {
     Nothing,
@@ -117,8 +117,7 @@ impl GapFiller<'_> {
         Ok(())
     }
 
-    /// What the blocks do at each place. What is there from the start is certain until its last
-    /// call.
+    /// The blocks' transitions at each place. The initial block is certain until its last call.
     fn turns(&mut self) -> Result<Vec<Turn>, Stuck> {
         let mut turns = vec![Turn::Nothing; self.timeline.events.len()];
         for (number, block) in self.blocks.all.iter().enumerate() {

@@ -1,4 +1,4 @@
-//! What a cell can be when some operations begin, as far as they can tell.
+//! The possible states of a cell before some operations, as far as those can distinguish them.
 //!
 //! An operation tells one value from another only if it was answered it or compares with it, but
 //! that `contains` and `remove` tell whether there is one, and an append whether it is a text. So

@@ -20,7 +20,7 @@ pub(super) fn without_sums<'a>(initial: &Value, ops: &'a [CellOp]) -> Option<Cow
     }
     let can_be = |value: &Value| initial == value || ops.iter().any(|op| may_make(op, value));
     let (nothing, zero) = (Value::Null, Value::Int(0));
-    // What a sum of the number added was added to.
+    // The previous value of an add whose sum equals its amount: zero or nothing.
     let from = match (can_be(&nothing), can_be(&zero)) {
         (true, true) => None,
         (false, _) => Some(zero),

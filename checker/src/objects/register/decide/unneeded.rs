@@ -52,7 +52,7 @@ pub(super) fn without_unneeded(initial: &Value, ops: Vec<CellOp>) -> Vec<CellOp>
     retain(ops, &keep)
 }
 
-/// What the required operations ask for.
+/// The values that the required operations need.
 #[derive(Debug, Default)]
 struct Demand<'a> {
     /// How many ask for each value.
@@ -67,7 +67,7 @@ struct Demand<'a> {
     passed_on: FxHashSet<&'a Value>,
 }
 
-/// What an operation asks for that is legal, or has its effect, at some values only.
+/// The values at which an operation is legal or has its effect, if it is restricted to some.
 enum Asks<'a> {
     For(&'a Value),
     ForAnyBut(&'a Value),
@@ -128,7 +128,7 @@ fn made(ops: &[CellOp]) -> impl Iterator<Item = &Value> {
     })
 }
 
-/// What unknown compare-and-sets compare with, and what they make of it.
+/// The old and new values of the compare-and-sets of unknown outcome.
 fn swaps(ops: &[CellOp]) -> impl Iterator<Item = (&Value, &Value)> {
     let unknown = ops.iter().filter(|op| op.returned.is_none());
     unknown.filter_map(|op| match &op.input {

@@ -1,4 +1,4 @@
-//! What operations make of a cell and see in it, and which of them came first.
+//! The values that operations write and read in a cell, and the order of those operations.
 
 use testimony_history::{Answer, Call, Function, Operation, Outcome, Value};
 
@@ -42,7 +42,7 @@ pub(super) fn seen(operation: &Operation<Call, Answer>) -> Option<Value> {
         (Function::Cas, _) => answer.actual.clone(),
         (Function::Contains | Function::Remove, Some(Value::Bool(false))) => Some(Value::Null),
         (Function::Add, Some(Value::Int(sum))) => match call.value {
-            // What was 0 may as well have been nothing.
+            // A previous value of 0 cannot be distinguished from an absent one.
             Some(Value::Int(more)) if more != *sum => sum.checked_sub(more).map(Value::Int),
             _ => None,
         },

@@ -37,7 +37,7 @@ pub(super) fn explain(
     let (start, first) = match anchor {
         None => (initial.clone(), None),
         Some(Some(anchor)) => (made(&operations[anchor])?, Some(anchor)),
-        // What it was after all that was left out is not known.
+        // The value after the omitted operations is unknown.
         Some(None) => return None,
     };
     let values = sorted_once(operations.iter().filter_map(seen));
@@ -229,7 +229,7 @@ mod tests {
         assert!(told > 20, "only {told} times something was said");
     }
 
-    /// What is there at first need not be made.
+    /// The initial value needs no write.
     #[test]
     fn the_initial_value_is_there_once_for_nothing() {
         let lines = "

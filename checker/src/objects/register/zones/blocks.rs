@@ -26,7 +26,7 @@ impl ClusterChain {
     }
 }
 
-/// What was made of some clusters.
+/// The blocks built from some clusters, and the clashes found while building them.
 pub(super) struct BlockLayout {
     pub(super) blocks: Vec<ClusterChain>,
     pub(super) clashes: Vec<Clash>,

@@ -2,7 +2,7 @@
 
 use super::{NONE, ZoneRow};
 
-/// What is known of them.
+/// A summary of the write and the reads of one value.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Cluster {
     /// The first return.
@@ -38,7 +38,7 @@ impl Cluster {
         }
     }
 
-    /// What a register starts with.
+    /// The cluster of a register's initial value.
     pub(super) fn initial(register: u32) -> Self {
         Cluster {
             f: 0,

@@ -15,7 +15,7 @@ use crate::objects::set::model::{SetInput, SetOutput};
 /// The most looks at an element of an answer: a few seconds of them.
 const MOST: usize = 100_000_000;
 
-/// What happened to one element.
+/// The adds and removes of one element.
 #[derive(Default)]
 struct ElementToggles {
     from_start: bool,
@@ -92,7 +92,7 @@ impl<'a> Toggles<'a> {
         changes.push((start, end.unwrap_or(NEVER).max(latest)));
     }
 
-    /// What a completed operation found of each element.
+    /// The elements that a completed operation observed, each with whether it was present.
     fn found(&self, operation: &KeyedSetOp) -> Box<dyn Iterator<Item = (usize, bool)> + '_> {
         let Outcome::Completed(output) = &operation.outcome else {
             return Box::new(std::iter::empty());

@@ -10,7 +10,7 @@ use crate::spec::partition::narrow;
 /// No element: a read of all, or of something unknown.
 const ALL: u32 = u32::MAX;
 
-/// What an operation says of its element, or does to it.
+/// How an operation observes or changes its element.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum SetEffect {
     /// It found the element there, or missing.
@@ -86,7 +86,7 @@ impl<'a> Elements<'a> {
     }
 }
 
-/// What an operation says of its element, or does to it.
+/// Classifies how an operation observes or changes its element.
 pub(super) fn deed(op: &SetOp) -> SetEffect {
     let makes = match op.input {
         SetInput::Add(_) => Some(true),

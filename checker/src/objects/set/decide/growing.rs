@@ -23,7 +23,7 @@ use crate::spec::partition::narrow;
 /// No operation.
 const NONE: u32 = u32::MAX;
 
-/// What must happen to an element.
+/// The constraints on the add of one element.
 #[derive(Clone, Copy)]
 struct Insertion {
     /// The operation that adds it; [`NONE`] if none can.
@@ -162,7 +162,7 @@ impl GrowingSet<'_> {
         self.chosen[element as usize].then_some(element)
     }
 
-    /// What an operation demands. Those that miss an element need nothing.
+    /// Records the constraints of an operation. Those that miss an element need nothing.
     fn note(&mut self, op: u32) -> Option<()> {
         let Some(element) = self.about(op) else {
             return Some(());
@@ -206,7 +206,7 @@ impl GrowingSet<'_> {
         Some(place)
     }
 
-    /// What comes after the add of its element.
+    /// Handles an operation that must follow the add of its element.
     fn follow(&mut self, op: u32) -> Option<()> {
         let Some(element) = self.about(op) else {
             return Some(());

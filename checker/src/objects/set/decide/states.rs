@@ -1,4 +1,4 @@
-//! What a set can be when a stretch of a partition begins.
+//! The possible states of a set when a stretch of a partition begins.
 //!
 //! The first read of all elements that must happen in the stretch says what was there, but for
 //! elements that something in the stretch may have added or removed by then. Of these, what
@@ -52,7 +52,7 @@ pub(super) fn possible(
     Some(states.map(|state| Arc::new(state[..].into())).collect())
 }
 
-/// What happened to an element before the stretch.
+/// The updates to an element before the stretch.
 #[derive(Clone, Copy, Default)]
 struct ElementPast {
     /// It was there from the start, or was added for certain.

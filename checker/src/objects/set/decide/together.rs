@@ -51,7 +51,7 @@ const NONE: u32 = u32::MAX;
 const LOOKS_PER_STEP: u64 = 8;
 /// How many times an open read may be asked about an element at that price.
 const HOPES_PER_STEP: u64 = 128;
-/// What a frame owns beside itself, about.
+/// The approximate heap size of a frame.
 const USUAL_BYTES: usize = 128;
 /// The outlook of no element, where a row is longer than needed.
 const PADDING: u32 = u32::MAX - 1;
@@ -77,7 +77,7 @@ pub(super) fn search(model: &Set, ops: &[SetOp], limits: Limits<'_>) -> Option<F
     Some(found)
 }
 
-/// What reads of all elements saw.
+/// The results of the full reads.
 struct Reads {
     /// For each operation, the number of what it saw; [`NONE`] if it did not read all.
     of: Vec<u32>,
@@ -115,7 +115,7 @@ impl Reads {
         Some(reads)
     }
 
-    /// What an operation saw of all elements.
+    /// The presence of each element according to a full read.
     fn seen(&self, op: u32) -> Option<&[bool]> {
         let number = Some(self.of[op as usize]).filter(|&number| number != NONE)?;
         Some(&self.seen[number as usize])
@@ -138,7 +138,8 @@ struct SetSearch<'a> {
     shelf: Shelf,
     /// The row of each thing that was seen.
     rows: Vec<Node>,
-    /// What a branch of some height becomes when something is seen; [`NONE`] if that cannot be.
+    /// The branch that results from a height, a branch and an observation; [`NONE`] if they
+    /// conflict.
     after: FxHashMap<(u32, Node, Node), Node>,
     agenda: Agenda,
     frames: Vec<SetFrame>,
@@ -154,7 +155,7 @@ struct SetSearch<'a> {
     furthest: u32,
 }
 
-/// What may have happened so far.
+/// The search state: the updates and reads that may have taken effect so far.
 #[derive(Clone, Debug)]
 struct SetProgress {
     /// The outlooks of all elements.
@@ -349,7 +350,7 @@ impl<'a> SetSearch<'a> {
         sights.chain(&self.sights).copied().collect()
     }
 
-    /// What it leads to that the operation returns next; `None` if it cannot, or need not now.
+    /// The state after the next return; `None` if the operation cannot return, or need not yet.
     fn let_return(&mut self, frame: u32) -> Option<SetProgress> {
         let SetFrame { place, last, .. } = self.frames[frame as usize];
         let SetProgress { row, waiting } = self.frames[frame as usize].state.clone();
@@ -374,7 +375,7 @@ impl<'a> SetSearch<'a> {
         self.is_hopeful(row, &state, place).then_some(state)
     }
 
-    /// What it leads to that a read happens next; `None` if it cannot.
+    /// The state after `read` takes effect next; `None` if it cannot.
     fn look(&mut self, frame: u32, read: u32) -> Option<SetProgress> {
         let place = self.frames[frame as usize].place;
         let before = self.frames[frame as usize].state.clone();
@@ -457,7 +458,7 @@ impl<'a> SetSearch<'a> {
         Some(after).filter(|&after| after != NONE)
     }
 
-    /// What a branch becomes when something is seen; [`NONE`] if that cannot be.
+    /// The branch after an observation; [`NONE`] if the observation is impossible.
     fn see(&mut self, branch: Node, seen: Node, height: u32) -> Node {
         let Some(below) = height.checked_sub(1) else {
             return match branch {

@@ -20,9 +20,10 @@ use crate::spec::partition::narrow;
 #[derive(Default)]
 struct Toggle {
     there: bool,
-    /// What can make the element be missing, and be there, by the place of its return.
+    /// The available removes and adds of the element, each by the place of its return.
     changes: [BinaryHeap<Reverse<(u32, u32)>>; 2],
-    /// What waits to find it missing, and there.
+    /// The operations that wait to find the element missing, and those that wait to find it
+    /// present.
     waiting: [Vec<u32>; 2],
 }
 

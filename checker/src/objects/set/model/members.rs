@@ -22,7 +22,7 @@ pub struct Members {
     digest: u64,
     /// How many there are.
     len: usize,
-    /// What they take, in bytes.
+    /// The size of the members, in bytes.
     bytes: usize,
     /// None is empty.
     runs: Vec<Arc<Vec<Value>>>,
@@ -115,7 +115,7 @@ impl Members {
         }
     }
 
-    /// What they take beside others from which they differ in one.
+    /// The bytes not shared with a set that differs in one member.
     pub(super) fn own_bytes(&self) -> usize {
         let runs = self.runs.len();
         runs * size_of::<Arc<Vec<Value>>>() + self.bytes / runs.max(1)

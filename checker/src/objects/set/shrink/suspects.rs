@@ -24,7 +24,7 @@ pub(super) fn suspects(initial: &Value, operations: &[Recorded]) -> Vec<Value> {
     elements.into_iter().map(name).collect()
 }
 
-/// What an operation is about; elements by number.
+/// The elements that an operation concerns, by number.
 enum Subject {
     /// One element.
     One(One),
@@ -34,7 +34,7 @@ enum Subject {
     Nothing,
 }
 
-/// What an operation on one element found, there or missing, and what it made of it.
+/// The presence that an operation on one element found, and the presence that it left.
 #[derive(Clone, Copy)]
 struct One {
     element: u32,
@@ -42,7 +42,7 @@ struct One {
     makes: Option<bool>,
 }
 
-/// What each operation is about.
+/// The subject of each operation.
 struct Subjects {
     elements: Vec<Value>,
     /// How many of the elements, the first ones, are there from the start.
@@ -339,7 +339,7 @@ fn events(operations: &[Recorded]) -> Vec<(Position, bool, usize)> {
 
 #[cfg(test)]
 mod tests {
-    //! What is named contradicts itself, whatever is done to the others.
+    //! A suspected element is contradictory regardless of the other elements.
 
     use rand::{Rng, RngExt, SeedableRng};
     use rand_chacha::ChaCha8Rng;

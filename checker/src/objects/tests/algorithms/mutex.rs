@@ -1,4 +1,4 @@
-//! What a mutex may conclude from one process alone.
+//! The conclusions that the mutex algorithm may draw from a single process.
 
 use super::*;
 

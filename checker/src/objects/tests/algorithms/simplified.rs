@@ -1,5 +1,5 @@
-//! What is left of a partition that an object has simplified can be explained exactly if all of it
-//! can, by a search without prunings against brute force.
+//! A simplified partition is linearizable exactly if the original is. The tests compare a search
+//! without prunings with brute force.
 
 use super::*;
 use crate::entry::oracle::judge_recorded;

@@ -1,4 +1,4 @@
-//! What became of each element of a set, by the final reads or by Jepsen's `set-full`.
+//! Classifies each element of a set, by the final reads or by Jepsen's `set-full`.
 
 use rustc_hash::{FxHashMap, FxHashSet};
 use testimony_history::compact::{Action, Fate, Row, ValueId};
@@ -36,7 +36,7 @@ pub(super) fn begin(census: &mut Census) {
     census.begin("elements", &names);
 }
 
-/// What happened to one element. Operations go by their numbers.
+/// The fate of one element. Operations go by their numbers.
 #[derive(Clone, Copy)]
 struct ElementFate {
     /// Its acknowledged add that returned first, or else its first update; none for an initial
@@ -100,8 +100,8 @@ fn returned(history: &CompactHistory, op: u32) -> Position {
     row.map_or(Position::MAX, |it| it.returned)
 }
 
-/// What the client of the last read had added or read just before, where positions do not show that
-/// order: each value, and the operation that had it.
+/// The values that the client of the last read had added or read just before it, each with its
+/// operation, where positions do not show that order.
 fn own_proofs(it: &KeyHistory<'_>) -> FxHashMap<Value, u32> {
     let (history, mut proofs) = (it.history, FxHashMap::default());
     let Some(&last) = it.reads.last().filter(|_| !history.links().is_empty()) else {
@@ -335,7 +335,7 @@ impl SetInspector {
         inspection: &mut Inspection<'_>,
     ) {
         let (history, is_full) = (it.history, inspection.promise == Promise::SetFull);
-        // What the first read has may be older than the history, so it is the last to be told.
+        // Elements of the first read may predate the history, so they are reported last.
         let is_first = |op: u32| it.reads.first().is_none_or(|first| op <= *first);
         let order = |(value, op): (Value, u32)| (is_first(op), op, value);
         let mut invented =

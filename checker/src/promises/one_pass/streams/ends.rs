@@ -1,4 +1,4 @@
-//! What the streams hold in the end: which messages are lost, and what was committed.
+//! The final contents of the streams: lost messages and commits.
 
 use rustc_hash::FxHashMap;
 use testimony_history::compact::{Action, Fate, ValueId};

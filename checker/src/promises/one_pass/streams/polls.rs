@@ -8,7 +8,7 @@ use testimony_history::{CompactHistory, Value};
 use crate::promises::one_pass::inspection::{answer, key};
 use crate::spec::values::items;
 
-/// What a key is called in a map, whose keys are always text.
+/// A key as text, since the keys of a map are always text.
 pub(super) fn name(key: &Value) -> Arc<str> {
     match key {
         Value::Str(text) => Arc::clone(text),

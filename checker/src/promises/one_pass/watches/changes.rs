@@ -1,4 +1,4 @@
-//! What changed at each revision, by the acknowledged updates and by all watches and reads.
+//! The changes at each revision, according to the acknowledged updates, watches and reads.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

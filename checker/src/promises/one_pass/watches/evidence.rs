@@ -89,8 +89,8 @@ pub(super) fn excerpt(
     excerpt
 }
 
-/// What a read keeps of its answer, and the narrower range that it then asks for. It keeps its own
-/// range if a kept key lies outside of it, since that is the violation.
+/// The part of its answer that a read keeps, and the narrower range that it then asks for. It keeps
+/// its own range if a kept key lies outside of it, since that is the violation.
 fn narrowed(
     history: &CompactHistory,
     op: u32,

@@ -1,4 +1,4 @@
-//! What the calls and answers of a watched store say.
+//! Decodes the calls and answers of a watched store.
 
 use std::sync::Arc;
 
@@ -57,7 +57,7 @@ pub(super) fn placing(history: &CompactHistory, op: u32) -> Placing {
     }
 }
 
-/// What an update changes; `None` if its call has another shape.
+/// The changes of an update; `None` if its call has another shape.
 pub(super) fn changes_of(history: &CompactHistory, op: u32) -> Option<Arc<[KeyChange]>> {
     let it = row(history, op);
     match (

@@ -21,7 +21,7 @@ use crate::sorting::Sorting;
 use crate::spec::partition::narrow;
 use crate::spec::verdict::{Counterexample, Reason};
 
-/// What is known of a key at the present revision of the replay.
+/// The state of a key at the current revision of the replay.
 #[derive(Clone, Copy, Default)]
 struct KeyState {
     /// The place of its last change.
@@ -325,7 +325,8 @@ impl StoreReplay<'_> {
         }
     }
 
-    /// What needs a change, and what leaves no room for it; returns whether some room is left.
+    /// Keeps the operations that need a change and those that exclude it. Returns whether room for
+    /// the change remains.
     fn witness(&self, need: NeededChange, kept: &mut KeptChanges) -> bool {
         let last = self.change(need.after).map(|it| (it.revision, it.shown_by));
         let RevisionBounds { past, next } = need.bounds;

@@ -27,7 +27,7 @@ struct AmountClass {
     members: Vec<u32>,
 }
 
-/// What the adds of a class have in common, beside the amount.
+/// The property that the adds of a class share, besides their amount.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Sort {
     /// They must happen, and can change places.
@@ -41,7 +41,7 @@ enum Sort {
 /// The ways to make up a difference, those without unknown adds first.
 #[derive(Debug, Default)]
 pub(super) struct Choices {
-    /// What must be among the adds.
+    /// The adds that every choice must include.
     forced: Vec<u32>,
     classes: Vec<AmountClass>,
     /// The classes of unknown adds, until they are needed.
@@ -49,7 +49,7 @@ pub(super) struct Choices {
     with_spares: bool,
     /// For each class, and for the end, what it and those after it can make up, as bits.
     sums: Vec<Vec<u64>>,
-    /// What is left to be made up before each class, and in the end.
+    /// The amount still needed before each class, and after the last.
     left: Vec<usize>,
     /// How many of each class are chosen.
     counts: Vec<usize>,

@@ -44,7 +44,7 @@ pub(super) struct Stages {
     pub(super) adds: Vec<BlindAdd>,
     /// Those with unknown outcomes, by amount, and then in the order of their calls.
     pub(super) spares: Vec<BlindAdd>,
-    /// What can happen at any time.
+    /// The operations that can take effect at any time.
     pub(super) indifferent: Vec<Point>,
 }
 

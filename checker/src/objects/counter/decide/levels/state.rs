@@ -1,11 +1,11 @@
-//! What has happened before a stage.
+//! The search state before a stage.
 
 use super::choices::Choice;
 use super::stages::Stages;
 use crate::decide::timeline::{NEVER, Point};
 use crate::spec::partition::narrow;
 
-/// What has happened, and from when on the rest can.
+/// The adds that have taken effect, and the earliest point for the rest.
 #[derive(Clone, Debug)]
 pub(super) struct LevelState {
     /// The point of the last operation.
@@ -37,7 +37,7 @@ impl LevelState {
         self.used[spare / 64] >> (spare % 64) & 1 == 1
     }
 
-    /// What the choice for a stage leads to; `None` if something else is too late then.
+    /// The state after a choice for a stage; `None` if it makes another operation too late.
     pub(super) fn after(&self, choice: &Choice, stage: usize, stages: &Stages) -> Option<Self> {
         let mut next = self.clone();
         next.from = next.from.max(stages.all[stage].last_call);
@@ -55,7 +55,7 @@ impl LevelState {
         (ends.min().unwrap_or(NEVER) >= next.from).then_some(next)
     }
 
-    /// What is added after the last number that was seen.
+    /// The adds that take effect after the last observed value.
     pub(super) fn left(&self, stages: &Stages) -> impl Iterator<Item = Point> {
         self.waiting.iter().map(|&at| {
             let add = stages.adds[at as usize];

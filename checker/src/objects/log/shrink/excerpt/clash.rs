@@ -77,7 +77,7 @@ fn length_at(operation: &Recorded, of: &FxHashMap<&Value, usize>) -> Option<usiz
         .then(|| offset(value?))?
 }
 
-/// What an answer says of an offset.
+/// The offset and element that an answer reports.
 fn sighting(operation: &Recorded) -> Option<Sighting<'_>> {
     let (asked, told) = (
         operation.input.value.as_ref()?,

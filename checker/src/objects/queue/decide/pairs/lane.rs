@@ -1,4 +1,4 @@
-//! What goes into a queue and what comes out, each in the order of the calls.
+//! The enqueues and the dequeues of a queue, each in the order of their calls.
 
 use rustc_hash::FxHashMap;
 use testimony_history::Value;
@@ -10,7 +10,7 @@ use crate::spec::partition::narrow;
 
 /// No operation.
 pub(super) const NONE: u32 = u32::MAX;
-/// What a dequeue saw that found nothing.
+/// The value of a dequeue that found the queue empty.
 pub(super) const EMPTY: u32 = u32::MAX;
 
 /// An enqueue or a dequeue.
@@ -29,9 +29,9 @@ pub(super) struct LaneOp {
 /// All operations of a queue.
 #[derive(Debug, Default)]
 pub(super) struct Lanes {
-    /// What must be enqueued.
+    /// The enqueues that must take effect.
     pub(super) enqueues: Vec<LaneOp>,
-    /// What must be dequeued, and the dequeues that found nothing.
+    /// The dequeues that must take effect, including those that found the queue empty.
     pub(super) dequeues: Vec<LaneOp>,
     /// Unknown dequeues.
     pub(super) takers: Vec<LaneOp>,
@@ -195,7 +195,7 @@ impl Progress {
         self.let_in(lane);
     }
 
-    /// What is called after something that must happen has returned cannot be next.
+    /// An operation cannot be next if it was called after a required, waiting one returned.
     fn let_in(&mut self, lane: &[LaneOp]) {
         let mut deadline = self.deadline(lane);
         while let Some(deed) = lane.get(self.called as usize)

@@ -6,7 +6,7 @@ use super::lane::{EMPTY, LaneOp, Lanes, NONE, Progress};
 use crate::decide::timeline::Point;
 use crate::spec::partition::narrow;
 
-/// What has happened, and from when on the rest can.
+/// The operations that have taken effect, and the earliest points for the rest.
 #[derive(Clone, Debug)]
 pub(super) struct PairState {
     pub(super) enqueues: Progress,
@@ -31,7 +31,7 @@ pub(super) struct DequeueMove {
     pub(super) from: From,
 }
 
-/// What a dequeue is paired with.
+/// The enqueue that a dequeue is paired with.
 #[derive(Clone, Copy, Debug)]
 pub(super) enum From {
     /// An enqueue that must happen.
@@ -43,7 +43,7 @@ pub(super) enum From {
 }
 
 impl PairState {
-    /// What a state owns beside itself, about.
+    /// The approximate heap size of a state.
     pub(super) const USUAL_BYTES: usize = 256;
 
     pub(super) fn start(lanes: &Lanes) -> Self {
@@ -213,7 +213,7 @@ impl PairState {
         let dequeued = self
             .dequeues
             .happened(&balance.dequeues, &lanes.dequeues, value);
-        // What must not be earlier has happened if it returned before.
+        // A dequeue that returned before `out_from` must already have taken effect.
         let mut happened = balance
             .ends
             .partition_point(|&(end, ..)| end < self.out_from);

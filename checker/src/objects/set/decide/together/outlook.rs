@@ -1,9 +1,9 @@
 //! In which ways one element can have come to be there or missing, at one moment of its own.
 //!
-//! What is done to an element takes no notice of the others, so what may have been done to it so
-//! far can be told without them. An *outlook* has every combination of operations that may have
-//! happened, with whether the element is there then. Of two that differ only in the unknown
-//! operations used, the one with fewer is enough.
+//! An operation on one element ignores the others, so each element is tracked separately. An
+//! *outlook* has every combination of operations that may have happened, with whether the element
+//! is there then. Of two that differ only in the unknown operations used, the one with fewer is
+//! enough.
 
 use rustc_hash::FxHashMap;
 
@@ -36,7 +36,7 @@ struct Outlook {
     ways: Box<[ElementPath]>,
 }
 
-/// What is open after an event of an element.
+/// The operations on an element that are open after one of its events.
 #[derive(Clone, Debug, Default)]
 struct OpenAfterEvent {
     /// Operations that must happen: the slot, what is done, and the place of the return. The first
@@ -255,7 +255,8 @@ impl OpenAfterEvent {
         way
     }
 
-    /// What can happen next. Of operations that do the same, only the one that returns first.
+    /// Extends a path by each operation that can come next. Of operations with the same effect, it
+    /// tries only the first to return.
     fn go_on(&self, way: ElementPath, open: &mut Vec<ElementPath>) {
         let mut tried: Vec<SetEffect> = Vec::new();
         for &(slot, does, _) in &self.open {
