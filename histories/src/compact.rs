@@ -84,7 +84,7 @@ pub enum Action {
     Watch,
 }
 
-/// What became of an operation, in a byte.
+/// The outcome of an operation, in a byte.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 #[repr(u8)]
 pub enum Fate {
@@ -107,7 +107,7 @@ impl Fate {
     }
 }
 
-/// What an operation asked, in numbers.
+/// A call, with its values as ids.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Placement {
     pub(crate) action: Action,
@@ -183,7 +183,7 @@ impl CompactHistory {
         &self.values
     }
 
-    /// What is known of each operation, in the order of their calls.
+    /// One row per operation, in the order of their calls.
     #[inline]
     pub fn rows(&self) -> &[Row] {
         &self.rows
@@ -318,7 +318,7 @@ impl CompactHistory {
         None
     }
 
-    /// What an operation asked.
+    /// The call of an operation.
     pub fn call(&self, number: usize) -> Call {
         let row = &self.rows[number];
         let argument = self.value(row.argument);
@@ -341,7 +341,7 @@ impl CompactHistory {
         }
     }
 
-    /// What became of an operation.
+    /// The outcome of an operation.
     pub fn outcome(&self, number: usize) -> Outcome<Answer> {
         let row = &self.rows[number];
         let told = self.value(row.answer);

@@ -37,7 +37,7 @@ pub(crate) use settled::Settled;
 pub(crate) use transactions::{is_transaction, unnamed_process};
 pub(crate) use unpacking::{Events, Silent, Unpacker};
 
-/// What a person says about a recording in a foreign format, beyond [`ReadOptions`].
+/// The user's instructions for reading a foreign format, beyond [`ReadOptions`].
 ///
 /// ```
 /// use testimony_history::{Conventions, Model};
@@ -78,7 +78,7 @@ impl Conventions {
         Conventions::default()
     }
 
-    /// What the recording is a history of.
+    /// Sets the model of the recording.
     #[must_use]
     pub fn model(self, model: Model) -> Self {
         Conventions {

@@ -79,7 +79,7 @@ pub fn read_accounted(
     }
 }
 
-/// What the beginning of a table or of foreign JSON shows of its fields, even if it makes no
+/// Drafts a reading from the beginning of a table or of foreign JSON, even if that makes no
 /// history. `None` for any other format, but for EDN with one map for each operation.
 pub fn draft(
     start: &[u8],

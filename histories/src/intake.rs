@@ -44,8 +44,8 @@ pub use transactions::{micros_of, scan_transactions};
 pub struct CompactOptions {
     /// How to read the file.
     pub read: ReadOptions,
-    /// What to judge against; `None` is what the header says, or else what the functions called
-    /// suggest.
+    /// The model to judge against. `None` takes it from the header, or else from the functions
+    /// called.
     pub model: Option<Model>,
     /// How many threads read, the calling one included; at least 1.
     pub threads: usize,
@@ -67,7 +67,7 @@ impl Default for CompactOptions {
 /// A history file, read into columns.
 #[derive(Clone, Debug)]
 pub struct CompactRecording {
-    /// What was recorded.
+    /// The description of the recording.
     pub header: Header,
     /// The operations of the clients.
     pub history: CompactHistory,
@@ -79,7 +79,7 @@ pub struct CompactRecording {
     pub events: u64,
     /// How many operations completed.
     pub completed: u64,
-    /// What the reader had to pass over, or found odd.
+    /// Warnings about input that the reader skipped or found odd.
     pub warnings: Vec<Warning>,
 }
 
@@ -87,7 +87,7 @@ pub struct CompactRecording {
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub struct Intake {
-    /// What was read.
+    /// The recording that was read.
     pub recording: CompactRecording,
     /// Whether the format has a place for what objects start as, so that none means nothing.
     pub tells_initial: bool,
@@ -291,7 +291,7 @@ struct JsonLines<R> {
     line: u32,
     /// Whether the header has no newline, and nothing follows.
     unfinished: bool,
-    /// What follows the header in its block.
+    /// The bytes after the header in its block.
     rest: Vec<u8>,
     blocks: Blocks<R>,
 }

@@ -1,4 +1,4 @@
-//! What a history is: which process called what, when, and what was answered.
+//! Histories: the calls of concurrent processes, with their times and answers.
 //!
 //! Concurrent processes call an object; every call and every answer is one [`Event`], and the
 //! events in order are a recording. Paired up, they are a [`History`] of [`Operation`]s, which is

@@ -55,7 +55,7 @@ struct Pairing<'a> {
     oddities: Oddities,
 }
 
-/// What is odd in a history, but does not keep it from being judged.
+/// Irregularities that do not keep a history from being judged.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Oddities {
     fresh: Option<(u64, u32, u64)>,
@@ -281,7 +281,6 @@ impl Oddities {
         self.unjudged.get_or_insert((line, 0)).1 += 1;
     }
 
-    /// What to say about it.
     pub(crate) fn warnings(self) -> Vec<Warning> {
         let fresh = self
             .fresh

@@ -35,10 +35,10 @@ pub struct Stamp {
     pub time: u64,
 }
 
-/// What a client has to tell of one call.
+/// A client's report on one call.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Reply {
-    /// What it learnt.
+    /// The call's outcome.
     pub ending: Ending,
     /// How many requests it sent; more than one only under the same session and sequence number.
     pub attempts: u32,
@@ -48,7 +48,7 @@ pub struct Reply {
     pub extra: Vec<(Arc<str>, Value)>,
 }
 
-/// What a client learnt of its call.
+/// The outcome of a call, as its client saw it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Ending {
     /// It happened, and here is the answer.
@@ -214,7 +214,7 @@ impl<W: io::Write + Send> Recorder<W> {
     }
 }
 
-/// What was recorded is written out as far as the sink takes it.
+/// Flushes the recorded events, as far as the sink accepts them.
 impl<W: io::Write + Send> Drop for Recorder<W> {
     fn drop(&mut self) {
         let _ = self.flush();

@@ -22,7 +22,7 @@ const NEUTRAL: &str = "id name no num number mem memory array slot cell cache fi
 /// A count has shown itself once the updates of clients have raised it so many times.
 const RISES_MIN: u64 = 3;
 
-/// What a doubtful name is a word for.
+/// The concept that a doubtful name refers to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Doubtful {
     Place,
@@ -42,7 +42,7 @@ impl Doubtful {
     }
 }
 
-/// What a value in a field for a place looks like.
+/// Whether a value in a field for a place looks like an object or a node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Look {
     Object,

@@ -73,7 +73,7 @@ struct Uses {
 
 /// An account in the making.
 pub(crate) struct Ledger {
-    /// What a person said.
+    /// The reading that the user gave.
     pub(crate) told: Reading,
     pub(crate) account: Account,
     meanings: FxHashMap<Arc<str>, Option<Meaning>>,
@@ -110,7 +110,7 @@ impl Ledger {
         }
     }
 
-    /// What a person said that a word of a record means.
+    /// The meaning that the user gave to a word of a record.
     pub(crate) fn told_meaning(&self, word: &str) -> Option<Meaning> {
         let meaning = self.told.meaning(word)?;
         if !self.has_met(word) {
@@ -124,7 +124,7 @@ impl Ledger {
         self.met.borrow().iter().any(|it| is_same_word(it, word))
     }
 
-    /// What a status or an error means, if a person said so or it is familiar.
+    /// The meaning of a status or an error, if the user gave one or the word is familiar.
     pub(crate) fn meaning(&mut self, word: &Arc<str>) -> Option<Meaning> {
         if let Some(meaning) = self.meanings.get(word) {
             return *meaning;

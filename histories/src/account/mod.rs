@@ -1,4 +1,4 @@
-//! What became of each record of a foreign file, and what was not understood.
+//! Accounts for each record of a foreign file, and lists the parts that were not understood.
 
 pub(crate) mod doubtful;
 pub(crate) mod ledger;
@@ -68,11 +68,11 @@ impl Account {
 pub struct Example {
     /// Where its records begin: one, or a call and its completion.
     pub places: Vec<Place>,
-    /// What they were taken to say, in words.
+    /// Their interpretation, in words.
     pub understood: String,
 }
 
-/// What the names of its fields say about a file that was refused.
+/// The reading that the field names of a refused file suggest.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct DraftReading {
@@ -94,7 +94,7 @@ pub struct Doubt {
     pub concern: Concern,
     /// The first line that has it.
     pub line: u32,
-    /// What is open, in a sentence without its full stop.
+    /// The open question, as a sentence without its full stop.
     pub question: String,
     /// The entry that reads it the other way.
     pub otherwise: Entry,

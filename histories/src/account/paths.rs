@@ -5,7 +5,7 @@ use rustc_hash::FxHashSet;
 use crate::reading::outcomes::lists;
 use crate::value::Value;
 
-/// What the paths in a field tell apart.
+/// Whether the paths in a field distinguish objects.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Paths {
     /// Only hosts, operations or requests.

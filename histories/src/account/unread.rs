@@ -58,7 +58,7 @@ const OF_RUNS: &str = "run iteration iter trial repetition rep repeat round expe
 const OF_TIMES: &str = "time timestamp ts at date clock mono monotonic wall tick ticks nanotime \
     nanos micros millis hlc";
 
-/// What kind of operation a record with some value is.
+/// The kind of operation whose record carries a value.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum RecordClass {
     Update,
@@ -70,7 +70,7 @@ pub(crate) enum RecordClass {
     Incomplete,
 }
 
-/// What the values of an unread field are like.
+/// Statistics on the values of an unread field.
 #[derive(Default)]
 pub(crate) struct Profile {
     /// Its values while they are few, each with its first line and its count by class.
@@ -89,7 +89,7 @@ pub(crate) struct Profile {
     series: Series,
 }
 
-/// What is known of the file that has an unread field.
+/// Facts about the file that has an unread field.
 pub(crate) struct Surroundings {
     pub(crate) calls: u64,
     pub(crate) completed: u64,
@@ -346,7 +346,8 @@ impl Profile {
             let is_word = matches!(value, Value::Str(_)) || (is_code && word != "1".into());
             let fails = is_word && looks_like_failure(&word);
             let says = |meaning| is_flag || (is_word && familiar == Some(meaning));
-            // What stands beside a real answer, or on everything, marks no trouble.
+            // A value that accompanies a real answer, or every completed call, does not mark a
+            // failure.
             if answered > 0 || updates + unanswered == around.completed {
                 continue;
             }
@@ -466,7 +467,7 @@ pub(crate) fn doubt_all(
     }
     for (name, profile) in fields {
         profile.doubt_series(name, around, ledger);
-        // What a call was sent with does not tell how it ended.
+        // A call's options say nothing about its outcome.
         if !name.rsplit_once('.').is_some_and(|it| names_options(it.0)) {
             profile.marks(name, around, ledger);
         }

@@ -28,7 +28,7 @@ pub struct Absence {
     class: u32,
 }
 
-/// What all reads of one key by one predicate, or by none, have in common.
+/// The data shared by all reads of one key with the same predicate, or with none.
 #[derive(Clone, Debug)]
 struct AbsenceClass {
     predicate: u32,

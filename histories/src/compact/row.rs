@@ -3,7 +3,7 @@
 use super::{Action, Fate, NEVER, Placement, ValueId};
 use crate::operations::history::Position;
 
-/// What a history in columns says of one operation, in half a cache line: code that looks at an
+/// One operation of a history in columns. It fills half a cache line, since code that looks at an
 /// operation mostly needs all of it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Row {
@@ -17,14 +17,13 @@ pub struct Row {
     pub argument: ValueId,
     /// The new value of a compare-and-set.
     pub replacement: ValueId,
-    /// What it was answered: a value or a result; the actual value of a compare-and-set that did
-    /// not match.
+    /// The answer: a value, a result, or the actual value of a compare-and-set that did not match.
     pub answer: ValueId,
     /// Its caller, as a place among the history's processes.
     pub(crate) caller: u32,
-    /// What it did.
+    /// The action that was called.
     pub action: Action,
-    /// What became of it.
+    /// The operation's outcome.
     pub fate: Fate,
 }
 

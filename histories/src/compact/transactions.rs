@@ -107,7 +107,7 @@ impl Step {
         (self.packed >> 4) as usize
     }
 
-    /// What it does.
+    /// The kind of access.
     #[inline]
     pub fn verb(self) -> Verb {
         match self.packed & 7 {
@@ -186,7 +186,7 @@ impl Transactions {
         &self.spans
     }
 
-    /// What became of a transaction.
+    /// The outcome of a transaction.
     #[inline]
     pub fn fate(&self, transaction: u32) -> Fate {
         self.fates[transaction as usize]

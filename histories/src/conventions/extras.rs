@@ -25,9 +25,9 @@ struct ExtraField {
     marks: Vec<(Arc<str>, Meaning)>,
     /// Whether a later rule needs it.
     is_kept: bool,
-    /// What it is like, unless it is read or ignored.
+    /// Statistics on its values, unless it is read or ignored.
     profile: Option<Profile>,
-    /// What updates have in it, unless it is ignored.
+    /// Its values on updates, unless it is ignored.
     usage: Option<Usage>,
 }
 
@@ -185,7 +185,7 @@ impl Extras {
         self.numbers.contains_key(name)
     }
 
-    /// What updates have in each field that is not ignored.
+    /// The values on updates of each field that is not ignored.
     pub(super) fn usages(&self) -> impl Iterator<Item = (&Arc<str>, &Usage)> {
         self.fields
             .iter()

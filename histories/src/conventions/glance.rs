@@ -1,4 +1,4 @@
-//! What a file shows while it is read, so that most rules need no further look at it.
+//! Facts gathered while a file is read, so that most rules need no second pass.
 
 mod locks;
 
@@ -203,7 +203,7 @@ impl Glance {
         self.keyed_calls > 0
     }
 
-    /// What is called with `get`, `set`, `put` and `delete`: a map if every call has a key, a
+    /// The model for calls of `get`, `set`, `put` and `delete`: a map if every call has a key, a
     /// register if none has. `composes` says that fields will give every call a key.
     pub(super) fn store(&self, composes: bool) -> Option<Model> {
         let names = || self.functions.keys().map(Function::name);

@@ -16,7 +16,7 @@ use crate::value::Value;
 const TRANSACTIONS: &str = "this is a Kafka transaction, and Testimony judges only single sends \
     and polls; record the test without transactions (in Jepsen: `:txn? false`)";
 
-/// What the events so far have shown.
+/// The evidence so far on whether the events belong to streams.
 #[derive(Default)]
 pub(super) struct Messages {
     is_kafka: bool,

@@ -1,4 +1,4 @@
-//! What became of an operation: what its record says, and what errors, marks and answers add.
+//! Determines an operation's outcome from its record, refined by errors, marks and answers.
 
 use std::sync::Arc;
 
@@ -16,7 +16,7 @@ use crate::reading::outcomes::{
 };
 use crate::value::Value;
 
-/// What a record says of its outcome, where its format does not state it. Its completion then has
+/// The outcome that a record suggests, where its format does not state one. Its completion then has
 /// no kind yet.
 pub(crate) type Said = Option<(Meaning, Why)>;
 
@@ -270,7 +270,8 @@ impl Outcomes {
         told == Some(true)
     }
 
-    /// What the error of a `:fail` or an `:info` adds. "No such key" and "empty" are answers.
+    /// The outcome that the error of a `:fail` or an `:info` implies. "No such key" and "empty" are
+    /// answers.
     fn of_error(&mut self, end: &Event, line: u32, ledger: &mut Ledger) -> Said {
         let in_value = end
             .value
@@ -306,7 +307,7 @@ impl Outcomes {
         Some((told?, Why::Word(mark)))
     }
 
-    /// What a lock's answer in words adds to a success.
+    /// The outcome that the textual answer to a successful lock call implies.
     fn of_lock(&mut self, call: &Event, end: &Event, line: u32, ledger: &mut Ledger) -> Said {
         if end.f != Function::Acquire
             || self.are_ours

@@ -25,10 +25,10 @@ use crate::reading::outcomes::Meaning;
 use crate::reading::window::PART;
 use crate::value::Value;
 
-/// What an operation takes in columns, beside what it takes while it is packed.
+/// The size of an operation in columns, in addition to its packed size.
 const COLUMNS_BYTES: u64 = 80;
 
-/// What the records of a file are.
+/// The kind of records in a file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum RecordShape {
     /// Events in a format that says what each part is, so that only what a person says applies.

@@ -27,7 +27,7 @@ use crate::reading::fields::Part;
 use crate::reading::options::{FailedCas, Format, Keyed};
 use crate::value::Value;
 
-/// What a transaction takes while its events and then its operation are in memory.
+/// The memory for one transaction's events, and later for its operation.
 const TRANSACTION_BYTES: u64 = 1_500;
 
 /// A foreign file, ready to give its events as our format has them.

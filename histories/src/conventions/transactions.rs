@@ -26,7 +26,7 @@ pub(crate) fn unnamed_process() -> Process {
 
 /// Whether an event calls, or completes, a transaction.
 pub(super) fn is_one(event: &Event) -> bool {
-    // What a nemesis does is never judged, so it may be anything.
+    // A nemesis's events are never judged, so they may hold anything.
     let calls = event.kind != Kind::Info || event.is_of_client();
     let names_one = matches!(event.f, Function::Txn | Function::Transfer);
     let has_steps = |value: &Value| match value {

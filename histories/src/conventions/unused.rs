@@ -1,5 +1,5 @@
-//! What is left of a file when its parts are known: the clauses of its updates, and the doubts
-//! about the fields that stay unread.
+//! Handles the fields left over once a file's parts are known: infers the clauses of updates, and
+//! raises doubts about fields that stay unread.
 
 use std::sync::Arc;
 

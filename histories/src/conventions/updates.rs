@@ -1,4 +1,4 @@
-//! What updates were asked on condition of, and what they were answered.
+//! The conditions and the answers of updates.
 //!
 //! Our models have one conditional update, the compare-and-set. A write that expects a value, that
 //! is for an absent key only, or that tells the value that it replaced, is one. While a file is
@@ -24,7 +24,7 @@ use crate::value::Value;
 /// So many different answers that deny a write are doubted.
 const DENIALS_MAX: usize = 8;
 
-/// What the completed updates of a file were answered.
+/// The answers to the completed updates of a file.
 #[derive(Default)]
 pub(super) struct Updates {
     /// How many writes were called, and how many of those without a condition have completed.

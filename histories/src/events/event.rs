@@ -8,7 +8,8 @@ use crate::value::Value;
 pub use crate::models::function::Function;
 pub use crate::models::table::Model;
 
-/// What an event is about. Only clients are judged; a nemesis writes down what it broke.
+/// The process that an event belongs to. Only clients are judged; a nemesis writes down what it
+/// broke.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub enum Process {
     /// A logical, sequential client.
@@ -17,7 +18,7 @@ pub enum Process {
     Named(Arc<str>),
 }
 
-/// What an event says of its operation.
+/// Whether an event invokes its operation, or how it ends it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Kind {
     /// The call was made.
@@ -30,7 +31,7 @@ pub enum Kind {
     Info,
 }
 
-/// What a client asked for.
+/// A client's request.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Call {
     /// The function called.
@@ -41,11 +42,11 @@ pub struct Call {
     pub value: Option<Value>,
 }
 
-/// What the system answered. Which fields are present depends on the function; see the table of the
-/// history format.
+/// The system's answer to a call. Which fields are present depends on the function; see the table
+/// of the history format.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct Answer {
-    /// What was read or dequeued.
+    /// The value read or dequeued.
     pub value: Option<Value>,
     /// Whether a compare-and-set matched.
     pub swapped: Option<bool>,
@@ -69,7 +70,7 @@ pub struct Event {
     pub process: Process,
     /// Whether it is a call or what became of it.
     pub kind: Kind,
-    /// What was called.
+    /// The function called.
     pub f: Function,
     /// On which object.
     pub key: Option<Value>,

@@ -1,5 +1,5 @@
-//! What the header of a history promises. The keys live among its `extra` ones,
-//! because programs construct headers.
+//! The promises in the header of a history. The keys live among its `extra` ones, because programs
+//! construct headers.
 
 use std::sync::Arc;
 
@@ -44,7 +44,7 @@ impl Header {
         self.set("level", Value::str(level.name()));
     }
 
-    /// What the system promises of its objects, if that is less than linearizability.
+    /// The system's promise about its objects, if it is weaker than linearizability.
     ///
     /// # Errors
     /// Says that `promise` names none.
@@ -72,7 +72,7 @@ impl Header {
         self.set("final-from", index.into());
     }
 
-    /// What the history leaves out of the recording that it was made from.
+    /// The parts of the original recording that the history leaves out.
     pub fn not_judged(&self) -> Vec<Arc<str>> {
         let parts = match self.get("not-judged") {
             Some(Value::List(parts)) => &parts[..],
@@ -107,7 +107,7 @@ impl Header {
         );
     }
 
-    /// What each key of transactions held at first, as `initial-by-key` says.
+    /// The initial value of each key of transactions, from `initial-by-key`.
     ///
     /// # Errors
     /// Says that it is neither a map nor a list of pairs.

@@ -10,14 +10,14 @@ use crate::value::Value;
 /// says which node was behind; no verdict depends on it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Reach {
-    /// What the system calls the number.
+    /// The system's name for the number.
     pub name: Arc<str>,
     /// The number as the system writes it, if not in decimal.
     written: Option<Arc<str>>,
     /// The number.
     pub number: u64,
-    /// What the number counts in, by name and identity, where a system can have several such
-    /// things at once: numbers of different ones do not compare.
+    /// The name and identity of the number's scope, where a system can have several at once.
+    /// Numbers of different scopes do not compare.
     pub within: Option<(Arc<str>, Arc<str>)>,
 }
 
@@ -26,8 +26,8 @@ impl Reach {
     pub const KEY: &str = "reach";
     const RELAYED: &str = "relayed";
 
-    /// What completed events carry if the node that was asked may have handed the call on, so that
-    /// the reach is that of another one.
+    /// The field that marks a completed event whose node may have forwarded the call, so that the
+    /// reach is another node's.
     pub fn relayed() -> (Arc<str>, Value) {
         (Self::RELAYED.into(), Value::Bool(true))
     }
@@ -76,7 +76,7 @@ impl Reach {
         (Self::KEY.into(), Value::Map(entries.collect()))
     }
 
-    /// What an event carries, if anything that can be understood.
+    /// The reach of an event, if it has a readable one.
     pub fn of(event: &Event) -> Option<Self> {
         let extra = event.extra.as_deref()?;
         let (_, told) = extra.iter().find(|(key, _)| **key == *Self::KEY)?;

@@ -69,17 +69,17 @@ pub struct PlacedEvent {
 /// A history file, parsed.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Recording {
-    /// What was recorded.
+    /// The description of the recording.
     pub header: Header,
-    /// What happened, in the order of the file.
+    /// The events, in the order of the file.
     pub events: Vec<Event>,
     /// The line of each event, from 1; empty if there was no file.
     pub lines: Vec<u32>,
     /// The columns of each event; empty if there was no file.
     pub columns: Vec<Columns>,
-    /// What counts as order between events.
+    /// How the events are ordered.
     pub order: Order,
-    /// What the reader had to pass over.
+    /// Warnings about input that the reader had to skip.
     pub warnings: Vec<Warning>,
 }
 
@@ -186,7 +186,7 @@ pub enum Warning {
     NothingTold,
     /// Times were made smaller after reading, so that people see them from the first event.
     TimesCountedFrom {
-        /// What was taken off each, in nanoseconds.
+        /// The offset subtracted from each time, in nanoseconds.
         zero: u64,
     },
     /// The transactions are a part of a longer history.
@@ -198,7 +198,7 @@ pub enum Warning {
     TimesWithoutUnit {
         /// The line of the first.
         line: u32,
-        /// What they were taken for.
+        /// The unit that was assumed.
         unit: &'static str,
     },
     /// A client does several things at a time; each counts as done by a process of its own.
@@ -246,7 +246,7 @@ pub enum Warning {
     Example {
         /// Its records as they are written, each with its line.
         written: Vec<(u32, Arc<str>)>,
-        /// What they were taken to say.
+        /// Their interpretation.
         understood: Arc<str>,
     },
     /// Completions have an answer that the model does not give their function.
@@ -383,7 +383,7 @@ impl fmt::Display for Warning {
 }
 
 impl Warning {
-    /// What is odd in the records of others.
+    /// Formats the warnings about oddities in foreign records.
     fn tell_of_records(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Warning::StartsAsEmptyString => {
@@ -443,7 +443,7 @@ impl Warning {
         }
     }
 
-    /// What a person should know of how a file was read.
+    /// Formats the warnings about how a file was read.
     fn tell_of_reading(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Warning::MisspeltKey { found, known } => write!(

@@ -3,10 +3,10 @@
 //! A file is a sequence of maps, bare or in a vector or list, tagged or not. The order of the maps
 //! is the order of events; times are for display, since Jepsen's do go backwards.
 //!
-//! What the parts of an event mean (which value is a key, which an answer, what a failed
-//! compare-and-set says) is left to [`conventions`](crate::conventions).
+//! [`conventions`](crate::conventions) interprets the parts of an event: which value is a key,
+//! which an answer, and what a failed compare-and-set says.
 //!
-//! What JSON lacks becomes a string, exactly as it is written: keywords with their colon,
+//! A type that JSON lacks becomes a string, exactly as it is written: keywords with their colon,
 //! characters with their backslash, symbols, ratios. Sets become sorted lists; other tags are
 //! dropped. Where a word is due (a function, a process, an error), a keyword is that word without
 //! its colon.
@@ -28,7 +28,7 @@ pub(crate) use writer::write;
 
 pub use crate::reading::outcomes::{MISMATCHES, NAMES_THE_VALUE};
 
-/// What comes before the header in our own EDN: the beginning of a comment.
+/// The comment prefix of the header in our own EDN.
 const HEADER: &str = ";; testimony ";
 
 /// The second line of our own EDN, where [`Order::Time`](crate::Order::Time) holds.

@@ -1,4 +1,5 @@
-//! What Jepsen writes beside `history.edn`, for people: `history.txt`, and events in `jepsen.log`.
+//! Reads the text that Jepsen writes beside `history.edn`: `history.txt`, and events in
+//! `jepsen.log`.
 //!
 //! An event is a line of words with tabs between them: process, type, function, value, and perhaps
 //! an error, which may be free text. The order of lines alone counts.
@@ -174,7 +175,7 @@ struct JepsenLine<'a> {
 }
 
 impl<'a> Token<'a> {
-    /// What stands before the first white space, and what follows it.
+    /// Splits at the first white space.
     fn split(self) -> (Self, Self) {
         let trimmed = self.text.trim_start();
         let at = self.at + self.text.len() - trimmed.len();
@@ -264,7 +265,7 @@ impl<'a> JepsenLine<'a> {
         let mut event = Event::new(process, self.kind, f);
         event.value = match self.value.form() {
             Ok(form) => Some(form.value()?),
-            // What went wrong may stand there in plain words, and does not count.
+            // The value may be an error in plain words, which is not judged.
             Err(_) if matches!(self.kind, Kind::Fail | Kind::Info) => {
                 Some(Value::str(self.value.text))
             }

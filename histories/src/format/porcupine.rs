@@ -138,7 +138,7 @@ fn from_forms(
     };
     let mut event = Event::new(edn::process(process)?, kind, edn::function(f)?);
     match value {
-        // What an operation says that timed out.
+        // An operation that timed out has a keyword here.
         Form {
             what: What::Keyword(error),
             ..

@@ -278,7 +278,7 @@ impl<'a, 'r> RecordCollector<'a, 'r> {
         }
     }
 
-    /// What a record that is no operation says of all of them.
+    /// Takes file-wide settings from a record that is not an operation.
     fn tell(&mut self, record: &Record) {
         for cell in &record.cells {
             if let ("model", Value::Str(name)) =
@@ -335,7 +335,7 @@ impl<'a, 'r> RecordCollector<'a, 'r> {
     }
 }
 
-/// What a record is; nothing if it has no part of an operation.
+/// Classifies a record; `None` if it has no part of an operation.
 fn shape_of(record: &Record) -> Result<Option<RecordShape>, ReadError> {
     let has = |part| record.cell(part).is_some();
     let is_called = has(Part::F) || has(Part::Type) || record.has_micros();

@@ -239,7 +239,7 @@ impl Robustness {
         Ok(())
     }
 
-    /// What a branch of a transaction changed, or without its `results` may have changed.
+    /// The changes that a branch of a transaction made, or may have made if `results` is absent.
     fn changes(
         &mut self,
         branch: GoJson<'_>,

@@ -68,7 +68,7 @@ impl NumberedBatch<'_> {
         (self.recall)(self.scanned, row)
     }
 
-    /// What is wrong with a row, and where.
+    /// The error for a row, with its position.
     pub(super) fn complaint(
         &self,
         row: &EventRow,

@@ -40,12 +40,12 @@ pub(crate) struct ColumnPairing {
     order: Order,
     history: CompactHistory,
     processes: Processes,
-    /// What each life of a process called last, by its code.
+    /// The last function that each life of a process called, by its code.
     words: Vec<Word>,
     /// Values that came with open calls of functions that take none, by the same code.
     unused: FxHashMap<u32, Value>,
     drains: Drains,
-    /// What every object begins as.
+    /// The initial value of every object.
     initial: Option<Value>,
     ranks: Ranks,
     oddities: Oddities,
@@ -65,7 +65,7 @@ pub(crate) struct ColumnPairing {
     warnings: Vec<Warning>,
 }
 
-/// What a pairing comes to.
+/// The result of a finished pairing.
 pub(crate) struct Closed {
     pub(crate) history: Result<CompactHistory, HistoryError>,
     /// The functions that clients called.

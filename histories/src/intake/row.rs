@@ -1,4 +1,4 @@
-//! What the lines of a block of JSON lines say, in rows of equal size.
+//! A block of JSON lines, scanned into rows of equal size.
 
 use crate::events::event::{Event, Kind};
 use crate::events::words::Words;
@@ -44,7 +44,6 @@ pub(crate) enum BatchEnd {
     Bad {
         /// The line.
         line: u32,
-        /// What is wrong with it.
         error: LineError,
     },
 }

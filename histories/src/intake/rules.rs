@@ -1,4 +1,4 @@
-//! What the vocabulary says about a model, asked once.
+//! Caches the vocabulary's rules for a model.
 
 use crate::compact::Action;
 use crate::models::row::{Takes, Tells};

@@ -3,7 +3,8 @@
 use std::fmt;
 use std::str::FromStr;
 
-/// What a level forbids, apart from the order of sessions and of real time. May gain variants.
+/// The anomalies that a level forbids, apart from the order of sessions and of real time. May gain
+/// variants.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Rule {
     /// Adya's PL-1: no cycle of write dependencies.
@@ -124,7 +125,7 @@ impl Level {
         names.find(|(name, _)| *name == word).map(|row| row.1)
     }
 
-    /// What it forbids.
+    /// The rule that defines the level's forbidden anomalies.
     pub fn rule(self) -> Rule {
         ROWS[self as usize].1
     }

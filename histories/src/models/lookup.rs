@@ -61,7 +61,7 @@ impl Model {
         self == Model::Own
     }
 
-    /// What an object of this model holds.
+    /// The kind of contents that an object of this model holds.
     pub fn contents(self) -> Contents {
         self.row().contents
     }

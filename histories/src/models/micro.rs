@@ -5,10 +5,10 @@ use std::sync::Arc;
 
 use crate::value::Value;
 
-/// What keys held before the first transaction. Any other key was absent.
+/// The values of keys before the first transaction. Any other key was absent.
 pub type FirstValues = BTreeMap<Value, Value>;
 
-/// What a micro-operation does. May gain variants.
+/// The kind of a micro-operation. May gain variants.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Verb {
     /// `["r", key, answer]`: reads a list or a register.
@@ -61,11 +61,11 @@ impl Verb {
 /// One step of a transaction.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Micro {
-    /// What it does.
+    /// The kind of access.
     pub verb: Verb,
     /// Its key, or its predicate.
     pub key: Value,
-    /// What it writes, or what it read: null in a call, for an absent key and for a delete.
+    /// The value written or read: null in a read's call, for an absent key and for a delete.
     pub value: Value,
 }
 

@@ -1,4 +1,4 @@
-//! What a system may promise of its objects instead of linearizability.
+//! The guarantees that a system may give for its objects instead of linearizability.
 
 use std::fmt;
 use std::str::FromStr;

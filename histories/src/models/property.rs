@@ -3,7 +3,7 @@
 use super::level::Level;
 use super::promise::Promise;
 
-/// What a system claims of its answers, and what a verdict on its history is about.
+/// The guarantee that a system claims for its answers, and that its history is judged by.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Property {
     /// One order of the operations explains every answer and respects real time.

@@ -17,7 +17,7 @@ pub(crate) struct ModelRow {
     pub(crate) guess: Guess,
 }
 
-/// What an object of a model holds. Later versions may add variants.
+/// The kind of contents that an object of a model holds. Later versions may add variants.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Contents {
     /// One value, which updates replace; null at first.
@@ -52,7 +52,7 @@ pub(crate) enum Guess {
     OneOfEach(&'static [&'static [&'static str]]),
 }
 
-/// What a function takes as its argument.
+/// The argument that a function takes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Takes {
     /// Nothing; a value that stands there all the same is passed over.
@@ -67,7 +67,7 @@ pub(crate) enum Takes {
     Steps(i64),
 }
 
-/// What a completed function tells.
+/// The answer that a completed function returns.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Tells {
     /// Nothing that counts.
@@ -82,7 +82,7 @@ pub(crate) enum Tells {
     Comparison,
 }
 
-/// What a value must look like.
+/// The required type of a value.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Shape {
     /// Anything.

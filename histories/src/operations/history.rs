@@ -9,7 +9,7 @@ use crate::events::event::{Answer, Call};
 /// their calls rank before their returns, so that equal times never manufacture an order.
 pub type Position = u32;
 
-/// What became of an operation.
+/// Whether an operation took effect, and its answer if it did.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub enum Outcome<O> {
     /// It happened, with this answer.
@@ -37,9 +37,9 @@ pub struct Operation<I, O> {
     /// The process that called. A process that goes on after an unknown outcome is counted as a new
     /// one ([`History::client`] names the old one), except with a mutex or transactions.
     pub process: u64,
-    /// What it asked.
+    /// The call.
     pub input: I,
-    /// What it learnt.
+    /// The outcome, with the answer if there is one.
     pub outcome: Outcome<O>,
     /// When it was called.
     pub called: Position,

@@ -15,7 +15,7 @@ use crate::models::row::Contents;
 use crate::models::table::Model;
 use crate::operations::history::Clients;
 
-/// What is known of each process while a history is put together.
+/// The state of each process while a history is built.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Processes {
     /// Whether a process that goes on after an unknown outcome is still the same.

@@ -53,7 +53,7 @@ impl Packed {
     }
 }
 
-/// What began and ended at one time.
+/// Counts the operations that both began and ended at one timestamp.
 #[derive(Default)]
 struct Tick {
     time: u64,

@@ -1,7 +1,7 @@
 //! The operations of a foreign file, packed while the rest of it is read.
 //!
-//! What an event of such a file means may depend on its last line. An [`Event`] takes some three
-//! hundred bytes, so until then operations wait here, at some sixty bytes each.
+//! The meaning of an event in such a file may depend on the file's last line. An [`Event`] takes
+//! some three hundred bytes, so until then operations wait here, at some sixty bytes each.
 
 mod coarse;
 mod sequences;
@@ -83,7 +83,7 @@ impl PairEnd {
     }
 }
 
-/// What ordering a pair needs to know of it. The rest is on the tape.
+/// The fields of a pair that ordering needs. The rest is on the tape.
 #[derive(Clone, Copy, Debug, Default)]
 struct Slot {
     times: [u64; 2],

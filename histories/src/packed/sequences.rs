@@ -1,8 +1,8 @@
 //! From operations with two times to events in order, in which each process does one thing at a
 //! time.
 //!
-//! What a recorder calls a client may be a pool of threads or goroutines. Its operations overlap,
-//! and those that do get processes of their own.
+//! A recorder's "client" may be a pool of threads or goroutines. Its operations overlap, and those
+//! that do get processes of their own.
 
 use std::cmp::Reverse;
 use std::collections::BinaryHeap;

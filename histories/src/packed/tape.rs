@@ -43,7 +43,7 @@ pub(super) struct Tape {
     numbers_of_functions: FxHashMap<Function, u64>,
 }
 
-/// What a tape names by number.
+/// The texts, functions and processes that a tape refers to by number.
 #[derive(Default)]
 pub(crate) struct Names {
     texts: Vec<Arc<str>>,

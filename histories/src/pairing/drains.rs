@@ -1,4 +1,4 @@
-//! What a `drain` of a queue did: it took elements, one after the other.
+//! Expands the `drain` of a queue into successive dequeues.
 //!
 //! Tests of queues end with it: `drain` is called, and returns `[0,1]`. Each element left at some
 //! moment between the two, in the order told. So a drain is as many dequeues, which all last as
@@ -155,7 +155,7 @@ fn count(copies: &mut Copies, values: Vec<&Value>, side: usize) {
     }
 }
 
-/// What a list has. A null is no element: it says that there was none.
+/// The elements of a list. A null is skipped, since it marks the absence of an element.
 fn elements(list: Option<&Value>) -> Vec<&Value> {
     let items: &[Value] = match list {
         Some(Value::List(items)) => items,

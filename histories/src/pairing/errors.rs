@@ -10,11 +10,11 @@ use crate::models::table::Model;
 pub struct HistoryError {
     /// The offending part of an event; zeros if there was no file.
     pub place: Place,
-    /// What is wrong with it.
+    /// The problem with the event.
     pub problem: HistoryProblem,
 }
 
-/// What is wrong with an event.
+/// The reason why an event is invalid.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum HistoryProblem {
@@ -25,7 +25,7 @@ pub enum HistoryProblem {
         f: Box<str>,
         /// The model.
         model: Model,
-        /// What the model has instead.
+        /// The functions that the model has.
         known: Box<str>,
     },
     /// A call on a map that does not say where.
@@ -39,7 +39,7 @@ pub enum HistoryProblem {
     MissingArgument {
         /// The function.
         f: Function,
-        /// What its argument must be.
+        /// The kind of argument required.
         expected: &'static str,
     },
     /// A call with an argument that the function does not take.
@@ -47,9 +47,9 @@ pub enum HistoryProblem {
     WrongArgument {
         /// The function.
         f: Function,
-        /// What its argument must be.
+        /// The kind of argument required.
         expected: &'static str,
-        /// What it is.
+        /// The argument found.
         found: Box<str>,
     },
     /// A completed operation without its answer.
@@ -67,9 +67,9 @@ pub enum HistoryProblem {
         f: Function,
         /// The key under which the answer stands.
         field: &'static str,
-        /// What it must be.
+        /// The kind of value required.
         expected: &'static str,
-        /// What it is.
+        /// The value found.
         found: Box<str>,
     },
     /// An answer under a key where the format has something else.
@@ -79,7 +79,7 @@ pub enum HistoryProblem {
         f: Function,
         /// The key under which the answer belongs.
         field: &'static str,
-        /// What it must be.
+        /// The kind of value required.
         expected: &'static str,
         /// The event as it should be, in JSON.
         right: Box<str>,
@@ -89,7 +89,7 @@ pub enum HistoryProblem {
     SwappedFromAnother {
         /// The function.
         f: Function,
-        /// What it found.
+        /// The value that it found.
         found: Box<str>,
     },
     /// An update that is `ok`, with an answer that says otherwise.
@@ -128,11 +128,11 @@ pub enum HistoryProblem {
     OtherCall {
         /// The process.
         process: u64,
-        /// What the completion says.
+        /// The operation that the completion names.
         returned: Box<str>,
         /// The line of the call.
         line: u32,
-        /// What the call says.
+        /// The operation that was called.
         called: Box<str>,
     },
     /// A transaction that cannot be judged; says why.

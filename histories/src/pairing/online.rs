@@ -44,7 +44,7 @@ pub enum Paired {
         /// The process: a number of our own, for one that goes on after an unknown outcome counts
         /// as another. Of a mutex it does not, and the number is that of the file.
         process: u64,
-        /// What it calls.
+        /// The call that is made.
         call: Call,
         /// Operations that the process completes at the time of this call, and calls before it.
         after: Vec<u64>,
@@ -55,9 +55,9 @@ pub enum Paired {
     End {
         /// Its number.
         operation: u64,
-        /// What it called.
+        /// The call that was made.
         call: Call,
-        /// What became of it.
+        /// The call's outcome.
         outcome: Outcome<Answer>,
         /// Where it stands.
         origin: Origin,
@@ -70,7 +70,7 @@ struct LiveProcess {
     /// None between an unknown outcome and the next call, which is another process's.
     number: Option<u64>,
     open: Option<Open>,
-    /// What it completed among the events that are being passed on.
+    /// The operations that it completed among the events that are being passed on.
     completed: Vec<u64>,
 }
 
@@ -175,7 +175,7 @@ impl OnlinePairing {
         Ok(())
     }
 
-    /// What a process completed at one time comes first by position, from the next time on.
+    /// Forgets a process's completions at one timestamp: from the next on, positions order them.
     fn leave_ties(&mut self, process: u64) {
         if let Some(client) = self.clients.get_mut(&process) {
             client.completed.clear();

@@ -41,7 +41,7 @@ pub(crate) struct Ranks {
     waiting: Vec<RankStep>,
 }
 
-/// What happens to an operation.
+/// A step in the life of an operation.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum RankStep {
     /// It is called by a process whose last operation that happened is `completed`.

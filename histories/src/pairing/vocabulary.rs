@@ -16,10 +16,10 @@ use crate::value::Value;
 
 pub(crate) use misplaced::{is_unjudged, misplaced};
 
-/// What is wrong, and with which part of the event.
+/// A problem, and the part of the event that has it.
 pub(crate) type Complaint = (fn(&Columns) -> u32, HistoryProblem);
 
-/// What a completion must fit.
+/// The invocation that a completion must match.
 pub(crate) struct Invocation<'a> {
     /// The word that called.
     pub(crate) f: &'a Function,

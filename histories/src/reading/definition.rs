@@ -34,7 +34,7 @@ pub enum Entry {
     Fields(Part, Vec<Arc<str>>, Option<Unit>),
     /// The unit of the times whose fields do not name one.
     Unit(Unit),
-    /// What a status, an error or an answer in words means. `FIELD=VALUE` stands for the records
+    /// The meaning of a status, an error or a textual answer. `FIELD=VALUE` stands for the records
     /// that have this value, the empty word for those without an outcome, and `*` for every
     /// unfamiliar word.
     Outcome(Arc<str>, Meaning),
@@ -55,7 +55,7 @@ pub enum Entry {
     Updates(Clause, Vec<Arc<str>>),
 }
 
-/// What a field says about an update, beyond its key and its argument.
+/// A field's role in an update, other than key or argument.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Clause {
@@ -89,7 +89,7 @@ impl Clause {
 /// The word that stands for all unfamiliar ones.
 pub(crate) const UNFAMILIAR: &str = "*";
 
-/// What an operation means that is left out.
+/// The meaning that marks an operation as left out.
 const SKIP: &str = "skip";
 
 impl Reading {
@@ -188,7 +188,7 @@ impl Reading {
         })
     }
 
-    /// What it says of the name of an operation: a function, or that it is left out.
+    /// The function that an operation's name maps to; `Some(None)` if the operation is left out.
     pub(crate) fn function(&self, wanted: &str) -> Option<Option<&Function>> {
         self.find(|entry| match entry {
             Entry::Operation(word, f) if is_same_word(word, wanted) => Some(f.as_ref()),

@@ -13,7 +13,7 @@ use crate::reading::errors::{ReadError, ReadProblem};
 /// How many bytes tell the encoding and the format of a file.
 pub(crate) const LOOKED_AT: usize = 4096;
 
-/// What some editors write at the beginning of UTF-8.
+/// The prefix that some editors add to UTF-8 files.
 pub(crate) const BYTE_ORDER_MARK: &[u8] = b"\xef\xbb\xbf";
 
 /// How the beginning of a file shows that it is saved.
@@ -83,9 +83,9 @@ pub(crate) fn utf8(bytes: &[u8]) -> Result<&str, ReadError> {
     })
 }
 
-/// What a loss of power leaves behind the last bytes that were saved: zeros.
+/// The zeros that a power loss leaves after the last saved bytes.
 pub(crate) struct Zeros<'a> {
-    /// What stands before them, up to the end of a line.
+    /// The bytes before the zeros, up to the end of a line.
     pub(crate) before: &'a [u8],
     /// The line on which they begin.
     pub(crate) line: u32,

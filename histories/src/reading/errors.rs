@@ -9,11 +9,11 @@ use crate::models::function::Function;
 pub struct ReadError {
     /// The offending byte.
     pub place: Place,
-    /// What is wrong with it.
+    /// The problem at that position.
     pub problem: ReadProblem,
 }
 
-/// What is wrong with a file.
+/// The reason why a file cannot be read.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum ReadProblem {
@@ -41,9 +41,9 @@ pub enum ReadProblem {
     /// Something else was due.
     #[error("expected {expected}, found {found}")]
     Expected {
-        /// What should stand here.
+        /// The syntax expected here.
         expected: &'static str,
-        /// What does.
+        /// The text found instead.
         found: Box<str>,
     },
     /// Text after the end of the event.
@@ -64,7 +64,7 @@ pub enum ReadProblem {
          all are pairs [key value], or the pairs are values themselves"
     )]
     KeyMissing {
-        /// What was called.
+        /// The function called.
         f: Function,
         /// The value.
         found: Box<str>,
@@ -91,9 +91,9 @@ pub enum ReadProblem {
     WrongType {
         /// The key.
         key: &'static str,
-        /// What its value must be.
+        /// The kind of value required.
         expected: &'static str,
-        /// What it is.
+        /// The value found.
         found: Box<str>,
     },
     /// A time before the one of an earlier line.
@@ -204,7 +204,7 @@ impl ReadError {
         ReadError { place, problem }
     }
 
-    /// What the user can do about it, if there is something.
+    /// A remedy for the user, if there is one.
     pub fn hint(&self) -> Option<&'static str> {
         match self.problem {
             ReadProblem::TimeBackwards { .. } => Some("testimony convert --sort-by-time IN OUT"),

@@ -14,9 +14,9 @@ pub enum Part {
     Key,
     /// The argument.
     Value,
-    /// What a compare-and-set expects.
+    /// The value that a compare-and-set expects.
     Old,
-    /// What a compare-and-set writes.
+    /// The value that a compare-and-set writes.
     New,
     /// The answer.
     Output,
@@ -61,7 +61,7 @@ impl Part {
     }
 }
 
-/// What a number that tells a time counts.
+/// The unit of a numeric time.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Unit {
@@ -332,7 +332,7 @@ const NAMES: [(Part, &[&str]); PARTS] = [
     (Part::Index, &["index"]),
 ];
 
-/// What a name in a file stands for.
+/// The meaning of a field name in a file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Named {
     pub(crate) part: Part,
@@ -347,7 +347,7 @@ impl Named {
     /// The rank of the most usual name of a part.
     pub(crate) const USUAL: usize = 1 << 16;
 
-    /// What people mean by a name.
+    /// The conventional meaning of a name.
     pub(crate) fn of(name: &str) -> Option<Self> {
         let unit = Unit::of_field(name);
         let words = words(name);

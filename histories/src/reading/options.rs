@@ -32,7 +32,7 @@ pub enum Format {
     Cobra,
 }
 
-/// What a failed compare-and-set says in a recording of a foreign format. May gain variants.
+/// The meaning of a failed compare-and-set in a recording of a foreign format. May gain variants.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub enum FailedCas {
     /// Only that it did not happen.
@@ -63,7 +63,7 @@ pub enum Keyed {
 pub struct ReadOptions {
     /// The format; `None` looks at the content.
     pub format: Option<Format>,
-    /// What a failed compare-and-set in EDN says.
+    /// The meaning of a failed compare-and-set in EDN.
     pub failed_cas: FailedCas,
     /// Whether values in EDN are pairs of a key and a value.
     pub keyed: Keyed,

@@ -22,7 +22,7 @@ const SYSTEMS: &str = "host leader master primary server peer member replica sha
                        service endpoint method command handler session lease table database \
                        bucket topic collection keyspace namespace";
 
-/// What a status, an error or an answer in words says of an operation.
+/// The outcome that a status, an error or a textual answer stands for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Meaning {
@@ -263,7 +263,7 @@ pub(crate) fn says_aborted(word: &str) -> bool {
     lists("abort aborted rollback rolledback", &letters(word))
 }
 
-/// What a lock means by an answer in words, if they are familiar.
+/// The meaning of a lock's textual answer, if it is familiar.
 pub(crate) fn of_lock(word: &str) -> Option<Meaning> {
     let letters = letters(word);
     let refusals = "busy denied refused rejected contended unavailable wouldblock notacquired \

@@ -1,4 +1,4 @@
-//! What people write down without saying so, and what it is taken for.
+//! Tests of how the unstated conventions of recordings are interpreted.
 
 use std::fmt::Write as _;
 
@@ -96,7 +96,7 @@ fn a_call_without_an_argument_has_that_of_its_completion() {
     // Beside other values null is one.
     let null = "0 invoke write 1\n0 ok write 1\n0 invoke write nil\n0 ok write nil";
     assert_eq!(lines(Model::Register, null)[2], "0 invoke write value=null");
-    // What is written as an answer is no argument.
+    // An answer is not taken for the argument.
     let answered = "0 invoke write 5\n0 ok write \"OK\"";
     assert_eq!(
         lines(Model::Register, answered)[0],
@@ -316,7 +316,7 @@ fn what_else_people_write_is_understood() {
     // Reads that have nothing but their key.
     let key = "0 invoke write [:x 1]\n0 ok write [:x 1]\n0 invoke read :x\n0 ok read [:x 1]";
     assert_eq!(last(Model::Register, key), "0 ok read key=\":x\" value=1");
-    // What was refused need not have happened.
+    // A refused enqueue need not have taken effect.
     let refused = "0 invoke enqueue 1\n0 ok enqueue false";
     assert!(last(Model::Queue, refused).starts_with("0 info enqueue"));
     let keyed =

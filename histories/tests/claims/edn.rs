@@ -221,7 +221,7 @@ fn a_failed_cas_only_says_that_it_did_not_happen() {
         // A version may have been compared, and not the value.
         ":precondition-failed",
         "[:precondition-failed \"the ETag is another one\"]",
-        // What was found is what was expected, so that a version was compared.
+        // The value found equals the expected one, so the client must have compared a version.
         "[:mismatch 1]",
     ] {
         let (outcomes, _) = outcomes(silent, FailedCas::Detect);
@@ -301,7 +301,7 @@ fn keyed_values_are_told_from_pairs() {
         (&alone[..], &none[..])
     );
 
-    // What an info or a fail has for a value does not count.
+    // The value of an info or a fail is ignored.
     let timed_out = "{:process 0, :type :invoke, :f :write, :value [x 1]}
                      {:process 0, :type :info, :f :write, :value :timed-out}";
     assert_eq!(reads(timed_out).events[0].key, Some("x".into()));

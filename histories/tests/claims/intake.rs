@@ -260,7 +260,7 @@ fn lines() -> impl Strategy<Value = String> {
     )
 }
 
-/// What else may stand in a line.
+/// Further fields of a line.
 fn rest() -> impl Strategy<Value = &'static str> {
     mostly(
         &["", ",\"node\":\"n1\"", ",\"error\":\"timeout\""],

@@ -1,4 +1,4 @@
-//! What Jepsen writes for people.
+//! Tests of reading Jepsen's text formats.
 
 use testimony_history::{Kind, Value, Warning};
 

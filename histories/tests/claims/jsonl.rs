@@ -98,7 +98,7 @@ fn the_version_counts_however_it_is_written() {
     assert_eq!(reads(&numbers).events, reads(README).events);
 }
 
-/// What we write is UTF-8, so another byte is damage, which must not become a value.
+/// Our files are UTF-8, so an invalid byte is damage and must not become a value.
 #[test]
 fn a_byte_that_is_no_utf_8_is_refused_with_what_to_do() {
     let error = read(

@@ -1,4 +1,4 @@
-//! What this crate promises, one module per part.
+//! Tests of this crate's public behaviour, one module per part.
 
 mod compact;
 mod conventions;
@@ -31,7 +31,7 @@ fn reads(text: &str) -> Recording {
     read(text.as_bytes(), &ReadOptions::default()).unwrap_or_else(|error| panic!("{error}"))
 }
 
-/// What was odd in a file, but for a unit of its times that is a guess.
+/// The warnings about a file, except for a guessed unit of time.
 fn oddities(recording: &Recording) -> Vec<Warning> {
     let warnings = recording.warnings.iter().cloned();
     let usual = |warning: &Warning| matches!(warning, Warning::TimesWithoutUnit { .. });
@@ -69,8 +69,7 @@ fn contradicted(model: Model, events: &[&str]) -> String {
     }
 }
 
-/// What every reader makes of these events: the one of whole files, of columns, and of files that
-/// are still written.
+/// Pairs these events with every reader: that of whole files, of columns, and of growing files.
 fn paired(model: Model, events: &[&str]) -> Result<RecordedHistory, String> {
     let text = jsonl(events);
     let whole = reads(&text).history(model);

@@ -1,4 +1,4 @@
-//! What is read and paired while it is written is what is read and paired as a whole.
+//! Reading and pairing a growing file gives the same result as for the whole file.
 
 use std::collections::HashMap;
 

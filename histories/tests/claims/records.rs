@@ -590,7 +590,7 @@ fn answers_are_found_where_people_put_them() {
     let recording = reads(listed);
     assert_eq!(recording.events[0].key, Some("x".into()));
     assert_eq!(recording.events[0].value, Some(Value::Int(1)));
-    // What is accepted is still to be done.
+    // Status 202 means accepted, but not yet done.
     let put = |status: &str| {
         last(&format!(
             r#"{{"op":"put","value":1,"start":1,"end":2,"status":{status}}}"#

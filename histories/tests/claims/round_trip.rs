@@ -1,4 +1,4 @@
-//! What is written is read back as it was, in the same format and through another.
+//! A recording is read back unchanged, in the same format and through another.
 
 use proptest::prelude::*;
 use testimony_history::{

@@ -15,7 +15,7 @@ const NAMES_MAX: usize = 1_000;
 /// If so many locks have a value each, those are tokens.
 const TOKENS_MIN: usize = 8;
 
-/// What the calls of locks have in their value.
+/// The names in the values of lock calls.
 #[derive(Default)]
 pub(in crate::conventions) struct LockNames {
     names: FxHashSet<Value>,

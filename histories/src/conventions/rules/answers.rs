@@ -11,7 +11,7 @@ use crate::packed::Pair;
 use crate::reading::errors::{ReadError, ReadProblem};
 use crate::value::Value;
 
-/// What completions tell throughout the file.
+/// The kinds of answer that completions carry throughout the file.
 #[derive(Default)]
 pub(super) struct AnswerFacts {
     /// The new balance of an addition: any is answered with another number than the one added.
@@ -154,7 +154,7 @@ fn is_answer(f: &Function, value: &Value, call: &Event, balances: bool) -> bool 
     }
 }
 
-/// What an object that is not there yet was read as.
+/// The value that a read of a nonexistent object stands for.
 fn nothing_yet(model: Model, call: &Event) -> Value {
     let with_argument = !matches!(call.value, None | Some(Value::Null));
     match model.tells(&Function::Read, with_argument) {

@@ -142,13 +142,13 @@ fn lacks_argument(call: &Event, model: Model) -> bool {
     matches!(call.value, None | Some(Value::Null)) && needs_argument(&call.f, model)
 }
 
-/// What the completion of a call says that its argument was.
+/// A call's argument according to its completion.
 fn learnt(end: Option<&Event>) -> Option<Value> {
     let value = end?.value.clone();
     value.filter(|value| !matches!(value, Value::Null | Value::Bool(_)))
 }
 
-/// What an event names: a value, and what is in it.
+/// The elements of an event's value if that is a list, or else the value itself.
 fn parts(event: &Event) -> Vec<Value> {
     match &event.value {
         None | Some(Value::Null) => Vec::new(),

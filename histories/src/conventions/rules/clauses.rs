@@ -244,7 +244,7 @@ fn compare(call: &mut Event, end: Option<&mut Event>, expected: Value) {
     }
 }
 
-/// What an answer says in words or by a truth value. Numbers depend on their file.
+/// Reads a word or a truth value as yes or no. Numbers depend on their file.
 pub(in crate::conventions) fn yes_or_no(answer: &Value) -> Option<bool> {
     match answer {
         Value::Bool(truth) => Some(*truth),
@@ -261,7 +261,7 @@ pub(in crate::conventions) fn field<'a>(event: &'a Event, name: &str) -> Option<
     extra.find(|it| *it.0 == *name).map(|it| &it.1)
 }
 
-/// What a conditional update was answered, wherever that stands.
+/// The answer to a conditional update, in whichever field it is.
 pub(in crate::conventions) fn reply(call: &Event, end: &Event, answers: &str) -> Option<Value> {
     let is_flag = |it: &&Value| match it {
         Value::List(pair) if pair.len() == 2 => false,

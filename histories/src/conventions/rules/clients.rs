@@ -13,7 +13,7 @@ use crate::value::Value;
 /// The key under which an event keeps the name of its client.
 const PROCESS_RECORDED: &str = "process_recorded";
 
-/// What Jepsen calls the process that breaks things; it is never a client.
+/// Jepsen's name for the process that injects faults; it is never a client.
 pub(crate) const NEMESIS: &str = "nemesis";
 
 /// The number of each client with a name.

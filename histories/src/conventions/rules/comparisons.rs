@@ -1,5 +1,4 @@
-//! What a failed compare-and-set says: that the value was another one, or only that nothing
-//! happened.
+//! Decides whether a failed compare-and-set means a different value, or only that nothing happened.
 //!
 //! A client that compares versions (an ETag, a revision, the token of memcached's `cas`) is refused
 //! with `precondition-failed` though the value be the same again. So such a word is a mismatch only

@@ -14,7 +14,7 @@ use crate::reading::errors::{ReadError, ReadProblem};
 use crate::reading::options::Keyed;
 use crate::value::Value;
 
-/// What a file says of its values that is lost in them.
+/// Evidence on key-value pairs that a file's syntax gives and its parsed values lose.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Pairs {
     /// Nothing.
@@ -26,7 +26,7 @@ pub(crate) enum Pairs {
     Tagged,
 }
 
-/// What the calls of a file show of keys. Numbers are those of the first such pair.
+/// The evidence of keys in the calls of a file. Numbers are those of the first such pair.
 #[derive(Default)]
 pub(crate) struct Signs {
     pub(crate) pairs: Pairs,
@@ -162,8 +162,8 @@ pub(super) fn compose(fields: &[Arc<str>], call: &mut Event, end: Option<&mut Ev
     }
 }
 
-/// What a completion says without its key. One that names another key than its call keeps that, so
-/// that the two are found to contradict each other.
+/// Removes the key from a completion's value. One that names another key than its call keeps that,
+/// so that the two are found to contradict each other.
 fn complete(event: &mut Event, call: &Event, repeats: bool) {
     if event.value == call.value {
         return;
@@ -195,7 +195,7 @@ fn is_keyed_read(event: &Event) -> bool {
     matches!(parts(event), Some((_, Rest::One(Value::Null))))
 }
 
-/// What stands behind a key.
+/// The values that follow a key.
 enum Rest<'a> {
     One(&'a Value),
     /// The old value and the new one.

@@ -1,4 +1,4 @@
-//! What the name of a field suggests that it says about an update, and what updates have in it.
+//! The role in an update that a field's name suggests, and the field's values on updates.
 
 use super::synonyms::{GET_AND_SET, PUT_IF_ABSENT, is_read, writes};
 use crate::models::function::Function;
@@ -13,7 +13,7 @@ const SAMPLES_MAX: usize = 500;
 const IF_ABSENT: &str = "nx ifabsent ifnotexists ifnotexist ifmissing onlyifabsent createonly \
     putifabsent ifnonematch mustnotexist notexists absent";
 
-/// What a field may say about an update.
+/// A field's possible role in an update.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(in crate::conventions) enum Role {
     /// A reading says so.
@@ -67,7 +67,7 @@ impl Role {
         }
     }
 
-    /// What an update with this value expects, if that is a condition; null is an absent key.
+    /// The value that an update expects, if this field value is a condition; null is an absent key.
     pub(in crate::conventions) fn condition(self, value: &Value) -> Option<Value> {
         match self {
             _ if self.says_if_absent(value) => Some(Value::Null),
@@ -132,7 +132,7 @@ fn names_if_absent(value: &Value) -> bool {
     }
 }
 
-/// What the operations of a file have in one field.
+/// The values of one field across the operations of a file.
 pub(in crate::conventions) struct Usage {
     pub(in crate::conventions) role: Role,
     /// Its values on the first updates, each with the number of its pair.

@@ -4,7 +4,7 @@ use crate::events::event::Event;
 use crate::models::function::Function;
 use crate::value::Value;
 
-/// What the models call that.
+/// The models' function for a synonym.
 pub(crate) fn known(word: &str) -> Option<Function> {
     Some(match word {
         "lock" | "try-lock" | "trylock" | "try_lock" => Function::Acquire,
@@ -21,7 +21,7 @@ pub(crate) const PUT_IF_ABSENT: &str = "put-if-absent";
 /// A write that answers with the value that it replaced.
 pub(crate) const GET_AND_SET: &str = "get-and-set";
 
-/// What the bundled models call the commands of stores. A model of one's own gets them as they are.
+/// The bundled models' function for a store's command. A user's own model gets commands unchanged.
 pub(crate) fn of_store(word: &str) -> Option<Function> {
     const COMMANDS: [(&str, &str); 13] = [
         ("del", "delete"),

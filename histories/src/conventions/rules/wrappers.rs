@@ -13,7 +13,7 @@ use crate::reading::fields::{Named, Part};
 use crate::reading::outcomes::Meaning;
 use crate::value::Value;
 
-/// What programs answer in place of null.
+/// The texts that programs return in place of null.
 const NOTHING: [&str; 11] = [
     "",
     "nil",
@@ -34,10 +34,10 @@ const LOOKED_AT: usize = 64;
 /// So many places in a record are tried as the value.
 const PATHS_MAX: usize = 8;
 
-/// What stands for the value in the text around it, as in `Some(*)`.
+/// The placeholder for the value in its wrapper, as in `Some(*)`.
 const VALUE: char = '*';
 
-/// What the arguments and answers of a file look like.
+/// The shapes of a file's arguments and answers.
 #[derive(Default)]
 pub(crate) struct Shapes {
     writes_maps: bool,
@@ -231,7 +231,7 @@ fn pattern(answer: &str, written: &Value) -> Option<Arc<str>> {
     (is_apart && is_short).then(|| format!("{before}{VALUE}{after}").into())
 }
 
-/// What stands at a place in an answer; `None` if the answer has no such shape.
+/// The value at a place in an answer; `None` if the answer has no such shape.
 pub(super) fn inside(answer: &Value, place: &str) -> Option<Value> {
     if let (Value::Str(text), Some((before, after))) = (answer, place.split_once(VALUE)) {
         let inner = text

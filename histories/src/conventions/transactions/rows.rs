@@ -19,14 +19,14 @@ struct TransactionSteps {
     first: usize,
     last: Option<usize>,
     micros: Vec<Micro>,
-    /// What its commit or abort says.
+    /// The outcome given by its commit or abort.
     closed: Option<Kind>,
     /// Whether any step is open, or did not complete.
     open: u64,
     is_troubled: bool,
 }
 
-/// What a transaction is known by. Clients may count their transactions each for itself.
+/// The identity of a transaction. Each client may number its transactions separately.
 pub(crate) fn name(
     call: &Event,
     field: &str,

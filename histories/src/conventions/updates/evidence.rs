@@ -1,4 +1,4 @@
-//! What the values of a field have in common with those that were written to the same keys.
+//! Compares the values of a field with those written to the same keys.
 
 use rustc_hash::{FxHashMap, FxHashSet};
 
@@ -20,7 +20,7 @@ pub(super) struct Sampled {
     pub(super) line: u32,
 }
 
-/// What the whole file says about the keys and values of some samples.
+/// The writes, in the whole file, to the keys and values of some samples.
 #[derive(Default)]
 pub(super) struct Written {
     /// For each key and value that a sample has, whether an update writes it.

@@ -330,7 +330,7 @@ impl ClauseInference<'_> {
         }
         for (answer, line, times) in &self.updates.denials {
             let is_count = self.updates.has_one && !self.updates.has_more;
-            // What every write is answered is a default of the recorder.
+            // An answer that every write gets is a default of the recorder.
             if (*answer == Value::Int(0) && !is_count)
                 || (*times == self.updates.completed && *times > 1)
             {

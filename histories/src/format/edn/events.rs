@@ -1,4 +1,4 @@
-//! What a form of EDN says of an event.
+//! Converts an EDN form to an event.
 
 use std::sync::Arc;
 
@@ -79,7 +79,7 @@ const KEYS: [(&str, Part); 12] = [
     ("error", Part::Error),
 ];
 
-/// What the keys and types of a file mean.
+/// The meanings of a file's keys and types.
 #[derive(Default)]
 pub(crate) struct Keys {
     /// Keys that a person named: each with the usual key of its part, and whether it was met.

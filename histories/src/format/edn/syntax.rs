@@ -10,7 +10,7 @@ use crate::reading::entries::Entries;
 use crate::reading::errors::ReadProblem;
 use crate::value::{DEPTH_MAX, Value};
 
-/// What is wrong with a text, and at which byte of it.
+/// A problem in a text, and its byte offset.
 #[derive(Debug)]
 pub(crate) struct SyntaxError {
     pub(crate) at: usize,
@@ -123,7 +123,7 @@ impl<'a> EdnSyntax<'a> {
         }
     }
 
-    /// What has not been read yet.
+    /// The unread text.
     pub(crate) fn rest(&self) -> &'a str {
         &self.text[self.at..]
     }
@@ -176,7 +176,7 @@ impl<'a> EdnSyntax<'a> {
         Ok(Form { at, what })
     }
 
-    /// What a tag at `at` names, if one starts here; passes over it.
+    /// Consumes the tag at `at`, and returns its name.
     pub(crate) fn tag(&mut self) -> Parsed<Arc<str>> {
         self.at += 1;
         let tag = self.take_token();
@@ -291,7 +291,7 @@ impl<'a> EdnSyntax<'a> {
         })
     }
 
-    /// What starts with `#`.
+    /// Parses a form that starts with `#`.
     fn dispatch(&mut self) -> Parsed<What<'a>> {
         let start = self.at;
         match self.text.as_bytes().get(start + 1) {

@@ -25,7 +25,7 @@ pub struct EventReader {
     lines: ReaderState,
 }
 
-/// What is known from the lines so far.
+/// The state after the lines read so far.
 #[derive(Debug, Default)]
 struct ReaderState {
     number: u32,

@@ -61,7 +61,7 @@ struct JsonParts {
     extra: Entries,
     columns: Columns,
     time_column: u32,
-    /// What is added to the time.
+    /// The offset added to the time.
     shift: u64,
 }
 

@@ -9,7 +9,7 @@ use crate::reading::errors::{ReadError, ReadProblem};
 use crate::reading::strings::Strings;
 use crate::value::{DEPTH_MAX, Value};
 
-/// What is wrong with a line, and at which byte of it.
+/// A problem in a line, and its byte offset.
 #[derive(Debug)]
 pub(crate) struct LineError {
     pub(crate) at: usize,

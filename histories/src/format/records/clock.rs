@@ -30,7 +30,7 @@ impl Moment {
     #[inline(always)]
     pub(super) fn of(value: &Value, unit: Option<Unit>) -> Result<Option<Self>, ReadProblem> {
         Ok(match (value, unit) {
-            // What some programs write for the end of a call that never returned.
+            // Some programs write this as the end of a call that never returned.
             (Value::Int(i64::MAX), _) => None,
             (Value::Int(number), Some(unit)) => {
                 Some(Moment::Known(i128::from(*number) * unit.nanoseconds()))
@@ -130,7 +130,7 @@ fn no_time(found: &str) -> ReadProblem {
     }
 }
 
-/// What the times of a file have in common.
+/// The range and the unit of a file's times.
 #[derive(Default)]
 pub(super) struct Clock {
     /// The least and the greatest number without a unit, and where they stand.
@@ -140,7 +140,7 @@ pub(super) struct Clock {
     has_fractions: bool,
     /// Whether times go below zero, as Java's `nanoTime` may.
     is_below_zero: bool,
-    /// What numbers count that are no dates, where the format suggests it.
+    /// The unit of numbers that are not dates, where the format suggests one.
     pub(super) usual: Option<Unit>,
     /// The unit of numbers, once the first records have shown it.
     unit: Option<Unit>,

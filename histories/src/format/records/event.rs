@@ -17,7 +17,7 @@ use crate::reading::fields::Part;
 use crate::reading::outcomes::{Meaning, is_zero, says_swapped, truth, word_of};
 use crate::value::Value;
 
-/// What the word for the type of an event says.
+/// The meaning of the word for an event's type.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum EventWord {
     Call,
@@ -149,7 +149,7 @@ impl RecordCollector<'_, '_> {
         self.raw.event(placed, said)
     }
 
-    /// What kind of event it is, if its type states that; or else what it says of its outcome.
+    /// The kind of event if its type states one, or else the outcome that the record suggests.
     fn kind(&mut self, record: &Record, f: &Function) -> Result<(Kind, Said), ReadError> {
         let value = record.cell(Part::Type).map(|cell| &cell.value);
         let ledger = &mut self.raw.ledger;

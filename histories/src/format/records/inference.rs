@@ -20,7 +20,7 @@ pub(super) const SAMPLE: usize = 2_000;
 /// The first records, with the parts that the names of their fields give them.
 pub(super) struct Sample<'a> {
     records: &'a [Record],
-    /// What updates were called with.
+    /// The arguments of updates.
     written: FxHashSet<&'a Value>,
 }
 

@@ -54,7 +54,7 @@ pub(super) struct Layout {
     pub(super) unit: Option<Unit>,
 }
 
-/// What a name means in `{"op":"put","key":"x","value":1}`.
+/// The meaning of a name in `{"op":"put","key":"x","value":1}`.
 fn in_call(named: Named) -> Option<Named> {
     let part = match named.part {
         Part::Type | Part::F => Part::F,
@@ -64,7 +64,7 @@ fn in_call(named: Named) -> Option<Named> {
     Some(Named { part, ..named })
 }
 
-/// What a name means in `{"type":"ok","value":1,"error":null}`.
+/// The meaning of a name in `{"type":"ok","value":1,"error":null}`.
 fn in_answer(named: Named) -> Option<Named> {
     let part = match named.part {
         Part::Type | Part::Status => Part::Status,
@@ -384,7 +384,7 @@ impl Layout {
         self.entries_of(|field| field.is_read)
     }
 
-    /// What the names of the fields say, before any record is read.
+    /// The reading that the field names suggest, before any record is read.
     pub(super) fn draft(&self) -> DraftReading {
         let is_parent = |field: &Field| {
             self.fields.iter().any(|it| {

@@ -185,8 +185,8 @@ impl Layout {
     }
 }
 
-/// What a call was given, and what it was answered. Where there is no place for answers, the value
-/// of a call that only asks is one.
+/// The argument and the answer of a call. If the file has no field for answers, the value of a call
+/// that takes no argument is its answer.
 #[inline]
 pub(super) fn argument_and_answer(
     f: &Function,
@@ -204,7 +204,7 @@ pub(super) fn argument_and_answer(
         (_, None | Some(Value::Null)) if *f == Function::Txn => (argument.clone(), argument),
         (true, None) => (None, argument),
         (true, Some(Value::Null)) if reads_into_values && argument.is_some() => (None, argument),
-        // What a program writes where it has no argument to give.
+        // Programs write such a filler where a call has no argument.
         (true, answer) => (argument.filter(|it| !is_thanks(it)), answer),
         // Beside a condition, `OK` says that it held.
         (false, answer) if writes(f) || *f == Function::Cas => (argument, answer),

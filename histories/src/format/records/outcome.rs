@@ -1,5 +1,5 @@
-//! What a record says of the outcome of its operation. Only an explicit success completes one:
-//! what others call failed is often a time-out, behind which a write may still take effect.
+//! Reads an operation's outcome from its record. Only an explicit success completes one: what
+//! others call failed is often a time-out, behind which a write may still take effect.
 
 use std::sync::Arc;
 
@@ -20,7 +20,7 @@ use crate::value::Value;
 /// The word of an error that is an empty record.
 pub(super) const EMPTY_ERROR: &str = "{}";
 
-/// What the records of a file say of outcomes.
+/// How the records of a file express outcomes.
 #[derive(Default)]
 pub(super) struct RecordOutcomes {
     /// Whether we wrote them.
@@ -50,7 +50,7 @@ impl RecordOutcomes {
         self.has_successes |= matches!(said, Some((Meaning::Completed, Why::Word(_))));
     }
 
-    /// What a record says of the outcome of a call of `f`.
+    /// The outcome that a record gives for a call of `f`.
     pub(super) fn of(
         &mut self,
         record: &Record,
@@ -126,7 +126,7 @@ impl RecordOutcomes {
         said
     }
 
-    /// What it means that a record says nothing of its outcome.
+    /// The outcome of a record that states none.
     fn of_silence(&mut self, record: &Record, f: &Function, ledger: &Ledger) -> (Meaning, Why) {
         let none: Arc<str> = Arc::default();
         // Where no record speaks of success, an answer does.
@@ -156,7 +156,7 @@ impl RecordOutcomes {
         }
     }
 
-    /// What its status, its error or else its answer says, if any of them says something.
+    /// The outcome given by a record's status, its error or else its answer, if any.
     fn words(&self, record: &Record, f: &Function, ledger: &mut Ledger) -> Option<(Meaning, Why)> {
         let error = record.cell(Part::Error).map(|cell| &cell.value);
         let trouble = error.filter(|error| !self.is_no_error(error)).map(word_of);
@@ -212,7 +212,7 @@ impl RecordOutcomes {
         })
     }
 
-    /// What an answer says where nothing else does: `"result":"timeout"` is none, and an update
+    /// The outcome that an answer alone implies: `"result":"timeout"` is no answer, and an update
     /// that was answered has succeeded.
     fn of_answer(
         &self,

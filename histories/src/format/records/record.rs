@@ -15,7 +15,7 @@ use crate::reading::fields::{Named, PARTS, Part};
 use crate::reading::outcomes::{is_zero, truth};
 use crate::value::Value;
 
-/// What stands in one field.
+/// The content of one field.
 #[derive(Clone, Debug)]
 pub(super) struct Cell {
     pub(super) value: Value,

@@ -30,7 +30,7 @@ const TITLES_MAX: usize = 20;
 
 /// Whether a text begins with a table of events or operations.
 pub(crate) fn has_columns(text: &str, conventions: &Conventions) -> bool {
-    // What is wrong with a person's names is said when the table is read.
+    // Errors in the user's field names are reported when the table is read.
     let told = conventions.told();
     told.map_or(true, |told| {
         Heading::find(text, &Layout::new(told)).is_some()
@@ -106,7 +106,7 @@ struct Rows<'a> {
     strings: Strings,
 }
 
-/// What a row is like, beside the values of its cells.
+/// The properties of a row, besides the values of its cells.
 struct RowTraits {
     cells: usize,
     is_blank: bool,
@@ -338,7 +338,7 @@ impl Heading {
     }
 }
 
-/// What a cell says: a number, a truth value, nothing, JSON, or else a text.
+/// Parses a cell as a number, a truth value, null, JSON, or else a text.
 fn value(text: &str, has_decimal_comma: bool) -> Value {
     match text {
         "" | "null" | "NULL" | "nil" | "<nil>" | "None" => return Value::Null,

@@ -29,7 +29,7 @@ use crate::value::Value;
 /// So many words for types, and for operations, are remembered.
 const WORDS_MAX: usize = 16;
 
-/// What a cell holds. A text is not copied unless it is kept.
+/// The content of a cell. A text is not copied unless it is kept.
 pub(super) enum Found<'a> {
     Text(&'a str),
     /// No list and no map.
@@ -89,7 +89,7 @@ pub(super) struct UsualReader {
 /// Words, each with its meaning unless it is unusual.
 type Words<T> = Vec<(Box<str>, Option<T>)>;
 
-/// What a word means, by a list of the first few that were asked for.
+/// The meaning of a word, cached for the first few words.
 #[inline(always)]
 fn remembered<T: Clone>(
     words: &mut Words<T>,

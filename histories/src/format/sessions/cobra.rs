@@ -5,7 +5,7 @@ use crate::models::micro::{Micro, Verb};
 use crate::reading::errors::{ReadError, ReadProblem};
 use crate::value::Value;
 
-/// What a read names as its writer if the key had its initial value, or none.
+/// The writer ids in a read of a key that had its initial value, or none.
 const INITIAL: [i64; 2] = [0xbebe_ebee, 0xdead_beef];
 
 /// Stands between two logs. Each is read alone, so that one which is cut off cannot take bytes

@@ -1,4 +1,4 @@
-//! What a row says for certain, so that it need not be read again as a whole event.
+//! Decodes unambiguous rows directly, so that they need not be read again as whole events.
 
 use super::ColumnPairing;
 use crate::compact::{self, Action, Fate, Placement, ValueId};
@@ -135,7 +135,7 @@ impl ColumnPairing {
         vocabulary::is_unjudged(tells, [value.as_ref(), result.as_ref()], row.swapped)
     }
 
-    /// What a completion answers, if it certainly gives an answer.
+    /// The answer of a completion, if it is unambiguous.
     pub(super) fn certain_answer(
         &mut self,
         row: &EventRow,
@@ -173,7 +173,7 @@ impl ColumnPairing {
                 }
                 result => result,
             },
-            // What it found besides is compared by the code that reads the event whole.
+            // If it also has an actual value, the code that reads whole events compares that.
             Tells::Comparison if row.swapped? => {
                 let alone = row.actual.told().is_none() && !may_deny();
                 return alone.then_some((Fate::Swapped, ValueId::ABSENT));

@@ -1,4 +1,4 @@
-//! What came before the first transaction: first values, or the writers that an excerpt lacks.
+//! The state before the first transaction: first values, or the writers that an excerpt lacks.
 
 use rustc_hash::{FxHashMap, FxHashSet};
 

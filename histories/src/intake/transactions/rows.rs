@@ -16,7 +16,7 @@ const MANY: (usize, usize) = (10_000, 4);
 
 type KeyAndValue<'a> = (&'a Value, &'a Value);
 
-/// What a history does to its registers.
+/// The writes and deletes of a history's registers.
 pub(super) struct RowVersions<'a> {
     first_values: &'a FirstValues,
     /// The keys that are written or deleted, each with whether it is deleted.
@@ -104,7 +104,7 @@ impl<'a> RowVersions<'a> {
         rows
     }
 
-    /// What a list starts with, if it has a first value.
+    /// The initial elements of a list, if it has a first value.
     fn first_elements(&self, key: &Value) -> Option<&'a [Value]> {
         match self.first_values.get(key)? {
             Value::List(elements) if !self.registers.contains_key(key) => Some(elements),

@@ -16,7 +16,7 @@ use crate::pairing::vocabulary::Invocation;
 use crate::reading::outcomes::{denies, is_thanks};
 use crate::value::Value;
 
-/// What an `ok` completion tells in the wrong place, if it does.
+/// The complaint about an `ok` completion whose answer is in the wrong field, if it is.
 pub(crate) fn misplaced(
     model: Model,
     invocation: &Invocation<'_>,

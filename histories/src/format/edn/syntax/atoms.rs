@@ -88,7 +88,7 @@ pub(super) fn character(token: &str) -> Arc<str> {
     }
 }
 
-/// What follows `#inst`: a date, of which Clojure lets everything behind the year be left out.
+/// Parses the date after `#inst`, in which Clojure lets everything after the year be left out.
 pub(super) fn instant(form: Form<'_>) -> Form<'_> {
     const WHOLE: &str = "0000-01-01T00:00:00";
     let What::Str(text) = &form.what else {

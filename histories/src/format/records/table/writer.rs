@@ -150,7 +150,7 @@ impl TableRow<'_> {
         self.end.filter(|end| end.kind == Kind::Ok)
     }
 
-    /// What the call tells, or else the end.
+    /// A field of the call, or else of the completion.
     fn told<'b>(&'b self, part: impl Fn(&'b Event) -> Option<&'b Value>) -> Option<&'b Value> {
         let told_by = |event: Option<&'b Event>| event.and_then(|event| told(part(event)));
         told_by(self.call).or_else(|| told_by(self.end))
