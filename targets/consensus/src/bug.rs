@@ -17,7 +17,7 @@ pub enum Bug {
     TermNotPersisted,
     /// An entry counts as committed when the leader has it.
     AckBeforeMajority,
-    /// What is saved reaches the disk only later.
+    /// Saved records reach the disk only later.
     AckBeforeFsync,
     /// Entries of earlier terms are committed by counting replicas.
     CommitEarlierTerm,
@@ -76,7 +76,7 @@ pub enum Layer {
     Machine,
 }
 
-/// What is known of a bug.
+/// The description of a bug.
 struct Facts {
     name: &'static str,
     summary: &'static str,
@@ -158,7 +158,7 @@ impl Bug {
         self.facts().incident
     }
 
-    /// What clients see, and after which faults.
+    /// The symptom that clients see, and the faults that cause it.
     pub fn shows(self) -> &'static str {
         self.facts().shows
     }

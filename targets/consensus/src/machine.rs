@@ -20,7 +20,7 @@ pub trait StateMachine: Default + Debug + PartialEq {
     type Command: Clone + Eq + Debug + Serialize + DeserializeOwned;
     /// Asks about the state without changing it; never in the log.
     type Query: Clone + PartialEq + Debug + Serialize + DeserializeOwned;
-    /// What a command or a query is answered with.
+    /// The answer to a command or a query.
     type Response: Clone + Eq + Debug + Serialize + DeserializeOwned;
 
     /// Executes a command.
@@ -69,7 +69,7 @@ pub trait StateMachine: Default + Debug + PartialEq {
     }
 }
 
-/// What the comparison in a command comes to.
+/// The result of the comparison in a command.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Comparison<R> {
     /// The command compares nothing.

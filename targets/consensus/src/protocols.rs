@@ -13,9 +13,9 @@ use crate::simple::two_phase_commit::TwoPhaseCommit;
 #[cfg(feature = "tikv-raft")]
 use crate::tikv_raft::TikvRaft;
 
-/// What can be done with any protocol.
+/// A task that is generic over the protocol.
 pub trait Task {
-    /// What comes of it.
+    /// The task's result.
     type Outcome;
 
     /// Does it with nodes of this one.

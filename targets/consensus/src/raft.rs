@@ -61,7 +61,7 @@ pub struct Raft<M: StateMachine> {
     leader: Option<NodeId>,
     /// Ticks since the start.
     now: u64,
-    /// What the node's clock showed at the last tick, if the runner passes it.
+    /// The node's clock at the last tick, if the runner passes it.
     clock: Option<Duration>,
     /// When a leader was last heard, of this term or an earlier one.
     heard: Option<u64>,
@@ -77,7 +77,7 @@ pub struct Raft<M: StateMachine> {
     born: Term,
 }
 
-/// What a node does at present.
+/// A node's current role, with the state of that role.
 enum RoleState<M: StateMachine> {
     Follower,
     Candidate(Campaign),
@@ -162,7 +162,7 @@ impl<M: StateMachine> Raft<M> {
         std::mem::take(&mut self.outputs)
     }
 
-    /// What the node thinks of itself.
+    /// The node's own view of its state.
     pub fn status(&self) -> Status {
         Status {
             id: self.config.id,
@@ -182,7 +182,6 @@ impl<M: StateMachine> Raft<M> {
         }
     }
 
-    /// What the node is at present.
     fn role(&self) -> RaftRole {
         match &self.post {
             RoleState::Follower => RaftRole::Follower,
@@ -384,7 +383,6 @@ impl<M: StateMachine> Raft<M> {
     }
 }
 
-/// What a candidate asks with.
 #[derive(Clone, Copy, Debug)]
 struct VoteRequest {
     pre: bool,

@@ -33,15 +33,15 @@ pub const TICK: Duration = Duration::from_millis(10);
 
 /// One node of a replicated system.
 pub trait Replica: Sized {
-    /// What is replicated.
+    /// The replicated state machine.
     type Machine: StateMachine;
-    /// What nodes tell each other. It may be lost, doubled, delayed and overtaken.
+    /// A message between nodes. It may be lost, doubled, delayed and overtaken.
     type Message: Clone + Debug;
-    /// What is saved in one piece: after a crash it is there as a whole, or not at all.
+    /// A record that is saved atomically: after a crash it is there as a whole, or not at all.
     type Record: Clone + Debug;
     /// The sum of what was saved.
     type Disk: Disk<Record = Self::Record>;
-    /// What must hold across all nodes.
+    /// The check of the invariants across all nodes.
     type Audit: Audit<Self>;
 
     /// Whether commands carry a session and a number, so that one that is sent again is executed
@@ -58,7 +58,7 @@ pub trait Replica: Sized {
     /// shows; it may run fast or slow, and jump.
     fn step(&mut self, now: Duration, input: Input<Self>, outputs: &mut Vec<Output<Self>>);
 
-    /// What the node takes itself for.
+    /// The node's own view of its role and progress.
     fn view(&self) -> View;
 
     /// The members that count for the node at present; none in a system in which they never change.
@@ -70,7 +70,7 @@ pub trait Replica: Sized {
     /// state. `None` where no number says that much.
     fn state(&self) -> Option<(u64, &Self::Machine)>;
 
-    /// What is known of a message without its receiver.
+    /// Describes a message, independently of its receiver.
     fn describe(message: &Self::Message) -> Description;
 }
 
@@ -98,27 +98,28 @@ impl<R> Servable for R where
 {
 }
 
-/// What a node keeps over a crash.
+/// The state of a node that survives a crash.
 pub trait Disk: Clone + Default {
-    /// What is saved in one piece.
+    /// A record that is saved atomically.
     type Record;
 
     /// Saves one more.
     fn save(&mut self, record: &Self::Record);
 }
 
-/// What must hold across all nodes at all times, next to what clients may see.
+/// Checks the invariants that must hold across all nodes at all times, beyond those that clients
+/// can observe.
 pub trait Audit<R: Replica>: Default {
     /// Looks at a node that has just started with what its disk kept.
     ///
     /// # Errors
-    /// What does not hold.
+    /// The invariant that is broken.
     fn started(&mut self, id: NodeId, node: &R) -> Result<(), Breach>;
 
     /// Looks at a node after a step, and at what it is about to do.
     ///
     /// # Errors
-    /// What does not hold.
+    /// The invariant that is broken.
     fn stepped(&mut self, id: NodeId, node: &R, outputs: &[Output<R>]) -> Result<(), Breach>;
 }
 
@@ -126,14 +127,14 @@ pub trait Audit<R: Replica>: Default {
 #[derive(Clone, Copy, Debug, Default)]
 pub struct NoAudit;
 
-/// What a node is told at its start.
+/// The configuration that a node starts with.
 #[derive(Clone, Debug)]
 pub struct Setup {
     /// The id of the node.
     pub id: NodeId,
     /// The nodes that the system begins with; without this one, if it is added later.
     pub nodes: BTreeSet<NodeId>,
-    /// What it draws from, together with its id.
+    /// Seeds the node's random choices, together with its id.
     pub seed: u64,
     /// The mode of the system, if it has modes and one was chosen.
     pub mode: Option<String>,
@@ -151,14 +152,14 @@ pub enum Input<R: Replica> {
     Message {
         /// The sender.
         from: NodeId,
-        /// What it says.
+        /// The message itself.
         message: R::Message,
     },
     /// A request of a client or an operator.
     Request {
         /// Names the request in its reply. Never given twice.
         ticket: u64,
-        /// What is wanted.
+        /// The request itself.
         request: Request<R::Machine>,
     },
 }
@@ -172,7 +173,7 @@ pub enum Output<R: Replica> {
     Send {
         /// The receiver.
         to: NodeId,
-        /// What.
+        /// The message itself.
         message: R::Message,
     },
     /// Answer a request.
@@ -201,10 +202,10 @@ pub enum Note {
     Says(String),
 }
 
-/// What a node takes itself for.
+/// A node's own view of its role and progress.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct View {
-    /// What it does.
+    /// Its current role.
     pub role: Role,
     /// Its term, round, ballot or epoch; 0 if it has none.
     pub term: u64,
@@ -222,7 +223,7 @@ pub struct View {
     pub elections: u64,
 }
 
-/// What a node does among the others.
+/// A node's role in the cluster.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Role {
@@ -240,7 +241,7 @@ pub enum Role {
 /// Describes a message, for counting and drawing it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Description {
-    /// What kind of message, in a word or two: `append`, `vote granted`.
+    /// The kind of message, in a word or two: `append`, `vote granted`.
     pub kind: &'static str,
     /// About how many bytes it takes on a wire.
     pub bytes: usize,
@@ -262,7 +263,7 @@ pub struct StartError {
 pub struct Breach {
     /// The name of what must hold: `Election Safety`.
     pub invariant: &'static str,
-    /// What was seen instead.
+    /// The observation that breaks the invariant.
     pub what: String,
 }
 

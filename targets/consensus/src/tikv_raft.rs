@@ -47,7 +47,7 @@ pub struct TikvRaft<M: StateMachine> {
     id: NodeId,
     node: RawNode<TikvLog>,
     timeout: Timeout,
-    /// What the entries up to `applied` led to.
+    /// The state after the entries up to `applied`.
     ledger: Ledger<M>,
     applied: Index,
     /// The voters as of that entry.
@@ -58,7 +58,7 @@ pub struct TikvRaft<M: StateMachine> {
     reads_anywhere: bool,
     /// Ticks since the start.
     now: u64,
-    /// What the node's clock shows.
+    /// The reading of the node's clock.
     clock: Duration,
     /// The ticket that waits for each entry.
     proposals: BTreeMap<Index, TikvProposal>,
@@ -67,7 +67,7 @@ pub struct TikvRaft<M: StateMachine> {
     /// The nodes that were sent a snapshot, and when each snapshot counts as lost.
     sent_snapshots: BTreeMap<NodeId, u64>,
     elections: u64,
-    /// What the node was after the last step.
+    /// The node's term and role after the last step.
     was: (Term, StateRole),
     outputs: Vec<Output<Self>>,
 }
@@ -93,7 +93,7 @@ impl<M: StateMachine> TikvRaft<M> {
         if !snapshot.is_empty() && Ledger::<M>::decode(&snapshot.data).is_err() {
             return;
         }
-        // What it refuses is from nodes that are no members any more.
+        // The messages that the crate refuses come from former members.
         let _ = self.node.step(message);
     }
 

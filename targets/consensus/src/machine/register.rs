@@ -21,9 +21,9 @@ pub enum RegisterCommand {
     Write(u64),
     /// Sets it to `new` if it is `old`.
     Cas {
-        /// What must be there; `None`: nothing yet.
+        /// The expected value; `None` for an unwritten register.
         old: Option<u64>,
-        /// What is there then.
+        /// The value to write.
         new: u64,
     },
 }
@@ -32,7 +32,7 @@ pub enum RegisterCommand {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RegisterQuery;
 
-/// What the register answers.
+/// An answer from the register.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum RegisterResponse {

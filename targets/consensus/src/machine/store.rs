@@ -32,9 +32,9 @@ pub enum Command {
     Cas {
         /// Which key.
         key: String,
-        /// What must be there; `null`: nothing.
+        /// The expected value; `null` for an absent key.
         old: Value,
-        /// What is there then.
+        /// The value to write.
         new: Value,
     },
     /// Removes the key.
@@ -46,7 +46,7 @@ pub enum Command {
     Append {
         /// Which key.
         key: String,
-        /// What is added at the end.
+        /// The text to append.
         value: String,
     },
     /// Adds to the number of the key; an absent key is 0. Wraps around.
@@ -83,7 +83,7 @@ pub enum Query {
     Watch(Watch),
 }
 
-/// What the store answers. Later versions may add variants.
+/// An answer from the store. Later versions may add variants.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Response {

@@ -35,7 +35,7 @@ impl Handover {
         }
     }
 
-    /// What is said when the time is over, by a node that still leads or does not.
+    /// The reply when the handover times out, which depends on whether the node still leads.
     pub(crate) fn late<M: StateMachine>(&self, leads: bool) -> Reply<M> {
         match leads && !self.told {
             true => Reply::Refused(format!("{} has not caught up in time", self.to)),

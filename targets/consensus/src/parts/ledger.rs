@@ -9,7 +9,7 @@ use crate::replica::{Reply, Request};
 /// So many sessions are kept.
 const SESSIONS_MAX: usize = 10_000;
 
-/// What changes a [`Ledger`].
+/// A change to a [`Ledger`].
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Update<C> {
     /// A session.
@@ -23,7 +23,7 @@ pub enum Update<C> {
         session: u64,
         /// The command's number in it.
         sequence: u64,
-        /// What to execute.
+        /// The command to execute.
         command: C,
     },
 }
@@ -37,7 +37,7 @@ pub struct Ledger<M: StateMachine> {
     applied: u64,
 }
 
-/// What changes the state, and what does not.
+/// A request, classified by its effect on the ledger.
 pub(crate) enum LedgerRequest<M: StateMachine> {
     /// An update.
     Update(Update<M::Command>),
@@ -50,7 +50,7 @@ pub(crate) enum LedgerRequest<M: StateMachine> {
 }
 
 impl<M: StateMachine> LedgerRequest<M> {
-    /// What a request comes to; a session that it opens gets this number.
+    /// Classifies a request. If it opens a session, that gets the number `session`.
     pub(crate) fn of(request: Request<M>, session: u64) -> Self {
         match request {
             Request::OpenSession => LedgerRequest::Update(Update::Open { session }),

@@ -16,7 +16,7 @@ use crate::replica::node_id::NodeId;
 pub(crate) struct Patience {
     chance: ChaCha8Rng,
     ticks: Range<u64>,
-    /// What was drawn last, and for which term.
+    /// The timeout drawn last, with its term.
     drawn: Option<(u64, u64)>,
 }
 

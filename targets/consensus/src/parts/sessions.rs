@@ -22,7 +22,7 @@ struct Session<R> {
     last: Option<(u64, R)>,
 }
 
-/// What is known of a command before it is executed.
+/// Whether a command has been executed before.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Known<R> {
     /// It was never executed.

@@ -19,7 +19,7 @@ pub enum Action<C> {
         session: u64,
         /// The command's number in it.
         sequence: u64,
-        /// What to execute.
+        /// The command to execute.
         command: C,
     },
     /// From the next position on these are the acceptors. Only older logs have it.

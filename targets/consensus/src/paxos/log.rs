@@ -69,12 +69,12 @@ pub struct Paxos<M: StateMachine> {
     now: u64,
     state: PaxosState<M>,
     applied: Position,
-    /// What is known to be chosen and not only kept in a snapshot, also behind gaps.
+    /// The batches known to be chosen, even beyond gaps, except those kept only in a snapshot.
     chosen: BTreeMap<Position, Batch<M::Command>>,
     snapshots: Snapshots,
     /// Positions that are not known to be chosen and of which something was heard.
     open: BTreeMap<Position, Instance<Batch<M::Command>>>,
-    /// What this node has to propose, in the order of its requests.
+    /// The entries that this node has to propose, in the order of its requests.
     queue: Vec<Entry<M::Command>>,
     /// The reads among it, by ticket.
     queries: BTreeMap<u64, M::Query>,
@@ -84,7 +84,7 @@ pub struct Paxos<M: StateMachine> {
     rounds: u64,
     /// How many rounds have failed lately: if they collide at one position, they will at the next.
     failures: u32,
-    /// What this step has learnt to be chosen.
+    /// The batches that this step has learnt are chosen.
     learnt: Vec<(Position, Batch<M::Command>)>,
     outputs: Vec<Output<Self>>,
 }

@@ -77,9 +77,9 @@ pub struct MultiPaxos<M: StateMachine> {
     round: u64,
     /// It accepts nothing of lower ballots, at any position.
     promised: Ballot,
-    /// What it has accepted last, by position; chosen up to `commit`.
+    /// The last accepted action at each position; chosen up to `commit`.
     slots: BTreeMap<Position, Slot<M::Command>>,
-    /// What takes the place of positions that `slots` does not keep any more.
+    /// The snapshots that replace the positions dropped from `slots`.
     snapshots: Snapshots,
     /// Everything up to here is chosen, and applied.
     commit: Position,
@@ -92,14 +92,14 @@ pub struct MultiPaxos<M: StateMachine> {
     deadline: u64,
     handover: Option<Handover>,
     elections: u64,
-    /// What this step has learnt to be chosen by several members. The audit reads it.
+    /// The actions that this step has learnt were chosen by several members. The audit reads it.
     learnt: Vec<(Position, Action<M::Command>)>,
     outputs: Vec<Output<Self>>,
-    /// What this step has proposed.
+    /// The actions proposed in this step.
     fresh: Vec<(Position, Action<M::Command>)>,
 }
 
-/// What a node does at present.
+/// A node's current role.
 enum MultiRole<M: StateMachine> {
     Follower,
     Candidate(MultiCampaign<M::Command>),

@@ -52,7 +52,7 @@ pub struct PaxosRegister {
     /// Those for which the proposer has something under way.
     active: BTreeSet<String>,
     rounds: u64,
-    /// What this step has learnt to be chosen.
+    /// The proposals that this step has learnt are chosen.
     learnt: Vec<(String, Proposal)>,
     outputs: Vec<Output<Self>>,
 }
@@ -97,7 +97,7 @@ impl Key {
         keys.get_mut(name).expect("it was there or is now")
     }
 
-    /// What the node proposes if it may: what was asked of it first.
+    /// The node's proposal if it is free to choose: the first value that was requested.
     fn proposal(requests: &[WaitingRequest], node: NodeId) -> Option<Proposal> {
         requests.iter().find_map(|request| match &request.want {
             Want::Propose(value) => Some(Proposal {

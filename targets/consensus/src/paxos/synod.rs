@@ -22,7 +22,7 @@ const DOUBLINGS: u32 = 4;
 /// through.
 const PAUSE_DOUBLINGS: u32 = 6;
 
-/// What is said about an instance.
+/// A message about one Paxos instance.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub enum Synod<V> {
     /// Will you accept nothing of lower ballots, and what have you accepted?
@@ -38,7 +38,7 @@ pub enum Synod<V> {
     Refuse {
         /// The ballot asked with.
         ballot: Ballot,
-        /// What I have promised.
+        /// The ballot that the sender has promised.
         promised: Ballot,
     },
     /// Accept this value.
@@ -52,14 +52,14 @@ pub enum Synod<V> {
     Accepted(Ballot),
 }
 
-/// What a node must not forget about an instance.
+/// A node's durable state for one instance.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Kept<V> {
     /// The last round that it began: a number is never used twice.
     pub round: u64,
     /// It accepts nothing of lower ballots.
     pub promised: Ballot,
-    /// What it has accepted last.
+    /// The last ballot and value that it accepted.
     pub accepted: Option<(Ballot, V)>,
 }
 
@@ -73,7 +73,7 @@ pub(super) struct Instance<V> {
     failures: u32,
 }
 
-/// What the proposer does.
+/// The proposer's current phase.
 #[derive(Clone, Debug)]
 enum Attempt<V> {
     Idle,
@@ -95,7 +95,7 @@ enum Attempt<V> {
     },
 }
 
-/// What an instance wants done, in order.
+/// An effect that an instance requests. Effects are carried out in order.
 #[derive(Clone, Debug, PartialEq)]
 pub(super) enum SynodEffect<V> {
     Save(Kept<V>),

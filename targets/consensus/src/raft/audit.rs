@@ -12,9 +12,9 @@ use super::{Index, Term};
 use crate::replica::node_id::NodeId;
 use crate::replica::{Audit, Breach, Output, Replica, Role, View};
 
-/// What can be seen of a node that runs Raft.
+/// The audit's view into a node that runs Raft.
 pub trait Insight: Replica {
-    /// What the log consists of.
+    /// An entry of the log.
     type Entry: Clone + PartialEq;
 
     /// The entries in what is saved, in their order.
@@ -30,7 +30,7 @@ pub trait Insight: Replica {
     fn term_at(&self, index: Index) -> Option<Term>;
 }
 
-/// What was seen so far of a whole cluster, whose logs consist of these.
+/// The audit's observations of a whole cluster, whose log entries have type `E`.
 #[derive(Clone, Debug)]
 pub struct RaftAudit<E> {
     leaders: BTreeMap<Term, NodeId>,
@@ -58,7 +58,7 @@ struct Committed<E> {
     unsaved_by: Option<NodeId>,
 }
 
-/// What was seen of one node since it started.
+/// The observations of one node since it started.
 #[derive(Clone, Copy, Debug, Default)]
 struct Seen {
     commit: Index,

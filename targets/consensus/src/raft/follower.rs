@@ -86,7 +86,7 @@ impl<M: StateMachine> Raft<M> {
         mut entries: Vec<RaftEntry<M::Command>>,
     ) -> Result<Index, Position> {
         let matched = entries.last().map_or(previous.index, |entry| entry.index);
-        // What a snapshot contains is committed, so it agrees with what any leader has.
+        // A snapshot's entries are committed, so they agree with any leader's log.
         let fixed = self.snapshot_index().max(self.log.base().index);
         if previous.index >= fixed && !self.log.contains(previous) {
             return Err(self.log.agreement(previous));

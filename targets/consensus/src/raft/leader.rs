@@ -26,14 +26,14 @@ pub(super) struct Leader<M: StateMachine> {
     pub(super) handed_over: bool,
 }
 
-/// What a leader knows of another member.
+/// A leader's replication state for another member.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Follower {
     /// The next entry to send.
     pub(super) next: Index,
     /// Its log agrees up to here.
     pub(super) matched: Index,
-    /// What was sent and not answered.
+    /// The message that awaits an answer.
     pub(super) flight: Option<Flight>,
     /// When it was last heard.
     pub(super) heard: u64,

@@ -15,7 +15,7 @@ use crate::machine::StateMachine;
 use crate::replica::node_id::NodeId;
 use crate::replica::{self, Description, Disk, Note, Replica, Setup, StartError, TICK, View};
 
-/// What a Raft node saves in one piece.
+/// A record that a Raft node saves atomically.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub enum RaftRecord<C> {
     /// The term, and the candidate that got this node's vote in it.

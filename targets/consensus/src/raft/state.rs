@@ -28,7 +28,7 @@ pub(super) struct Rules {
     pub(super) bug: Option<Bug>,
 }
 
-/// What comes of an entry.
+/// The result of applying an entry.
 pub(super) enum Effect<M: StateMachine> {
     /// The reply to the request that proposed it.
     Reply(Reply<M>),

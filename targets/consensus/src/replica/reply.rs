@@ -15,7 +15,7 @@ pub enum Reply<M: StateMachine> {
     Applied(M::Response),
     /// The query's answer.
     Answer(M::Response),
-    /// What an operator wanted is done.
+    /// An operator's request has been carried out.
     Done,
     /// This node does not lead. This request has no effect and never will have one; an earlier
     /// one with the same sequence number may.

@@ -3,7 +3,7 @@
 use super::node_id::NodeId;
 use crate::machine::StateMachine;
 
-/// What clients and operators want.
+/// A request from a client or an operator.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Request<M: StateMachine> {
     /// A session, through the log (dissertation section 6.3).
@@ -16,7 +16,7 @@ pub enum Request<M: StateMachine> {
         /// The command's number in it. In a system without sessions, what the client's clock shows,
         /// in nanoseconds: it tells apart the commands of a client there.
         sequence: u64,
-        /// What to execute.
+        /// The command to execute.
         command: M::Command,
     },
     /// A query answered, linearizably.

@@ -61,7 +61,7 @@ pub struct PrimaryBackup<M: StateMachine> {
     takeovers: u64,
 }
 
-/// What is saved in one piece.
+/// A record that is saved atomically.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub enum BackupRecord<C> {
     /// A later epoch, whose primary's state is to come.
@@ -74,7 +74,7 @@ pub enum BackupRecord<C> {
     State(#[serde(with = "crate::parts::hex")] Vec<u8>),
 }
 
-/// What a node keeps.
+/// A node's durable state.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct BackupDisk<C> {
     epoch: u64,
@@ -228,7 +228,7 @@ impl<M: StateMachine> PrimaryBackup<M> {
     }
 
     fn compact(&mut self, outputs: &mut Vec<Output<Self>>) {
-        // What the disk has must not pass for a state of this epoch if it is none.
+        // A state from an earlier epoch must not be saved as if it belonged to this one.
         if self.current {
             self.recent.clear();
             outputs.push(Output::Save(BackupRecord::State(self.ledger.encode())));

@@ -80,26 +80,26 @@ pub struct Round {
     pub operation: u64,
 }
 
-/// What nodes tell each other.
+/// A message between nodes.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub enum QuorumMessage {
-    /// What do you have?
+    /// Asks for the receiver's value and tag.
     Ask {
-        /// What for.
+        /// The round that the request belongs to.
         round: Round,
         /// Which key.
         key: String,
     },
     /// This.
     Have {
-        /// What was asked.
+        /// The round that is answered.
         round: Round,
         /// The value and its tag.
         cell: Cell,
     },
     /// Keep this, unless you have something later.
     Keep {
-        /// What for.
+        /// The round that the request belongs to.
         round: Round,
         /// Which key.
         key: String,
@@ -108,7 +108,7 @@ pub enum QuorumMessage {
     },
     /// Kept, or something later.
     Kept {
-        /// What was asked.
+        /// The round that is answered.
         round: Round,
     },
 }
@@ -280,7 +280,7 @@ impl Quorum {
         }
     }
 
-    /// What an operation tells a majority after it has asked one, and what it answers then.
+    /// The cell that an operation writes to a majority after reading from one, and its response.
     fn second_half(&self, operation: &Operation) -> Option<(Cell, Response)> {
         let Phase::Asking { write, highest } = &operation.phase else {
             return None;

@@ -1,9 +1,9 @@
 //! One node, a state machine in memory, calls served one at a time.
 //!
-//! What every replicated system is compared with: it has one copy and one order, so it is
-//! linearizable (Herlihy and Wing, "Linearizability: A Correctness Condition for Concurrent
-//! Objects", 1990, section 1: the sequential object itself). The node with the lowest id serves,
-//! and no other takes its place while it is down.
+//! The baseline for every replicated system: it has one copy and one order, so it is linearizable
+//! (Herlihy and Wing, "Linearizability: A Correctness Condition for Concurrent Objects", 1990,
+//! section 1: the sequential object itself). The node with the lowest id serves, and no other takes
+//! its place while it is down.
 //!
 //! Each update is saved before it is answered. In the mode `volatile` nothing is saved, and a crash
 //! loses everything that was acknowledged.
@@ -37,11 +37,11 @@ pub struct Single<M: StateMachine> {
     kept: usize,
 }
 
-/// What one node tells another: nothing.
+/// An empty type, since the nodes exchange no messages.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub enum SingleMessage {}
 
-/// What is saved in one piece.
+/// A record that is saved atomically.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub enum SingleRecord<C> {
     /// One more update.

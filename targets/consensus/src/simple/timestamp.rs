@@ -48,7 +48,7 @@ pub struct Timestamp {
 /// A place in the order.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Stamp {
-    /// What the clock showed of the node that took the write, or of the client that sent it.
+    /// The time on the clock of the node that took the write, or of the client that sent it.
     pub clock: Duration,
     /// The node that took it.
     pub node: NodeId,

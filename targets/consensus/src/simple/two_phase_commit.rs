@@ -59,7 +59,7 @@ pub struct TwoPhaseCommit<M: StateMachine> {
     now: u64,
 }
 
-/// What a node does.
+/// A node's role, with the state of that role.
 enum TwoPhaseRole<C> {
     Coordinator {
         /// The highest number that any transaction had.
@@ -70,7 +70,7 @@ enum TwoPhaseRole<C> {
         waiting: Vec<(u64, Update<C>)>,
     },
     Participant {
-        /// What it has voted for without knowing the decision.
+        /// The transaction that it has voted for, while the decision is unknown.
         prepared: Option<TwoPhaseTransaction<C>>,
     },
 }

@@ -21,7 +21,7 @@ pub(crate) fn add(session: u64, sequence: u64) -> Request<Counter> {
     }
 }
 
-/// What was made of a random schedule.
+/// The cluster after a random schedule.
 pub(crate) struct Stirred<R: Replica> {
     pub(crate) net: Net<R>,
     pub(crate) session: u64,
@@ -79,7 +79,7 @@ impl<R: Replica<Machine = Counter>> Net<R> {
         }
     }
 
-    /// What the counter of a node stands at.
+    /// The value of a node's counter.
     pub(crate) fn sum(&self, id: u64) -> i64 {
         let (_, counter) = self.node(id).state().expect("a log has a length");
         counter.query(&CounterQuery)

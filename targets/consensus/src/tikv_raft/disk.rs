@@ -23,11 +23,11 @@ pub struct TikvDisk {
     entries: Vec<Entry>,
 }
 
-/// What is saved in one piece.
+/// A record that is saved atomically.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub enum TikvRecord {
-    /// What the crate wants persisted together. Were it saved in parts, a node could come back with
-    /// entries that it does not know to be committed any more, and count members of old.
+    /// The state that the crate needs persisted together. Were it saved in parts, a node could come
+    /// back with entries that it does not know to be committed any more, and count members of old.
     Ready {
         /// The term, the vote, and how far entries are committed.
         #[serde(with = "wire")]

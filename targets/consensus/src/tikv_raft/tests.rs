@@ -64,7 +64,7 @@ fn logs_are_cut_and_a_lagging_node_gets_a_snapshot() {
     net.pass(100);
     assert_eq!(net.sum(away), 100);
     assert!(net.sent["snapshot"] > 1);
-    // What it took over is on its disk.
+    // The state that the node received is on its disk.
     net.crash(away);
     net.start(away);
     net.pass(20);

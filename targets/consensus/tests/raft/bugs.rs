@@ -61,7 +61,7 @@ fn restless(mut profile: Profile) -> Profile {
     profile
 }
 
-/// What clients see of a bug in one run.
+/// The violation that clients observe in one run with a bug.
 fn seen(seed: u64, bug: Option<Bug>, profile: Profile) -> Option<String> {
     let mut run = Run::new(profile, bug);
     let rests = run.run();

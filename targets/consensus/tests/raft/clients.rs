@@ -23,7 +23,7 @@ pub(crate) struct Clients {
     longest: Vec<u64>,
     /// The list is at least so long, by what clients were told.
     least: usize,
-    /// What no linearizable list can have shown, if something was.
+    /// An observation that no linearizable list allows, if there was one.
     pub(crate) violation: Option<String>,
     pub(crate) reads: u64,
     pub(crate) writes: u64,

@@ -22,7 +22,7 @@ pub(crate) struct Push {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Read;
 
-/// What the journal answers.
+/// An answer from the journal.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum Response {
     /// The list, to a read.

@@ -20,7 +20,7 @@ const CROWDED: usize = 60;
 /// So many deliveries between two ticks of calm at most.
 const BURST: usize = 10_000;
 
-/// What a run is like. Each run leaves some kinds of trouble out.
+/// The parameters of a run. Each run leaves some kinds of trouble out.
 #[derive(Clone, Debug)]
 pub(crate) struct Profile {
     pub(crate) voters: u64,

@@ -10,17 +10,17 @@ use testimony_consensus::raft::{
 use crate::disk::Disk;
 use crate::journal::{Journal, Push};
 
-/// What was seen so far of the whole cluster.
+/// The observations of the whole cluster so far.
 #[derive(Default)]
 pub(crate) struct Properties {
     /// Nothing is asserted of clusters that are broken on purpose.
     is_off: bool,
     leaders: BTreeMap<Term, NodeId>,
-    /// What every entry says, and the term of the one before it.
+    /// The payload of every entry, and the term of the entry before it.
     entries: BTreeMap<(Index, Term), (Payload<Push>, Term)>,
     /// Everything that was ever committed; entry 1 first.
     ledger: Vec<Committed>,
-    /// What the machine was after each entry.
+    /// The machine's state after each entry.
     lists: BTreeMap<Index, Vec<u64>>,
     seen: BTreeMap<NodeId, Seen>,
 }
@@ -31,7 +31,7 @@ struct Committed {
     known_in: Term,
 }
 
-/// What was seen of one node.
+/// The observations of one node.
 #[derive(Clone, Copy, Default)]
 struct Seen {
     commit: Index,

@@ -54,7 +54,7 @@ fn push(session: u64, sequence: u64, id: u64) -> Request<Journal> {
     }
 }
 
-/// What a request is answered with when everything has been delivered.
+/// The reply to a request once all messages are delivered.
 fn answer(world: &mut World, id: NodeId, request: Request<Journal>) -> Option<Reply<Journal>> {
     let ticket = world.request(id, request);
     world.settle();

@@ -8,7 +8,7 @@ fn seeds() -> u64 {
     prerequisites::cluster_seeds(15).end
 }
 
-/// What a run is good for: how many reads and writes were answered.
+/// Runs one seed, and returns how many reads and writes were answered.
 fn run(seed: u64) -> (u64, u64) {
     let mut run = Run::new(Profile::draw(seed), None);
     let rests = run.run();

@@ -51,7 +51,7 @@ fn node(term: Term, entries: Vec<Entry<Push>>) -> Raft<Journal> {
     .unwrap()
 }
 
-/// What the node says when the leader tells it this.
+/// The node's replies to a message from the leader.
 fn told(node: &mut Raft<Journal>, term: Term, body: Body<Push>) -> Vec<Body<Push>> {
     let message = Message { term, body };
     let outputs = node.step(Input::Message(Envelope {

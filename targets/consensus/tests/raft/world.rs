@@ -17,11 +17,11 @@ const BURST: usize = 10_000;
 /// A cluster.
 pub(crate) struct World {
     pub(crate) nodes: BTreeMap<NodeId, Node>,
-    /// What is under way, oldest first.
+    /// The messages in flight, oldest first.
     pub(crate) wire: Vec<Envelope<Push>>,
-    /// What goes from the first to the second is lost.
+    /// Messages from the first node of a pair to the second are lost.
     pub(crate) cut: BTreeSet<(NodeId, NodeId)>,
-    /// What must hold after every step.
+    /// The invariants checked after every step.
     pub(crate) properties: Properties,
     /// Replies that the test has not looked at.
     pub(crate) replies: Vec<(u64, Reply<Journal>)>,

@@ -12,7 +12,7 @@ use crate::paxos::agreement::Agreement;
 use crate::replica::node_id::NodeId;
 use crate::replica::{Audit, Breach, Output};
 
-/// What was ever held for chosen.
+/// Checks agreement on every batch that any node ever considered chosen.
 #[derive(Clone, Debug)]
 pub struct LogAudit<M: StateMachine> {
     pub(super) agreement: Agreement<Position, Batch<M::Command>>,

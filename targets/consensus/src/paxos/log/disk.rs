@@ -8,17 +8,17 @@ use super::message::Batch;
 use crate::paxos::{Kept, PaxosSnapshot, Position};
 use crate::replica::Disk;
 
-/// What is saved in one piece.
+/// A record that is saved atomically.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub enum LogRecord<C> {
-    /// What the acceptor and the proposer of a position must not forget.
+    /// The durable state of a position's acceptor and proposer.
     Open {
         /// Which position.
         position: Position,
         /// Its newest state.
         kept: Kept<Batch<C>>,
     },
-    /// What is chosen for a position.
+    /// The batch chosen for a position.
     Chosen {
         /// Which one.
         position: Position,

@@ -10,7 +10,8 @@ use crate::machine::StateMachine;
 use crate::paxos::{COMMAND_BYTES, HEADER_BYTES, PaxosSnapshot, Position, Synod};
 use crate::replica::Description;
 
-/// What is chosen for one position. Shared: it is sent to all, saved, and looked at by the audit.
+/// The entries chosen for one position. Shared: it is sent to all, saved, and looked at by the
+/// audit.
 pub(super) type Batch<C> = Arc<[Entry<C>]>;
 
 /// A message.
@@ -28,11 +29,11 @@ pub(super) enum Said<M: StateMachine> {
         first: Position,
         batches: Vec<Batch<M::Command>>,
     },
-    /// What is chosen from this position on?
+    /// Asks for the batches chosen from this position on.
     Missing(Position),
     /// This, in place of positions that are not kept any more.
     Snapshot(PaxosSnapshot),
-    /// What do you answer to this? Only in mode `quorum-read`.
+    /// Asks for the receiver's answer to a query. Only in mode `quorum-read`.
     Query { ticket: u64, query: M::Query },
     /// This, and so many positions are in it.
     Answer {

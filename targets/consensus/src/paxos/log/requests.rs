@@ -15,7 +15,7 @@ pub struct Entry<C> {
     pub node: NodeId,
     /// In which request.
     pub ticket: u64,
-    /// What is to be done.
+    /// The action to apply.
     pub action: Action<C>,
 }
 

@@ -124,7 +124,7 @@ fn logs_are_cut_and_who_is_behind_begins_with_a_snapshot() {
     let mut net = catch_up(with_snapshots("20"));
     assert!(net.sent.contains_key("snapshot"));
     assert!((1..=4).all(|id| net.view(id).kept <= 30));
-    // What was cut is not needed to come back.
+    // A restart does not need the truncated entries.
     (1..=4).for_each(|id| net.crash(id));
     net.heal();
     net.pass(50);

@@ -1,8 +1,8 @@
 //! Checks that each position has one action for ever. The runner, which has the states of all
 //! nodes, checks that equal prefixes give equal states.
 //!
-//! What a sole member chooses is left out, even if it adds another member. It chooses in the step
-//! in which it proposes, and forgets the choice unheard if it dies before its disk has it.
+//! The choices of a sole member are left out, even one that adds another member. It chooses in the
+//! step in which it proposes, and forgets the choice unheard if it dies before its disk has it.
 
 use super::MultiPaxos;
 use crate::machine::StateMachine;
@@ -11,7 +11,7 @@ use crate::paxos::{Action, Position};
 use crate::replica::node_id::NodeId;
 use crate::replica::{Audit, Breach, Output};
 
-/// What was ever held for chosen.
+/// Checks agreement on every action that any node ever considered chosen.
 #[derive(Clone, Debug)]
 pub struct MultiAudit<M: StateMachine> {
     pub(super) agreement: Agreement<Position, Action<M::Command>>,

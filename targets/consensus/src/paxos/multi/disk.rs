@@ -7,16 +7,16 @@ use serde::{Deserialize, Serialize};
 use super::{Action, Ballot, PaxosSnapshot, Position};
 use crate::replica::Disk;
 
-/// What was accepted at a position.
+/// The proposal accepted at a position.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Slot<C> {
     /// In which ballot.
     pub ballot: Ballot,
-    /// What it says.
+    /// The accepted action.
     pub action: Action<C>,
 }
 
-/// What is saved in one piece.
+/// A record that is saved atomically.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub enum MultiRecord<C> {
     /// A round of its own begins.
@@ -27,7 +27,7 @@ pub enum MultiRecord<C> {
     Accepted {
         /// In which ballot.
         ballot: Ballot,
-        /// What, and where.
+        /// The actions, with their positions.
         actions: Vec<(Position, Action<C>)>,
     },
     /// A snapshot in place of the positions up to it.

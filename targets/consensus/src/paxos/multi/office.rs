@@ -32,14 +32,14 @@ pub(super) struct Office<M: StateMachine> {
     pub(super) speak_at: u64,
 }
 
-/// What a leader knows of another member.
+/// A leader's replication state for another member.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct MultiFollower {
     /// The next position to send.
     pub(super) next: Position,
     /// It agrees up to here.
     pub(super) matched: Position,
-    /// What was sent and not answered: its last position, and when.
+    /// The unanswered message: its last position, and when it was sent.
     pub(super) flight: Option<(Position, u64)>,
     /// When it was last heard.
     pub(super) heard: u64,

@@ -8,7 +8,7 @@ use crate::paxos::agreement::Agreement;
 use crate::replica::node_id::NodeId;
 use crate::replica::{Audit, Breach, Output};
 
-/// What was ever held for chosen.
+/// Checks agreement on every proposal that any node ever considered chosen.
 #[derive(Clone, Debug, Default)]
 pub struct RegisterAudit {
     pub(super) agreement: Agreement<String, Proposal>,

@@ -28,6 +28,6 @@ pub struct Proposal {
     pub node: NodeId,
     /// In which request.
     pub ticket: u64,
-    /// What is proposed.
+    /// The proposed value.
     pub value: Value,
 }

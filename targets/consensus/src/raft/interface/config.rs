@@ -50,7 +50,7 @@ pub enum ConfigError {
          give at least 1 and less than that"
     )]
     HeartbeatTicks {
-        /// What was given.
+        /// The heartbeat interval that was given.
         heartbeat: u32,
         /// The shortest election timeout.
         election: u32,

@@ -52,7 +52,7 @@ pub enum RaftStartError {
     Gap {
         /// The entry before.
         after: Index,
-        /// What was found.
+        /// The index found.
         found: Index,
     },
     /// An entry is of a term that the node does not know of.

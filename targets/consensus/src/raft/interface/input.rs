@@ -15,7 +15,7 @@ pub enum RaftInput<M: StateMachine> {
     Request {
         /// Names the request in its reply. Never given twice.
         ticket: u64,
-        /// What is wanted.
+        /// The request itself.
         request: Request<M>,
     },
 }

@@ -13,11 +13,11 @@ pub struct Envelope<C> {
     pub from: NodeId,
     /// The receiver.
     pub to: NodeId,
-    /// What.
+    /// The message itself.
     pub message: RaftMessage<C>,
 }
 
-/// What one node tells another.
+/// A message between Raft nodes.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RaftMessage<C> {
     /// The sender's term; in a pre-vote and in its grant the term that the sender would start.
@@ -26,7 +26,7 @@ pub struct RaftMessage<C> {
     pub body: Body<C>,
 }
 
-/// What a message is about.
+/// The content of a message.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Body<C> {

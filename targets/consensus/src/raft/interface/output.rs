@@ -40,7 +40,7 @@ pub enum RaftOutput<M: StateMachine> {
     Event(Event),
 }
 
-/// What an operator may want to know.
+/// An event of interest to an operator.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Event {
     /// This node leads.

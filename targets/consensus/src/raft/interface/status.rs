@@ -5,7 +5,7 @@ use serde::{Deserialize, Serialize};
 use crate::raft::log::entry::{Index, Term};
 use crate::replica::node_id::NodeId;
 
-/// What a node does in the protocol.
+/// A node's role in the protocol.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum RaftRole {
@@ -24,7 +24,7 @@ pub enum RaftRole {
 pub struct Status {
     /// Which node.
     pub id: NodeId,
-    /// What it does.
+    /// Its current role.
     pub role: RaftRole,
     /// In which term.
     pub term: Term,

@@ -132,7 +132,7 @@ mod tests {
         })
     }
 
-    /// What becomes of a leader that hears node 2 only.
+    /// The final status of a leader that hears only node 2.
     fn in_a_minority(bug: Option<Bug>) -> Status {
         let mut node = leader(bug, true);
         for _ in 0..40 {

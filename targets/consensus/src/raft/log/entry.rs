@@ -19,11 +19,11 @@ pub struct RaftEntry<C> {
     pub index: Index,
     /// The term of the leader that made it.
     pub term: Term,
-    /// What it says.
+    /// The entry's content.
     pub payload: Payload<C>,
 }
 
-/// What an entry says.
+/// The content of an entry.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Payload<C> {
@@ -38,7 +38,7 @@ pub enum Payload<C> {
         session: u64,
         /// The command's number within the session.
         sequence: u64,
-        /// What to execute.
+        /// The command to execute.
         command: C,
     },
     /// The first half of a command that a planted bug tears in two: the comparison.

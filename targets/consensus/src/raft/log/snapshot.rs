@@ -4,7 +4,7 @@ use serde::{Deserialize, Serialize};
 
 use super::entry::{Index, Term};
 
-/// What a prefix of the log amounts to: the machine's state, the sessions and the members.
+/// The result of applying a prefix of the log: the machine's state, the sessions and the members.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Snapshot {
     /// The last entry that it contains.

@@ -14,7 +14,7 @@ pub enum BackupMessage<C> {
         epoch: u64,
         /// Which update it was, counted from the very first one.
         number: u64,
-        /// What it executed.
+        /// The update that it executed.
         update: Update<C>,
     },
     /// The primary lives.

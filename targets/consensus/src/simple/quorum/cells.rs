@@ -27,7 +27,7 @@ pub struct Cell {
     pub value: Value,
 }
 
-/// What is saved in one piece.
+/// A record that is saved atomically.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub enum QuorumRecord {
     /// The node has started so many times, and tells others something for the first time.

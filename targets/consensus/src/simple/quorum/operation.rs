@@ -24,7 +24,7 @@ pub(super) struct Operation {
 pub(super) enum Phase {
     /// It asks what others have.
     Asking {
-        /// What is to be written; none if this is a read.
+        /// The value to write; `None` for a read.
         write: Option<Value>,
         /// The latest that it was told.
         highest: Cell,
@@ -78,7 +78,7 @@ impl Operation {
         }
     }
 
-    /// What it sends to the nodes that have not answered.
+    /// The message for the nodes that have not answered.
     pub(super) fn message(&self, round: Round) -> QuorumMessage {
         let key = self.key.clone();
         match &self.phase {

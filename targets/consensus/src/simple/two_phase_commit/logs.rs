@@ -11,11 +11,11 @@ use crate::replica::Disk;
 pub struct TwoPhaseTransaction<C> {
     /// Grows from one to the next. A number is never used again, also if it was aborted.
     pub number: u64,
-    /// What it does.
+    /// The transaction's updates.
     pub updates: Vec<Update<C>>,
 }
 
-/// What is saved in one piece.
+/// A record that is saved atomically.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub enum TwoPhaseRecord<C> {
     /// A transaction is voted on, and if this is a participant it has voted for it.

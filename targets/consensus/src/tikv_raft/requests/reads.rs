@@ -16,8 +16,8 @@ const PATIENCE: u64 = 20;
 /// A read that waits.
 pub(in crate::tikv_raft) struct TikvRead<M: StateMachine> {
     query: M::Query,
-    /// What names it to the crate: never the same again, not after a restart either, since the
-    /// leader may still have the question of before.
+    /// The read's id for the crate. It is never reused, even after a restart, since the leader may
+    /// still hold the earlier request.
     name: Vec<u8>,
     /// When the crate is to be asked.
     ask_at: u64,

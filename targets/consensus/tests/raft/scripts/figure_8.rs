@@ -9,8 +9,8 @@ use super::script::{Letter, Script};
 
 const ALL: [u64; 5] = [1, 2, 3, 4, 5];
 
-/// What a read at node 1 was answered while its entry of the first term is on a majority, and what
-/// one at node 5 is answered after that entry has been overwritten.
+/// Returns two reads: one at node 1 while its entry of the first term is on a majority, and one at
+/// node 5 after that entry has been overwritten.
 fn figure_8(bug: Option<Bug>) -> (Option<i64>, Option<i64>) {
     let mut script = Script::new(5, |config| {
         config.pre_vote = false;

@@ -20,7 +20,7 @@ fn led_by_1() -> (Script, u64) {
     (script, session)
 }
 
-/// What a read is answered without any message.
+/// The answer to a read before any message is delivered.
 fn read_at_once(script: &mut Script, id: u64) -> Option<i64> {
     let ticket = script.ask(id);
     script.answer(ticket)

@@ -15,7 +15,7 @@ pub(crate) struct Script {
     nodes: BTreeMap<u64, Raft<Counter>>,
     configs: BTreeMap<u64, Config>,
     disks: BTreeMap<u64, Durable<Command>>,
-    /// What was sent and neither delivered nor lost.
+    /// The messages in flight.
     pub(crate) wire: Vec<Letter>,
     replies: BTreeMap<u64, Reply<Counter>>,
     tickets: u64,

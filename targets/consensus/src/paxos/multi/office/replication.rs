@@ -8,7 +8,7 @@ use crate::replica::node_id::NodeId;
 
 /// A message carries so many actions at most.
 const BATCH_MAX: u64 = 256;
-/// What is not answered within so many heartbeats is sent again.
+/// A message is resent after so many heartbeats without an answer.
 const PATIENCE: u64 = 2;
 
 impl<M: StateMachine> MultiPaxos<M> {
@@ -25,7 +25,7 @@ impl<M: StateMachine> MultiPaxos<M> {
         position
     }
 
-    /// What was proposed in this step is saved before it is sent, in one piece.
+    /// Saves this step's proposals in one record, before they are sent.
     pub(in crate::paxos::multi) fn save_proposals(&mut self) {
         let actions = std::mem::take(&mut self.fresh);
         if actions.is_empty() {
