@@ -16,9 +16,9 @@ pub enum NodeError {
     Listen {
         /// The address asked for.
         address: SocketAddr,
-        /// What was to be served there.
+        /// The purpose of the address.
         purpose: &'static str,
-        /// What the system said.
+        /// The operating system's error.
         source: io::Error,
     },
     /// The options contradict each other.
@@ -30,7 +30,7 @@ pub enum NodeError {
     Storage {
         /// The node.
         id: NodeId,
-        /// What failed.
+        /// The underlying storage error.
         source: StorageError,
     },
     /// The protocol's core refuses its settings, or what the disk gave back.
@@ -38,7 +38,7 @@ pub enum NodeError {
     Core {
         /// The node.
         id: NodeId,
-        /// What the core said.
+        /// The reason that the core gave.
         reason: String,
     },
     /// A protocol that others wrote has ended by itself, as it does when the disk fails.
@@ -46,7 +46,7 @@ pub enum NodeError {
     Stopped {
         /// The node.
         id: NodeId,
-        /// What it said.
+        /// The reason that it gave.
         reason: String,
     },
     /// The thread that owns the core is gone without an error: a defect of this program.
@@ -58,9 +58,9 @@ pub enum NodeError {
     /// The system refused something that a server needs: a thread, a signal handler, a socket.
     #[error("{what}")]
     System {
-        /// What the node wanted to do.
+        /// The action that the node attempted.
         what: &'static str,
-        /// What the system said.
+        /// The operating system's error.
         source: io::Error,
     },
 }

@@ -54,7 +54,7 @@ pub(crate) use answer::Answer;
 use answer::{Outcome, Standing};
 use operation::Malformed;
 
-/// What the handlers share: the service that answers, and the addresses that they may name.
+/// The handlers' shared state: the service that answers, and the addresses that they may name.
 pub(crate) struct HttpState {
     id: NodeId,
     bug: Option<Bug>,

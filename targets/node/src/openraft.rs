@@ -80,7 +80,7 @@ pub async fn serve_openraft(
     }
 }
 
-/// What openraft is told: its defaults, and the settings of the options.
+/// The configuration of openraft: its defaults, and the settings of the options.
 fn config(options: &NodeOptions) -> Result<Config, NodeError> {
     let flag = |(name, value): (&String, &String)| format!("--{name}={value}");
     let flags: Vec<String> = options.settings.iter().map(flag).collect();

@@ -42,7 +42,7 @@ pub struct NodeOptions {
     pub mode: Option<String>,
     /// The protocol's own settings, by name; those absent have their defaults.
     pub settings: BTreeMap<String, String>,
-    /// What the protocol draws from, together with the node's id.
+    /// Seeds the protocol's random choices, together with the node's id.
     pub seed: u64,
     /// How long a client waits at most before it is told that the outcome is unknown.
     pub request_timeout: Duration,
@@ -78,7 +78,7 @@ impl NodeOptions {
         }
     }
 
-    /// What the core is told; `nodes` are those that the system began with.
+    /// The core's configuration; `nodes` are those that the system began with.
     pub fn setup(&self, nodes: BTreeSet<NodeId>) -> Setup {
         Setup {
             seed: self.seed,

@@ -36,7 +36,7 @@ const BATCH_MAX: usize = 512;
 /// A message of the protocol that the core runs.
 pub(crate) type AnyMessage = Box<dyn Any + Send>;
 
-/// What other threads want from the core.
+/// A request from another thread to the core.
 pub(crate) enum Work {
     /// A message of a peer.
     Message { from: NodeId, message: AnyMessage },
@@ -185,7 +185,7 @@ pub(crate) fn now() -> Instant {
     Instant::now()
 }
 
-/// What the machine's clock shows, since 1970: it may jump, and a nemesis lets it.
+/// The machine's wall clock, since 1970. It may jump, and a nemesis makes it do so.
 #[expect(
     clippy::disallowed_methods,
     reason = "the core is told here, at the edge, what its clock shows"

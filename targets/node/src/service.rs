@@ -25,7 +25,7 @@ pub trait Service: Send + Sync + 'static {
         request: Request<Store>,
     ) -> impl Future<Output = Result<Reply<Store>, Silence>> + Send;
 
-    /// What the node takes itself for.
+    /// The node's own view of its role and progress.
     fn view(&self) -> View;
 
     /// The members that count for the node at present; none in a system in which they never change.
@@ -73,7 +73,7 @@ pub struct Traffic {
     pub received: BTreeMap<NodeId, u64>,
 }
 
-/// What comes of a request.
+/// The pending reply to a request.
 pub(crate) type Asked<'a> = BoxFuture<'a, Result<Reply<Store>, Silence>>;
 
 /// A [`Service`] behind a pointer, so that the HTTP interface is compiled once for all of them.

@@ -25,11 +25,11 @@ pub enum StorageError {
     /// The system refused an operation on a file.
     #[error("cannot {doing} {}", path.display())]
     Io {
-        /// What was attempted.
+        /// The action that failed.
         doing: &'static str,
         /// On which file or directory.
         path: PathBuf,
-        /// What the system said.
+        /// The operating system's error.
         source: io::Error,
     },
     /// Another process uses the directory.
@@ -56,7 +56,7 @@ pub enum StorageError {
     Identity {
         /// The file.
         path: PathBuf,
-        /// What is wrong with it.
+        /// A description of the problem.
         reason: String,
     },
     /// There is a log, but nothing says whose.
@@ -86,7 +86,7 @@ pub enum StorageError {
     TooLarge(String),
 }
 
-/// What a person can do about damage. A copy from yesterday is no cure: it has forgotten votes.
+/// The advice for a damaged log. A copy from yesterday is no cure: it has forgotten votes.
 const ADVICE: &str = "acknowledged writes may be lost, so the node does not start: \
      remove the node from the cluster, empty the directory, and add the node anew";
 

@@ -494,7 +494,7 @@ async fn every_planted_bug_leaves_a_cluster_that_serves_and_restarts() {
         let mut leader = cluster.client.leader().await;
         let mut unanswered = 0;
         for number in 0..20 {
-            // What was acknowledged may be lost, the session too, but some node answers. With
+            // Acknowledged writes and the session may be lost, but some node answers. With
             // `half-quorum` two may lead one term, and a request of one be lost to the other.
             let body = session.body("write", "x", &json!(number));
             let answer = cluster.client.post(leader, "/v1/operation", &body).await;

@@ -26,7 +26,7 @@ pub(crate) struct Standing {
     pub(crate) applied: Option<u64>,
 }
 
-/// What a client knows about an operation that it got no result of.
+/// The outcome of an operation that returned no result.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Outcome {
     /// It certainly has no effect and never will have one.

@@ -39,7 +39,7 @@ struct Transfer {
     to: NodeId,
 }
 
-/// What an operation asks for. Where there are no `sessions`, an update has the time by its
+/// Parses an operation into a request. Where there are no `sessions`, an update has the time by its
 /// client's clock in place of a number.
 pub(crate) fn operation(body: &[u8], sessions: bool) -> Result<Request<Store>, Malformed> {
     let Operation {

@@ -1,10 +1,10 @@
 //! Turns the requests of clients and operators into calls of openraft, and its results into
 //! replies.
 //!
-//! What is not certain is uncertain. A node that does not lead is not asked for updates at all:
-//! then nothing was proposed. Once openraft was asked, its `ForwardToLeader` proves nothing, since
-//! it is also said of an entry that another leader has overwritten here; a third one may still have
-//! it, and commit it. `docs/results/systems/openraft.md` has the table.
+//! An outcome is reported as uncertain unless it is proven. A node that does not lead is not asked
+//! for updates at all: then nothing was proposed. Once openraft was asked, its `ForwardToLeader`
+//! proves nothing, since it is also said of an entry that another leader has overwritten here; a
+//! third one may still have it, and commit it. `docs/results/systems/openraft.md` has the table.
 
 use std::collections::BTreeSet;
 

@@ -29,7 +29,7 @@ use crate::peers::Sender;
 /// A life of a node has room for so many questions.
 const LIFE_BITS: u32 = 32;
 
-/// What nodes tell each other.
+/// A message between nodes.
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) enum Message {
     /// A question, with the number that its answer is to have.
@@ -38,7 +38,7 @@ pub(crate) enum Message {
     Answer(u64, RpcAnswer),
 }
 
-/// What a node asks another.
+/// A request to another node.
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) enum Question {
     Append(AppendEntriesRequest<Types>),
@@ -46,7 +46,7 @@ pub(crate) enum Question {
     Install(Vote, SavedSnapshot),
 }
 
-/// What it is told.
+/// The reply to a request.
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) enum RpcAnswer {
     Append(AppendEntriesResponse<u64>),
@@ -129,7 +129,7 @@ pub(crate) async fn listen(raft: Raft, calls: Arc<Calls>, mut inbox: Receiver<(N
     }
 }
 
-/// What this node says.
+/// Answers another node's request.
 ///
 /// # Errors
 /// If openraft has stopped. The caller gets no answer then.

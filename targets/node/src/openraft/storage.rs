@@ -1,6 +1,6 @@
 //! The disk of an openraft node, as its log and its state machine share it.
 //!
-//! What was saved is also kept in memory, so a read never waits for the disk.
+//! Saved data is also kept in memory, so a read never waits for the disk.
 
 use std::error::Error;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -37,7 +37,6 @@ impl Storage {
         }
     }
 
-    /// What was saved.
     pub(crate) fn saved(&self) -> MutexGuard<'_, Saved> {
         lock(&self.shared.saved)
     }

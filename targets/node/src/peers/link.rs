@@ -113,7 +113,7 @@ struct SilentSince {
     asked: Option<Instant>,
 }
 
-/// What to do about a connection at a tick.
+/// The action to take on a connection at a tick.
 #[derive(Debug, PartialEq, Eq)]
 enum LinkStep {
     Ping,

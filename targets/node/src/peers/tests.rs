@@ -77,7 +77,7 @@ impl End {
     }
 }
 
-/// What a proxy does to the connections that it has at the moment.
+/// How a proxy treats its current connections.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Way {
     Open,

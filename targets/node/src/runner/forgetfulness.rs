@@ -5,8 +5,7 @@ use std::time::{Duration, Instant};
 /// How long it keeps data from the disk.
 const PERIOD: Duration = Duration::from_millis(800);
 
-/// What should be durable stays in the memory of the process for a while, and is lost when the
-/// process is killed.
+/// Keeps data that should be durable in memory for a while, so that a kill loses it.
 #[derive(Debug, Default)]
 pub(crate) struct Forgetfulness {
     since: Option<Instant>,

@@ -33,7 +33,7 @@ pub(crate) struct StartedCore {
     pub(crate) run: Box<dyn FnOnce(Wiring) -> Result<(), StorageError> + Send>,
 }
 
-/// What connects a core with the rest of its node.
+/// The channels between a core and the rest of its node.
 pub(crate) struct Wiring {
     pub(crate) work: Receiver<Work>,
     pub(crate) sender: Sender,
@@ -55,7 +55,7 @@ impl Protocol {
 }
 
 fn recover<R: Servable>(options: &NodeOptions) -> Result<StartedCore, NodeError> {
-    // What cannot even start with nothing is refused before it leaves anything behind.
+    // Refuse a setup that cannot start even on an empty disk, before any file is created.
     let setup = options.setup(options.nodes.clone());
     R::start(&setup, &R::Disk::default()).map_err(refused)?;
     let Opened { mut log, identity } = open_log(options)?;

@@ -13,7 +13,7 @@ use super::frame::{self, Damage, RecordTooLarge};
 /// The version of the layout of log files.
 const FORMAT: u32 = 2;
 
-/// What a file begins with.
+/// The first record of a file.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Base<D> {
     format: u32,
@@ -32,7 +32,7 @@ pub(crate) struct Recovered<D> {
     pub(crate) base: Base<D>,
     /// So many bytes of the file are whole frames.
     pub(crate) valid: usize,
-    /// What is wrong with the bytes behind them, if there are any: the write was interrupted.
+    /// The damage in any bytes after them, left by an interrupted write.
     pub(crate) torn: Option<Damage>,
 }
 
@@ -118,7 +118,7 @@ where
 }
 
 fn beginning<D: DeserializeOwned>(payload: &[u8]) -> Result<Base<D>, Reason> {
-    /// What every version begins with.
+    /// The prefix that every version of the format shares.
     #[derive(Deserialize)]
     struct Version {
         format: u32,

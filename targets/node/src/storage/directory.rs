@@ -16,7 +16,7 @@ const LOCK: &str = "lock";
 const IDENTITY: &str = "identity.json";
 const LOG: &str = "log-";
 
-/// What the directory remembers of the node from the day it was made.
+/// The node's identity, recorded when the directory was created.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct Identity {
@@ -113,7 +113,7 @@ impl DataDirectory {
             .max())
     }
 
-    /// What interrupted changes have left behind, given the generation that counts.
+    /// The steps that remove the leftovers of interrupted changes, given the current generation.
     pub(crate) fn leftovers(&self, current: u64) -> Result<Vec<Step>, StorageError> {
         let log = log_name(current);
         let is_leftover =

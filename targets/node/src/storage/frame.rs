@@ -22,7 +22,7 @@ pub(crate) struct RecordTooLarge {
     bytes: usize,
 }
 
-/// What is wrong with the bytes at the place where a frame should begin.
+/// The reason why the bytes at a frame's position are not a valid frame.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Damage {
     /// The file ends within the frame.

@@ -54,7 +54,7 @@ impl Book {
         self.0[&id][1].address
     }
 
-    /// What node `id` is told; `members` are the first ones.
+    /// The options of node `id`; `members` are the initial members.
     pub(crate) fn options(&self, id: NodeId, folder: &Path, members: &[NodeId]) -> NodeOptions {
         let [peer, http] = &self.0[&id];
         let data = folder.join(id.to_string());
@@ -133,7 +133,7 @@ impl Client {
         self.insist("/v1/operation", &body).await["value"].clone()
     }
 
-    /// What a node says of itself; `None` if it does not answer.
+    /// The status that a node reports; `None` if it does not answer.
     pub(crate) async fn status(&self, node: SocketAddr) -> Option<Value> {
         let request = self.http.get(format!("http://{node}/status"));
         let response = request.timeout(Duration::from_secs(5)).send().await.ok()?;

@@ -87,7 +87,7 @@ fn described(options: &NodeOptions) -> Value {
 #[derive(Debug)]
 pub(crate) struct Process {
     child: Child,
-    /// What the node said first.
+    /// The node's first line of output.
     pub(crate) ready: Value,
 }
 
