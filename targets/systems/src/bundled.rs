@@ -45,7 +45,7 @@ pub struct BundledTarget {
     connections: Connections,
 }
 
-/// What can be tested of each protocol.
+/// Describes each protocol as a target.
 pub fn all() -> Vec<TargetInfo> {
     let mut all = vec![raft::info()];
     all.extend(simple::all());

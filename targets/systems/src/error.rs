@@ -8,9 +8,9 @@ pub enum TargetError {
     /// Nothing is called that.
     #[error("no target is called `{name}`; there are {known}")]
     UnknownTarget {
-        /// What was asked for.
+        /// The name that was given.
         name: String,
-        /// What there is.
+        /// The valid names.
         known: String,
     },
     /// The target cannot work with its mode or settings.
@@ -18,7 +18,7 @@ pub enum TargetError {
     Refused {
         /// The target.
         target: String,
-        /// What the protocol said.
+        /// The reason that the protocol gave.
         reason: String,
     },
     /// The target has no such bug to plant.
@@ -26,9 +26,9 @@ pub enum TargetError {
     UnknownBug {
         /// The target.
         target: String,
-        /// What was asked for.
+        /// The bug that was requested.
         bug: String,
-        /// What there is.
+        /// The available bugs.
         known: String,
     },
     /// The target's servers are not in this program.
@@ -61,7 +61,7 @@ pub enum TargetError {
         target: String,
         /// The setting.
         name: String,
-        /// What is wrong with it.
+        /// A description of the problem.
         reason: String,
     },
 }

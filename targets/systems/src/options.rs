@@ -5,7 +5,7 @@ use std::path::PathBuf;
 
 use crate::error::TargetError;
 
-/// What the caller decides about a target.
+/// The caller's settings for a target.
 #[derive(Clone, Debug)]
 pub struct TargetOptions {
     /// The executable that the bundled servers are part of: this very program.

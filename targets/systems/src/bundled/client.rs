@@ -175,7 +175,7 @@ impl MapClient {
         }
     }
 
-    /// What an unanswered call says; see the table in `errors`.
+    /// The outcome of an unanswered call; see the table in `errors`.
     fn ending(&mut self, call: &Call, unanswered: Unanswered) -> Ending {
         let error = Arc::from(unanswered.error);
         match unanswered.certainty {
@@ -196,7 +196,7 @@ impl Client for MapClient {
     }
 }
 
-/// What the client's clock shows, in nanoseconds since 1970.
+/// The client's clock, in nanoseconds since 1970.
 #[expect(
     clippy::disallowed_methods,
     reason = "some systems order updates by the clocks of their clients"

@@ -40,7 +40,7 @@ pub(crate) enum Certainty {
     Unknown,
 }
 
-/// What the client does next.
+/// The client's next step.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Next {
     /// Asks the node that the answer names.

@@ -27,7 +27,6 @@ pub(crate) struct Patience {
     least: Duration,
 }
 
-/// What is asked.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct NodeRequest<'a> {
     pub(crate) path: &'a str,
@@ -36,7 +35,7 @@ pub(crate) struct NodeRequest<'a> {
     pub(crate) is_repeatable: bool,
 }
 
-/// What came of asking, over all requests that were sent for it.
+/// The result of an exchange, over all the requests that it sent.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) struct ExchangeResult {
     /// How many requests reached a node that did not just name another one, or may have.
@@ -171,7 +170,7 @@ impl Exchange {
     }
 }
 
-/// What all requests so far amount to.
+/// The combined result of the requests so far.
 #[derive(Default)]
 struct Known {
     attempts: u32,

@@ -51,7 +51,7 @@ pub(crate) fn request(call: &Call, model: Model) -> Result<Map<String, Json>, St
     Ok(body)
 }
 
-/// What a 200 answers to a call. An absent key reads as 0 in a counter.
+/// Decodes the body of a 200 response to a call. An absent key reads as 0 in a counter.
 ///
 /// # Errors
 /// If a part of the answer is missing or of the wrong type.
@@ -108,7 +108,7 @@ pub(crate) fn answer(call: &Call, model: Model, body: &Json) -> Result<Answer, S
     }
 }
 
-/// What the target tells of its inside: its term, and how many commands it had applied.
+/// The internals that the target reports: its term, and how many commands it had applied.
 pub(crate) fn inside(body: &Json) -> Vec<(Arc<str>, Value)> {
     let number = |name: &str| body.get(name)?.as_u64();
     let term = number("term").map(|term| ("term".into(), Value::from(term)));

@@ -15,7 +15,7 @@ pub(crate) enum CallError {
     Unknown(String),
 }
 
-/// What was answered, and what the system told of its inside with it.
+/// An answer, and the internals that the system reported with it.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub(crate) struct Answered {
     pub(crate) answer: Answer,

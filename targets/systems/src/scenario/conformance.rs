@@ -20,9 +20,9 @@ const MESSAGES_MAX: u32 = 8;
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Finding {
-    /// What an honest program does.
+    /// The behaviour expected of an honest program.
     pub claim: &'static str,
-    /// What this one did instead, and in which line.
+    /// How this program deviated, and in which line.
     pub lie: Option<String>,
 }
 

@@ -1,6 +1,6 @@
 //! Calls a system over HTTP, as its scenario describes.
 //!
-//! What is certain about a request that was not answered as listed:
+//! The outcome of a request, by the response that it got:
 //!
 //! | what the client met | certainty | then |
 //! |---|---|---|

@@ -10,7 +10,7 @@ use testimony_history::{Function, Model};
 /// The target's name in plans.
 pub const NAME: &str = "own";
 
-/// What can be said of it before it is known.
+/// Describes the target before its scenario is known.
 pub fn about() -> TargetInfo {
     TargetInfo {
         name: NAME.to_owned(),
@@ -36,7 +36,7 @@ pub fn about() -> TargetInfo {
     }
 }
 
-/// What can be tested of the one that is described.
+/// Describes the target that a scenario defines.
 pub fn info(system: &OwnSystem, external: Option<&External>) -> TargetInfo {
     info_in(&system.clone().into(), external, None)
 }

@@ -81,7 +81,7 @@ impl OwnTarget {
         self
     }
 
-    /// What the examination found, if it came to its end.
+    /// The findings of the examination, if it finished.
     pub fn findings(&self) -> Option<&[Finding]> {
         Some(self.findings.as_ref()?.get()?)
     }

@@ -144,7 +144,8 @@ fn an_answer_is_understood_or_it_is_unknown() {
     assert_eq!(gone.result, Some(true.into()));
 }
 
-/// What a read of `place` is told by an answer, where nothing says how an absent key is answered.
+/// The value that a read finds at `place` in `body`, if the scenario defines no answer for an
+/// absent key.
 fn told(place: &str, body: &str) -> Result<Value, String> {
     let read = format!("        [read]\npath = \"/{{key}}\"\nvalue = \"{place}\"\nok = 200");
     let (operation, call) = (toml_of(&read).read.unwrap(), call("read", None));

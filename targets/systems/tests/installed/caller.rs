@@ -43,7 +43,7 @@ impl Caller {
     }
 }
 
-/// What a compare-and-set expects, and what it writes.
+/// The argument of a compare-and-set: the expected value and the new one.
 pub(crate) fn pair(old: impl Into<Value>, new: impl Into<Value>) -> Option<Value> {
     Some(Value::list([old.into(), new.into()]))
 }

@@ -123,7 +123,7 @@ pub(crate) async fn running_with(
 }
 
 impl Running {
-    /// What comes of a call at `node`, by a process of its own.
+    /// Makes a call at `node` from a fresh process.
     pub(crate) async fn call(
         &self,
         node: &str,

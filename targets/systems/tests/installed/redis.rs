@@ -56,7 +56,7 @@ async fn a_lock_has_one_holder(redis: &Running) {
     assert_eq!(milliseconds_left(redis).await, ":-1", "it ends by itself");
 }
 
-/// What the master says of how long the callers' key will be there.
+/// The remaining lifetime of the callers' key, according to the master.
 async fn milliseconds_left(redis: &Running) -> String {
     let master = redis.cluster.nodes[0].client_listen;
     let mut server = BufStream::new(TcpStream::connect(master).await.unwrap());

@@ -17,7 +17,7 @@ async fn one_session_does_it_all_at_every_server() {
     };
     let mut map = Caller::of(&zookeeper, 1, Model::Kv);
     a_map(&mut map).await;
-    // What was removed and made again is another, though its version is the same.
+    // A znode that was removed and recreated is a different one, though its version is the same.
     map.ok("n1", "remove", None).await;
     map.ok("n2", "write", Some(7.into())).await;
     let other = map.ok("n3", "cas", pair("1,2,", 8)).await;

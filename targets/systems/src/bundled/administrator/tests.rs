@@ -11,7 +11,7 @@ use tokio::net::{TcpListener, TcpStream};
 use super::*;
 use crate::testing;
 
-/// What three servers have in common.
+/// The state shared by three servers.
 #[derive(Clone, Debug)]
 struct State {
     leader: Option<&'static str>,

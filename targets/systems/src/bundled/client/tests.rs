@@ -19,7 +19,7 @@ use crate::testing::{cluster, read_request, write_answer};
 /// Far longer than anything here takes, on any machine.
 const DEADLINE: Duration = Duration::from_secs(20);
 
-/// What a server does with one operation. The last step of a script is repeated for ever.
+/// A server's scripted reaction to one operation. The last step of a script is repeated for ever.
 #[derive(Clone, Debug)]
 enum Step {
     Answer(u16, &'static str),
@@ -39,7 +39,7 @@ const EXPIRED: Step = Says(409, r#"{"error":"session-expired","outcome":"failed"
 const WRONG_TYPE: Step = Says(422, r#"{"error":"not a number","outcome":"failed"}"#);
 const DONE: Step = Says(200, r#"{"applied":9,"term":2}"#);
 
-/// What the servers were asked, in order.
+/// The requests that the servers received, in order.
 type Asked = Arc<Mutex<Vec<(usize, String, Json)>>>;
 
 struct Scene {

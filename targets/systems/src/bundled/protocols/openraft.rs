@@ -16,7 +16,7 @@ pub const NAME: &str = "openraft";
 /// It is not saved which entry was committed last.
 const UNSAVED: &str = "unsaved-commits";
 
-/// What can be tested of it. The settings are openraft's own, by its own names.
+/// Describes openraft as a target. The settings are openraft's own, by its own names.
 pub fn info() -> TargetInfo {
     TargetInfo {
         modes: vec![UNSAVED.to_owned()],

@@ -22,7 +22,7 @@ use crate::bundled::settings;
 /// The target's name on the command line.
 pub const NAME: &str = "raft";
 
-/// What can be tested of it.
+/// Describes the bundled Raft as a target.
 pub fn info() -> TargetInfo {
     let mut info = TargetInfo {
         faults: FaultKind::of_crashes()
@@ -145,7 +145,7 @@ fn contended_cas() -> RunProfile {
     profile
 }
 
-/// What a snapshot lacks is missed once a node starts from it.
+/// An incomplete snapshot shows only once a node starts from it.
 fn frequent_snapshots() -> RunProfile {
     let mut profile = faults(&[
         (KillAll, 2),

@@ -15,7 +15,7 @@ use testimony_history::Model;
 
 use super::planted;
 
-/// What happens to a node that talks to no other.
+/// The faults that apply to a node that talks to no other.
 const ALONE: [FaultKind; 12] = [
     KillOne,
     KillLeader,
@@ -30,7 +30,7 @@ const ALONE: [FaultKind; 12] = [
     DiskFailure,
     SnapshotNow,
 ];
-/// What needs a leader, or a log.
+/// The faults that need a leader or a log.
 const LEADER: [FaultKind; 4] = [IsolateLeader, KillLeader, PauseLeader, SnapshotNow];
 
 /// All of them.

@@ -7,7 +7,6 @@ use crate::bundled::with_elections;
 /// The target's name on the command line.
 pub(crate) const NAME: &str = "tikv-raft";
 
-/// What can be tested of it.
 pub(crate) fn info() -> TargetInfo {
     let summary = "a replicated log built on TiKV's crate `raft`";
     TargetInfo {

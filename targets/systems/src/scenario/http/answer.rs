@@ -8,7 +8,7 @@ use testimony_history::{Answer, Call, Function, Model, Value};
 
 use crate::scenario::question::{self, value};
 
-/// What an answer that is `Ok`, `NoMatch` or `Absent` says to a call.
+/// Decodes a response that means `Ok`, `NoMatch` or `Absent` into the answer to a call.
 ///
 /// # Errors
 /// If a part of it is missing or of the wrong kind. The outcome is then unknown.
@@ -129,7 +129,7 @@ fn compared(operation: &Operation, meaning: Meaning, heard: &Heard) -> Answer {
     let actual = match meaning {
         Meaning::Ok => None,
         Meaning::Absent => Some(Value::Null),
-        // What it found is a help, not a promise: it may be missing.
+        // The actual value is helpful but optional.
         _ => operation
             .actual
             .as_ref()

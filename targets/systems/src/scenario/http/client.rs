@@ -34,7 +34,6 @@ pub(crate) struct OwnClient {
     pub(crate) options: ClientOptions,
 }
 
-/// What came of one request.
 enum RequestOutcome {
     /// The operation is over.
     End(Ending),

@@ -12,7 +12,7 @@ use crate::scenario::question::{self, Question};
 
 const VERSION: u32 = 1;
 
-/// What a line asked for.
+/// The request that a line made.
 #[derive(Debug)]
 pub(crate) enum Asked {
     Init,
@@ -21,7 +21,7 @@ pub(crate) enum Asked {
     Call(Call),
 }
 
-/// What an answer says.
+/// A decoded answer of the program.
 #[derive(Debug, PartialEq)]
 pub(crate) enum Outcome {
     Offers(Vec<String>),
