@@ -49,8 +49,8 @@ use processes::{Caller, Processes, Purpose};
 use real_time::RealTime;
 use signal::{Command, Phase, Signal};
 
-/// What is due but cannot be done yet, since all clients are busy perhaps, is tried again so much
-/// later.
+/// The delay before retrying work that is due but blocked, for example because all clients are
+/// busy.
 const WAKE_MIN: Duration = Duration::from_millis(1);
 
 /// Carries one plan out, once.
@@ -139,8 +139,8 @@ impl Conductor {
         }
     }
 
-    /// What to do now that `signal` happened. A time before the last one counts as the last one.
-    /// After [`Command::Finish`] nothing is asked for any more.
+    /// Handles `signal`, and returns the commands for the lab. A time before the last one counts as
+    /// the last one. After [`Command::Finish`] nothing is asked for any more.
     pub fn step(&mut self, now: Nanos, signal: Signal) -> Vec<Command> {
         self.now = self.now.max(now);
         self.armed = self.armed.filter(|armed| *armed > self.now);
@@ -194,7 +194,7 @@ impl Conductor {
         self.injections.wants_events()
     }
 
-    /// What the plan's triggers have seen and done; `None` if it has none.
+    /// The log of the plan's triggers; `None` if it has none.
     pub fn strike_log(&self) -> Option<StrikeLog> {
         self.injections.strike_log()
     }
@@ -216,7 +216,7 @@ impl Conductor {
         }
     }
 
-    /// What the run amounted to so far.
+    /// The summary of the run so far.
     pub fn summary(&self) -> RunSummary {
         let mut summary = self.summary.clone();
         summary.injections.clone_from(self.injections.counts());
@@ -487,8 +487,8 @@ impl Conductor {
 
     /// Announces when to be woken, if the lab does not know yet.
     fn arm(&mut self) -> Option<Command> {
-        // What is due later is done at its very moment, whatever else happens just before: so a run
-        // of which the calls were listed is the same run again.
+        // Future work runs at its exact time, whatever happens just before, so that a plan with
+        // listed calls reproduces the run.
         let due = self.wake()?;
         let next = if due > self.now {
             due

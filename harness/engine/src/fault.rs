@@ -38,7 +38,7 @@ pub enum Fault {
         /// The groups; at least two.
         groups: Vec<Vec<Selector>>,
     },
-    /// What `from` sends to `to` is lost; the other direction works.
+    /// Traffic from `from` to `to` is lost; the other direction works.
     OneWay {
         /// The nodes that are not heard.
         from: Vec<Selector>,
@@ -65,7 +65,7 @@ pub enum Fault {
     Throttle {
         /// The nodes; each link that touches one of them is throttled.
         nodes: Vec<Selector>,
-        /// What passes, per link and direction.
+        /// The bandwidth, per link and direction.
         bytes_per_second: u64,
     },
     /// Resets the connections once.
@@ -107,7 +107,7 @@ pub enum Fault {
     Lossy {
         /// The nodes; each link that touches one of them is lossy.
         nodes: Vec<Selector>,
-        /// What is done to messages.
+        /// The rates of lost, doubled and late messages.
         #[serde(flatten)]
         flaws: Flaws,
     },
@@ -198,7 +198,7 @@ pub enum Fault {
     Damage {
         /// The node, by its name.
         node: Selector,
-        /// What happens to the folder.
+        /// The damage to the folder.
         how: Damage,
     },
 }
@@ -213,7 +213,7 @@ pub enum Turn {
     Leads,
 }
 
-/// What a lossy link does to single messages.
+/// The rates at which a lossy link loses, doubles and delays messages.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Flaws {
     /// How many in a hundred are lost.
@@ -298,7 +298,7 @@ impl Fault {
         (!fault.selectors().is_empty()).then_some(fault)
     }
 
-    /// What a lab is to do now that `leader` leads the cluster of `all`.
+    /// Resolves the fault to an action, given the nodes and their current leader.
     pub(crate) fn resolve(
         &self,
         all: &[NodeName],

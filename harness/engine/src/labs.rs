@@ -9,7 +9,7 @@ use Capability::{
     LoseMessages, Mounts, Power, Processes, Programs,
 };
 
-/// What a lab can do to a cluster. Each kind of fault needs one capability.
+/// A way in which a lab can disturb a cluster. Each kind of fault needs one capability.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
 #[non_exhaustive]
 pub enum Capability {
@@ -45,7 +45,7 @@ pub enum Capability {
     Commands,
 }
 
-/// What the nodes of a lab are.
+/// The origin of a lab's nodes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum NodeSource {
@@ -61,18 +61,18 @@ pub enum NodeSource {
     Containers,
 }
 
-/// What other code may know about a lab.
+/// The properties of a lab that other code may rely on.
 #[derive(Debug)]
 #[non_exhaustive]
 pub struct LabRow {
     /// The word in plans and on the command line.
     pub name: &'static str,
-    /// What it can do to a cluster.
+    /// The ways in which the lab can disturb a cluster.
     pub capabilities: &'static [Capability],
     /// The capabilities that it has gained since its seeds got their schedules. `run` draws their
     /// faults only when they are named.
     pub named_only: &'static [Capability],
-    /// What its nodes are.
+    /// The origin of its nodes.
     pub nodes: NodeSource,
     /// Whether the lab makes a network namespace with an IP address for each node.
     pub has_addresses: bool,

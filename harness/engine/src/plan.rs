@@ -59,10 +59,10 @@ pub(crate) const CALL_GRACE: Duration = Duration::from_secs(1);
 pub struct Plan {
     /// The version of the file's format: 1.
     pub version: u32,
-    /// What the workload draws from, and the schedule was drawn from.
+    /// The seed of the workload and of the schedule.
     #[serde(with = "seed")]
     pub seed: u64,
-    /// What is tested.
+    /// The system under test.
     pub target: String,
     /// The target's mode, if it has modes and one was chosen.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -177,7 +177,7 @@ impl Plan {
         self.node(number + 1)
     }
 
-    /// What the history is judged as.
+    /// The model that the history is judged by.
     pub fn model(&self) -> Model {
         self.workload.name.model()
     }

@@ -47,7 +47,7 @@ pub struct OwnSystem {
     /// How a node shows whether it leads. Absent if the system has no leader.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub leader: Option<LeaderLookup>,
-    /// What its clients may ask.
+    /// The HTTP requests that its clients may send.
     pub http: Api,
 }
 

@@ -1,4 +1,4 @@
-//! What a run needs to know of the system under test: described as data, called through a client.
+//! The interface to the system under test: described as data, called through a client.
 
 pub mod host;
 pub mod map_lock;
@@ -28,7 +28,7 @@ pub type BoxFuture<'a, T> = Pin<Box<dyn Future<Output = T> + Send + 'a>>;
 /// How to run a system, call it, and look at it. It describes its nodes as data; the lab starts and
 /// stops them.
 pub trait Target: Send + Sync {
-    /// What can be tested.
+    /// Describes the target and the runs that it supports.
     fn info(&self) -> TargetInfo;
 
     /// The programs that are `node` of `cluster`. See also [`restart`](Self::restart).
@@ -56,7 +56,7 @@ pub trait Target: Send + Sync {
     /// Hands the lab to the target of a plan with a `[system]`, before anything else.
     ///
     /// # Errors
-    /// What the target needs and did not get.
+    /// A requirement of the target that is not met.
     fn attach(&self, _host: Arc<dyn host::Host>) -> Result<(), String> {
         Ok(())
     }
@@ -64,7 +64,7 @@ pub trait Target: Send + Sync {
     /// Does what the started nodes need in order to serve, such as joining them.
     ///
     /// # Errors
-    /// What could not be done, and why; the run is broken then.
+    /// The step that failed, and why. The run is then broken.
     fn form<'a>(&'a self, _cluster: &'a Cluster) -> BoxFuture<'a, Result<(), String>> {
         Box::pin(async { Ok(()) })
     }
@@ -81,7 +81,7 @@ pub trait Target: Send + Sync {
     /// when the cluster serves.
     ///
     /// # Errors
-    /// What could not be made, and why; the run is broken then.
+    /// The resource that could not be created, and why. The run is then broken.
     fn set_up<'a>(&'a self, _cluster: &'a Cluster) -> BoxFuture<'a, Result<(), String>> {
         Box::pin(async { Ok(()) })
     }
@@ -95,7 +95,7 @@ pub trait Target: Send + Sync {
         options: &ClientOptions,
     ) -> Box<dyn Client>;
 
-    /// What `node` says of itself, or `None` if it does not answer soon.
+    /// The status that `node` reports, or `None` if it does not answer soon.
     fn status<'a>(
         &'a self,
         cluster: &'a Cluster,
@@ -107,13 +107,13 @@ pub trait Target: Send + Sync {
         true
     }
 
-    /// What the system promises about the replica of `node`. `None` if it keeps none that
+    /// The system's promise about the replica of `node`. `None` if it keeps none that
     /// [`replica`](Self::replica) can read, or if replicas may differ, as in a quorum store.
     fn convergence(&self, _node: &NodeName) -> Option<Convergence> {
         None
     }
 
-    /// What `node` holds by itself, or `None` if it does not answer. `keys` are those that clients
+    /// The local state of `node`, or `None` if it does not answer. `keys` are those that clients
     /// have used; they are given only after the last call.
     fn replica<'a>(
         &'a self,
@@ -152,7 +152,7 @@ pub trait Client: Send {
     }
 }
 
-/// What all clients of a run have in common.
+/// The settings shared by all clients of a run.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ClientOptions {
     /// How long a call may take before its outcome is unknown.
@@ -189,7 +189,7 @@ pub struct ClusterNode {
     pub routes: BTreeMap<NodeName, SocketAddr>,
 }
 
-/// What makes a node.
+/// The files and programs of a node.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct NodeSpec {
     /// Written before the first start only: a program may rewrite its own configuration.
@@ -198,8 +198,8 @@ pub struct NodeSpec {
     /// start. Nodes are prepared and started in the order of the plan, so that one may copy from
     /// another that stands before it.
     pub preparations: Vec<Program>,
-    /// What runs as the node: killed, paused and started together. Where the first listens, the
-    /// node listens.
+    /// The node's programs, which are killed, paused and started together. Where the first listens,
+    /// the node listens.
     pub programs: Vec<Program>,
 }
 
@@ -208,7 +208,7 @@ pub struct NodeSpec {
 pub struct NodeFile {
     /// Where; folders on the way are made.
     pub path: PathBuf,
-    /// What is in it.
+    /// The file's content.
     pub text: String,
 }
 
@@ -226,7 +226,7 @@ pub struct Program {
     pub unprivileged: bool,
 }
 
-/// What an operator may ask of a cluster.
+/// An operator's request to a cluster.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum AdminAction {
     /// The node becomes a member.
@@ -247,25 +247,25 @@ pub enum AdminError {
     Unsupported {
         /// The target.
         target: String,
-        /// What was asked.
+        /// The request.
         what: String,
     },
     /// No node that would do it could be reached.
     #[error("no node took the request: {reason}")]
     Unreachable {
-        /// What the last attempt met.
+        /// Why the last attempt failed.
         reason: String,
     },
     /// The system said no.
     #[error("refused: {reason}")]
     Refused {
-        /// What it said.
+        /// The reason that the system gave.
         reason: String,
     },
     /// It may or may not have been carried out.
     #[error("the outcome of the request is unknown: {reason}")]
     Uncertain {
-        /// What is known.
+        /// The known details.
         reason: String,
     },
 }

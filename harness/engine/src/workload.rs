@@ -48,7 +48,7 @@ impl Workload {
         self.0.next(process, now)
     }
 
-    /// What became of the operation that `process` had open.
+    /// Takes note of the outcome of the operation that `process` had open.
     pub fn observe(&mut self, process: ProcessId, call: &Call, ending: &Ending) {
         self.0.observe(process, call, ending);
     }

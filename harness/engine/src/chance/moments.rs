@@ -24,7 +24,7 @@ impl Moments {
         }
     }
 
-    /// What happens at this place at this moment; the same again whenever it is asked for. O(1).
+    /// The random stream for a place and a moment. Equal arguments give equal streams. O(1).
     pub fn at(self, place: u64, now: Nanos) -> Chance<Xoshiro256PlusPlus> {
         let key = mix(mix(self.key, place), now.0);
         Chance {

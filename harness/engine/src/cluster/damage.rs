@@ -2,8 +2,8 @@
 
 use serde::{Deserialize, Serialize};
 
-/// What happens to a node's data folder while the node is down. Each is written as the kind of
-/// fault that does it.
+/// Damage to a node's data folder while the node is down. Each is written as the kind of fault that
+/// does it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 #[non_exhaustive]

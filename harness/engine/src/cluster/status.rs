@@ -1,4 +1,4 @@
-//! What is known of a cluster from outside: its leader, the term, and how far each log is applied.
+//! A cluster's status as seen from outside: its leader, the term, and how far each log is applied.
 
 use std::collections::BTreeMap;
 
@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use super::node::NodeName;
 use crate::units::nanos::Nanos;
 
-/// What a node takes itself for.
+/// The role that a node reports.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Role {
@@ -28,10 +28,10 @@ pub enum Role {
 pub struct NodeStatus {
     /// Whether it answered.
     pub alive: bool,
-    /// What it answered instead, if that was not what a node that serves answers.
+    /// The node's answer, if it was not that of a serving node.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub trouble: Option<String>,
-    /// What it takes itself for.
+    /// The role that the node reports.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub role: Option<Role>,
     /// Its term, view, ballot or epoch.
@@ -64,7 +64,7 @@ pub struct ClusterStatus {
 pub struct StatusSample {
     /// When it was taken.
     pub time: Nanos,
-    /// What each node said.
+    /// The status that each node reported.
     pub nodes: BTreeMap<NodeName, NodeStatus>,
 }
 

@@ -14,7 +14,7 @@ use crate::units::nanos::Nanos;
 pub(super) struct Calls {
     /// Whether the nodes are asked after the last heal until they serve.
     pub(super) probes: bool,
-    /// What is still to be called, in the order of its time.
+    /// The calls still to be made, in time order.
     pending: VecDeque<PlannedCall>,
 }
 

@@ -141,7 +141,7 @@ impl FinalReads {
         self.reads.iter().filter_map(waiting).min()
     }
 
-    /// What was reached of reading `keys`, whether it was tried or not. An unread key is missing
+    /// Counts the final reads of `keys`, whether they were tried or not. An unread key is missing
     /// only if it `matters`.
     pub(super) fn counts(
         &self,

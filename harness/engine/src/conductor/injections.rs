@@ -34,7 +34,7 @@ struct Injection {
     /// When it is to begin, by the clock of the schedule.
     at: Nanos,
     state: State,
-    /// What was asked for, once it was.
+    /// The action, once it has been requested.
     action: Option<Action>,
     verified: bool,
     heals: u32,
@@ -309,7 +309,7 @@ impl Injections {
         self.list.iter().filter_map(due).min()
     }
 
-    /// What was asked for and is not known to be undone.
+    /// The requested actions that are not known to be undone.
     pub(super) fn in_effect(&self) -> impl Iterator<Item = (u64, FaultKind, &Action)> {
         self.list
             .iter()
@@ -356,7 +356,7 @@ impl Injections {
         }
     }
 
-    /// What to do for an injection now, if it can be done now.
+    /// Resolves an injection to an action, if it can begin now.
     fn action(&self, index: usize, status: Option<&ClusterStatus>) -> Result<Action, Obstacle> {
         let down = self.down();
         let leader = status.and_then(|status| status.foremost_among(|name| !down.contains(name)));
@@ -501,7 +501,7 @@ impl Injections {
     }
 }
 
-/// What keeps an injection from beginning.
+/// The reason why an injection cannot begin.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 enum Obstacle {
     #[error(transparent)]

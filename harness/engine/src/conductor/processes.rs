@@ -9,7 +9,6 @@ use crate::cluster::node::{NodeName, ProcessId};
 use crate::plan::Plan;
 use crate::units::nanos::Nanos;
 
-/// What a call is made for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Purpose {
     /// It is one of the workload's.

@@ -1,4 +1,4 @@
-//! What differs on real processes, where the machine may be slow and a client may fail over.
+//! Adjustments for real processes, where the machine may be slow and a client may fail over.
 
 use std::collections::BTreeSet;
 use std::time::Duration;

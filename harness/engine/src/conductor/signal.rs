@@ -1,4 +1,4 @@
-//! What goes between the conductor and a lab.
+//! The commands and signals between the conductor and a lab.
 
 use testimony_history::{Call, Ending};
 
@@ -9,7 +9,7 @@ use crate::fault::action::Action;
 use crate::trigger::NodeEvent;
 use crate::units::nanos::Nanos;
 
-/// What the conductor asks of the lab. Carried out in order.
+/// A command from the conductor to the lab. The lab carries commands out in order.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Command {
     /// Record the invocation, let the process make the call, asking `node` first, record its
@@ -19,7 +19,7 @@ pub enum Command {
         process: ProcessId,
         /// The node asked first.
         node: NodeName,
-        /// What is called.
+        /// The call to make.
         call: Call,
     },
     /// Break something, see that it is broken, and answer with [`Signal::Injected`] or
@@ -27,9 +27,9 @@ pub enum Command {
     Inject {
         /// The number of the injection in the plan.
         injection: u64,
-        /// What it is counted as.
+        /// The kind under which the injection is counted.
         kind: FaultKind,
-        /// What to do.
+        /// The action to perform.
         action: Action,
     },
     /// Undo exactly what the injection did, see that it is undone, and answer with
@@ -51,7 +51,7 @@ pub enum Command {
     Finish,
 }
 
-/// What the lab tells the conductor.
+/// An event that the lab reports to the conductor.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Signal {
     /// The cluster serves: the run begins.
@@ -62,9 +62,9 @@ pub enum Signal {
     Replied {
         /// The process that called.
         process: ProcessId,
-        /// What was called.
+        /// The call that was made.
         call: Call,
-        /// What was learnt.
+        /// The call's outcome.
         ending: Ending,
     },
     /// The injection was seen to be in effect. For an instant fault: that it has taken effect.
@@ -91,7 +91,7 @@ pub enum Signal {
         /// Why.
         reason: String,
     },
-    /// What the nodes say of themselves; sent as often as the lab looks, about ten times a second.
+    /// The nodes' reported status; sent whenever the lab polls, about ten times a second.
     Status(ClusterStatus),
     /// The user wants it to end: the first time with heal and final reads, the second time at once.
     Interrupted,
@@ -99,7 +99,7 @@ pub enum Signal {
     Observed {
         /// The node's place in the plan, from 0.
         node: usize,
-        /// What it did.
+        /// The observed event.
         event: NodeEvent,
     },
 }

@@ -1,4 +1,4 @@
-//! What a lab is asked to do: concrete nodes, both directions of every link named.
+//! The actions that a lab performs, with concrete nodes and each direction of a link named.
 
 use std::collections::BTreeSet;
 use std::fmt;
@@ -21,7 +21,7 @@ pub enum Action {
         /// The directions.
         links: BTreeSet<Link>,
     },
-    /// What passes arrives later.
+    /// Delays the traffic on links.
     Slow {
         /// The directions.
         links: BTreeSet<Link>,
@@ -79,7 +79,7 @@ pub enum Action {
     Lossy {
         /// The directions.
         links: BTreeSet<Link>,
-        /// What is done to messages.
+        /// The rates of lost, doubled and late messages.
         #[serde(flatten)]
         flaws: Flaws,
     },
@@ -151,7 +151,7 @@ pub enum Action {
     Ambush {
         /// The nodes.
         nodes: BTreeSet<NodeName>,
-        /// What.
+        /// The event to wait for.
         turn: Turn,
     },
     /// The nodes are killed and forget what they had not synced. The heal restarts them.
@@ -176,7 +176,7 @@ pub enum Action {
     Damage {
         /// The node.
         node: NodeName,
-        /// What happens to the folder.
+        /// The damage to the folder.
         how: Damage,
     },
 }

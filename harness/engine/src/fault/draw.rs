@@ -39,7 +39,7 @@ pub(crate) struct Drawn {
     pub(crate) fault: Fault,
 }
 
-/// What a draw depends on.
+/// The inputs for drawing a fault.
 pub(crate) struct Draw<'a> {
     pub(crate) seed: u64,
     pub(crate) nodes: u32,

@@ -67,7 +67,7 @@ impl FaultKind {
         self.row().name
     }
 
-    /// What it does, in one sentence.
+    /// Describes the fault in one sentence.
     pub fn description(self) -> &'static str {
         self.row().description.trim_start()
     }

@@ -1,4 +1,4 @@
-//! What faults do to a link, alone and together.
+//! The effects of faults on a link, alone and combined.
 
 use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -12,7 +12,7 @@ use crate::cluster::node::Link;
 const THROTTLE_PIECES_PER_SECOND: u64 = 50;
 const THROTTLE_PIECE_MIN: u64 = 64;
 
-/// What a link does to the bytes that want to cross it.
+/// How a link blocks, delays or throttles bytes.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Shape {
     /// Nothing crosses.
@@ -59,7 +59,7 @@ impl Shape {
     }
 }
 
-/// What faults do to a link. The default is a healthy link.
+/// The combined effect of faults on a link. The default is a healthy link.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Effect {
     pub shape: Shape,

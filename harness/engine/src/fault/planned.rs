@@ -23,14 +23,14 @@ pub struct PlannedInjection {
     /// How long it is in effect; 0 for what is over at once.
     #[serde(with = "span::text", default)]
     pub duration: Duration,
-    /// What it is counted as.
+    /// The kind under which the injection is counted.
     pub kind: FaultKind,
-    /// What is broken.
+    /// The fault to inject.
     pub fault: Fault,
 }
 
 impl PlannedInjection {
-    /// What a lab is to do now that `leader` leads the cluster of `all`.
+    /// Resolves the injection to an action, given the nodes and their current leader.
     pub(crate) fn resolve(
         &self,
         all: &[NodeName],
@@ -43,7 +43,7 @@ impl PlannedInjection {
         })
     }
 
-    /// What to call it: its kind, or what the user calls a fault of their own.
+    /// The name of its kind, or the user's name for a fault of their own.
     pub fn name(&self) -> &str {
         match &self.fault {
             Fault::Command { name, .. } => name,

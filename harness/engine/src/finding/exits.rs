@@ -93,7 +93,7 @@ pub(super) struct Ended {
     pub(super) excuse: Option<(Severity, String)>,
 }
 
-/// What else was going on when a node ended.
+/// The state of the run when a node exited.
 pub(super) struct Circumstances<'a> {
     pub(super) rules: &'a FindingRules,
     pub(super) nodes: &'a [NodeName],
@@ -192,7 +192,7 @@ impl Ended {
     }
 }
 
-/// What the lines say against the machine, if they do.
+/// The machine's shortage of resources that the lines report, if any.
 pub(super) fn lacks_resources(lines: &[String]) -> Option<&'static str> {
     let text = lines.join("\n").to_lowercase();
     let mut known = OF_THE_MACHINE.iter();

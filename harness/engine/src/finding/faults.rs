@@ -10,7 +10,7 @@ use crate::units::nanos::Nanos;
 /// How many healed faults are remembered.
 const RECENT_MAX: usize = 64;
 
-/// What the lab was asked to do to the cluster.
+/// The faults that the lab was asked to inject.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Faults {
     /// The faults that were asked for and not seen healed, by their injection.

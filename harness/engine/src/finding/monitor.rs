@@ -56,7 +56,7 @@ pub struct Monitor {
     found: Vec<Finding>,
 }
 
-/// What the lab tells and asks.
+/// The lab's interface to the monitor.
 impl Monitor {
     /// All findings so far. Violations come first, and the earliest of them leads.
     pub fn findings(&self) -> Vec<Finding> {
@@ -76,7 +76,7 @@ impl Monitor {
         all
     }
 
-    /// What counts as a finding in this run.
+    /// The rules that define a finding in this run.
     pub fn rules(&self) -> &FindingRules {
         &self.rules
     }
@@ -233,7 +233,7 @@ impl Monitor {
     }
 }
 
-/// What the conductor tells and asks.
+/// The conductor's interface to the monitor.
 impl Monitor {
     pub(crate) fn new(nodes: Vec<NodeName>, rules: FindingRules, required: Required) -> Self {
         Monitor {

@@ -12,7 +12,7 @@ const CAUSE_MAX: usize = 120;
 /// A reason has room for a long path and the message after it.
 const REASON_MAX: usize = 320;
 
-/// What runtimes and sanitizers write when a program has found a bug in itself. Python's
+/// The messages that runtimes and sanitizers print when a program detects a bug in itself. Python's
 /// `Traceback` is absent, because servers print one for every client that hangs up.
 const PANICS: [&str; 10] = [
     " panicked at ",
@@ -118,7 +118,7 @@ pub(super) fn reason(lines: &[String]) -> Option<String> {
     Some(shortened(&said, REASON_MAX))
 }
 
-/// What that reason has in common with the same one in other runs. Stored runs have its length.
+/// The reason without the details that vary between runs. Stored runs depend on its length.
 pub(super) fn gist(lines: &[String]) -> Option<String> {
     Some(without_numbers(&shortened(&reason(lines)?, CAUSE_MAX)))
 }

@@ -27,7 +27,7 @@ pub enum Scheduling {
     Absent,
 }
 
-/// What the run has measured of the cluster and of the machine.
+/// The run's measurements of the cluster and of the machine.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Patience {
     /// The longest start, heal or failover.

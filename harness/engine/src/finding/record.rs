@@ -1,4 +1,4 @@
-//! What was found about the nodes of a run: the lines of `findings.jsonl`.
+//! Findings about the nodes of a run: the lines of `findings.jsonl`.
 
 use std::time::Duration;
 
@@ -12,9 +12,9 @@ use crate::units::span;
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct Finding {
-    /// What went wrong.
+    /// The kind of defect.
     pub kind: FindingKind,
-    /// What it means for the run.
+    /// The effect on the run's outcome.
     pub severity: Severity,
     /// When it was first seen.
     pub time: Nanos,
@@ -22,7 +22,7 @@ pub struct Finding {
     pub nodes: Vec<NodeName>,
     /// The same text for the same bug in every run: it has no numbers and no names of nodes.
     pub cause: String,
-    /// What was seen, in sentences.
+    /// The evidence, in sentences.
     pub text: String,
     /// The evidence, such as the last lines of a node's log.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
@@ -48,7 +48,7 @@ pub enum FindingKind {
     Invariant,
 }
 
-/// What a finding means for its run, from the worst to the mildest.
+/// A finding's effect on the outcome of its run, from the worst to the mildest.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Severity {

@@ -19,7 +19,7 @@ const ANSWER_TIME: Duration = Duration::from_secs(10);
 /// How many letters of a digest or a value are shown.
 const VALUE_MAX: usize = 80;
 
-/// What a system promises about its replicas.
+/// A system's promise about its replicas.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Convergence {
@@ -29,7 +29,7 @@ pub enum Convergence {
     Eventually,
 }
 
-/// What one node holds by itself, without asking the others.
+/// A node's local state, read without asking other nodes.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ReplicaState {
     position: Option<String>,
@@ -83,7 +83,7 @@ impl ReplicaState {
 
 pub(super) type States = BTreeMap<NodeName, ReplicaState>;
 
-/// What the comparisons have shown so far.
+/// The results of comparing the replicas so far.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Replicas {
     /// How often, and since when, two nodes have differed at equal positions without agreeing.

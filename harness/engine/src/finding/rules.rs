@@ -7,7 +7,8 @@ use serde::{Deserialize, Deserializer, Serialize};
 
 use crate::units::span;
 
-/// What counts as a finding. By default every kind does, except a panic that the node survives.
+/// The rules that define a finding. By default every kind does, except a panic that the node
+/// survives.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 #[non_exhaustive]
@@ -24,7 +25,7 @@ pub struct FindingRules {
     pub divergence: bool,
     /// If false, the terms of leaders are not compared.
     pub two_leaders: bool,
-    /// What a panic in the log of a living node is.
+    /// How to treat a panic in the log of a living node.
     pub panic: PanicRule,
     /// The least time that a real cluster gets to recover and to converge, if not a minute.
     #[serde(with = "span::text_option", skip_serializing_if = "Option::is_none")]
@@ -34,7 +35,7 @@ pub struct FindingRules {
     pub expected_exits: Vec<ExpectedExit>,
 }
 
-/// What a panic in the log of a living node is.
+/// How to treat a panic in the log of a living node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum PanicRule {

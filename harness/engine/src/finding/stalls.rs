@@ -42,8 +42,9 @@ impl Silence {
     }
 }
 
-/// What the run has shown that the nodes can do. Only the loss of that is a stall: a replica that
-/// never takes updates, or a scenario that cannot read the answers, is no bug of the system.
+/// The service that the nodes have demonstrated in this run. Only the loss of that is a stall: a
+/// replica that never takes updates, or a scenario that cannot read the answers, is no bug of the
+/// system.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Service {
     /// The nodes that have served since the latest fault or change of leader.
@@ -102,7 +103,7 @@ impl Service {
         silence.nodes.iter().filter(is_suspect).cloned().collect()
     }
 
-    /// What a silent node did instead of serving.
+    /// Describes how a silent node failed to serve.
     pub(super) fn symptom(&self, node: &NodeName, silence: &Silence) -> String {
         match (silence.unanswering.contains(node), self.errors.get(node)) {
             (true, _) => format!("{node} answered no status request"),

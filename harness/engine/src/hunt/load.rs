@@ -11,7 +11,7 @@ use crate::workload::{Mix, WorkloadKind, WorkloadParams};
 /// Fewer operations in a second would leave a run with too few to mean anything.
 const RATE_MIN: u32 = 10;
 
-/// What is open about the load of a scenario.
+/// The parts of a scenario's load that a hunt may vary.
 #[derive(Clone, Debug)]
 pub(super) struct Load {
     usual: WorkloadParams,
@@ -28,7 +28,7 @@ impl Load {
     pub(super) fn new(scenario: &Draft, target: &TargetInfo, usual: &Plan) -> Self {
         let profile = target.profile_of(usual.mode.as_deref());
         let named = scenario.workload.clone().unwrap_or_default();
-        // What a scenario says about its workload, or promises, may hold for that workload only.
+        // A scenario's workload settings and promises may hold for that workload only.
         let is_open = scenario.workload.is_none()
             && scenario.script.is_none()
             && profile.workload == WorkloadDraft::default()

@@ -24,7 +24,7 @@ pub(super) struct Repertoire {
     chosen: BTreeSet<FaultKind>,
     /// The kinds that a plan may have.
     supported: BTreeSet<FaultKind>,
-    /// What the scenario says of the nemesis.
+    /// The scenario's nemesis settings.
     nemesis: Option<NemesisDraft>,
     /// Whether a late message can arrive behind newer ones. On a TCP connection it cannot.
     reorders: bool,

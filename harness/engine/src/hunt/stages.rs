@@ -42,7 +42,7 @@ const CUTS: [(Cut, u64, Strike); 5] = [
     (Cut::FollowersBehind, 2, Strike::Split),
 ];
 
-/// What else happens during a cut.
+/// A second fault during a cut.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Second {
     /// Followers are down throughout, so that every vote of the rest counts.
@@ -64,7 +64,7 @@ pub(super) struct Stages {
     pub(super) end: Duration,
 }
 
-/// What the stages of one run are drawn for.
+/// The inputs for drawing the stages of one run.
 pub(super) struct Director<'a> {
     pub(super) repertoire: &'a Repertoire,
     pub(super) nodes: u32,

@@ -1,4 +1,4 @@
-//! What a schedule is drawn from: weights per kind of fault, spans, overlap.
+//! The parameters of a fault schedule: weights per kind of fault, spans, overlap.
 
 use std::collections::BTreeMap;
 
@@ -6,7 +6,7 @@ use crate::fault::FaultKind;
 use crate::scenario::Aim;
 use crate::units::span::SpanRange;
 
-/// What a schedule is drawn from.
+/// The parameters from which a schedule is drawn.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct NemesisParams {
     /// How often each kind is drawn, relative to the others. An absent kind, or one of weight 0, is
@@ -22,7 +22,7 @@ pub struct NemesisParams {
     pub overlap: u32,
     /// Whether the seed switches some kinds off and varies the weights of the others.
     pub swarm: bool,
-    /// What the user has commands for, and which node each is done to.
+    /// The user-defined faults, each with the node that it aims at.
     pub commands: Vec<(String, Aim)>,
 }
 

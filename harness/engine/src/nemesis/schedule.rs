@@ -17,7 +17,7 @@ pub(crate) const INJECTIONS_MAX: usize = 1_000_000;
 const REST_MAX: Duration = Duration::from_millis(200);
 /// The shortest time between the beginnings of two faults.
 const STEP_MIN: Duration = Duration::from_millis(10);
-/// What the weight of a kind is multiplied with, so that it can be divided a few times.
+/// The factor that scales a kind's weight, so that it can be divided a few times.
 const FRESH: u64 = 60;
 /// Of the time of faults, the last so many percent, at most [`TAIL_MAX`], are left alone.
 const TAIL_PERCENT: u32 = 10;

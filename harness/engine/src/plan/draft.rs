@@ -1,4 +1,4 @@
-//! What a user asked for: a scenario file, a run's plan, or the command line, with gaps.
+//! An incomplete plan, from a scenario file, a run's plan or the command line.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -24,13 +24,13 @@ pub struct Draft {
     /// The version of the file's format: 1.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub version: Option<u32>,
-    /// What all else is drawn from. There is no default: the edge draws one.
+    /// The seed of all random choices. There is no default: the edge draws one.
     #[serde(
         skip_serializing_if = "Option::is_none",
         with = "crate::plan::seed_option"
     )]
     pub seed: Option<u64>,
-    /// What is tested: `name` or `name:mode`.
+    /// The system under test: `name` or `name:mode`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub target: Option<String>,
     /// The target's mode, if it is not part of `target`.

@@ -41,7 +41,7 @@ pub enum PlanError {
     Unknown {
         /// The target.
         target: String,
-        /// What the word should name: a mode, a lab, a bug, a setting.
+        /// The kind of name expected: a mode, a lab, a bug, a setting.
         what: &'static str,
         /// The word.
         word: String,
@@ -55,7 +55,7 @@ pub enum PlanError {
         field: &'static str,
         /// Its value.
         value: String,
-        /// What is wrong with it, and what to do.
+        /// The problem and its remedy.
         problem: &'static str,
     },
     /// The workload has an operation that its kind has not.
@@ -157,7 +157,7 @@ pub enum PlanError {
         /// The operation.
         function: String,
     },
-    /// What is said of a system of the user's own does not fit.
+    /// The description of the user's own system is invalid.
     #[error("{0}")]
     Own(String),
     /// An injection that cannot be done.
@@ -167,7 +167,7 @@ pub enum PlanError {
         id: u64,
         /// Its kind.
         kind: FaultKind,
-        /// What is wrong with it, and what to do.
+        /// The problem and its remedy.
         problem: String,
     },
     /// The isolation, the level or the promise does not fit the plan.

@@ -248,8 +248,8 @@ fn listed_nodes(draft: &Draft) -> Option<u32> {
     u32::try_from(running.or_else(services)?).ok()
 }
 
-/// What the target and its mode make of the usual run, and the bug, if the user leaves the choice
-/// of faults to it.
+/// The run profile of the target and its mode, and of the bug if the user does not choose the
+/// faults.
 fn profile(
     draft: &Draft,
     mode: Option<&str>,

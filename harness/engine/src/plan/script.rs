@@ -38,7 +38,7 @@ pub struct PlannedCall {
     pub client: u32,
     /// The node that is asked first.
     pub node: NodeName,
-    /// What is called: `read`, `write`.
+    /// The function to call: `read`, `write`.
     pub f: String,
     /// On which key.
     #[serde(default, skip_serializing_if = "Option::is_none")]

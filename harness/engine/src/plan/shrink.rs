@@ -319,7 +319,7 @@ impl<'a> Shrinker<'a> {
         }
     }
 
-    /// What can be made less where the workload draws the operations.
+    /// Shrinks a plan whose operations are drawn by the workload.
     fn workload(&mut self) {
         while self.attempt(
             "time",

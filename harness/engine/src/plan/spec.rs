@@ -46,7 +46,8 @@ impl RunSpec {
         self.plan
     }
 
-    /// What the history must satisfy. The level of a transactional workload is always present.
+    /// The property that the history must satisfy. The level of a transactional workload is always
+    /// present.
     pub fn property(&self) -> Property {
         self.property
     }
@@ -71,7 +72,7 @@ impl RunSpec {
         &self.keys
     }
 
-    /// What to call the system under test: the scenario's `name`, or else the target.
+    /// The name of the system under test: the scenario's `name`, or else the target.
     pub fn system_name(&self) -> &str {
         self.keys.name.as_ref().unwrap_or(&self.target)
     }

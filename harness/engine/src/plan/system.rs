@@ -152,7 +152,7 @@ impl Plan {
         Ok(())
     }
 
-    /// What the user has commands for.
+    /// The user-defined faults, each with the node that it aims at.
     pub(super) fn commands(&self) -> Vec<(String, Aim)> {
         let faults = self.external.iter().flat_map(|external| &external.faults);
         faults

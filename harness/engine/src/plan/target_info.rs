@@ -10,7 +10,7 @@ use crate::cluster::place::ClientPlace;
 use crate::fault::FaultKind;
 use crate::workload::WorkloadKind;
 
-/// What a target offers.
+/// The description of a target and of the runs that it supports.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct TargetInfo {
     /// Its name on the command line.
@@ -32,9 +32,9 @@ pub struct TargetInfo {
     pub faults: BTreeSet<FaultKind>,
     /// The kinds that it can be put under on request.
     pub beyond: BTreeSet<FaultKind>,
-    /// What its default run looks like. What is absent is as usual.
+    /// The profile of its default run. Absent settings keep their defaults.
     pub profile: RunProfile,
-    /// What a mode changes in that, by mode. Most change nothing.
+    /// Each mode's changes to that profile. Most change nothing.
     pub mode_profiles: BTreeMap<String, RunProfile>,
     /// Its own settings with their defaults, for example `snapshot-every`; a plan may set them.
     pub settings: BTreeMap<String, String>,
@@ -49,11 +49,12 @@ pub struct BugInfo {
     pub name: String,
     /// One sentence.
     pub summary: String,
-    /// What a run of it looks like, unless the user asks for another.
+    /// The profile of a run with this bug, unless the user asks for another.
     pub profile: RunProfile,
 }
 
-/// What a target, a mode of it, or a bug changes in the usual run. What is absent stays as it is.
+/// The settings that a target, a mode or a bug overrides in the default run. Absent settings are
+/// unchanged.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct RunProfile {
     /// Which faults, how often, how long.
@@ -94,7 +95,7 @@ impl RunProfile {
 }
 
 impl TargetInfo {
-    /// What the default run in `mode` looks like.
+    /// The profile of the default run in `mode`.
     pub fn profile_of(&self, mode: Option<&str>) -> RunProfile {
         match mode.and_then(|mode| self.mode_profiles.get(mode)) {
             Some(changes) => self.profile.overlay(changes),

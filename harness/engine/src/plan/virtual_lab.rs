@@ -23,7 +23,7 @@ pub struct Virtual {
     /// The environment of the programs.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub environment: BTreeMap<String, String>,
-    /// What the run of this plan was, once it is over.
+    /// The fingerprint of this plan's run, once it is over.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub ran: Option<Fingerprint>,
 }

@@ -1,5 +1,4 @@
-//! What was done to the cluster, written down as it happens: the history's nemesis events and
-//! `injections.jsonl`.
+//! Records faults as they happen, in the history's nemesis events and in `injections.jsonl`.
 
 use std::collections::BTreeMap;
 use std::io::{self, Write};
@@ -20,7 +19,7 @@ pub const UNSUPPORTED: &str = "this lab does not support the fault";
 /// be.
 pub type Seen = Result<Option<String>, String>;
 
-/// What a recording says of its run before the first event.
+/// The header of a run's recording.
 pub fn header(plan: &RunSpec, started: &str, run: &str) -> Header {
     let mut header = Header {
         model: Some(plan.model()),

@@ -52,8 +52,8 @@ pub struct FailedRestart {
     pub last_lines: Vec<String>,
 }
 
-/// What a rule of a [stricter disk](crate::DiskRules) took from a node in a run, and ext4 would
-/// have kept.
+/// The data that a node lost in a run to a rule of a [stricter disk](crate::DiskRules), and that
+/// ext4 would have kept.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct RuleEffect {

@@ -1,4 +1,4 @@
-//! What was really done to the cluster, and when: the lines of `injections.jsonl`.
+//! The injections as they really happened, with their times: the lines of `injections.jsonl`.
 
 use serde::{Deserialize, Serialize};
 
@@ -14,7 +14,7 @@ pub struct InjectionRecord {
     pub injection: u64,
     /// Its kind.
     pub kind: FaultKind,
-    /// What was done.
+    /// The action performed.
     pub action: Action,
     /// When the conductor asked for it.
     pub requested_at: Nanos,
@@ -28,13 +28,13 @@ pub struct InjectionRecord {
     pub verified: bool,
     /// Whether its end was seen.
     pub healed: bool,
-    /// What else is worth knowing, such as why it failed.
+    /// A further remark, such as why the injection failed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub note: Option<String>,
 }
 
 impl InjectionRecord {
-    /// What to call it: its kind, or what the user calls a fault of their own.
+    /// The name of its kind, or the user's name for a fault of their own.
     pub fn name(&self) -> &str {
         match &self.action {
             Action::Command { name, .. } => name,

@@ -1,4 +1,4 @@
-//! What went on inside a cluster in virtual time: the lines of `story.jsonl`.
+//! The events inside a cluster, in virtual time: the lines of `story.jsonl`.
 
 mod recorded;
 
@@ -14,12 +14,12 @@ pub use recorded::of_recording;
 pub struct Moment {
     /// When.
     pub time: Nanos,
-    /// What.
+    /// The event.
     #[serde(flatten)]
     pub what: Happening,
 }
 
-/// What can happen. Nodes and processes go by their names: `n1`, `p3`.
+/// An event of a story. Nodes and processes go by their names: `n1`, `p3`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(tag = "what", rename_all = "kebab-case")]
 pub enum Happening {
@@ -29,7 +29,7 @@ pub enum Happening {
         from: String,
         /// The receiver.
         to: String,
-        /// What kind of message: `append`, `request`.
+        /// The kind of message: `append`, `request`.
         kind: String,
         /// When it was sent.
         sent: Nanos,
@@ -89,14 +89,14 @@ pub enum Happening {
     Injected {
         /// Its number in the plan.
         injection: u64,
-        /// What was done, in words.
+        /// The injected action, in words.
         action: String,
     },
     /// An injection was undone.
     Healed {
         /// Its number in the plan.
         injection: u64,
-        /// What had been done.
+        /// The action that was undone.
         action: String,
     },
     /// A process called.
@@ -124,9 +124,9 @@ pub enum Happening {
     },
     /// Something that must hold across all nodes does not.
     Broken {
-        /// What must hold.
+        /// The invariant that must hold.
         invariant: String,
-        /// What was seen instead.
+        /// The observation that breaks it.
         seen: String,
     },
 }
@@ -163,7 +163,7 @@ pub fn call_in_words(call: &Call) -> String {
     parts.collect::<Vec<_>>().join(" ")
 }
 
-/// What became of a call, in a few words.
+/// The outcome of a call, in a few words.
 pub fn ending_in_words(ending: &Ending) -> String {
     match ending {
         Ending::Ok(answer) => {

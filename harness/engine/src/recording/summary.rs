@@ -1,4 +1,4 @@
-//! What a run amounted to: counts, and the reasons why it may have tested nothing.
+//! The summary of a run: counts, and the reasons why it may have tested nothing.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -16,7 +16,7 @@ mod shortcoming;
 
 pub use shortcoming::Shortcoming;
 
-/// What a run amounted to. Kept with the recording; a pass without it means nothing.
+/// The summary of a run. Kept with the recording; a pass without it means nothing.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct RunSummary {
@@ -41,7 +41,7 @@ pub struct RunSummary {
     pub operations_planned: u64,
     /// The planned mix, as weights by function.
     pub mix: BTreeMap<String, u32>,
-    /// What became of the operations, by function. Read-only and single-step transactions have
+    /// The outcomes of the operations, by function. Read-only and single-step transactions have
     /// rows of their own.
     pub operations: BTreeMap<String, OperationCounts>,
     /// The answers that lacked what the user says is in them, by function.
@@ -55,7 +55,7 @@ pub struct RunSummary {
     pub processes_retired: u64,
     /// How often another leader, or the same one in another term, was seen.
     pub leader_changes: u64,
-    /// What became of the injections, by kind.
+    /// The outcomes of the injections, by kind.
     pub injections: BTreeMap<FaultKind, InjectionCounts>,
     /// How many of the skipped ones were never due, since the user ended the run early.
     pub injections_cut_off: u64,
@@ -63,11 +63,11 @@ pub struct RunSummary {
     pub troubles: Vec<InjectionTrouble>,
     /// Whether every node served again after the last heal.
     pub recovery: Recovery,
-    /// What the final reads reached.
+    /// The coverage of the final reads.
     pub final_reads: FinalReadCounts,
 }
 
-/// What became of the operations of one function.
+/// Counts the operations of one function by outcome.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct OperationCounts {
@@ -87,11 +87,11 @@ pub struct OperationCounts {
 pub struct Misread {
     /// How many there were.
     pub answers: u64,
-    /// What was missing in the first one, and the answer.
+    /// The first such answer, and the part that it lacked.
     pub first: String,
 }
 
-/// What became of the injections of one kind.
+/// Counts the injections of one kind by outcome.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct InjectionCounts {
@@ -117,13 +117,13 @@ pub struct InjectionTrouble {
     pub injection: u64,
     /// Its kind.
     pub kind: FaultKind,
-    /// What went wrong.
+    /// The kind of failure.
     pub trouble: Trouble,
     /// Why.
     pub reason: String,
 }
 
-/// What can go wrong with an injection.
+/// A way in which an injection can fail.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Trouble {
@@ -164,7 +164,7 @@ pub enum Recovery {
     NotAsked,
 }
 
-/// What the final reads reached.
+/// The coverage of the final reads.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct FinalReadCounts {
@@ -180,7 +180,7 @@ pub struct FinalReadCounts {
 }
 
 impl RunSummary {
-    /// What became of the operations of a function so far.
+    /// The counts so far for the operations of a function.
     pub(crate) fn counts_of(
         &mut self,
         f: &Function,

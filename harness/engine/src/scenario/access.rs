@@ -21,7 +21,7 @@ pub struct ClientProgram {
     pub leader: bool,
 }
 
-/// What all HTTP requests share.
+/// The settings shared by all HTTP requests.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 #[non_exhaustive]

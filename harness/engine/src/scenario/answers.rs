@@ -1,4 +1,4 @@
-//! What an answer means: by its status, and where that says too little, by what is in it.
+//! Interprets an answer by its status, and by its content where the status is not enough.
 //!
 //! An answer that has no meaning, or several, is unknown. That is the only sound reading: to call
 //! an update failed that happens all the same makes a correct system look broken.
@@ -13,7 +13,7 @@ use serde_json::Value as Json;
 use super::Template;
 use super::template::{InAnswer, Vocabulary};
 
-/// What an answer can mean.
+/// The meaning of an answer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Meaning {
     /// It was done.
@@ -53,7 +53,7 @@ pub struct Condition {
         deserialize_with = "optional_pointer"
     )]
     pub at: Option<String>,
-    /// What stands there.
+    /// The value required at that place.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub is: Option<Json>,
     /// That nothing stands there, or null.
@@ -74,7 +74,7 @@ pub enum Place {
     Body,
 }
 
-/// What a node answered.
+/// A node's HTTP response.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Heard {
     /// The status.
@@ -103,7 +103,7 @@ impl Heard {
 }
 
 impl Place {
-    /// What stands there, if anything does.
+    /// The value at this place in a response, if any.
     pub fn of(&self, heard: &Heard) -> Option<Json> {
         match self {
             Place::Pointer(pointer) => heard.at(pointer).cloned(),
@@ -131,18 +131,18 @@ impl Place {
         }
     }
 
-    /// What to say of an answer that has nothing there.
+    /// The message for an answer that has nothing at this place.
     pub fn missing_in(&self, heard: &Heard) -> String {
         self.said_of(heard, NOTHING)
     }
 
-    /// What to say of an answer that has an object there, with the value somewhere in it. It would
-    /// be taken for a value that was never written, and a correct system would be accused.
+    /// The message for an answer that has an object around the value at this place. The object
+    /// would pass for a value that was never written, and a correct system would be accused.
     pub fn too_much_in(&self, heard: &Heard) -> String {
         self.said_of(heard, TOO_MUCH)
     }
 
-    /// What to say of an answer that has something of another shape there.
+    /// The message for an answer whose value at this place has the wrong shape.
     pub fn unlike_in(&self, heard: &Heard, shape: &str) -> String {
         self.said_of(heard, &format!("{UNLIKE}{shape} at "))
     }
@@ -241,8 +241,9 @@ impl Condition {
     }
 }
 
-/// What an answer means, given what is listed for each meaning. A condition that looks at more than
-/// the status wins over a bare status. If two such conditions disagree, the outcome is unknown.
+/// Interprets an answer by the conditions listed for each meaning. A condition that looks at more
+/// than the status wins over a bare status. If two such conditions disagree, the outcome is
+/// unknown.
 pub(super) fn meaning(table: &[(Meaning, &Answers)], heard: &Heard) -> Meaning {
     let found = |particular: bool| {
         let holds = |c: &&Condition| c.is_particular() == particular && c.holds(heard);

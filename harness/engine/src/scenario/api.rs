@@ -1,4 +1,4 @@
-//! What clients may ask: one HTTP request for each operation.
+//! A system's API: one HTTP request for each operation.
 
 use std::collections::BTreeMap;
 
@@ -89,7 +89,7 @@ pub struct Operation {
     pub unknown: Answers,
 }
 
-/// What one operation has to have, and may have.
+/// The required and the optional parts of one operation.
 struct Rules {
     /// Placeholders, all of which its request carries.
     carries: &'static [&'static str],
@@ -170,7 +170,7 @@ fn headers<'de, D: Deserializer<'de>>(from: D) -> Result<BTreeMap<String, String
 }
 
 impl Operation {
-    /// What an answer means. One that is not listed is unknown.
+    /// The meaning of an answer. One that is not listed is unknown.
     pub fn meaning(&self, heard: &Heard) -> Meaning {
         meaning(&self.table(), heard)
     }
@@ -210,7 +210,7 @@ impl Operation {
             .collect()
     }
 
-    /// What its headers call the body, if they do.
+    /// The `Content-Type` header, if there is one.
     pub fn content_type(&self) -> Option<&str> {
         let mut headers = self.headers.iter();
         let found = headers.find(|(name, _)| name.eq_ignore_ascii_case("content-type"));
@@ -235,8 +235,8 @@ impl Operation {
             .or_else(|| self.problem_of_answers(rules))
     }
 
-    /// What begins like JSON has to be JSON when its placeholders are filled, unless a header says
-    /// that it is something else.
+    /// A body that begins like JSON must be JSON once its placeholders are filled, unless a header
+    /// gives another type.
     fn problem_of_body(&self) -> Option<String> {
         let is_else = self
             .content_type()

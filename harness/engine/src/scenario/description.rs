@@ -32,7 +32,7 @@ pub struct Description {
     /// The operations, as HTTP requests.
     #[serde(skip_serializing_if = "Requests::is_empty")]
     pub http: Requests,
-    /// What all HTTP requests share.
+    /// The settings shared by all HTTP requests.
     pub connection: Option<Connection>,
     /// The program that performs the operations instead.
     pub client: Option<ClientProgram>,

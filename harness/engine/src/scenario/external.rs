@@ -18,7 +18,7 @@ pub struct External {
     /// Where clients reach each node; the nodes are called `n1`, `n2`, ...
     #[serde(deserialize_with = "nodes")]
     pub nodes: BTreeMap<NodeName, Endpoint>,
-    /// What can be done to it, by names of the user's choice.
+    /// The user-defined faults, by name.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub faults: BTreeMap<String, UserFault>,
 }
@@ -30,7 +30,7 @@ pub struct Endpoint {
     url: String,
 }
 
-/// What the user's commands do to one node. Each is given to `sh -c`.
+/// The user's commands for a fault of one node. Each is given to `sh -c`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct UserFault {

@@ -31,7 +31,7 @@ pub struct ReplicaLookup {
 #[serde(deny_unknown_fields)]
 #[non_exhaustive]
 pub struct DigestLookup {
-    /// What is asked for, with GET.
+    /// The path of the GET request.
     #[serde(deserialize_with = "path")]
     pub path: String,
     /// Where the answer holds the digest.

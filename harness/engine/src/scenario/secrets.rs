@@ -119,7 +119,7 @@ impl Secrets {
     /// The text with the value in place of each `${NAME}`, as `spell` writes it.
     ///
     /// # Errors
-    /// What is wrong with the text, as the predicate of a sentence about it.
+    /// The problem with the text, as the predicate of a sentence about it.
     pub fn expand(&self, text: &str, spell: fn(&str) -> String) -> Result<String, String> {
         let mut parts = text.split("${");
         let mut expanded = parts.next().unwrap_or_default().to_owned();

@@ -32,7 +32,7 @@ pub struct Start {
 pub struct File {
     /// Where it lies.
     pub path: Template<InStart>,
-    /// What is in it.
+    /// The file's content.
     pub text: Template<InStart>,
 }
 
@@ -42,7 +42,7 @@ pub struct File {
 pub struct PeerFormat {
     /// Each of them.
     pub each: Template<InPeer>,
-    /// What stands between two.
+    /// The text between two entries.
     pub separator: String,
 }
 
@@ -50,7 +50,7 @@ pub struct PeerFormat {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Ready {
-    /// What is asked for, with GET.
+    /// The path of the GET request.
     #[serde(deserialize_with = "path")]
     pub path: String,
     /// The status of the answer.
@@ -62,13 +62,13 @@ pub struct Ready {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct LeaderLookup {
-    /// What is asked for, with GET.
+    /// The path of the GET request.
     #[serde(deserialize_with = "path")]
     pub path: String,
     /// Where its role is in the answer: a JSON pointer.
     #[serde(deserialize_with = "pointer::<InStatus, _>")]
     pub role: String,
-    /// What stands there if it leads.
+    /// The value at that place if the node leads.
     pub leads: serde_json::Value,
     /// Where its term, view or epoch is, if it tells one: a JSON pointer. Of several that think
     /// that they lead, the one with the highest does.

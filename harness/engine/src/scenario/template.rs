@@ -303,7 +303,7 @@ impl<V: Vocabulary> Template<V> {
     }
 }
 
-/// What is collected of a template.
+/// The parts of a template parsed so far.
 #[derive(Default)]
 struct Parts {
     list: Vec<Part>,

@@ -1,4 +1,4 @@
-//! What a scenario of a system of one's own may say, and how it is refused what it may not.
+//! Tests of valid scenarios for a user's own system, and of the errors for invalid ones.
 
 use std::fmt::Write as _;
 

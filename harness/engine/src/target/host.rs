@@ -1,4 +1,4 @@
-//! What a lab does for a target that runs programs of the user's. Only the lab starts processes.
+//! A lab's services for a target that runs the user's programs. Only the lab starts processes.
 
 use std::sync::Arc;
 

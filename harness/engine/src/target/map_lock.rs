@@ -4,7 +4,7 @@
 //! of the next holder. So no value comes twice, and a compare-and-set that matches takes the lock
 //! from the very state that was read. It is pure: the client of the map makes the calls.
 //!
-//! What the caller is told is true of a mutex if the map is linearizable. An acquisition is granted
+//! The answers are those of a correct mutex if the map is linearizable. An acquisition is granted
 //! at its compare-and-set. It is refused at its read if the lock is held then. If the
 //! compare-and-set does not match, another client has acquired the lock since the read, and at that
 //! moment it was held.
@@ -13,7 +13,7 @@ use testimony_history::{Answer, Call, Function, Value};
 
 use crate::cluster::node::ProcessId;
 
-/// What follows from an answer of the map.
+/// The next step after an answer of the map.
 #[derive(Clone, Debug, PartialEq)]
 pub enum LockStep {
     /// Call this next.
@@ -41,8 +41,7 @@ pub fn first_step(call: &Call) -> Option<Call> {
     })
 }
 
-/// What follows for `process`, whose `call` on a lock led to the map's operation `step`, from what
-/// that was answered.
+/// The next step of the lock `call` of `process`, after the map gave `answer` to `step`.
 pub fn next_step(call: &Call, process: ProcessId, step: &Call, answer: &Answer) -> LockStep {
     if step.f == Function::Cas {
         return compared(call, step, answer);
@@ -94,7 +93,7 @@ fn refused() -> LockStep {
 }
 
 impl LockState {
-    /// What a key says. One that was never written is a lock that was never acquired.
+    /// Decodes the value of a lock's key. An unwritten key is a lock that was never acquired.
     fn read(value: &Value) -> LockState {
         let text = match value {
             Value::Str(text) => &**text,

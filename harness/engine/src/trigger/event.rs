@@ -1,4 +1,4 @@
-//! What a supervisor can see any server do.
+//! The events that a supervisor can observe in any server.
 
 use super::form::Form;
 use crate::cluster::status::{NodeStatus, Role};
@@ -18,7 +18,7 @@ pub enum NodeEvent {
         to: usize,
         /// How much.
         bytes: usize,
-        /// What the bytes look like; `None` in a simulation, whose messages have none.
+        /// The form of the bytes; `None` in a simulation, whose messages have none.
         form: Option<Form>,
     },
     /// It has answered a client's call with success.

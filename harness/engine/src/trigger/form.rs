@@ -13,7 +13,7 @@ const UNPRINTABLE_SHARE: usize = 8;
 /// Text may follow a binary header of this size, which mostly holds its length.
 const HEADER_BYTES: usize = 4;
 
-/// What the messages of one kind have in common.
+/// The feature that identifies a kind of message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[non_exhaustive]
 pub enum Form {

@@ -1,4 +1,4 @@
-//! What the triggers of a run saw and did: the file `strikes.json`.
+//! The events and strikes of a run's triggers: the file `strikes.json`.
 
 use std::collections::BTreeMap;
 
@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::fault::PlannedInjection;
 
-/// What the triggers of a run saw and did.
+/// The events that a run's triggers observed, and their strikes.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 #[non_exhaustive]

@@ -121,7 +121,7 @@ impl Trigger {
         self.strike.iter().map(|it| it.kind()).chain(reset)
     }
 
-    /// What is wrong with it in a cluster of so many nodes, and what to do about that.
+    /// The trigger's problem in a cluster of this size, with a remedy.
     pub(crate) fn problem(&self, nodes: u32) -> Option<String> {
         if let Some(strike) = self.strike.iter().find(|it| it.kind().nodes_min() > nodes) {
             let needed = strike.kind().nodes_min();

@@ -25,7 +25,7 @@ const SIGNATURES_MAX: usize = 1_000;
 /// A protocol has fewer kinds of messages. If its texts have more forms, their words are random.
 const TEXTS_MAX: usize = 100;
 
-/// What is compared of an event.
+/// The features by which events are compared.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Signature {
     Output {
@@ -77,7 +77,7 @@ pub(super) struct Rarity {
     rare: BTreeMap<Signature, RareCounts>,
 }
 
-/// What one node has done lately.
+/// The recent activity of one node.
 #[derive(Clone, Debug, Default)]
 struct RecentOutput {
     /// Its last output and whether that followed silence, unless it was sent something since.

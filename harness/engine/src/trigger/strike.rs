@@ -1,4 +1,4 @@
-//! What a trigger can do to a node, as a fault of a kind that labs already know.
+//! Maps a trigger's strike to a kind of fault that labs already know.
 
 use std::fmt;
 use std::time::Duration;
@@ -7,7 +7,7 @@ use crate::chance::Chance;
 use crate::cluster::node::NodeName;
 use crate::fault::{Fault, FaultKind, Selector};
 
-/// What a trigger does to the node of its event. Later releases may add strikes.
+/// The fault that a trigger injects at the node of its event. Later releases may add strikes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Strike {

@@ -33,10 +33,10 @@ pub(crate) struct WorkloadRow {
     /// Its own names for weights, each with the field of [`Mix`] that stores the weight.
     pub(crate) weight_names: &'static [(&'static str, &'static str)],
     default_mix: fn() -> Mix,
-    /// What its histories are checked against.
+    /// The model that its histories are checked against.
     model: Model,
-    /// What its histories are judged by, if that is not linearizability. A plan has to name the
-    /// duration of a lease and the permits of a semaphore, which are examples here.
+    /// The promise that its histories are judged by, if that is not linearizability. A plan has to
+    /// name the duration of a lease and the permits of a semaphore, which are examples here.
     pub(crate) promise: Option<Promise>,
     /// Whether a target that has its model must also list it, since it calls more than a plain lock
     /// allows.

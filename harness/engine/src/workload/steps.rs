@@ -6,13 +6,13 @@ use testimony_history::{Answer, Call, Function, Micro, Transfer, Value, Verb};
 /// One statement of a transaction.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Step {
-    /// What it does.
+    /// The access to the key.
     pub access: Access,
     /// The key; for `Select` and `Insert`, the value that the predicate asks for.
     pub key: String,
 }
 
-/// What a step does with its key. Later versions may add variants.
+/// A step's access to its key. Later versions may add variants.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Access {
     /// Returns a number, a list of numbers, or null for an absent key.

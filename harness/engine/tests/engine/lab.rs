@@ -12,7 +12,7 @@ use testimony_engine::{
 };
 use testimony_history::{Answer, Call, Ending, Function, Model, Value};
 
-/// What is wrong with the store.
+/// The bug planted in the store.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Flaw {
     None,
@@ -115,7 +115,7 @@ struct Lab<'a> {
     leader: Option<NodeName>,
     term: u64,
     store: BTreeMap<Value, Value>,
-    /// What a deposed leader still holds.
+    /// The data that each deposed leader still holds.
     stale: BTreeMap<NodeName, BTreeMap<Value, Value>>,
     /// The last updates, to be undone if the leader takes them with it.
     undo: Vec<(Nanos, Value, Option<Value>)>,
@@ -556,7 +556,7 @@ impl<'a> Lab<'a> {
     }
 }
 
-/// What a call answers, and what it leaves.
+/// A call's answer, and the value that it leaves.
 fn effect(call: &Call, before: Option<&Value>) -> (Answer, Option<Value>) {
     let null = Value::Null;
     let told = |value| Answer {

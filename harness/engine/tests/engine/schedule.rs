@@ -1,4 +1,4 @@
-//! What every schedule keeps to, whatever it is drawn from.
+//! The invariants of every schedule, whatever its seed and parameters.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;

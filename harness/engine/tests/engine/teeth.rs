@@ -1,4 +1,4 @@
-//! What a flawed store does is seen in the recorded operations. The argument is simpler than a
+//! The recorded operations reveal the bugs of a flawed store. The argument is simpler than a
 //! checker's: values are written once, so a read that shows a value is later than its write, and
 //! must not show one that was certainly replaced before the read began.
 
@@ -38,7 +38,7 @@ fn contradiction_of_key(operations: &[&Seen]) -> Option<String> {
     operations.iter().find_map(|seen| {
         let shown = shown(seen)?;
         let end = seen.ended.as_ref()?.0;
-        // What was certainly made before this read, and certainly not removed since.
+        // The updates that certainly preceded this read, and were certainly not removed since.
         let mut kept = updates.iter().filter(|update| {
             let done = update.done.is_some_and(|done| done < seen.invoked);
             done && !removals
@@ -90,7 +90,7 @@ fn update(seen: &Seen) -> Option<Update> {
     })
 }
 
-/// What a read, or a compare-and-set that did not match, has shown.
+/// The value returned by a read, or by a compare-and-set that did not match.
 fn shown(seen: &Seen) -> Option<Value> {
     match &seen.ended {
         Some((_, Ending::Ok(answer))) if seen.call.f == Function::Read => answer.value.clone(),

@@ -1,4 +1,4 @@
-//! What every workload keeps to.
+//! The invariants of every workload.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -226,7 +226,7 @@ fn other_faults_do_not_change_the_first_operations() {
     assert_eq!(calls(plan(7)), calls(quiet));
 }
 
-/// What a process has acquired and not released, call by call.
+/// Tracks the locks that each process holds, call by call.
 #[test]
 fn a_process_releases_only_what_it_holds_and_holds_one_lock_at_a_time() {
     for seed in 0..5 {

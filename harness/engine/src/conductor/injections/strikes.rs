@@ -38,7 +38,7 @@ pub(super) struct Strikes {
     over: Vec<PlannedInjection>,
 }
 
-/// What an injection that is a strike has besides.
+/// The additional state of an injection that is a strike.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Struck {
     moves: bool,
@@ -142,7 +142,7 @@ impl Injections {
         }
     }
 
-    /// What the triggers saw and did; `None` if the plan has none.
+    /// The log of the triggers; `None` if the plan has none.
     pub(in crate::conductor) fn strike_log(&self) -> Option<StrikeLog> {
         let Strikes { triggers, over, .. } = &self.strikes;
         let mut injections = over.clone();

@@ -25,7 +25,7 @@ const STEP: Duration = Duration::from_millis(100);
 /// A leader and its term, if the system tells terms.
 type Reign = (NodeName, Option<u64>);
 
-/// What a run has learnt of its system's tempo.
+/// A run's measurements of its system's tempo.
 #[derive(Clone, Debug)]
 pub(super) struct Pacing {
     tempo: Tempo,
@@ -39,7 +39,7 @@ pub(super) struct Pacing {
     courses: BTreeMap<u64, Course>,
 }
 
-/// What has happened during one injection.
+/// The progress of one injection.
 #[derive(Clone, Debug, Default)]
 struct Course {
     /// The leader when the injection was asked for.

@@ -1,4 +1,4 @@
-//! What the monitor accuses, and above all what it does not.
+//! Tests of the monitor's findings, and above all of cases that must yield none.
 
 use std::collections::BTreeMap;
 use std::time::Duration;

@@ -85,7 +85,7 @@ impl Plan {
         }
     }
 
-    /// What the system promises, if that is less than linearizability.
+    /// The system's promise, if it is weaker than linearizability.
     pub fn promise(&self) -> Option<Promise> {
         super::promise(self).ok()?.and_then(Promise::if_weaker)
     }

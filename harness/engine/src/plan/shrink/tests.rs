@@ -1,4 +1,4 @@
-//! What a plan is made smaller to, as a judge of this file's wants it.
+//! Tests of plan shrinking, against judges defined in this file.
 
 use super::*;
 use crate::fault::{Fault, FaultKind, PlannedInjection};

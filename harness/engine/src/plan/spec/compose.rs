@@ -84,7 +84,7 @@ impl RunSpec {
     }
 }
 
-/// What `[system]` says that the compose file decides, or that containers have no means for.
+/// A setting of `[system]` that the compose file decides, or that containers cannot support.
 fn ignored_in_containers(system: &Description) -> Option<String> {
     let changes_start = |it: &Variation| it.templates().next().is_some();
     let setup = system.setup.clone().unwrap_or_default();

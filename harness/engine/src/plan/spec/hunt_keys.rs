@@ -11,7 +11,7 @@ use crate::units::span;
 /// The values that a hunt may give to settings or variables, by their names.
 pub type Choices = BTreeMap<String, Values>;
 
-/// What a scenario tells `testimony hunt`.
+/// A scenario's settings for `testimony hunt`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub(crate) struct HuntKeys {
@@ -27,7 +27,7 @@ pub(crate) struct HuntKeys {
     pub(crate) variables: Choices,
 }
 
-/// What a plan tells the simulated lab.
+/// A plan's settings for the simulated lab.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 #[non_exhaustive]

@@ -26,7 +26,7 @@ const NAME_MAX: usize = 80;
 #[serde(default)]
 #[non_exhaustive]
 pub struct ScenarioKeys {
-    /// What reports call the system under test.
+    /// The name of the system under test in reports.
     #[serde(deserialize_with = "name")]
     pub name: Option<String>,
     /// The variables that are stored by name alone.
@@ -51,7 +51,7 @@ pub struct ScenarioKeys {
     /// From this time of the faults on, the clients only read.
     #[serde(with = "span::text_option", skip_serializing_if = "Option::is_none")]
     pub updates_until: Option<Duration>,
-    /// What counts as a finding.
+    /// The rules that define a finding.
     #[serde(skip_serializing_if = "is_default")]
     pub findings: FindingRules,
     /// How the lengths of faults follow the system.
@@ -61,10 +61,10 @@ pub struct ScenarioKeys {
     pub server: Server,
     /// The cluster of the compose lab.
     pub compose: Option<Compose>,
-    /// What the simulated lab checks, and when it gives up.
+    /// The checks and limits of the simulated lab.
     #[serde(skip_serializing_if = "is_default")]
     pub sim: SimKeys,
-    /// What `testimony hunt` may draw.
+    /// The choices that `testimony hunt` may draw from.
     #[serde(skip_serializing_if = "is_default")]
     pub(crate) hunt: HuntKeys,
     /// Faults that strike at events, besides the planned ones.

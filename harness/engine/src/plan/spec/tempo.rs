@@ -17,12 +17,12 @@ use crate::scenario::Description;
 pub struct Tempo {
     /// Whether cuts, kills and pauses are made long enough for the system's failover.
     pub measured: bool,
-    /// What the faults of these kinds wait for before they end.
+    /// The condition that each kind of fault awaits before it ends.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub until: BTreeMap<FaultKind, Until>,
 }
 
-/// What a fault waits for when its planned duration is over.
+/// The condition that a fault awaits after its planned duration.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 #[non_exhaustive]

@@ -1,4 +1,4 @@
-//! What a plan's triggers need of its lab, and the plan that lists their strikes instead.
+//! The demands of a plan's triggers on its lab, and the plan that lists their strikes instead.
 
 use std::time::Duration;
 

@@ -90,7 +90,7 @@ impl RunSpec {
         }
     }
 
-    /// What programs get in their environment and as `{var.NAME}`: the variables and the secrets.
+    /// The variables and secrets, which programs get in their environment and as `{var.NAME}`.
     pub fn variables_with(&self, secrets: &Secrets) -> BTreeMap<String, String> {
         let mut variables = self.variables();
         variables.extend(secrets.values().clone());

@@ -1,5 +1,4 @@
-//! What a run amounted to, as far as its recording tells: for a harness that was killed before it
-//! could say so.
+//! Rebuilds a run's summary from its recording, if the harness was killed before writing it.
 
 use std::collections::BTreeSet;
 

@@ -36,7 +36,7 @@ pub enum Shortcoming {
     Misread {
         /// The function.
         function: String,
-        /// What was missing in one of them, and the answer.
+        /// One such answer, and the part that it lacked.
         first: String,
     },
     /// Hardly anything was answered.

@@ -12,7 +12,7 @@ const WRAPPERS: [&str; 3] = ["flock", "runuser", "su"];
 /// The options that take an argument, from ssh(1).
 const SSH_OPTIONS: &str = "BDEFIJLOPQRSWbceilmopw";
 
-/// What to append to `script` so that the shell reads `value` there, as text.
+/// Quotes `value` so that the shell reads it as text at the end of `script`.
 pub(super) fn quote(script: &str, value: &str) -> String {
     let is_plain = |it: char| it.is_alphanumeric() || "/._-:,@+".contains(it);
     if !value.is_empty() && value.chars().all(is_plain) {

@@ -242,8 +242,8 @@ impl Objects {
             && self.chance.percent(self.params.offsets)
     }
 
-    /// What an operation on a set is about: something new to add; else mostly what was lately
-    /// added, now and then what never was.
+    /// The element for an operation on a set. An add gets a new one; others mostly get a recently
+    /// added one, and occasionally one that was never added.
     fn element(&mut self, slot: usize, f: &Function) -> Option<Value> {
         match f {
             Function::Read => None,

@@ -9,7 +9,7 @@ use crate::units::nanos::Nanos;
 use crate::workload::generator::Generator;
 use crate::workload::params::WorkloadParams;
 
-/// What the calls other than reads carry.
+/// The argument of the calls other than reads.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(in crate::workload) enum Argument {
     Nothing,

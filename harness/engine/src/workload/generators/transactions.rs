@@ -22,7 +22,7 @@ const SWEPT: usize = 8;
 /// At most one call in this many reads retired keys, so that failing reads cannot starve updates.
 const SWEEP_EVERY: u64 = 4;
 
-/// What one transaction does.
+/// The access pattern of one transaction.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(in crate::workload) enum TxnShape {
     /// It makes a few accesses, each drawn from the mix.

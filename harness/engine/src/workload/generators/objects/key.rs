@@ -19,7 +19,7 @@ const LATEST: u32 = 85;
 /// The reluctance to call what would hide an update that has not been read.
 pub(super) const HIDES: u32 = 3;
 
-/// What a key holds.
+/// The type of a key's value.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(in crate::workload) enum KeyKind {
     /// A value that is replaced.
@@ -50,7 +50,7 @@ pub(super) struct Key {
     life: u32,
     /// Updates of unknown outcome.
     unknowns: u32,
-    /// What was lately seen in it, the latest last; of a set, what was lately added.
+    /// The values recently seen, the latest last; for a set, those recently added.
     seen: Vec<Value>,
     /// How many elements a log is known to have.
     length: u64,
@@ -120,7 +120,7 @@ impl Key {
             Function::Write | Function::Cas => self.kind == KeyKind::Plain,
             Function::Append => matches!(self.kind, KeyKind::Text | KeyKind::Log),
             Function::Add => matches!(self.kind, KeyKind::Counter | KeyKind::Set),
-            // What only one kind has, and all keys of a run are of that kind.
+            // The other functions belong to one kind, and all keys of such a run are of that kind.
             _ => true,
         };
         fits && !(is_update(f) && now < self.held_until)
@@ -193,7 +193,7 @@ impl Key {
         }
     }
 
-    /// What a compare-and-set should expect: mostly what was seen last.
+    /// The expected value for a compare-and-set: mostly the last one seen.
     pub(super) fn expectation(&self, chance: &mut Chance) -> Value {
         let latest = chance.percent(LATEST);
         let older = chance.index(self.seen.len());
@@ -245,7 +245,7 @@ impl Key {
         self.seen.push(value);
     }
 
-    /// What an answer says about the length of a log.
+    /// Updates the known length of a log from an answer.
     fn has_length(&mut self, call: &Call, answer: &Answer) {
         if self.kind != KeyKind::Log {
             return;

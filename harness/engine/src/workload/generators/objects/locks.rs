@@ -11,7 +11,7 @@ use crate::units::nanos::Nanos;
 use crate::workload::generator::Generator;
 use crate::workload::params::WorkloadParams;
 
-/// What a holder calls while it keeps its lock.
+/// The call that a holder makes while it keeps its lock.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(in crate::workload) enum Holding {
     /// An acquire, which is to be refused.
