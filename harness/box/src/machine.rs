@@ -112,7 +112,7 @@ impl Machine {
         }
         for (thread, due) in dues {
             match due <= self.moment {
-                // What fell due during a pause happens after it, in an order of its own.
+                // Threads that fell due during a pause run after it, in a new order.
                 true => self.schedule_after(thread, self.moment),
                 false => self.schedule(thread, due),
             }

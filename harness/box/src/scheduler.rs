@@ -16,7 +16,7 @@ use crate::clocks::{MICROSECOND, MILLISECOND};
 const DOUBLINGS: u32 = 12;
 /// A shorter delay after a call is not worth the second stop that it needs.
 const HOLD_MIN: u64 = 100 * MICROSECOND;
-/// What making data durable takes, from a fast disk to an ordinary one.
+/// The duration of a sync, from a fast disk to an ordinary one.
 const SYNC: (u64, u64) = (200 * MICROSECOND, 2 * MILLISECOND);
 
 /// Names a thread by its descent. Its number would change with every other thread that is made.

@@ -30,7 +30,7 @@ pub(crate) const INSIDE: &str = "TESTIMONY_BOX";
 /// The system call by which a program makes a request of the supervisor. Linux has none near it.
 pub(crate) const REQUEST_CALL: i64 = 0x7e57;
 
-/// What to run. Equal orders give equal runs, wherever their files and folders lie.
+/// The specification of a run. Equal orders give equal runs, wherever their files and folders lie.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct Order {
@@ -52,7 +52,7 @@ pub struct Order {
     pub program: Option<PathBuf>,
     /// The files among which the command starts.
     pub project: Option<Project>,
-    /// What the box's own `/tmp` must not hide of the machine's.
+    /// The machine's paths that the box's own `/tmp` must not hide.
     pub shown: Vec<PathBuf>,
     /// How long virtual time may stand still, and how far a spinning thread may put it behind.
     pub patience: Duration,
@@ -91,7 +91,7 @@ pub struct Project {
     pub start: PathBuf,
 }
 
-/// What happened in the box.
+/// The result of a run in the box.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct Account {

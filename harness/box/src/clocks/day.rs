@@ -16,7 +16,7 @@ pub(crate) struct Day {
 }
 
 impl Day {
-    /// What to add to the monotonic clock at `now`.
+    /// The offset from the monotonic clock at `now`.
     pub(crate) fn offset(&self, now: u64) -> u64 {
         let drifted = i128::from(now.saturating_sub(self.since)) * i128::from(self.drift_ppm);
         let error = i128::from(self.jump_ms) * i128::from(MILLISECOND) + drifted / 1_000_000;
@@ -24,7 +24,7 @@ impl Day {
         u64::try_from(offset).unwrap_or_default()
     }
 
-    /// What `clock` shows at `now`.
+    /// The reading of `clock` at `now`.
     pub(crate) fn reading(&self, clock: i32, now: u64) -> u64 {
         now + self.offset_of(clock, now)
     }

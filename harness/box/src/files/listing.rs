@@ -12,7 +12,7 @@ use crate::kernel::tracee::Tracee;
 use crate::machine::Machine;
 use crate::machine::call::{Answer, Call, Reply};
 
-/// What is left of the listings in progress, by process and descriptor: name, inode and type.
+/// The unread entries of the listings in progress, by process and descriptor: name, inode and type.
 pub(super) type Listings = BTreeMap<(Tracee, i32), BTreeMap<Vec<u8>, (u64, u8)>>;
 
 /// The bytes of a `struct linux_dirent64` before its name.

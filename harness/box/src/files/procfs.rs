@@ -10,7 +10,7 @@ use crate::machine::call::Call;
 use crate::sandbox::facts::{HOST, MEMORY_BYTES, PROCESSORS, RELEASE};
 
 pub(super) enum Content {
-    /// What the kernel has.
+    /// The kernel's own content.
     Real,
     Text(String),
     Absent,

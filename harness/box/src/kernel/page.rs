@@ -14,7 +14,7 @@ const WORDS: usize = 1024;
 pub(crate) const NOW: usize = 512;
 pub(crate) const READS_LEFT: usize = 513;
 pub(crate) const DAY_OFFSET: usize = 514;
-/// What to add to the monotonic clock for the processor time of the running process and thread.
+/// The offsets from the monotonic clock to the processor time of the running process and thread.
 pub(crate) const PROCESS_OFFSET: usize = 515;
 pub(crate) const THREAD_OFFSET: usize = 516;
 /// From here on: arguments that the supervisor passes to a call in place of the program's.

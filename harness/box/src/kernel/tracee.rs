@@ -12,7 +12,7 @@ pub(crate) type Registers = libc::user_regs_struct;
 
 /// A process that a signal ends has this exit code plus the signal's number, as in a shell.
 pub(crate) const SIGNALLED: i32 = 128;
-/// What a stop at a system call reports under `PTRACE_O_TRACESYSGOOD`; see ptrace(2).
+/// The signal of a stop at a system call under `PTRACE_O_TRACESYSGOOD`; see ptrace(2).
 const SYSTEM_CALL_TRAP: i32 = libc::SIGTRAP | 0x80;
 /// A wait status holds the ptrace event above this many bits.
 const EVENT_SHIFT: u32 = 16;

@@ -29,7 +29,7 @@ pub(crate) struct Call {
     pub(crate) decision: Decision,
 }
 
-/// What the interceptor of a call has decided.
+/// The interceptor's decision on a call.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Decision {
     NotAsked,
@@ -93,7 +93,7 @@ pub(crate) fn pass(it: &mut Registers, args: &[u64]) {
     }
 }
 
-/// What becomes of a call. An error is what it returns.
+/// The handling of a system call. An error becomes the call's return value.
 pub(crate) type Answer = Result<Reply>;
 
 pub(crate) enum Reply {
@@ -114,7 +114,7 @@ impl Reply {
     }
 }
 
-/// What a call waits for.
+/// The conditions that end a call's wait.
 pub(crate) struct Wait {
     pub(crate) cause: Cause,
     pub(crate) until: u64,

@@ -47,7 +47,7 @@ impl Descriptor {
         (self.stat.st_dev, self.stat.st_ino)
     }
 
-    /// What `/proc` tells of the open file now.
+    /// The file's current `fdinfo` from `/proc`.
     pub(crate) fn info(&self) -> String {
         let open = || File::open(format!("/proc/self/fdinfo/{}", self.file.as_raw_fd())).ok();
         let mut text = String::with_capacity(INFO_BYTES);

@@ -197,7 +197,7 @@ pub(crate) struct Timer {
     pub(crate) due: u64,
     /// 0 if it expires once.
     pub(crate) every: u64,
-    /// What a POSIX timer sends.
+    /// The notification that a POSIX timer sends.
     pub(crate) notice: Option<Notice>,
 }
 

@@ -45,7 +45,7 @@ impl Burst {
     /// Returns whether the sender is about to be told that it has no room.
     pub(super) fn renew(&mut self, from: &Descriptor, to: Option<&Descriptor>) -> Result<bool> {
         let unread = to.map_or(Ok(0), ioctl_fionread).map(size)?;
-        // What is taken out must fit in again, with the overhead of a few large sends.
+        // The bytes taken out must fit in again, with the overhead of a few large sends.
         if let Some(to) = to.filter(|_| unread >= self.bytes.max(1))
             && unread <= sockopt::socket_send_buffer_size(from)? / 8 * 7
         {

@@ -34,7 +34,7 @@ const LENGTH_AT: u64 = 56;
 /// A throttled link drops a datagram that it could not carry within this time after its delay.
 const QUEUE_TIME: u64 = SECOND;
 
-/// What a UDP socket has beside its address.
+/// The state of a UDP socket, besides its address.
 pub(super) struct Mailbox {
     feed: OwnedFd,
     /// The senders of its unread datagrams. `None` stands for the error of a refused datagram.

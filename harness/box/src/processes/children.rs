@@ -59,7 +59,7 @@ pub(crate) fn wait(machine: &mut Machine, call: &mut Call) -> Answer {
         }
     }
     let result = machine.execute(call)?;
-    // What a child has used was measured in real time.
+    // The kernel measured the child's resource usage in real time, so it is replaced.
     call.thread.put(usage, &USAGE)?;
     Ok(Reply::Value(result))
 }

@@ -15,7 +15,7 @@ use crate::processes::{children, duplicates, inquiries, kills};
 use crate::terms::REQUEST_CALL;
 use crate::waiting::{futex, interceptions, locks, polls, signalfd, sleeps, streams, timers};
 
-/// What the kernel's `getpriority` returns for a nice value of 0.
+/// The result of the kernel's `getpriority` for a nice value of 0.
 const NICE_ZERO: i64 = 20;
 
 /// These never block and give the same answer in every run, so they do not even stop.

@@ -12,7 +12,7 @@ use crate::machine::Machine;
 /// Room for two rounds of a loop. A step takes as long as a system call does.
 const STEPS_MAX: usize = 2_000;
 
-/// What a thread was found to do.
+/// The observed activity of a thread.
 pub(super) enum Activity {
     /// It waits in a loop, and now stands at the place of that loop that is the same in every run.
     Spins,

@@ -21,7 +21,7 @@ const TIMELESS_MAX: u32 = 100_000;
 /// The processor time of a turn, beside its readings of the clock.
 const TURN_NANOS: u64 = MICROSECOND;
 
-/// What a thread does next.
+/// Whether a thread keeps its turn.
 enum Next {
     /// It runs on, in the kernel if its call is not yet carried out.
     Runs,

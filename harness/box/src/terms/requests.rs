@@ -1,4 +1,4 @@
-//! What a program in the box can ask of the supervisor, and what the supervisor tells it.
+//! The requests of a program in the box to the supervisor, and the supervisor's messages to it.
 
 use std::net::Ipv4Addr;
 use std::path::PathBuf;
@@ -31,7 +31,7 @@ impl Default for Host {
 /// One direction between two hosts: the sender, and the receiver.
 pub type Route = (Host, Host);
 
-/// What a link does to the bytes that cross it. The default is a healthy link.
+/// The faults of a link. The default is a healthy link.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct Conditions {
@@ -47,7 +47,7 @@ pub struct Conditions {
     pub flaws: Flaws,
 }
 
-/// What can be counted on links, since the start.
+/// A counter of the traffic on links since the start.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub enum Count {
@@ -69,7 +69,7 @@ pub enum Traffic {
         route: Route,
         /// How many they are.
         bytes: usize,
-        /// What they look like.
+        /// The form of the bytes.
         form: Form,
     },
     /// Bytes have crossed the link.

@@ -10,7 +10,7 @@ use crate::machine::Machine;
 use crate::machine::call::{Call, Cause, Decision, Reply, Wait};
 use crate::terms::requests::{Intercepted, Interception};
 
-/// What an intercepted call does before its decision. `None` once it may be carried out.
+/// Holds an intercepted call until it is decided. `None` once it may be carried out.
 pub(crate) fn hold(machine: &mut Machine, call: &mut Call) -> Result<Option<Reply>> {
     match call.decision {
         Decision::NotAsked => ask(machine, call),

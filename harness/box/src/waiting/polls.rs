@@ -151,7 +151,7 @@ pub(crate) fn select(machine: &mut Machine, call: &mut Call) -> Answer {
         (_, pair) => (1, call.thread.words::<1>(pair)?[0]),
     };
     let until = after_span(machine, call, 4, unit)?;
-    // What each of the three sets asks for, and what else counts as that; see fs/select.c.
+    // The event that each of the three sets polls for, and those that also count; see fs/select.c.
     let kinds = [
         (PollFlags::IN, PollFlags::HUP | PollFlags::ERR),
         (PollFlags::OUT, PollFlags::ERR),

@@ -23,7 +23,7 @@ const BYTES_MAX: usize = 1 << 20;
 const BACKLOG_BYTES: usize = 1 << 16;
 /// `UIO_MAXIOV`.
 const BUFFERS_MAX: usize = 1024;
-/// What a socket or pipe that polls as writable takes without blocking.
+/// The bytes that a socket or pipe accepts without blocking once it polls as writable.
 const SURE_BYTES: u64 = 4096;
 
 /// The `read` and `recv` families.
