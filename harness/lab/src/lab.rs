@@ -44,7 +44,7 @@ pub(crate) trait Lab: Send + Sync {
     /// Whether no node ever leads.
     fn is_leaderless(&self) -> bool;
 
-    /// What a node says of itself, or `None` if it does not answer soon.
+    /// The status that a node reports, or `None` if it does not answer soon.
     fn status<'a>(&'a self, node: &'a NodeName) -> BoxFuture<'a, Option<NodeStatus>>;
 
     /// The places for clients: beside each node, if they are not all in one.
@@ -74,7 +74,7 @@ pub(crate) trait Lab: Send + Sync {
     /// From now on reports the nodes' sends and syncs, as far as this lab sees them.
     fn report_events(&self, _sink: &EventSink) {}
 
-    /// What the lab has seen that may be why the cluster does not serve, or completes nothing.
+    /// An observation that may explain why the cluster does not serve, or completes nothing.
     fn clue(&self) -> Option<&'static str> {
         None
     }

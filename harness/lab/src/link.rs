@@ -110,7 +110,7 @@ impl Links {
         }
     }
 
-    /// What a link does at present.
+    /// The current shape of a link.
     ///
     /// # Errors
     /// If there is no such link.
@@ -118,7 +118,7 @@ impl Links {
         Ok(self.proxy(link)?.forward.gate.shape())
     }
 
-    /// What the nodes have sent over a link so far; the lab's own probes are not counted.
+    /// The nodes' traffic over a link so far; the lab's own probes are not counted.
     ///
     /// # Errors
     /// If there is no such link.

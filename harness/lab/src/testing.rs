@@ -1,4 +1,4 @@
-//! What the tests of this crate run: a system that is no system at all.
+//! A fake system for the tests of this crate.
 //!
 //! Its nodes are real processes that send each other bytes and answer clients with `ok`. Its data
 //! live in the test itself, so it is linearizable; the test names its leader.
@@ -147,7 +147,7 @@ async fn ping(cluster: &Cluster, node: &NodeName) -> io::Result<()> {
 #[derive(Default)]
 pub(crate) struct Fake {
     pub(crate) state: Arc<Mutex<State>>,
-    /// What its nodes are instead of the fake node.
+    /// The program that its nodes run instead of the fake node.
     pub(crate) program: Option<(&'static str, &'static [&'static str])>,
     /// It says that it did what it is asked, but does nothing.
     pub(crate) lies: bool,

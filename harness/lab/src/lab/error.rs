@@ -18,7 +18,7 @@ pub enum LabError {
     Write {
         /// The file or folder.
         path: PathBuf,
-        /// What the system said.
+        /// The operating system's error.
         source: io::Error,
     },
     /// No ports, no sockets, no thread.
@@ -35,7 +35,7 @@ pub enum LabError {
     Start {
         /// The node.
         node: NodeName,
-        /// What the system said.
+        /// The operating system's error.
         source: io::Error,
     },
     /// A node ended before the cluster served.
@@ -50,7 +50,7 @@ pub enum LabError {
     NotServing {
         /// How long was waited.
         waited: Duration,
-        /// What the nodes said last.
+        /// The nodes' last answers.
         seen: String,
         /// The folder with the nodes' output.
         nodes: PathBuf,
@@ -64,10 +64,10 @@ pub enum LabError {
     OutOfReach {
         /// How long was waited.
         waited: Duration,
-        /// What the nodes said last.
+        /// The nodes' last answers.
         seen: String,
     },
-    /// What clients need could not be made.
+    /// The setup that clients need has failed.
     #[error("the cluster serves, but the set-up for its clients failed: {0}")]
     SetUp(String),
     /// A node does not keep to the protocol that it is spoken to in.
@@ -77,9 +77,9 @@ pub enum LabError {
         node: NodeName,
         /// Where it said it, for a person; may be empty.
         place: String,
-        /// What is wrong.
+        /// A description of the problem.
         problem: String,
-        /// What it said.
+        /// The node's output.
         text: String,
     },
     /// The user ended it before the cluster served.

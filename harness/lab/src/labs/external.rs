@@ -113,7 +113,7 @@ struct UserCommands {
     verify: String,
     heal: String,
     verify_heal: Option<String>,
-    /// What the user is told if the last heal fails.
+    /// The advice for the user if the last heal fails.
     advice: String,
 }
 

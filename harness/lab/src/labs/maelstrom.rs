@@ -7,8 +7,8 @@
 //! its standard error is kept in the recording. Something else on its standard output than messages
 //! ends the run.
 //!
-//! What is said here of Maelstrom itself is in its repository, jepsen-io/maelstrom; the files are
-//! named where something follows from them.
+//! Statements about Maelstrom come from its repository, jepsen-io/maelstrom; comments name the
+//! files that they rely on.
 
 mod client;
 mod cluster;
@@ -38,9 +38,9 @@ use settings::RouterSettings;
 /// Its name in plans, as a lab and as the target that is in it.
 pub const LAB: &str = LabKind::Maelstrom.name();
 
-/// What can be done to a program that speaks the protocol. By default that is what Maelstrom's own
-/// network knows as well (`src/maelstrom/net.clj`): links that are cut in one direction or both,
-/// lose messages or deliver them late, and nodes that are paused.
+/// The faults for a program that speaks the protocol. The defaults are those that Maelstrom's own
+/// network also has (`src/maelstrom/net.clj`): links that are cut in one direction or both, lose
+/// messages or deliver them late, and nodes that are paused.
 ///
 /// A program keeps nothing on a disk unless it is made to, and one that does not is not wrong: so
 /// nodes are killed only if that is asked for.

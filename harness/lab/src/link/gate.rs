@@ -39,7 +39,7 @@ impl std::fmt::Debug for Watcher {
     }
 }
 
-/// What has happened on one direction of a link since it was made.
+/// The traffic in one direction of a link since it was made.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Traffic {
     /// Bytes that reached the link; those that have not passed are waiting in it.
@@ -85,7 +85,7 @@ impl Counters {
     }
 }
 
-/// What the gate answered to bytes that want to pass.
+/// The gate's answer to an attempt to pass bytes.
 #[derive(Debug)]
 pub(crate) enum Turn {
     /// So many of them crossed.

@@ -1,8 +1,8 @@
 //! The proxy of one directed link: a listener that the sender connects to instead of the receiver.
 //!
-//! What the sender writes crosses the link's own gate; what comes back on the same connection
-//! crosses the gate of the opposite link. So a cut of one direction really cuts only that
-//! direction: only the kernel's acknowledgements, which no protocol sees, still flow.
+//! The sender's bytes cross the link's own gate; replies on the same connection cross the gate of
+//! the opposite link. So a cut of one direction really cuts only that direction: only the kernel's
+//! acknowledgements, which no protocol sees, still flow.
 //!
 //! A connection that is open when the cut comes stays open, as in a real network, and what was sent
 //! into it arrives after the heal, late. A connection that is attempted during the cut reaches no

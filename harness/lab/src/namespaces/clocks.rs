@@ -127,7 +127,7 @@ fn asks(memory: &Memory, pristine: &Vdso) -> io::Result<bool> {
     memory.mentions(&addresses)
 }
 
-/// What is done to one process; otherwise why it is impossible.
+/// The result of changing one process. The inner error says why the change is impossible.
 type Done = io::Result<Result<(), &'static str>>;
 
 fn lead_astray(memory: &Memory, base: u64, pristine: &Vdso, skew: Skew) -> Done {

@@ -1,9 +1,9 @@
 //! Disks of single nodes that are slow, fail, are full, can only be read, or lose power.
 //!
-//! What a program saves is late, or fails, because the kernel stops its system calls that save and
-//! asks the lab what becomes of them: [`announce_saves`] sets that up in a process before it
-//! becomes a node, and the [`Supervisor`] decides. A [`SmallDisk`] is a file system in memory that
-//! can be made full and unwritable. A [`VolatileDisk`] forgets unsynced data at a power loss.
+//! To delay or fail a program's saves, the kernel stops those system calls and asks the lab:
+//! [`announce_saves`] sets that up in a process before it becomes a node, and the [`Supervisor`]
+//! decides. A [`SmallDisk`] is a file system in memory that can be made full and unwritable. A
+//! [`VolatileDisk`] forgets unsynced data at a power loss.
 
 mod notices;
 mod saves;

@@ -77,7 +77,7 @@ enum Rule {
     Refuse,
 }
 
-/// What the kernel calls the machine that the numbers of the calls are for; from `linux/audit.h`.
+/// The architecture that the system call numbers belong to, as `linux/audit.h` numbers it.
 #[cfg(target_arch = "x86_64")]
 const MACHINE: Option<u32> = Some(0xc000_003e);
 #[cfg(target_arch = "aarch64")]
@@ -237,7 +237,7 @@ fn program(machine: u32, for_shadow: bool) -> io::Result<Vec<sock_filter>> {
 mod tests {
     use super::*;
 
-    /// What the filter says of a call, by the rules of the machine that it is written for.
+    /// Interprets the BPF filter, and returns its verdict on a call.
     fn verdict(program: &[sock_filter], machine: u32, number: u32) -> u32 {
         let (mut at, mut loaded) = (0, 0);
         loop {

@@ -1,4 +1,4 @@
-//! What crosses the links between nodes, as the first lines of a run's story.
+//! Records the traffic between nodes as the first lines of a run's story.
 
 use std::fs::File;
 use std::io::{BufWriter, Write};

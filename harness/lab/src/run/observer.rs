@@ -64,7 +64,7 @@ impl Observer {
             .collect()
     }
 
-    /// What every node said last; written down as of `time`.
+    /// Records the latest status of every node as of `time`, and returns it.
     pub(crate) fn sample(&mut self, time: Nanos) -> Result<ClusterStatus, LabError> {
         self.output.note(time);
         let latest = self.latest.iter();

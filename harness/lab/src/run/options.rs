@@ -15,7 +15,7 @@ use crate::lab::{Lab, Notes};
 use crate::os::process::Launcher;
 use crate::recording::folder::Folder;
 
-/// What a run needs from its caller besides the plan.
+/// The caller's settings for a run, besides the plan.
 pub struct LabOptions {
     /// The folder of this run: an empty one, or one to be made. Its name names the run.
     pub folder: PathBuf,
@@ -41,7 +41,7 @@ type Building<'a> = LocalBoxFuture<'a, Result<Arc<dyn Lab>, LabError>>;
 /// A run that came to its end.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Ended {
-    /// What it amounted to.
+    /// The summary of the run.
     pub summary: RunSummary,
     /// Nodes that ended by themselves, unless a fault or the scenario explains it. A run with any
     /// of them does not pass; `findings.jsonl` in its folder says whether they have crashed.

@@ -133,7 +133,7 @@ impl Processes {
     }
 }
 
-/// What a process's task has.
+/// The state of the task that runs one process.
 struct Task {
     process: ProcessId,
     secrets: Arc<Secrets>,
@@ -209,7 +209,7 @@ impl Task {
     }
 }
 
-/// What is known of a call whose client did not come back: nothing.
+/// The unknown outcome of a call whose client did not return.
 fn silent() -> Reply {
     let ending = Ending::Info("the client did not return".into());
     Reply {

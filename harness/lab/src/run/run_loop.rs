@@ -76,13 +76,13 @@ impl Drop for DestroyOnDrop {
     }
 }
 
-/// What the lab has finished doing to the cluster.
+/// An injection or a heal that the lab has finished.
 enum FaultReport {
     Injected(u64, Seen),
     Healed(u64, Seen),
 }
 
-/// What happened.
+/// An event that wakes the run loop.
 enum LoopEvent {
     Signal(Signal),
     Work(FaultReport),
@@ -508,7 +508,7 @@ fn has_wrong_port(status: &ClusterStatus) -> bool {
     !status.nodes.is_empty() && status.nodes.values().all(is_wrong)
 }
 
-/// What the nodes said, for an error message.
+/// Describes the nodes' status for an error message.
 fn words(status: &ClusterStatus) -> String {
     let describe = |(name, node): (&NodeName, &NodeStatus)| match node.role {
         _ if !node.alive => {

@@ -221,7 +221,7 @@ async fn a_run_that_is_dropped_in_the_middle_leaves_no_process() {
         _ = working.recv() => {}
     }
     assert_eq!(nodes_of(&path), [0; 0]);
-    // What had been recorded until then is there, and can be read.
+    // The events recorded until then are still readable.
     assert!(!scene.history().events.is_empty());
 }
 
@@ -373,7 +373,7 @@ async fn a_folder_that_cannot_be_made_is_an_error_that_names_it() {
 
 #[tokio::test]
 async fn the_children_of_this_process_can_be_listed() {
-    // What the other tests rely on to see that nothing is left.
+    // The other tests rely on this to see that no process is left.
     let folder = tempfile::tempdir().unwrap();
     let spawner = crate::os::process::Spawner::new(launcher()).unwrap();
     let start = crate::os::process::Start {

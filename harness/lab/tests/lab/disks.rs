@@ -143,7 +143,7 @@ fn saves_take_longer_by_the_delay_and_those_that_wait_go_on_at_the_heal() {
     }
     let since = now();
     (0..3).for_each(|_| saver.says("saved"));
-    // What is said before may be of a save that was under way.
+    // Earlier output may belong to a save that was already under way.
     assert!(since.elapsed() >= delay * 2);
     supervisor.decide(&node(), Saves::Late(DEADLINE * 2));
     let before = supervisor.counts(&node()).asked;

@@ -1,4 +1,4 @@
-//! What a link does to bytes, seen from both of its ends.
+//! Tests of a link's effect on bytes, seen from both of its ends.
 
 use std::collections::BTreeMap;
 use std::io::ErrorKind;
@@ -139,7 +139,7 @@ async fn a_cut_is_of_one_direction_only() {
     pair.links.set(&link("n1>n2"), CUT).unwrap();
     other_mouth.write_all(b"x").await.unwrap();
     assert_eq!(hear(&mut other_ear, 1).await, b"x");
-    // What comes back on a connection is of the other direction as well.
+    // Replies on a connection also belong to the other direction.
     ear.write_all(b"y").await.unwrap();
     assert_eq!(hear(&mut mouth, 1).await, b"y");
     other_ear.write_all(b"z").await.unwrap();

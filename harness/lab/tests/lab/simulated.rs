@@ -72,7 +72,7 @@ fn a_plan_gives_the_same_bytes_again() {
     assert_eq!(one.costs, other.costs);
 }
 
-/// What is asked of the cluster is told by its name, and only if it was done.
+/// A story names a request to the cluster, but only if it was carried out.
 #[test]
 fn a_story_tells_the_injections_that_took_effect() {
     let plan = plan(3, |draft| {
@@ -96,7 +96,7 @@ fn a_story_tells_the_injections_that_took_effect() {
     assert!(verified(FaultKind::TransferLeader) > 0);
 }
 
-/// What clients did and saw until everything was healed.
+/// The clients' events until everything was healed.
 fn work(plan: &Plan, run: &Simulated) -> Vec<Event> {
     let recording = read(run.history.as_slice(), &ReadOptions::default()).expect("well-formed");
     let end = u64::try_from((plan.warm_up + plan.time).as_nanos()).expect("a short run");

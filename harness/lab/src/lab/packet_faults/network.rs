@@ -13,7 +13,7 @@ use crate::namespaces::packets::{Counts, Treatment};
 /// How long a packet may take on a healed link, beyond the delay of other faults.
 pub(super) const PASS_DEADLINE: Duration = Duration::from_secs(2);
 
-/// What faults do to the packets of a link, and what shows them the effect.
+/// Applies faults to the packets of a link, and measures their effect.
 pub(crate) trait PacketNetwork: Send + Sync + 'static {
     /// Drops what is sent along these links.
     fn cut(&self, links: &BTreeSet<Link>) -> impl Future<Output = io::Result<()>> + Send;
@@ -40,7 +40,7 @@ pub(crate) trait PacketNetwork: Send + Sync + 'static {
     /// Treats what is sent along a link so, from the next probe on.
     fn treat(&self, link: &Link, treatment: Treatment) -> io::Result<()>;
 
-    /// What was done to the packets of a link since the start.
+    /// Counts the treated packets of a link since the start.
     fn treated(&self, link: &Link) -> impl Future<Output = io::Result<Counts>> + Send;
 
     /// Resets the connections between the two nodes at the sender's end, and counts them.

@@ -76,7 +76,7 @@ impl<N: PacketNetwork> PacketShape<N> {
         let PacketLinks { net, faults } = &*self.network;
         let (wanted, before) = (treatment(self.fault.effect), self.before[link]);
         let least = least(wanted);
-        // What is to be late is waited for; of what is to be lost more is sent soon.
+        // Wait for probes that should be late, but soon resend those that may be lost.
         let slack = if least.is_zero() {
             PROBE_INTERVAL
         } else {
@@ -174,7 +174,7 @@ fn untouched(counts: Treated) -> Treated {
     Treated { came: 0, ..counts }
 }
 
-/// What was done to packets meanwhile.
+/// Describes how packets were treated between two counts.
 fn words(before: &BTreeMap<Link, Treated>, now: &BTreeMap<Link, Treated>) -> String {
     let sum = |of: fn(&Treated) -> u64| -> u64 {
         let then = |link| before.get(link).map_or(0, of);

@@ -33,7 +33,7 @@ const INSPECT_INTERVAL: Duration = Duration::from_millis(250);
 const EARLY_RESTARTS_MAX: u32 = 20;
 const RESTART_PAUSE: Duration = Duration::from_secs(1);
 
-/// What the containers of a run share.
+/// The state shared by the containers of a run.
 pub(super) struct Surroundings {
     pub(super) commands: Arc<Commands>,
     pub(super) notes: Notes,
@@ -60,7 +60,7 @@ pub(super) struct Container {
     early_restarts: AtomicU32,
 }
 
-/// What is known of the present or the last start of a container.
+/// The state of the current or the last start of a container.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Life {
     /// While it runs: its first process if this machine shows it, or else the one that copies its

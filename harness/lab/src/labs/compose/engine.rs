@@ -121,7 +121,7 @@ impl ComposeProgram {
         ))
     }
 
-    /// What the files mean, with every variable, include and default filled in.
+    /// Resolves the compose files, with every variable, include and default filled in.
     pub(super) fn resolve(
         &self,
         files: &[String],

@@ -14,7 +14,7 @@ use crate::lab::packet_faults::{self, PacketLinks};
 use crate::lab::verification::{Seen, all, at};
 use crate::link::LinkFault;
 
-/// What a user is told whose nodes talk only to other services.
+/// The message for a user whose nodes talk only to other services.
 pub(super) const IN_VAIN: &str = "no node has sent a packet to another, so faults of links test \
     nothing. To cut nodes off from another service, make it a node that clients do not call; \
     `testimony manual compose` shows how";

@@ -12,7 +12,7 @@ use super::project::{LABEL, Project, SIDECAR_SUBCOMMAND};
 
 /// The variable that names an image of Testimony for the sidecars.
 const IMAGE_VARIABLE: &str = "TESTIMONY_IMAGE";
-/// What the manual has users call that image.
+/// The name that the manual suggests for that image.
 const USUAL_IMAGE: &str = "testimony";
 const BLOCK: usize = 512;
 

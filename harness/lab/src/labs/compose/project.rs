@@ -36,7 +36,8 @@ const OF_THE_NAMESPACE: [&str; 8] = [
     "mac_address",
 ];
 
-/// What Compose is given in place of the user's file. It may hold secrets, so it is never written.
+/// The project that Compose gets in place of the user's file. It may hold secrets, so it is never
+/// written.
 #[derive(Clone, Debug)]
 pub(super) struct Project {
     pub(super) name: String,
@@ -49,7 +50,7 @@ pub(super) struct Project {
     pub(super) copies: Vec<FolderCopy>,
     /// The files of this machine that containers may write to, and so get a copy of.
     copied_files: BTreeSet<PathBuf>,
-    /// What differs from `docker compose up` in a way that a user may not expect.
+    /// The differences from `docker compose up` that may surprise a user.
     pub(super) notes: Vec<String>,
 }
 

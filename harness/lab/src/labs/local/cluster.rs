@@ -120,7 +120,6 @@ impl LocalCluster {
         self.skews.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// What a node says of itself.
     pub(crate) async fn status(&self, node: &NodeName) -> Option<NodeStatus> {
         self.target.status(&self.cluster, node).await
     }

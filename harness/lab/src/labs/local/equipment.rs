@@ -1,4 +1,4 @@
-//! What a run has beyond nodes and a network between them, because faults of its plan need it.
+//! The equipment that a plan's faults need, beyond nodes and their network.
 //!
 //! A run whose plan has no such fault has none of it: no packet passes a program of ours, no save
 //! is asked about, and data lie on the machine's own disk.
@@ -20,7 +20,7 @@ use crate::recording::folder::Folder;
 /// How much a disk of a node's own holds. The systems that were tried need less than a third.
 const DISK_BYTES: u64 = 512 << 20;
 
-/// What the faults of a plan need.
+/// The equipment that the faults of a plan need.
 #[derive(Debug, Default)]
 pub(crate) struct Equipment {
     /// One for each node, so that no sync waits for the copying of another node.
@@ -30,7 +30,7 @@ pub(crate) struct Equipment {
     effects_file: Option<PathBuf>,
 }
 
-/// What decides on which packets are treated how, if any are to be.
+/// The seed of the switch's decisions on packets, if the plan needs a switch.
 pub(crate) fn switch_seed(plan: &RunSpec) -> Option<u64> {
     let treats = |kind| {
         matches!(

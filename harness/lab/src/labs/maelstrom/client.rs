@@ -150,7 +150,7 @@ fn request(call: &Call) -> Option<Map<String, Json>> {
     Some(body(request))
 }
 
-/// What a reply says; `None` if it is none.
+/// The outcome that a reply reports; `None` if the body is not a valid reply.
 fn ending(call: &Call, body: &Map<String, Json>) -> Option<Ending> {
     let none = Answer::default();
     let kind = body.get("type").and_then(Json::as_str)?;
@@ -189,7 +189,7 @@ fn error(call: &Call, body: &Map<String, Json>) -> Ending {
     Ending::Ok(answer)
 }
 
-/// What an error says that tells nothing about a register.
+/// The outcome for an error that reveals nothing about a register.
 fn refusal(call: &Call, body: &Map<String, Json>) -> Ending {
     let code = body.get("code").and_then(Json::as_u64);
     let text = body.get("text").and_then(Json::as_str).unwrap_or_default();

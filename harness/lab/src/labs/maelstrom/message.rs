@@ -4,7 +4,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value as Json};
 use testimony_engine::json;
 
-/// What a node or a client says to another.
+/// A message between nodes or clients.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(crate) struct MaelstromMessage {
     pub(crate) src: String,
@@ -18,7 +18,7 @@ impl MaelstromMessage {
     /// nodes may do without one among themselves.
     ///
     /// # Errors
-    /// What is wrong with it.
+    /// Why the line is not a message.
     pub(crate) fn parse(line: &str) -> Result<Self, String> {
         json::parse(line).map_err(|error| {
             format!("a message is JSON with `src`, `dest` and `body` on one line ({error})")
@@ -30,7 +30,7 @@ impl MaelstromMessage {
         json::text(self)
     }
 
-    /// What it is.
+    /// The `type` of the message's body.
     pub(crate) fn kind(&self) -> &str {
         self.body.get("type").and_then(Json::as_str).unwrap_or("")
     }

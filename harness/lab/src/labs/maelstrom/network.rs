@@ -33,7 +33,7 @@ impl MessageCounts {
     /// The name of the file in a run's folder.
     pub const FILE: &'static str = "traffic.json";
 
-    /// What Maelstrom reports as the servers' `msgs-per-op`, in words.
+    /// The figure that Maelstrom reports as the servers' `msgs-per-op`, in words.
     pub fn per_operation(&self, operations: u64) -> String {
         let each = self.between_servers as f64 / operations.max(1) as f64;
         let all = self.between_servers;
@@ -41,7 +41,7 @@ impl MessageCounts {
     }
 }
 
-/// What comes and goes.
+/// Routes the messages of nodes and clients.
 pub(crate) struct MessageRouter {
     clock: Clock,
     nodes: Vec<NodeName>,
@@ -198,7 +198,7 @@ impl MessageRouter {
         self.state().inboxes[place] = inbox;
     }
 
-    /// What a link does from now on.
+    /// Sets the shape and flaws of a link.
     pub(crate) fn shape(&self, link: &Link, shape: Shape, flaws: Flaws) {
         if let Some((from, to)) = self.ends(link) {
             self.state().links.shape(from, to, shape, flaws);

@@ -53,7 +53,7 @@ struct Present {
     child: Arc<Child>,
     /// Whether it has answered `init`.
     ready: watch::Receiver<bool>,
-    /// What reads and writes its streams.
+    /// The tasks that read and write its streams.
     _streams: JoinSet<()>,
 }
 
@@ -242,7 +242,7 @@ fn receiver(stdout: OwnedFd) -> io::Result<pipe::Receiver> {
     pipe::Receiver::from_owned_fd(stdout)
 }
 
-/// What a node is to hear.
+/// The messages to deliver to a node.
 struct Mail {
     init: String,
     /// Told when the node has said something.

@@ -1,5 +1,5 @@
-//! What nodes may ask instead of each other: `lin-kv`, `seq-kv`, `lww-kv` and `lin-tso`, which do
-//! what Maelstrom's own do (`src/maelstrom/service.clj`, and `doc/services.md` in words).
+//! The services that nodes may call: `lin-kv`, `seq-kv`, `lww-kv` and `lin-tso`. They behave like
+//! Maelstrom's own (`src/maelstrom/service.clj`, described in `doc/services.md`).
 //!
 //! They are never cut off and lose nothing. `lin-kv` is linearizable; `seq-kv` is sequentially
 //! consistent and no more: all see the changes in one order, but whatever changes nothing may have

@@ -82,7 +82,7 @@ pub(super) fn request(workload: WorkloadKind, call: &Call, client: &str) -> Opti
     })
 }
 
-/// What a reply of success says; `None` if it lacks a part, or has one of the wrong type.
+/// Decodes a successful reply; `None` if it lacks a part, or has one of the wrong type.
 pub(super) fn answer(
     workload: WorkloadKind,
     call: &Call,

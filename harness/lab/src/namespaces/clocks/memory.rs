@@ -77,7 +77,7 @@ impl Memory {
         let mut pieces = (0..searched).step_by(1 << 20);
         pieces.any(|offset| {
             let length = PIECE_BYTES.min(searched - offset);
-            // What is not there at the moment holds nothing.
+            // Memory that cannot be read at the moment counts as empty.
             let piece = self.read(mapping.start + offset, length);
             let piece = piece.unwrap_or_default();
             let (words, _) = piece.as_chunks::<8>();

@@ -21,7 +21,7 @@ pub enum ClockError {
     Impossible {
         /// The process.
         process: u32,
-        /// What is missing.
+        /// The missing prerequisite.
         why: String,
     },
     /// The process is gone, or may not be touched.
@@ -29,7 +29,7 @@ pub enum ClockError {
     Process {
         /// The process.
         process: u32,
-        /// What the system said.
+        /// The operating system's error.
         source: io::Error,
     },
 }

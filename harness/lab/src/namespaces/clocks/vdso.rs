@@ -51,7 +51,7 @@ impl Vdso {
         &self.functions
     }
 
-    /// What stands there in the image.
+    /// The `count` bytes at offset `at` of the image.
     pub(super) fn bytes(&self, at: u64, count: usize) -> &[u8] {
         let at = usize::try_from(at).unwrap_or(usize::MAX);
         self.image

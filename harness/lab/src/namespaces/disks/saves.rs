@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-/// What becomes of a node's saves.
+/// How a node's saves are treated.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Saves {
     /// They are carried out.

@@ -11,8 +11,8 @@ use rustix::fs::statvfs;
 use rustix::mount::{MountFlags, UnmountFlags, mount, mount_remount, unmount};
 use testimony_box::inside;
 
-/// What is written to see whether anything can be. More than is left when a disk is full: what is
-/// measured in whole pages.
+/// The size of the write that tests whether a disk is writable. It exceeds the room left on a full
+/// disk, where space is counted in whole pages.
 const PROBE_BYTES: usize = 64 * 1024;
 const PROBE: &str = ".testimony-probe";
 /// While a disk is being filled its owner may write: it is tried again.
@@ -29,7 +29,7 @@ pub struct SmallDisk {
     mounted: AtomicBool,
 }
 
-/// What makes writes to a disk fail.
+/// The reason why writes to a disk fail.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Obstacle {
     /// No room is left on it.
@@ -116,7 +116,7 @@ impl SmallDisk {
     /// Tries a write, and returns what made it fail.
     ///
     /// # Errors
-    /// What else went wrong.
+    /// If the probe fails for another reason.
     pub fn obstacle(&self) -> io::Result<Option<Obstacle>> {
         let probe = self.folder.join(PROBE);
         let written = File::create(&probe).and_then(|mut file| file.write_all(&[1; PROBE_BYTES]));

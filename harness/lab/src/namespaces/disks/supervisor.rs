@@ -40,7 +40,7 @@ struct SupervisorState {
 
 #[derive(Debug, Default)]
 struct Orders {
-    /// What is decided at present, and how often anything was.
+    /// The current treatment of each node's saves, and how often it has been set.
     saves: BTreeMap<NodeName, (Saves, u64)>,
     counts: BTreeMap<NodeName, SaveCounts>,
     /// Processes that the supervisor does not listen to yet.
@@ -205,7 +205,6 @@ impl SupervisorState {
     }
 }
 
-/// What the thread has.
 struct SupervisorThread {
     shared: Arc<SupervisorState>,
     processes: Vec<Process>,
@@ -278,7 +277,7 @@ impl SupervisorThread {
         }
     }
 
-    /// What is to be listened to from now on; `None` if the process has ended.
+    /// Returns the process to keep polling; `None` if it has ended.
     fn listen(&mut self, process: Process, flags: PollFlags) -> Option<Process> {
         let Process { node, stage } = process;
         match stage {
@@ -405,7 +404,8 @@ fn decide(listener: &OwnedFd, id: u64, decision: Decision) {
     }
 }
 
-/// What the process sends before it becomes a node; `None` if it has ended instead.
+/// Receives the listener that a process sends before it becomes a node; `None` if it has ended
+/// instead.
 fn receive(socket: &OwnedFd) -> Option<OwnedFd> {
     let mut byte = [0];
     let mut space = [MaybeUninit::uninit(); rustix::cmsg_space!(ScmRights(1))];

@@ -82,7 +82,7 @@ impl VolatileDisk {
         self.state().last_sync
     }
 
-    /// What the stricter rules have taken so far from this disk, which is that of `node`.
+    /// The losses so far to the stricter rules on this disk, which belongs to `node`.
     pub(crate) fn effects(&self, node: &NodeName) -> io::Result<Vec<RuleEffect>> {
         let effects = self.state().with(|shadow| Ok(shadow.effects().clone()))?;
         let effects = effects.iter().map(|(rule, paths)| {

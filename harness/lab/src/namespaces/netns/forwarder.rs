@@ -58,7 +58,7 @@ fn runtime() -> io::Result<Runtime> {
     Builder::new_current_thread().enable_all().build()
 }
 
-/// What a person or a service manager says.
+/// The signals with which a person or a service manager stops this process.
 struct StopSignals {
     interrupt: Signals,
     terminate: Signals,

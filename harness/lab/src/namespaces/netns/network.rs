@@ -190,7 +190,7 @@ impl BridgeNetwork {
         Ok(())
     }
 
-    /// What was done to the packets of a link since the start.
+    /// Counts the treated packets of a link since the start.
     pub(crate) fn treated(&self, link: &Link) -> io::Result<packets::Counts> {
         let (switch, from, to) = self.switched(link)?;
         match switch.failure() {

@@ -8,7 +8,7 @@ use testimony_engine::FaultKind;
 /// A feature of the lab, and whether this machine supports it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Support {
-    /// What it is.
+    /// The name of the feature.
     pub what: String,
     /// The faults that need it.
     pub faults: BTreeSet<FaultKind>,

@@ -129,8 +129,8 @@ fn prompt_recovery() -> Support {
     }
 }
 
-/// What most likely forbids namespaces on the machine whose files are under `root`, and what would
-/// allow them.
+/// The likeliest reason why namespaces are forbidden on the machine whose files are under `root`,
+/// and how to allow them.
 fn advice(root: &Path) -> String {
     let setting = |name: &str| {
         let text = fs::read_to_string(root.join("proc/sys").join(name)).unwrap_or_default();

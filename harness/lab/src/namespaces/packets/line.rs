@@ -21,7 +21,7 @@ fn room(rate: u64) -> u64 {
     (rate * QUEUE_TIME).max(QUEUE_BYTES_MIN)
 }
 
-/// What has been done to frames so far.
+/// Counts the frames so far by their treatment.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Counts {
     /// How many came.
@@ -40,7 +40,7 @@ pub struct Counts {
     pub overflowed: u64,
 }
 
-/// What has become of the frames that were due at the end of a line.
+/// Counts the frames that were dropped or passed at the end of a line.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Arrivals {
     /// How many were dropped since the line was cut; `None` if it is not.
@@ -57,7 +57,7 @@ impl Arrivals {
     }
 }
 
-/// What becomes of a frame.
+/// The treatment drawn for one frame.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) struct Fate {
     /// When it arrives; `None` if it never does.
@@ -90,7 +90,7 @@ impl Line {
         (self.free_at, self.last_arrival) = (None, None);
     }
 
-    /// What becomes of a frame of `length` bytes that comes `now`.
+    /// Draws the fate of a frame of `length` bytes that comes `now`.
     pub(super) fn admit(&mut self, now: Instant, length: usize, chance: &mut Chance) -> Fate {
         let Treatment {
             delay,

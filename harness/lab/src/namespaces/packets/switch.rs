@@ -131,7 +131,7 @@ impl Switch {
         self.shared.ring();
     }
 
-    /// What was done to packets from one address to another since the start.
+    /// Counts the packets from one address to another since the start, by their treatment.
     pub fn counts(&self, from: Ipv4Addr, to: Ipv4Addr) -> Counts {
         let lines = self.shared.lines();
         lines
@@ -193,7 +193,6 @@ impl SwitchState {
     }
 }
 
-/// What the thread has.
 struct SwitchThread {
     cables: Vec<Cable>,
     shared: Arc<SwitchState>,
@@ -246,7 +245,7 @@ impl SwitchThread {
         }
     }
 
-    /// What comes from the bridge has been treated when it was sent.
+    /// Passes frames from the bridge on unchanged, since they were treated when they were sent.
     fn carry_in(&mut self, cable: usize) -> io::Result<()> {
         let cable = &self.cables[cable];
         for _ in 0..TURN {
@@ -268,7 +267,7 @@ impl SwitchThread {
         Ok(())
     }
 
-    /// What the frame in the buffer meets on its way to the bridge.
+    /// Applies the link's faults to the frame in the buffer, on its way to the bridge.
     fn treat(&mut self, cable: usize, length: usize) {
         let frame = &self.buffer[..length];
         let ends = frame::ends(frame);

@@ -5,7 +5,7 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 use testimony_engine::Flaws;
 
-/// What is done to the frames of one link. As it is by default, nothing.
+/// The faults applied to the frames of one link. The default has none.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Treatment {
     /// How much later every frame arrives.

@@ -1,4 +1,4 @@
-//! What the lab and a sidecar say to each other, as one line of JSON each.
+//! The messages between the lab and a sidecar, each one line of JSON.
 
 use std::net::{Ipv4Addr, SocketAddr};
 

@@ -57,7 +57,7 @@ impl Entrance {
     }
 }
 
-/// What stands for a network namespace in the box, which has hosts instead.
+/// The stand-in for a network namespace's path in the box, which has hosts instead.
 pub(crate) fn path_of_host(host: Host) -> PathBuf {
     host.0.to_string().into()
 }

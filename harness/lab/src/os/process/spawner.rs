@@ -35,7 +35,7 @@ pub struct Launcher {
     pub args: Vec<OsString>,
 }
 
-/// What to start.
+/// A request to start a process.
 #[derive(Debug)]
 pub(crate) struct Start {
     pub(crate) program: PathBuf,
@@ -64,7 +64,7 @@ pub(crate) struct Started {
     pub(super) guard: Arc<Guard>,
     /// The pipes that its output passes, in a run that has secrets.
     pub(super) outputs: Vec<Arc<RedactedOutput>>,
-    /// What it talks over, if it was to talk.
+    /// The pipes to the process, if they were requested.
     pub(crate) pipes: Option<Pipes>,
 }
 
@@ -123,7 +123,7 @@ impl Spawner {
         Ok(Spawner { requests, secrets })
     }
 
-    /// What must be removed from a text before it is written to the run's folder.
+    /// The secrets to remove from a text before it is written to the run's folder.
     pub(crate) fn secrets(&self) -> &Arc<Secrets> {
         &self.secrets
     }

@@ -19,7 +19,7 @@ const STREAK: u32 = 2;
 #[derive(Debug, Default)]
 pub(super) struct Content {
     pub(super) durable: Pages,
-    /// What is durable under the rule `bare-renames`, if ext4 may have saved more.
+    /// The durable pages under the rule `bare-renames`, if ext4 may have saved more.
     pub(super) bare: Option<Pages>,
     pub(super) status: Status,
     /// The last page that a sync changed.

@@ -156,7 +156,7 @@ impl Shadow {
                 self.cut(path, None)
             }
             Notice::Name { from, to } => {
-                // What these files took so far must not seem to have committed the new name.
+                // Earlier writes to these files must not seem to have committed the new name.
                 self.sync_write_through(Status::has_changed)?;
                 for seen in [from, to].into_iter().flat_map(fs::metadata) {
                     self.with_status(id(&seen), |status| status.is_dirty = true);

@@ -11,7 +11,7 @@
 use std::fs::Metadata;
 use std::os::unix::fs::MetadataExt;
 
-/// What a sync makes durable.
+/// The part of a file that a sync makes durable.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Scope {
     /// The content, and what it takes to read it: `fdatasync`, `msync` and `O_DSYNC`.
@@ -20,7 +20,7 @@ pub(crate) enum Scope {
     Inode,
 }
 
-/// What a comparison has found in a file's content, the weightiest last.
+/// The change that a comparison found in a file's content, the most significant last.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Written {
     Nothing,
@@ -51,7 +51,7 @@ impl Fields {
     }
 }
 
-/// What is known of a file's inode since its last sync.
+/// The state of a file's inode since its last sync.
 #[derive(Debug, Default)]
 pub(super) struct Status {
     /// None for a new file.

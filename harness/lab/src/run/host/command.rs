@@ -25,7 +25,7 @@ pub(crate) struct Shell {
 struct Running(Child);
 
 impl Shell {
-    /// What commands say is kept in `folder`.
+    /// The output of commands is kept in `folder`.
     pub(crate) fn new(spawner: Spawner, folder: PathBuf) -> Result<Self, LabError> {
         Ok(Shell {
             spawner,

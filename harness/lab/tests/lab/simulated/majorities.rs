@@ -38,7 +38,7 @@ fn a_minority_may_die_and_a_majority_stops(target: &str) {
         let (plan, many) = run_with_dead(target, nodes, faulty + 1);
         let served = |run: &Simulated| run.summary.completed_during_faults;
         assert!(served(&few) > 500, "{target}, {nodes}: {}", served(&few));
-        // What was under way when they died may still be answered.
+        // Calls in flight when the nodes died may still be answered.
         assert!(served(&many) < 50, "{target}, {nodes}: {}", served(&many));
         for run in [&few, &many] {
             assert_eq!(run.breach, None, "{target}, {nodes}");
@@ -69,7 +69,7 @@ fn registers_on_majorities_serve_while_a_majority_lives() {
     a_minority_may_die_and_a_majority_stops("quorum");
 }
 
-/// What became of a run whose leader is killed and never comes back.
+/// Simulates a run whose leader is killed and never comes back.
 fn without_its_leader(target: &str, seed: u64) -> Simulated {
     let plan = plan_for(target, seed, |draft| {
         draft.time = Some(TIME);

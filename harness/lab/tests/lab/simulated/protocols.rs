@@ -25,7 +25,7 @@ pub(super) fn plan_for(target: &str, seed: u64, change: impl Fn(&mut Draft)) -> 
     Plan::resolve(draft, &info.expect("a target")).expect("the plan is possible")
 }
 
-/// What each seed came to: of runs that tested something, and ended with nodes that serve.
+/// Whether each seed found a violation. Every run must test something and end with serving nodes.
 fn violated(target: &str, seeds: u32, change: impl Fn(&mut Draft)) -> Vec<bool> {
     let violated = |seed| {
         let plan = plan_for(target, seed, &change);

@@ -17,7 +17,7 @@ fn time_of(story: &[Moment], is_it: impl Fn(&Happening) -> bool) -> Nanos {
     found.expect("it happened").time
 }
 
-/// What the clients were told, in order.
+/// The outcomes of the clients' calls, in order.
 fn endings(story: &[Moment]) -> Vec<String> {
     let ended = story.iter().filter_map(|moment| match &moment.what {
         Happening::Ended { call, ending, .. } => Some(format!("{call}: {ending}")),

@@ -49,7 +49,7 @@ const AUXILIARY: [&str; 17] = [
 /// The same of a service through which clients have to go.
 const ROUTERS: [&str; 2] = ["router", "mongos"];
 
-/// What `testimony init --from` writes into `[compose]`.
+/// The settings that `testimony init --from` writes into `[compose]`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Suggestion {

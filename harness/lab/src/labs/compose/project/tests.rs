@@ -1,4 +1,4 @@
-//! What becomes of a compose file, without Compose and without an engine.
+//! Tests of rewriting a compose file, which need neither Compose nor an engine.
 
 use super::*;
 

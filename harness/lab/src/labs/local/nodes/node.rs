@@ -19,7 +19,7 @@ use crate::os::process::{Child, Exit, Spawner, Start};
 #[derive(Debug)]
 pub(super) struct LocalNode {
     spec: NodeSpec,
-    /// What its next start runs.
+    /// The programs for its next start.
     programs: Mutex<Vec<Program>>,
     place: Place,
     pub(super) prepared: AtomicBool,
@@ -185,7 +185,8 @@ impl LocalNode {
         Ok(())
     }
 
-    /// What lies with the node's data goes with them; a copy stays in the run's folder.
+    /// Copies a file to the run's folder, since one stored with the node's data is deleted with
+    /// them.
     fn keep(&self, path: &Path, text: &str) -> io::Result<()> {
         let name = path
             .file_name()

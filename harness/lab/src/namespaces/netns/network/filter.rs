@@ -65,7 +65,7 @@ impl Filter {
         nft(&["-f", "-"], &change).await.map(drop)
     }
 
-    /// What the kernel has counted until now.
+    /// Reads the kernel's counters.
     pub(crate) async fn counts(&self) -> io::Result<LinkCounts> {
         let listed = nft(&["-j", "list", "table", "bridge", "testimony"], "").await?;
         let listed: Value = serde_json::from_slice(&listed).map_err(io::Error::other)?;

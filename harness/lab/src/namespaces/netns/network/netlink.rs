@@ -282,7 +282,7 @@ fn first(bytes: &[u8]) -> Option<(u16, &[u8], &[u8])> {
     Some((kind, body, behind))
 }
 
-/// What the kernel says of a command: 0, or an error number below 0.
+/// Decodes the kernel's reply to a command: 0, or a negative error number.
 fn outcome(body: &[u8]) -> io::Result<()> {
     let number = body.get(..4).and_then(|bytes| bytes.try_into().ok());
     match number.map(i32::from_ne_bytes) {

@@ -181,7 +181,7 @@ fn scratch() -> io::Result<PathBuf> {
     Ok(folder)
 }
 
-/// What was tried, and what it needs where it failed: the system's own words seldom say that.
+/// The result of a trial. A failure also names the requirement, since system errors seldom do.
 fn support(what: &str, faults: BTreeSet<FaultKind>, tried: io::Result<()>, needs: &str) -> Support {
     Support {
         what: what.to_owned(),
