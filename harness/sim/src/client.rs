@@ -18,7 +18,7 @@ const REDIRECTS_MAX: u32 = 5;
 /// How long to wait before the next node is asked.
 const PAUSE: Duration = Duration::from_millis(25);
 
-/// What all clients of a run have in common.
+/// The settings shared by all clients of a run.
 #[derive(Clone, Debug)]
 pub(super) struct Rules {
     /// Whether the system executes a repeated command once.
@@ -67,7 +67,7 @@ struct Open {
     last: String,
 }
 
-/// What a client does next.
+/// A client's next step.
 #[derive(Debug)]
 pub(super) enum Move {
     /// Sends a request, and waits at most so long for the answer.
@@ -82,7 +82,7 @@ pub(super) enum Move {
     End { call: Call, told: RecordedReply },
 }
 
-/// What came of a request.
+/// The result of a request.
 #[derive(Debug)]
 pub(super) enum Heard {
     /// An answer.
@@ -97,7 +97,7 @@ pub(super) enum Heard {
     Silence,
 }
 
-/// What a request without an answer says, and what to do about it.
+/// Whether an unanswered request took effect, and whether to retry it.
 enum CallError {
     /// It has not happened; the node named asks to be asked.
     Follow(usize),

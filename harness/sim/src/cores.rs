@@ -21,14 +21,14 @@ use panics::caught;
 /// A message on its way.
 pub(super) type Letter<'a> = Box<dyn Message<'a> + 'a>;
 
-/// What a node takes.
+/// An input to a node.
 pub(super) enum Input<'a> {
     Tick,
     Message { from: NodeId, message: Letter<'a> },
     Request { ticket: u64, request: Request },
 }
 
-/// What leaves a node. What it saves stays with its core until [`Cores::save`].
+/// An output of a node. Its saves stay with its core until [`Cores::save`].
 pub(super) enum Output<'a> {
     Send { to: NodeId, message: Letter<'a> },
     Reply { ticket: u64, reply: Reply },
@@ -39,7 +39,7 @@ pub(super) enum Output<'a> {
 pub(super) struct Steps<'a> {
     pub(super) place: usize,
     pub(super) id: NodeId,
-    /// What the node's clock shows.
+    /// The reading of the node's clock.
     pub(super) clock: Duration,
     pub(super) outputs: Vec<Output<'a>>,
     /// How many records it wants saved.

@@ -8,7 +8,7 @@ use testimony_engine::trigger::StrikeLog;
 use testimony_engine::{Nanos, RunSummary, Site, finding};
 use thiserror::Error;
 
-/// What a simulated run is to leave besides what every run leaves.
+/// The options for a simulated run's additional output.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct SimOptions {
     /// Whether all that went on inside is written down: every message, every turn.
@@ -23,16 +23,16 @@ pub struct SimOptions {
 pub struct SimRun {
     /// Its summary and its files.
     pub simulated: Simulated,
-    /// What it found about its nodes.
+    /// The run's findings about its nodes.
     pub findings: Vec<finding::Finding>,
-    /// What its triggers saw and did, if the plan has any.
+    /// The log of its triggers, if the plan has any.
     pub strikes: Option<StrikeLog>,
 }
 
 /// A simulated run that came to its end.
 #[derive(Clone, Debug)]
 pub struct Simulated {
-    /// What it amounted to.
+    /// The summary of the run.
     pub summary: RunSummary,
     /// The bytes of `history.jsonl`.
     pub history: Vec<u8>,
@@ -46,7 +46,7 @@ pub struct Simulated {
     pub breach: Option<Finding>,
     /// Nodes that could not start again. A run with any of them is broken.
     pub deaths: Vec<String>,
-    /// What it took.
+    /// Its cost in messages and time.
     pub costs: Costs,
 }
 
@@ -55,13 +55,13 @@ pub struct Simulated {
 pub struct Finding {
     /// When it was seen.
     pub time: Nanos,
-    /// What must hold: `Election Safety`.
+    /// The invariant that must hold: `Election Safety`.
     pub invariant: String,
-    /// What was seen instead.
+    /// The observation that breaks it.
     pub seen: String,
 }
 
-/// What a run took, in messages and time.
+/// The cost of a run, in messages and time.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Costs {
     /// How long it was, in virtual time.

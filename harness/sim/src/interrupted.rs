@@ -1,4 +1,4 @@
-//! What can be read back of a save that did not end.
+//! The records that survive an interrupted save.
 //!
 //! A record lies on a few sectors and has a checksum, as in the log of the real server. A restarted
 //! node reads record after record and stops at the first torn one, whatever lies behind it.

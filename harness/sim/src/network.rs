@@ -124,7 +124,7 @@ impl SimNetwork {
         !link.shape.cut && link.breaks == passage.breaks
     }
 
-    /// What a link does from now on.
+    /// Sets the shape and flaws of a link.
     pub fn shape(&mut self, from: usize, to: usize, shape: Shape, flaws: Flaws) {
         let link = &mut self.links[from * self.nodes + to];
         link.shape = shape;

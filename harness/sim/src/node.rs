@@ -18,7 +18,7 @@ pub(super) struct Node<'a> {
     pub(super) life: u32,
     pub(super) paused: bool,
     pub(super) inbox: VecDeque<Input<'a>>,
-    /// What the core wants done once the disk has what comes before it.
+    /// The core's outputs that wait until the preceding saves are on disk.
     pub(super) held: Vec<Output<'a>>,
     /// How many records the disk is writing.
     pub(super) writing: usize,
@@ -37,7 +37,7 @@ pub(super) struct Node<'a> {
     pub(super) disk_trouble: Option<Interrupted>,
     /// Whether it tells others what is not true.
     pub(super) lies: bool,
-    /// What it sent last while it lied.
+    /// The last message that it sent while it lied.
     pub(super) said: Option<Letter<'a>>,
 }
 
@@ -106,7 +106,7 @@ impl Node<'_> {
 }
 
 impl NodeClock {
-    /// What it shows.
+    /// The clock's reading at `now`.
     pub(super) fn shows(&self, now: Nanos) -> Duration {
         let passed = i64::try_from(now.since(self.since.0).as_nanos()).unwrap_or(i64::MAX);
         let gained = i128::from(passed) * i128::from(self.drift) / 1_000_000;

@@ -1,4 +1,4 @@
-//! What a simulated run writes down: the files of any run, in memory.
+//! The recording of a simulated run: the files of any run, in memory.
 
 use std::io;
 use std::sync::Arc;

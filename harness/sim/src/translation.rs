@@ -10,7 +10,7 @@ use testimony_history::{Answer, Call, Function, Model, Value};
 /// The key of a call that names none.
 const ONLY_KEY: &str = "object";
 
-/// What a call asks of the replicated map.
+/// A call, translated for the replicated map.
 #[derive(Clone, Debug, PartialEq)]
 pub(super) enum Asked {
     /// Something that changes it.
@@ -90,7 +90,7 @@ pub(super) enum Wrong {
     Strange,
 }
 
-/// What a map's response says to a call. An absent key reads as 0 in a counter.
+/// Translates a map's response into the answer to a call. An absent key reads as 0 in a counter.
 ///
 /// # Errors
 /// If it refuses the call, or answers another question.
@@ -146,9 +146,9 @@ pub(super) fn answer(call: &Call, model: Model, response: &Response) -> Result<A
     })
 }
 
-/// What a request names its state machine by.
+/// A request to the replicated map.
 pub(super) type Request = testimony_consensus::replica::Request<Store>;
-/// What a reply names its state machine by.
+/// A reply from the replicated map.
 pub(super) type Reply = testimony_consensus::replica::Reply<Store>;
 
 #[cfg(test)]

@@ -118,7 +118,7 @@ pub(super) enum Event<'a> {
     Look,
 }
 
-/// What waits for the answer to a request.
+/// The party that awaits the answer to a request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Asker {
     /// A client.
@@ -302,12 +302,12 @@ impl<'a> World<'a> {
         status.leader().is_some() || self.views().flatten().all(|view| view.role == Role::Peer)
     }
 
-    /// What each node takes itself for, unless it is down.
+    /// Each node's view of itself; `None` while it is down.
     pub(super) fn views(&self) -> impl Iterator<Item = Option<View>> {
         (0..self.nodes.len()).map(|place| self.cores.view(place))
     }
 
-    /// What a node says of itself: nothing while it is down or stands still.
+    /// The status that a node reports; empty while it is down or paused.
     fn status(&self, place: usize) -> NodeStatus {
         let Some(view) = self.cores.view(place).filter(|_| !self.nodes[place].paused) else {
             return NodeStatus::default();

@@ -21,7 +21,7 @@ const ADMIN_PATIENCE: Duration = Duration::from_millis(500);
 /// Something that an operator wants.
 #[derive(Clone, Debug)]
 pub(crate) struct AdminTask {
-    /// What it is a part of.
+    /// The action that the task belongs to.
     action: Action,
     what: What,
     /// Whether it undoes the injection.

@@ -1,7 +1,6 @@
 //! Kills that wait for a turn of events: a vote, or the beginning of a term of office.
 //!
-//! What comes right after such a turn is what some mistakes depend on, and chance rarely strikes
-//! there.
+//! Some bugs need a fault right after such a turn, where a random one rarely strikes.
 
 use std::collections::BTreeSet;
 use std::time::Duration;

@@ -27,7 +27,7 @@ const AT_ONCE: u32 = 50;
 /// A disk that fails is noticed after so long, if nothing is saved.
 const DISK_NOTICED: Duration = Duration::from_secs(1);
 
-/// What is broken at present.
+/// The faults that are currently in effect.
 pub(crate) struct Faults {
     deaths: Moments,
     fuses: Moments,
@@ -38,9 +38,9 @@ pub(crate) struct Faults {
     links: LinkFaults,
     /// Nodes that are still to die, by injection.
     pub(crate) dying: BTreeMap<u64, BTreeSet<usize>>,
-    /// What an injection waits for, and at which nodes.
+    /// The nodes that each injection watches, and the turn that it waits for.
     pub(crate) ambushes: BTreeMap<u64, (BTreeSet<usize>, Turn)>,
-    /// What the cluster was asked for and has not done yet, by injection.
+    /// The pending requests to the cluster, by injection.
     pub(crate) admin_tasks: BTreeMap<u64, AdminTask>,
 }
 

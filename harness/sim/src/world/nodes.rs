@@ -1,5 +1,5 @@
-//! What nodes do: start, take what comes, wait for their disks, let messages and answers leave,
-//! die.
+//! The life of a node: it starts, takes inputs, waits for its disk, sends messages and answers, and
+//! dies.
 //!
 //! As the real server does, a node takes all that waits for it, has the disk save what its core
 //! wants saved, and only then lets messages and answers leave; meanwhile more may come.
