@@ -399,8 +399,8 @@ fn set_time_aside(event: &mut Event) {
     }
 }
 
-/// What was recorded, where the counterexample says less: an answer without the elements that play
-/// no part, or an operation that stands for all before it.
+/// Adds the recorded fields where the counterexample says less: for an answer with elided elements,
+/// or for an anchor.
 fn add_recorded(event: &mut Event, original: Option<&Event>) {
     let Some(original) = original else {
         return;

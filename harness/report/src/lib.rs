@@ -41,7 +41,7 @@ pub mod campaign {
     pub use crate::formats::html::campaign::{CampaignPage, CauseEntry, RunEntry, ShardEntry};
 }
 
-/// What GitHub Actions shows: annotations on standard output, and a step summary in Markdown.
+/// Output for GitHub Actions: annotations on standard output, and a step summary in Markdown.
 pub mod github {
     pub use crate::compat::github::{annotations, summary};
     pub use crate::formats::github::{Annotations, Page, summary_of_lost, warning};

@@ -1,5 +1,5 @@
-//! What a person is shown of a counterexample: its operations in order, numbered, and the faults
-//! around them. Text, Markdown and HTML all show the same scene.
+//! The presentation of a counterexample: its operations in order, numbered, and the faults around
+//! them. Text, Markdown and HTML all show the same scene.
 
 pub(crate) mod band;
 pub(crate) mod nemesis;
@@ -37,9 +37,7 @@ pub(crate) struct Shown {
     pub(crate) number: usize,
     /// The calling process.
     pub(crate) process: u64,
-    /// What was asked.
     pub(crate) call: Call,
-    /// What became of it.
     pub(crate) outcome: Outcome<Answer>,
     /// How many elements of its answer are left out.
     pub(crate) left_out: usize,
@@ -81,7 +79,7 @@ pub(crate) struct Scene {
     pub(crate) headline: String,
     /// The contradiction in sentences.
     pub(crate) sentences: Vec<String>,
-    /// What stands before the number of an operation.
+    /// The prefix of an operation's number.
     pub(crate) letter: &'static str,
     /// The operations in the order of their calls.
     pub(crate) operations: Vec<Shown>,
@@ -119,7 +117,7 @@ impl Shown {
         }
     }
 
-    /// What was asked and answered, for a label.
+    /// The call and its answer, as a label.
     pub(crate) fn label(&self, value_max: usize) -> String {
         let label = phrase::operation(&self.call, &self.outcome, value_max);
         match (self.left_out, label.strip_suffix("[]")) {
@@ -244,7 +242,7 @@ impl Scene {
         (instants.say(from), to)
     }
 
-    /// What is not shown, in sentences.
+    /// Sentences on the operations that are not shown.
     pub(crate) fn omitted(&self) -> Vec<String> {
         let operations = |number: usize| phrase::counted(number as u64, "operation");
         let unseen = (self.unseen > 0).then(|| {

@@ -13,7 +13,7 @@ use testimony_history::{Answer, Call, Event, Function, Operation, Reach};
 /// An answer, and how far the system was when it gave it.
 struct AnswerWithReach<'a> {
     operation: &'a Operation<Call, Answer>,
-    /// What was called, which a counterexample may have weakened: a cas to a write.
+    /// The recorded function, which a counterexample may have weakened: a cas to a write.
     f: &'a Function,
     node: &'a str,
     /// Whether the node may have handed the call on.
@@ -136,7 +136,7 @@ impl AnswerWithReach<'_> {
         }
     }
 
-    /// What was asked, as a noun: `p3's read`.
+    /// The call as a noun: `p3's read`.
     fn asked(&self) -> String {
         format!("p{}'s {}", self.operation.process, self.f)
     }

@@ -127,7 +127,7 @@ impl Denied {
     }
 }
 
-/// What the operations that an explanation is about saw, each with its number in the history.
+/// The observations of an explanation's marked operations, each with its number in the history.
 fn sights(found: &Counterexample, history: &CompactHistory) -> Vec<(usize, Sight)> {
     let marked = &found.explanation.marked;
     let operations = found.operations.operations().iter();
@@ -154,7 +154,7 @@ fn circumstances(update: &Operation<Call, Answer>, error: Option<&str>) -> Strin
     circumstances.join(", ")
 }
 
-/// What an explanation blames that is no part of the counterexample, by the index of the call.
+/// The operations that an explanation blames outside the counterexample, by the index of the call.
 pub(crate) fn blamed(found: &Counterexample) -> HashSet<u64> {
     let operations = found.operations.operations().iter();
     let shown: HashSet<u64> = operations.map(|operation| operation.call.index).collect();
@@ -226,7 +226,7 @@ fn seen(model: Model, by: &Function) -> &'static str {
     }
 }
 
-/// What to change where the recording is to blame.
+/// The advice for a violation that the recording is to blame for.
 fn advice(error: Option<&str>) -> String {
     let doubt = match error {
         Some(error) => format!("\"{error}\" can also mean that it was done, or will be"),

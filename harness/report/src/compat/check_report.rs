@@ -21,11 +21,12 @@ pub struct CheckReport<'a> {
     pub model: Model,
     /// The value that each object started with.
     pub initial: Option<&'a Value>,
-    /// What was read. Of the events of clients, those of the counterexample suffice.
+    /// The recording that was checked. Of the events of clients, those of the counterexample
+    /// suffice.
     pub recording: &'a Recording,
     /// How many operations completed.
     pub completed: u64,
-    /// What the checker says.
+    /// The checker's judgement.
     pub judgement: &'a Judgement,
     /// How stale the answers of an illegal history are, or why that is not known.
     pub examination: Option<Result<&'a Examination, &'a str>>,

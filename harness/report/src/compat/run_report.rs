@@ -17,11 +17,11 @@ use crate::formats::junit::Case;
 /// A run and its verdict. It converts into a [`Report`], which can show more.
 #[derive(Clone, Debug)]
 pub struct RunReport<'a> {
-    /// What was to be done.
+    /// The plan of the run.
     pub plan: &'a Plan,
-    /// What was done.
+    /// The summary of the run.
     pub summary: &'a RunSummary,
-    /// What the checker says; `None` if it was not asked.
+    /// The checker's judgement; `None` if the history was not checked.
     pub judgement: Option<&'a Judgement>,
     /// How stale the answers of an illegal history are, or why that is not known.
     pub examination: Option<Result<&'a Examination, &'a str>>,
@@ -31,9 +31,9 @@ pub struct RunReport<'a> {
     pub events: &'a Recording,
     /// The faults that were injected, and when.
     pub injections: &'a [InjectionRecord],
-    /// What the nodes said of themselves over time.
+    /// The status that the nodes reported over time.
     pub status: &'a [StatusSample],
-    /// What happened inside the nodes, if the lab can see that.
+    /// The events inside the nodes, if the lab can see them.
     pub story: &'a [Moment],
     /// How long judging took. `None` where no file may depend on a clock.
     pub timings: Option<Timings>,
@@ -43,7 +43,7 @@ pub struct RunReport<'a> {
     pub unavailable: Option<String>,
     /// The invariant of the protocol that a simulation saw broken.
     pub invariant: Option<String>,
-    /// What the protocol cost, if a simulation counted.
+    /// The protocol's costs, if a simulation counted them.
     pub costs: Option<String>,
     /// The violation that ended the run before its time, if one did.
     pub stopped_early: Option<&'a StoppedEarly>,

@@ -20,7 +20,7 @@ pub(super) fn joined(operations: &[Recorded]) -> Vec<Recorded> {
         }
         places.push(u32::try_from(joined.len()).unwrap_or(u32::MAX));
         joined.push(Recorded {
-            // What became of the rest of a drain may have been left open.
+            // The outcome of the rest of a drain may have been left open.
             after: before.filter(|_| drain.is_none()),
             ..operation.clone()
         });

@@ -50,7 +50,7 @@ fn because(answer: &Answer) -> String {
     }
 }
 
-/// What is said of a promise that no process has put to the test.
+/// The note on a promise that no process has tested.
 pub(crate) const UNTESTED: &str = "not tested in this history";
 
 fn doubt(why: Doubt) -> String {
@@ -215,7 +215,7 @@ pub(crate) fn delta_tells_more(examination: &Examination) -> bool {
     }
 }
 
-/// What the least Δ says, in a sentence.
+/// Explains the least Δ in a sentence.
 pub(crate) fn delta(examination: &Examination) -> String {
     let unit = examination.unit;
     match examination.delta {
@@ -260,7 +260,7 @@ pub(crate) fn lag(lag: u64, unit: Unit) -> String {
 #[derive(Debug, Serialize)]
 #[serde(untagged)]
 pub(crate) enum Consistency {
-    /// What was found.
+    /// The results of the examination.
     Examined(Box<Examined>),
     /// Why the history was not examined.
     NotExamined { not_examined: String },
@@ -331,7 +331,7 @@ struct DeltaSaid {
 }
 
 impl Consistency {
-    /// What programs are told.
+    /// The machine-readable form of an examination.
     pub(crate) fn of(examination: &Result<Examination, String>) -> Self {
         match examination {
             Ok(examination) => Consistency::Examined(Box::new(Examined::of(examination))),

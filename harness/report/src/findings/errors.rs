@@ -1,4 +1,4 @@
-//! What came back where an operation was not completed: counts by kind, with one answer as it came.
+//! The errors of operations that did not complete: counts by kind, each with one verbatim answer.
 
 mod ids;
 
@@ -27,7 +27,7 @@ pub(crate) struct Errors {
     unknown: u64,
     /// By function.
     operations: BTreeMap<String, u64>,
-    /// What the system answered last, where the recording has more of that than the error.
+    /// The system's last answer, if the recording has more of it than the error.
     answer: Option<String>,
 }
 

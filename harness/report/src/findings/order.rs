@@ -31,7 +31,7 @@ pub struct Order {
     idle: usize,
 }
 
-/// What happened to one object.
+/// The ordered operations on one object.
 #[derive(Clone, Debug)]
 struct Turns {
     key: Option<Value>,
@@ -90,7 +90,7 @@ impl Order {
         turns.map(|turn| &turn.operation)
     }
 
-    /// What is left out altogether, in sentences.
+    /// Describes the keys and operations that are left out entirely.
     pub(crate) fn others(&self) -> Vec<String> {
         let (keys, operations) = self.others;
         let operations = phrase::counted(operations as u64, "operation");

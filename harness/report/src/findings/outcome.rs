@@ -1,12 +1,12 @@
-//! What a whole run came to, and the exit code that says so.
+//! The outcome of a whole run, and its exit code.
 
 use std::fmt;
 
 use serde::{Deserialize, Serialize};
 use testimony_checker::Standing;
 
-/// What a run came to. Ordered from good to bad: of several runs, or of several reasons in one run,
-/// the greatest counts.
+/// The outcome of a run. Ordered from good to bad: of several runs, or of several reasons in one
+/// run, the greatest counts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum RunOutcome {

@@ -28,7 +28,7 @@ pub fn verdict_name(property: Property, standing: Standing) -> &'static str {
 }
 
 impl Report<'_> {
-    /// What the history does to its promise or level, to follow its name: `breaks serializable`.
+    /// The verdict as a phrase to follow the history's name: `breaks serializable`.
     pub(crate) fn claim(&self) -> Option<String> {
         let judgement = self.judgement?;
         let verb = match judgement.verdict.standing() {

@@ -32,11 +32,11 @@ pub struct Report<'a> {
     pub model: Model,
     /// The value that each object started with.
     pub initial: Option<&'a Value>,
-    /// What the verdict is about.
+    /// The property that was checked.
     pub property: Property,
-    /// What the checker says; `None` if it was not asked.
+    /// The checker's judgement; `None` if the history was not checked.
     pub judgement: Option<&'a Judgement>,
-    /// What the checker found out besides.
+    /// The checker's further results.
     pub detail: Cow<'a, Detail>,
     /// How long judging took. `None` where no file may depend on a clock.
     pub timings: Option<Timings>,
@@ -54,7 +54,7 @@ pub struct Report<'a> {
     pub(crate) given_outcome: Option<RunOutcome>,
 }
 
-/// What a check finds out beside its verdict.
+/// The results of a check besides its verdict.
 #[derive(Clone, Debug, Default)]
 #[non_exhaustive]
 pub struct Detail {
@@ -68,7 +68,7 @@ pub struct Detail {
     pub undelivered: Option<Undelivered>,
     /// Whether each key is linearizable, and an order across keys was neither found nor ruled out.
     pub is_open_across_keys: bool,
-    /// What became of the acknowledged updates.
+    /// How many acknowledged updates were lost.
     pub losses: Option<Losses>,
     /// The counts of a promise that is judged in one pass, such as eventual consistency.
     pub census: Option<Census>,

@@ -1,4 +1,4 @@
-//! What is known of the run that recorded a history, and the sentences that all formats share.
+//! The facts about the run that recorded a history, and the sentences that all formats share.
 
 pub(crate) mod finding;
 pub(crate) mod logs;
@@ -34,23 +34,23 @@ const SCHEDULE_MAX: usize = 60;
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub struct RunFacts<'a> {
-    /// What was to be done.
+    /// The plan of the run.
     pub plan: &'a Plan,
     /// The typed form of that plan.
     pub(crate) spec: RunSpec,
-    /// What was done.
+    /// The summary of the run.
     pub summary: &'a RunSummary,
-    /// What it found about its nodes. The first violation among them leads the report.
+    /// The run's findings about its nodes. The first violation among them leads the report.
     pub findings: Vec<Finding>,
-    /// What else spoils the run, in sentences. Runs before 0.1.2 have their crashes here.
+    /// Other problems that spoil the run, in sentences. Runs before 0.1.2 have their crashes here.
     pub deaths: &'a [String],
     /// The violation that ended the run before its time, if one did.
     pub stopped_early: Option<&'a StoppedEarly>,
     /// The faults that were injected, and when.
     pub injections: &'a [InjectionRecord],
-    /// What the nodes said of themselves over time.
+    /// The status that the nodes reported over time.
     pub status: &'a [StatusSample],
-    /// What happened inside the nodes, if the lab can see that.
+    /// The events inside the nodes, if the lab can see them.
     pub story: &'a [Moment],
     /// The few steps that led to the violation; see [`recap::story`](crate::recap::story).
     pub recap: &'a [Step],
@@ -58,9 +58,9 @@ pub struct RunFacts<'a> {
     pub logs: &'a [LogFile],
     /// How much longer than planned the schedule took.
     pub stretch: Option<&'a Stretch>,
-    /// What the rules of a stricter disk took from the nodes, if the lab recorded that.
+    /// The nodes' losses to the rules of a stricter disk, if the lab recorded them.
     pub rule_effects: Option<&'a [RuleEffect]>,
-    /// What the protocol cost, if a simulation counted.
+    /// The protocol's costs, if a simulation counted them.
     pub costs: Option<String>,
     /// The path of the run's page.
     pub page: Option<String>,
@@ -110,7 +110,7 @@ impl Report<'_> {
         )
     }
 
-    /// What to make of a broken run, and what to do.
+    /// The advice after a broken run.
     pub(crate) fn after_broken(&self) -> Option<&'static str> {
         let run = self.run.as_ref().filter(|_| self.is_broken())?;
         Some(match run.lacks_its_end_only() {
@@ -124,7 +124,7 @@ impl Report<'_> {
         Errors::of(&self.recording.events)
     }
 
-    /// What a reader has to know of a run in the virtual lab, beside a word each.
+    /// The remarks on a run in the virtual lab, each with a one-word label.
     pub(crate) fn remarks(&self) -> Vec<(&'static str, String)> {
         let repetition = self.run.as_ref().and_then(|run| Repetition::of(&run.spec));
         repetition.map_or_else(Vec::new, |it| it.remarks(self.outcome()))
@@ -169,7 +169,7 @@ impl<'a> RunFacts<'a> {
         }
     }
 
-    /// What was tested, in a few words: `raft, 5 nodes, 10 clients, seed 42`.
+    /// A short description of the run: `raft, 5 nodes, 10 clients, seed 42`.
     pub(crate) fn what(&self) -> String {
         let plan = self.plan;
         let bug = plan
@@ -214,7 +214,7 @@ impl<'a> RunFacts<'a> {
         format!("{}{}", self.plan.target, mode.unwrap_or_default())
     }
 
-    /// What the user calls the system: the scenario's name, or else the target.
+    /// The user's name for the system: the scenario's name, or else the target.
     fn system(&self) -> String {
         self.spec
             .keys()
@@ -300,7 +300,7 @@ impl<'a> RunFacts<'a> {
         words
     }
 
-    /// What the nodes forgot at the latest power loss.
+    /// Describes the data that the nodes lost at the latest power loss.
     pub(crate) fn forgotten(&self) -> Option<String> {
         let losses = self
             .injections
@@ -525,7 +525,7 @@ fn band(injection: &InjectionRecord, end: u64, nodes: u32) -> Band {
     }
 }
 
-/// What went wrong with some injections, for the same reason.
+/// Describes a group of injections that went wrong for the same reason.
 fn trouble_in_words(group: &[&InjectionTrouble]) -> String {
     let what = match group[0].trouble {
         Trouble::Skipped | Trouble::OutOfTime | Trouble::NodeRefused => "skipped",

@@ -1,4 +1,4 @@
-//! What went on inside a simulated cluster, in numbered sentences.
+//! Narrates the events inside a simulated cluster, in numbered sentences.
 //!
 //! A run has thousands of turns. The story tells those that explain the finding: which node leads,
 //! which faults are injected and healed, which operations were called and what they were answered,
@@ -34,7 +34,7 @@ struct Turn {
     ends: Option<String>,
 }
 
-/// What can be left out, the last first.
+/// The importance of a turn. Later variants are left out first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Weight {
     Needed,
@@ -46,8 +46,8 @@ enum Weight {
 }
 
 impl Report<'_> {
-    /// What happened inside the nodes, in at most forty numbered sentences. There are none if the
-    /// lab could not see it. O(moments).
+    /// The events inside the nodes, in at most forty numbered sentences. Empty if the lab could not
+    /// see them. O(moments).
     pub fn story(&self) -> Vec<String> {
         let moments = self.run.as_ref().map_or(&[][..], |run| run.story);
         let cast = Cast::of(self, moments);
@@ -63,7 +63,7 @@ impl Report<'_> {
         numbered.collect()
     }
 
-    /// What each node last said of itself before a stall.
+    /// The last status that each node reported before a stall.
     fn last_states(&self) -> Vec<Turn> {
         let stall = self
             .finding()

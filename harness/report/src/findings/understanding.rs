@@ -1,5 +1,4 @@
-//! What `testimony check` took a file for, in one line, so that a person sees at once whether that
-//! is what was recorded.
+//! Says in one line how `testimony check` interpreted a file, so that a misreading shows at once.
 
 use std::sync::Arc;
 
@@ -166,7 +165,7 @@ fn object(report: &Report<'_>) -> String {
     format!("{}{keys}{pairs}, {beginning}", report.model)
 }
 
-/// What failed compare-and-sets were taken to say.
+/// Describes how failed compare-and-sets were interpreted.
 fn comparisons(report: &Report<'_>, tally: &Tally) -> Option<String> {
     let (found, silent) = (tally.mismatched, tally.silent);
     if found + silent == 0 {
@@ -213,7 +212,7 @@ fn clients(report: &Report<'_>) -> Option<String> {
     ))
 }
 
-/// What the records say besides, which may be a key or an answer under another name.
+/// Names the unread fields, which may be a key or an answer under another name.
 fn unread(report: &Report<'_>) -> Option<String> {
     report
         .recording
@@ -231,7 +230,7 @@ fn unread(report: &Report<'_>) -> Option<String> {
         })
 }
 
-/// What was taken off the times of a recording, if anything.
+/// The offset subtracted from the times of a recording, if any.
 pub(crate) fn time_zero(recording: &Recording) -> Option<u64> {
     recording.warnings.iter().find_map(|warning| match warning {
         Warning::TimesCountedFrom { zero } => Some(*zero),

@@ -1,5 +1,4 @@
-//! What a reader has to know of a run in the virtual lab: whether it is repeatable, and what the
-//! box did not do.
+//! Remarks on a run in the virtual lab: whether it is repeatable, and what the box did not do.
 
 use std::collections::BTreeSet;
 

@@ -1,4 +1,4 @@
-//! What GitHub Actions shows: annotations on standard output, and a step summary in Markdown.
+//! Output for GitHub Actions: annotations on standard output, and a step summary in Markdown.
 
 mod annotations;
 pub(crate) mod markdown;

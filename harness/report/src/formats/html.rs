@@ -84,7 +84,7 @@ fn sections_of_file(report: &Report<'_>) -> Markup {
     }
 }
 
-/// What was found, how it came about, and what still holds.
+/// The verdict, its explanation, and the guarantees that still hold.
 fn verdict(report: &Report<'_>) -> Markup {
     let rows = report.promise_rows();
     html! {
@@ -140,7 +140,7 @@ fn spread(report: &Report<'_>, spread: &Spread) -> Markup {
     }
 }
 
-/// What the run found about its nodes, each with its evidence.
+/// The run's findings about its nodes, each with its evidence.
 fn findings(report: &Report<'_>) -> Markup {
     html! {
         @for finding in report.findings() {
@@ -151,7 +151,7 @@ fn findings(report: &Report<'_>) -> Markup {
     }
 }
 
-/// What was judged, how long it took, and the reader's warnings.
+/// Notes on the check: its size, its duration, and the reader's warnings.
 fn notes(report: &Report<'_>) -> Markup {
     html! {
         @if let Some(it) = report.judgement { p.note { (judged(it, report.model)) "." } }

@@ -47,7 +47,7 @@ impl Serialize for Report<'_> {
     }
 }
 
-/// What is said of a verdict, in the order in which it is written.
+/// The JSON fields of a verdict, in the order in which they are written.
 #[derive(Debug, Serialize)]
 struct Judged<'a> {
     verdict: &'static str,

@@ -10,11 +10,11 @@ use crate::formats::text::Layout;
 /// One test case: one run, or one checked file.
 #[derive(Clone, Debug, serde::Serialize, serde::Deserialize)]
 pub struct Case {
-    /// What was tested, such as `raft, seed 42`.
+    /// The name of the test case, such as `raft, seed 42`.
     pub name: String,
     /// How long it took, in seconds.
     pub seconds: f64,
-    /// What it came to.
+    /// The outcome of the test case.
     pub outcome: RunOutcome,
     /// One line that says why, unless it passed.
     pub message: String,

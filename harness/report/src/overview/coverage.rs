@@ -1,4 +1,5 @@
-//! What a run exercised and what its pass excused, so that a green run says what it is worth.
+//! The coverage of a run and the exceptions that its pass allowed, which show what the pass is
+//! worth.
 
 use serde::Serialize;
 use testimony_checker::promises::losses::{Losses, Updates};
@@ -23,7 +24,7 @@ pub(crate) struct Coverage {
     longest_outage: Option<Outage>,
     /// None if the model has no such count.
     updates: Option<Counts>,
-    /// What a reader of a pass must not miss, in sentences.
+    /// The caveats of a pass, in sentences.
     pub(crate) warnings: Vec<String>,
     /// A word and what stands beside it.
     #[serde(skip)]
@@ -331,7 +332,7 @@ fn stretched(stretch: &Stretch) -> Option<String> {
 }
 
 impl Report<'_> {
-    /// What a reader of a run's pass must not miss, in sentences.
+    /// The caveats of a run's pass, in sentences.
     pub fn warnings(&self) -> Vec<String> {
         let coverage = self.run.as_ref().map(|run| Coverage::of(self, run));
         coverage.map_or_else(Vec::new, |it| it.warnings)

@@ -1,4 +1,4 @@
-//! What a violation cost, in the user's words: lost updates, or else stale or invented answers.
+//! The harm of a violation, in the user's words: lost updates, or else stale or invented answers.
 
 use serde::{Deserialize, Serialize};
 use testimony_checker::examination::{Answers, Examination};

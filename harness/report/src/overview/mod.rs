@@ -1,4 +1,4 @@
-//! What a report says first: the harm and how it came about, or what a pass exercised and excused.
+//! The opening of a report: the harm and its cause, or the coverage and caveats of a pass.
 
 pub(crate) mod coverage;
 pub(crate) mod harm;

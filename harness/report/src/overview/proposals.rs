@@ -1,5 +1,5 @@
-//! What the answers of a run suggest for its scenario. Only the user can know what a status means,
-//! so nothing is assumed.
+//! Proposes changes to a scenario from the answers of its run. Only the user can know what a status
+//! means, so nothing is assumed.
 
 use std::collections::BTreeSet;
 

@@ -17,7 +17,7 @@ const THIN: f64 = 4.0;
 /// A node is taken to stay what it was for at most so long after it last said so, in nanoseconds.
 const STALE: u64 = 2_000_000_000;
 
-/// What a node was, as a lane tells it.
+/// A node's state as its lane shows it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum LaneState {
     Leader(Option<u64>),
@@ -59,7 +59,7 @@ pub(crate) fn roles(frame: &Frame, samples: &[StatusSample]) -> Option<Markup> {
     ))
 }
 
-/// What each node was, over time.
+/// The states of each node over time.
 fn stretches(end: u64, samples: &[StatusSample]) -> BTreeMap<NodeName, Vec<Stretch>> {
     let names: BTreeSet<&NodeName> = samples
         .iter()

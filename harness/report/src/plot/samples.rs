@@ -42,7 +42,6 @@ impl Ending {
 /// One operation with both its times, in nanoseconds.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Sample {
-    /// What was called.
     pub(crate) f: Function,
     /// When it was called.
     pub(crate) called: u64,

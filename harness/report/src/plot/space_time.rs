@@ -114,7 +114,7 @@ impl Picture<'_> {
     fn arrow(&self, arrow: &Arrow) -> Markup {
         let (from, to) = ((self.axis.x(arrow.sent)), (self.axis.x(arrow.at)));
         let (low, high) = (self.y(arrow.from), self.y(arrow.to));
-        // What was lost ends on its way.
+        // The arrow of a lost message ends partway.
         let share = if arrow.arrived { 1.0 } else { 0.6 };
         let (x, y) = (from + (to - from) * share, low + (high - low) * share);
         let class = if arrow.arrived {

@@ -30,7 +30,7 @@ const VALUE_MAX: usize = 12;
 /// How far open bars reach past the last event.
 const BEYOND: f64 = 46.0;
 
-/// What an event of the axis belongs to.
+/// The operation or fault that an event of the axis belongs to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Mark {
     FaultBegins(usize),
@@ -133,7 +133,7 @@ impl Axis {
         (from + BADGE + width(&label, 12.0) >= to).then(|| self.sheet.extent(from, &label))
     }
 
-    /// What bar and label take of their row: a label above two bars would seem to be of either.
+    /// The span of a bar and its label in their row. A label above two bars would be ambiguous.
     fn extent(&self, scene: &Scene, number: usize) -> (f64, f64) {
         let (from, to) = self.span(scene, number);
         let above = self.above(scene, number);

@@ -7,10 +7,10 @@ pub(crate) struct Band {
     pub(crate) from: u64,
     /// When it ended.
     pub(crate) to: u64,
-    /// What a person reads on it.
+    /// The text on the band.
     pub(crate) label: String,
     /// Whether it was seen to take effect.
     pub(crate) verified: bool,
-    /// What a person reads when pointing at it.
+    /// The tooltip.
     pub(crate) title: String,
 }

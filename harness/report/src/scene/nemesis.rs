@@ -27,7 +27,7 @@ struct NemesisAction<'a> {
     from: u64,
     /// When it had done it.
     to: u64,
-    /// What it was done to, or how.
+    /// The action's target or parameters.
     value: Option<&'a Value>,
 }
 
@@ -70,8 +70,8 @@ fn is_nemesis(name: &str, events: &[&Event]) -> bool {
     name.contains("nemesis") || events.iter().all(|event| event.kind == Kind::Info)
 }
 
-/// What a nemesis did, in order. If it always says the same twice it says when it begins and when
-/// it is done.
+/// The actions of a nemesis, in order. If it records every action twice, the two events are the
+/// start and the end.
 fn actions<'a>(who: &'a str, events: &[&'a Event]) -> Vec<NemesisAction<'a>> {
     let runs = || events.chunk_by(|one, next| one.f == next.f);
     let step = if runs().all(|run| run.len() % 2 == 0) {
@@ -191,7 +191,7 @@ fn injections(events: &[&Event], nodes: usize) -> Vec<Band> {
     bands.collect()
 }
 
-/// What an event has under a name that the format does not know.
+/// The value of an event's extra field.
 pub(crate) fn further<'a>(event: &'a Event, name: &str) -> Option<&'a Value> {
     let mut extra = event.extra.iter().flatten();
     extra

@@ -24,7 +24,7 @@ const LIST_MAX: usize = 32;
 /// Characters of an error in a note.
 const ERROR_MAX: usize = 60;
 
-/// What a recording says of the operations of a counterexample.
+/// The operations of a counterexample as they were recorded.
 pub(super) struct Records<'a> {
     /// The events of these operations, by index.
     events: HashMap<u64, &'a Event>,
@@ -103,7 +103,7 @@ impl<'a> Records<'a> {
         error.map(|error| phrase::shorten(&error, ERROR_MAX))
     }
 
-    /// What there is to be said of an operation beside what is seen of it.
+    /// The note that accompanies an operation.
     pub(super) fn note(&self, found: &Counterexample, operation: &Recorded) -> Option<String> {
         let index = operation.call.index;
         let notes = found.notes.iter().filter(|note| note.operation == index);
@@ -244,8 +244,7 @@ fn positions(found: &Counterexample, events: &[&Event]) -> HashMap<u64, Position
     ranked.collect()
 }
 
-/// What was answered, without the elements of a long list that play no part, and how many these
-/// are.
+/// The outcome without the irrelevant elements of a long list, and the number of those elements.
 pub(super) fn shortened(recorded: &Recorded, kept: &Recorded) -> (Outcome<Answer>, usize) {
     let mut outcome = recorded.outcome.clone();
     let (Outcome::Completed(answer), Some(left)) = (&mut outcome, elements(kept)) else {

@@ -1,5 +1,5 @@
-//! What else was done to the key when it came to the contradiction. The proof does without it; a
-//! person who looks for the cause may not.
+//! The other operations on the key around the contradiction. The proof does not need them, but a
+//! person who looks for the cause may.
 
 use std::collections::HashSet;
 

@@ -1,14 +1,13 @@
-//! What a person can do about a verdict that is none.
+//! Advice for broken runs and undecided verdicts.
 
 use testimony_checker::{Difficulty, Exhausted, Reason};
 
 use crate::words::phrase;
 
-/// What to do about a broken run.
 pub(crate) const AFTER_BROKEN: &str = "Nothing can be concluded about the system from this run. Look at \
     the nodes' output, if the run's folder has any (nodes/), then run it again.";
 
-/// What to make of a run that lacks nothing but its end.
+/// The advice for a run whose only flaw is that it ended early.
 pub(crate) const AFTER_INTERRUPTED: &str = "One order of the operations explains every answer until \
     then. The rest of the plan did not run, so this is not a pass.";
 
@@ -27,7 +26,7 @@ pub(crate) fn why_undecided(exhausted: &Exhausted) -> String {
     difficulty.map_or_else(|| why.clone(), |hard| format!("{why} {hard}"))
 }
 
-/// What was in the way, in a sentence.
+/// Explains in a sentence why the search was hard.
 fn what_was_hard(difficulty: &Difficulty) -> String {
     let open = phrase::counted(difficulty.open.len() as u64, "operation");
     let states = phrase::counted(difficulty.states, "state");
@@ -61,7 +60,7 @@ fn events(indices: &[u64]) -> String {
     format!(" ({events} {}{more})", first.join(", "))
 }
 
-/// What to do then.
+/// The advice after an undecided verdict.
 pub(crate) fn after_undecided(reason: &Reason) -> &'static str {
     match reason {
         Reason::Steps => {

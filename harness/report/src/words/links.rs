@@ -48,7 +48,7 @@ pub(crate) fn command(action: &str) -> String {
 
 type Links<'a> = BTreeSet<(&'a str, &'a str)>;
 
-/// What is done, and the links that end the text.
+/// Splits an action's text into its verb and the links at its end.
 fn split(action: &str) -> Option<(&str, Links<'_>)> {
     let (verb, links) = action.split_at(action[..action.find('>')?].rfind(' ')?);
     let links = links.split_whitespace().map(|word| word.split_once('>'));

@@ -26,7 +26,7 @@ pub(crate) fn operation(call: &Call, outcome: &Outcome<Answer>, value_max: usize
     }
 }
 
-/// What was asked: `write x=5`, `cas x 1⇒2`, `dequeue`.
+/// Formats a call: `write x=5`, `cas x 1⇒2`, `dequeue`.
 pub(crate) fn call(call: &Call, value_max: usize) -> String {
     let key = call
         .key
@@ -55,7 +55,7 @@ pub(crate) fn call(call: &Call, value_max: usize) -> String {
     }
 }
 
-/// What was answered, where there is something to say beyond "done".
+/// Formats an answer, if it says more than "done".
 pub(crate) fn answer(call: &Call, outcome: &Outcome<Answer>, value_max: usize) -> Option<String> {
     let answer = match outcome {
         Outcome::Completed(answer) => answer,

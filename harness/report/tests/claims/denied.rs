@@ -5,8 +5,8 @@ use testimony_checker::{Budget, Counterexample, Verdict, check_recorded};
 use testimony_history::{CompactHistory, Model, ReadOptions, Recording, read};
 use testimony_report::denied::Denied;
 
-/// What is read of a line such as `1 fail write 5`: the process, the outcome, the call, and the
-/// rest of the event as JSON.
+/// Builds a recording from lines such as `1 fail write 5`: the process, the outcome, the call, and
+/// the rest of the event as JSON.
 fn recorded(model: Model, operations: &[&str]) -> Recording {
     let mut file = format!("{{\"testimony\":1,\"model\":\"{model}\"}}\n");
     for operation in operations {

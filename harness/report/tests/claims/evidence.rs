@@ -206,7 +206,7 @@ fn order(history: &RecordedHistory) -> BTreeSet<(u64, u64)> {
     order
 }
 
-/// What each operation asked and learnt, by the index of its invocation.
+/// The call and outcome of each operation, by the index of its invocation.
 fn said(history: &RecordedHistory) -> BTreeMap<u64, (Call, Outcome<Answer>)> {
     let said = |operation: &Operation<Call, Answer>| {
         let mut outcome = operation.outcome.clone();

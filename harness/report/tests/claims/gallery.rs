@@ -21,7 +21,7 @@ fn keep(name: &str, page: &str) {
         .expect("the build folder can be written");
 }
 
-/// What every page must be: one file, and small.
+/// Every page must be a single small file.
 fn assert_self_contained(name: &str, page: &str) {
     assert!(page.len() < 1_000_000, "{name} has {} bytes", page.len());
     let addresses = page.replace("http://www.w3.org/2000/svg", "");

@@ -1,4 +1,4 @@
-//! What is told and drawn of what went on inside a simulated cluster.
+//! Tests of the story and the drawing of events inside a simulated cluster.
 
 use testimony_engine::{Happening, Moment, Nanos};
 use testimony_report::{RunOutcome, RunReport, html, story};

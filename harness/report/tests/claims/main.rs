@@ -1,4 +1,4 @@
-//! What reports say, and how they look. `sample` makes runs to report on.
+//! Tests of the content and appearance of reports. `sample` makes runs to report on.
 
 mod behind;
 mod denied;

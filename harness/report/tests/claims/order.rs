@@ -29,7 +29,7 @@ fn told(model: Model, initial: Option<&Value>, operations: &[String]) -> String 
     text::order(&order, &recording.events, false)
 }
 
-/// What is said of the objects after each operation.
+/// The reported state of the objects after each operation.
 fn states(model: Model, initial: Option<&str>, operations: &[&str]) -> String {
     let initial = initial.map(|json| Value::parse(json).expect("it is JSON"));
     let operations: Vec<String> = operations.iter().map(|it| (*it).to_owned()).collect();

@@ -1,4 +1,4 @@
-//! What a report says first: the harm and its story, or what a pass exercised and excused.
+//! Tests of a report's opening: the harm and its story, or the coverage and caveats of a pass.
 
 use serde_json::{Value as Json, json};
 use testimony_checker::promises::losses::{Setting, losses};

@@ -1,4 +1,4 @@
-//! What people and programs read, word by word.
+//! Tests of the exact wording of reports, for people and for programs.
 
 use std::time::Duration;
 
@@ -159,7 +159,7 @@ fn a_log_is_told_as_it_was_recorded() {
     }
 }
 
-/// What was called, with which number, and the value and the result of the answer.
+/// A function, its numeric argument, and the value and result of its answer.
 type Logged = (Function, Option<i64>, Option<Value>, Option<i64>);
 
 fn illegal_log(operations: Vec<Logged>) -> String {

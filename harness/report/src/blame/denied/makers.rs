@@ -1,4 +1,4 @@
-//! What can have made an object what an answer showed of it.
+//! Finds the updates that can have produced the state that an answer shows.
 
 use std::collections::{BTreeMap, HashMap};
 
@@ -23,12 +23,12 @@ pub(super) enum Sight {
     Presence,
     /// An element of a set, a queue or a log.
     Element(Value),
-    /// What a counter had come to.
+    /// The value of a counter.
     Sum(i64),
 }
 
 impl Sight {
-    /// What the answer of an operation shows.
+    /// The observations in an operation's answer.
     pub(super) fn all(model: Model, operation: &Operation<Call, Answer>) -> Vec<Sight> {
         let Outcome::Completed(answer) = &operation.outcome else {
             return Vec::new();
@@ -96,7 +96,7 @@ fn of_elements(call: &Call, answer: &Answer) -> Vec<Sight> {
 /// An update, with its number in the history.
 type Update<'a> = (usize, &'a Row);
 
-/// What was to be done to one object, in the order of the calls.
+/// The attempted updates of one object, in the order of the calls.
 pub(super) struct Updates<'a> {
     history: &'a CompactHistory,
     initial: Value,
@@ -153,7 +153,7 @@ impl<'a> Updates<'a> {
     }
 }
 
-/// What was to be done before an operation had ended.
+/// The updates that were called before an operation ended.
 struct Earlier<'a> {
     history: &'a CompactHistory,
     initial: &'a Value,
@@ -214,7 +214,7 @@ impl Earlier<'_> {
         all.any(|(_, row)| row.action == Action::Append)
     }
 
-    /// What an update leaves of a register or a key, or adds to what has elements.
+    /// The value that an update writes to a register or a key, or adds to a collection.
     fn made(&self, row: &Row) -> Option<Value> {
         let value = |id| self.history.values().get(id).canonical();
         let has_elements = self.history.model().contents().has_elements();
@@ -258,7 +258,7 @@ impl Earlier<'_> {
         if whole.len().saturating_mul(parts.len()) > WORK_MAX {
             return Vec::new();
         }
-        // What is appended to an absent key starts from the empty text.
+        // An append to an absent key starts from the empty text.
         let starts: Vec<&str> = starts.iter().map(|it| &**it).chain([""]).collect();
         let parts: Vec<&str> = parts.iter().map(|it| &**it).collect();
         let whole = Text::of(whole, &starts, &parts);

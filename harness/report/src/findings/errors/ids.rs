@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-/// What stands where the errors of one kind differ.
+/// The placeholder for the parts in which errors of one kind differ.
 const GAP: &str = "…";
 /// A number after one of these words names a cause, and is no id.
 const BEFORE_A_CODE: [&str; 9] = [

@@ -1,4 +1,4 @@
-//! What an object has come to, as far as the operations on it do not say that themselves.
+//! Tracks an object's state, for operations that do not show it themselves.
 
 use std::collections::{BTreeSet, VecDeque};
 
@@ -99,7 +99,7 @@ impl Object {
         }
     }
 
-    /// What the object is after an operation, unless the operation shows it, as a write of 5 does.
+    /// The object's state after an operation, unless the operation shows it, as a write of 5 does.
     pub(super) fn after(&self, operation: &Operation<Call, Answer>) -> Option<String> {
         let f = &operation.input.f;
         match self {
@@ -128,7 +128,7 @@ impl Object {
     }
 }
 
-/// What a register or a key holds.
+/// The value of a register or a key, including its appends.
 fn whole(written: &Value, appended: &str) -> Value {
     match written {
         _ if appended.is_empty() => written.clone(),
@@ -137,7 +137,7 @@ fn whole(written: &Value, appended: &str) -> Value {
     }
 }
 
-/// What an operation writes to a register or a key, if it writes.
+/// The value that an operation writes to a register or a key, if any.
 fn written_by(operation: &Operation<Call, Answer>, there: impl Fn() -> Value) -> Option<Value> {
     let Call { f, value, .. } = &operation.input;
     let swapped = match &operation.outcome {

@@ -1,4 +1,4 @@
-//! What a run found about its nodes, in the words that all formats share.
+//! A run's findings about its nodes, in the words that all formats share.
 
 use testimony_engine::finding::{Finding, FindingKind, Severity};
 
@@ -8,8 +8,8 @@ use crate::findings::report::Report;
 use crate::words::phrase;
 
 impl Report<'_> {
-    /// What a violation has in common with every other violation of the same bug: the name of the
-    /// broken property, or the cause of the first finding.
+    /// The signature shared by all violations of the same bug: the name of the broken property, or
+    /// the cause of the first finding.
     pub fn signature(&self) -> Option<String> {
         match self.counterexample() {
             Some(_) => Some(property::name(self.property).to_owned()),
@@ -39,7 +39,7 @@ impl Report<'_> {
     }
 }
 
-/// What the system did, to follow its name in a title.
+/// The finding as a phrase to follow the system's name in a title.
 pub(crate) fn claim(finding: Option<&Finding>) -> &'static str {
     match finding.map(|it| (it.kind, it.cause.as_str())) {
         Some((FindingKind::Crash, _)) => "crashed",
@@ -73,7 +73,7 @@ pub(crate) fn brief(finding: &Finding) -> String {
     }
 }
 
-/// What to write in the scenario if the system does not promise what a violation assumes.
+/// The scenario setting for a system that does not make the promise that a violation assumes.
 pub(crate) fn way_out(finding: &Finding) -> Option<&'static str> {
     let is_required = finding.cause.ends_with("no progress") || finding.cause.ends_with("slow");
     match finding.kind {

@@ -41,9 +41,9 @@ pub struct Step {
     pub time_ns: u64,
     /// The node that it is about, if that is known.
     pub node: Option<String>,
-    /// What happened.
+    /// A description of the event.
     pub text: String,
-    /// What that node wrote then.
+    /// The node's log lines at that time.
     pub log: Vec<LogLine>,
 }
 

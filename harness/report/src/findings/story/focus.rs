@@ -11,7 +11,7 @@ use crate::findings::report::Report;
 /// Remarks that are told at most.
 const REMARKS_MAX: usize = 12;
 
-/// What a story is about.
+/// The moments and remarks that a story centres on.
 #[derive(Default)]
 pub(crate) struct Focus {
     /// When the first finding was seen, and when the last of the operations ended, in order.

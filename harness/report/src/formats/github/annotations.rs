@@ -25,7 +25,8 @@ struct Held {
 }
 
 impl Annotations {
-    /// What a run has to say at once: nothing if it passed, or if it may be one too many.
+    /// The annotation to print now for a run; empty if the run passed, or if it may exceed the
+    /// limit.
     pub fn push(&mut self, report: &Report<'_>) -> String {
         let seed = report.run.as_ref().map_or(0, |run| run.plan.seed);
         self.push_text(seed, report.outcome(), report.to_annotation())
@@ -55,7 +56,7 @@ impl Annotations {
         String::new()
     }
 
-    /// What is left to say after the last run.
+    /// The annotations still to print after the last run.
     pub fn rest(&mut self) -> String {
         let held = std::mem::take(&mut self.held);
         if let [] | [_] = held.as_slice() {
@@ -120,7 +121,7 @@ mod tests {
         assert_eq!(property("a: b, c"), "a%3A b%2C c");
     }
 
-    /// What is said of so many lost runs, the last of it after the end.
+    /// The annotations for so many lost runs: those printed at once, and those printed at the end.
     fn said(runs: u64) -> (Vec<String>, String) {
         let mut annotations = Annotations::default();
         let at_once = (0..runs).map(|seed| annotations.lose(seed, "no server"));

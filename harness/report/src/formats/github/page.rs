@@ -13,8 +13,8 @@ pub struct Page {
 }
 
 impl Page {
-    /// What to write of a section behind so many bytes. The first that does not fit ends with its
-    /// last whole paragraph and a sentence that says so; there is nothing after it.
+    /// The part of a section to write after `taken` bytes. The first section that does not fit ends
+    /// with its last whole paragraph and a sentence that says so; nothing follows it.
     pub fn add<'a>(&mut self, section: &'a str, taken: u64) -> [&'a str; 2] {
         let taken = usize::try_from(taken).unwrap_or(MAX);
         // Room for the sentence is kept, whatever comes.

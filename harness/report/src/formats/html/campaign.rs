@@ -19,17 +19,17 @@ const STYLE: &str = "\
     .filter > input { margin: 0 4px 12px 0; } .filter > label { margin-right: 16px; }\n\
     .causes pre.command { margin: 6px 0; } .causes summary { margin: 2px 0; }\n";
 
-/// What the shards of a campaign came to.
+/// The combined results of a campaign's shards.
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub struct CampaignPage {
-    /// What it came to as a whole.
+    /// The outcome of the whole campaign.
     pub outcome: RunOutcome,
-    /// What was tested.
+    /// A description of the system under test.
     pub what: String,
     /// The runs that were not made, in sentences.
     pub missing: Vec<String>,
-    /// What else happened to shards, in sentences.
+    /// Further remarks on shards, in sentences.
     pub notes: Vec<String>,
     /// Why runs did not pass, the worst first.
     pub causes: Vec<CauseEntry>,
@@ -41,7 +41,7 @@ pub struct CampaignPage {
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub struct CauseEntry {
-    /// What they came to.
+    /// The outcome of these runs.
     pub outcome: RunOutcome,
     /// Their kind, such as `linearizability` or `crash`.
     pub kind: String,
@@ -61,7 +61,7 @@ pub struct RunEntry {
     pub seed: u64,
     /// How many operations it completed, if that is known.
     pub operations: Option<u64>,
-    /// What it showed.
+    /// A description of the result.
     pub what: String,
     /// The command that repeats it.
     pub command: String,

@@ -63,7 +63,7 @@ fn table(examination: &Examination) -> Markup {
     }
 }
 
-/// What could not be checked.
+/// Says how many answers could be checked, and why the others could not.
 fn asked(examination: &Examination) -> String {
     let answers = &examination.answers;
     format!(

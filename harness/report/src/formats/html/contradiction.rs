@@ -50,7 +50,7 @@ fn drawing(scene: &Scene) -> Markup {
     };
     let has = |class: &str| scene.operations.iter().any(|shown| shown.class() == class);
     let mut entries = vec![("accuse", "part of the contradiction")];
-    // What contradicts has that colour, whatever its outcome.
+    // A contradicting operation has the contradiction's colour, whatever its outcome.
     let is_coloured = |class: &str| {
         scene
             .operations

@@ -5,20 +5,20 @@ use maud::{DOCTYPE, Markup, PreEscaped, html};
 use crate::findings::outcome::RunOutcome;
 use crate::overview::harm::Harm;
 
-/// What a browser may load for the page: nothing but what is in it.
+/// The content security policy: a browser may load nothing from outside the page.
 const POLICY: &str = "default-src 'none'; style-src 'unsafe-inline'; img-src data:";
 
 /// The banner on top: what it came to, in words.
 pub(crate) struct Banner {
     /// The outcome, which also gives the colour.
     pub(crate) outcome: RunOutcome,
-    /// What was tested.
+    /// The subject of the test.
     pub(crate) what: String,
     /// The outcome in a few words.
     pub(crate) title: String,
     /// One or two sentences that say what that means.
     pub(crate) meaning: Vec<String>,
-    /// What a reader of a pass must not miss.
+    /// The caveats of a pass.
     pub(crate) warnings: Vec<String>,
 }
 

@@ -67,7 +67,7 @@ fn numbers(run: &RunFacts<'_>, end: u64, coverage: &Coverage) -> Markup {
     tiles(&known)
 }
 
-/// What happened inside the nodes, in words and as a drawing; nothing if the run has no story.
+/// The events inside the nodes, in words and as a drawing; empty if the run has no story.
 pub(super) fn inside(report: &Report<'_>) -> Markup {
     let sentences = report.story();
     if sentences.is_empty() {
@@ -87,7 +87,7 @@ pub(super) fn inside(report: &Report<'_>) -> Markup {
     )
 }
 
-/// What is drawn of the nodes: their roles, or whether they answered if none names its role.
+/// The title and legend of the node lanes: roles, or whether nodes answered if none names its role.
 fn lanes(run: &RunFacts<'_>) -> (&'static str, &'static [(&'static str, &'static str)]) {
     if !run.is_led() {
         return ("Nodes", &[("follower", "answers"), ("down", "no answer")]);

@@ -31,7 +31,6 @@ impl Screen {
         }
     }
 
-    /// What has been put on it.
     pub(crate) fn into_text(self) -> String {
         self.text
     }

@@ -17,7 +17,7 @@ const ROWS_MAX: usize = 40;
 /// Characters of a value in it.
 const VALUE_MAX: usize = 32;
 
-/// What holds and what is broken, and the contradictions that the verdict has not shown.
+/// Prints the verdict for each level, and the contradictions that the main verdict has not shown.
 pub(super) fn levels(
     page: &mut Screen,
     assessment: &Assessment,

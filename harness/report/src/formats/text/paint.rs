@@ -24,17 +24,17 @@ impl Paint {
         format!("\u{1b}[{code}m {word} \u{1b}[0m")
     }
 
-    /// What matters.
+    /// Emphasizes important text.
     pub(crate) fn strong(self, text: &str) -> String {
         self.with("1", text)
     }
 
-    /// What contradicts.
+    /// Highlights a contradiction.
     pub(crate) fn accuse(self, text: &str) -> String {
         self.with("1;31", text)
     }
 
-    /// What is there for completeness.
+    /// Dims text that is shown only for completeness.
     pub(crate) fn faint(self, text: &str) -> String {
         self.with("2", text)
     }

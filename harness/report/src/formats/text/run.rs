@@ -14,7 +14,7 @@ use crate::words::{phrase, table};
 /// Columns of the table of errors at most.
 const ERRORS_WIDTH: usize = 100;
 
-/// What the run found about its nodes, each with its evidence.
+/// Prints the run's findings about its nodes, each with its evidence.
 pub(super) fn findings(page: &mut Screen, report: &Report<'_>) {
     for finding in report.leading_findings() {
         page.sentences(&phrase::printable(&in_words(finding)));

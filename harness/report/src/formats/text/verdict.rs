@@ -65,7 +65,7 @@ pub(crate) fn shrunk(found: &Counterexample) -> String {
     format!("{} of {whole}{of}; {confirmed}", phrase::count(kept))
 }
 
-/// What was judged, and by what.
+/// Describes the judged history and the algorithms used.
 pub(crate) fn judged(judgement: &Judgement, model: Model) -> String {
     let algorithms: Vec<&str> = judgement.algorithms.iter().map(|a| a.name()).collect();
     let by = if algorithms.is_empty() {

@@ -15,7 +15,6 @@ pub(crate) const LEFT: f64 = 76.0;
 /// The time axis of a run, with its faults.
 #[derive(Clone, Debug)]
 pub(crate) struct Frame {
-    /// What it is drawn on.
     pub(crate) sheet: Sheet,
     /// Nanoseconds to pixels.
     pub(crate) time: Linear,

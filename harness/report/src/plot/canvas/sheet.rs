@@ -1,6 +1,6 @@
-//! What a drawing is laid out on. A page has no script, and one drawing scaled to half its width
-//! cannot be read: so each is made for a wide window and for a narrow one, and the style sheet
-//! shows one of them, scaled to its box.
+//! The layouts of a drawing. A page has no script, and one drawing scaled to half its width cannot
+//! be read: so each is made for a wide window and for a narrow one, and the style sheet shows one
+//! of them, scaled to its box.
 
 use maud::{Markup, html};
 

@@ -1,5 +1,5 @@
-//! What of a story is drawn: a window around the contradiction, its nodes and processes, and the
-//! messages that matter most.
+//! Selects the part of a story to draw: a window around the contradiction, its nodes and processes,
+//! and the messages that matter most.
 
 use std::collections::BTreeMap;
 
@@ -15,7 +15,7 @@ use crate::words::phrase;
 const ARROWS_MAX: usize = 240;
 /// A run with so many messages is drawn whole.
 const WHOLE: usize = 240;
-/// What is drawn around the contradiction at least, and before a broken invariant, in nanoseconds.
+/// The minimum time drawn around the contradiction, and before a broken invariant, in nanoseconds.
 const AROUND: u64 = 20_000_000;
 const BEFORE: u64 = 1_000_000_000;
 /// Faults named at most.
@@ -35,7 +35,7 @@ pub(super) struct Arrow {
     kind: String,
 }
 
-/// What lasts: an operation; or what a node is for a while, leader, down, standing still.
+/// An interval: an operation, or a time in which a node leads, is down or is paused.
 #[derive(Clone, Debug)]
 pub(super) struct Bar {
     pub(super) lane: usize,
@@ -56,7 +56,7 @@ pub(super) struct Sign {
     pub(super) title: String,
 }
 
-/// What is drawn.
+/// The part of a story that is drawn.
 #[derive(Clone, Debug)]
 pub(super) struct Extract {
     window: (u64, u64),
@@ -138,7 +138,7 @@ impl Extract {
         format!("{what}, from {from} to {to} s. ")
     }
 
-    /// What is not drawn, in a sentence.
+    /// A sentence on the messages that are not drawn.
     pub(super) fn omitted(&self) -> String {
         if self.left_out.is_empty() {
             return "Every message of that time is drawn.".to_owned();

@@ -1,4 +1,4 @@
-//! What a nemesis's words mean: which begin something that lasts, and which end it.
+//! Classifies a nemesis's words by whether they begin a lasting fault or end one.
 
 /// Words that begin what lasts until it is undone: in the network, of nodes, of clocks.
 const OF_LINKS: [&str; 12] = [
@@ -38,7 +38,7 @@ const ENDS: [&str; 16] = [
     "unblock",
 ];
 
-/// What is well when it is started, and not when it is stopped.
+/// Names for servers: starting one is a heal, and stopping one is a fault.
 const SERVERS: [&str; 5] = ["node", "nodes", "server", "process", "db"];
 
 /// A word such as `start-partition`: what is done, and what it is done to.

@@ -1,4 +1,4 @@
-//! What surrounds a made-up run: its plan, its summary, its report.
+//! The plan, summary and report of a made-up run.
 
 use std::collections::BTreeMap;
 use std::time::Duration;

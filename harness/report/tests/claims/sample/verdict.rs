@@ -91,8 +91,8 @@ pub(crate) fn operations(key: &str, value: &Value) -> Vec<Operation<Call, Answer
     (0..).zip(rows).map(operation).collect()
 }
 
-/// What is said of those operations where later reads, with these lags in milliseconds, saw the old
-/// value as well: p3's, and one of p1 that had read the new one.
+/// The examination of those operations if later reads, with these lags in milliseconds, also saw
+/// the old value: p3's, and one of p1 that had read the new one.
 pub(crate) fn examination(key: &str, value: &Value, lags: &[u64]) -> Examination {
     let mut operations = operations(key, value);
     let last = operations[4].clone();
