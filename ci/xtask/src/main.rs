@@ -9,7 +9,7 @@ use clap::{Parser, Subcommand};
 use crate::measure::{
     bench_table, build_cost, campaigns, costs, hunts, known_bugs, readme, shrinking, speed,
 };
-use crate::rules::{layers, tidy};
+use crate::rules::{layers, public, tidy};
 use crate::systems::claim::ClaimArgs;
 use crate::systems::matrix::Matrix;
 
@@ -38,6 +38,12 @@ enum Chore {
     Layers,
     /// Fail on what no compiler checks: long lines, functions and files, full folders, leftovers.
     Tidy,
+    /// Fail if the public items of the libraries are not those that ci/api/public.txt lists.
+    Public {
+        /// Write the list anew instead.
+        #[arg(long)]
+        accept: bool,
+    },
     /// Run the random tests far longer than the default test run does.
     Soak {
         /// Random small histories that every checker algorithm is compared with brute force on.
@@ -123,6 +129,8 @@ fn run(chore: &Chore) -> Result<ExitCode> {
         Chore::Verify => verify::run(),
         Chore::Fix => fix(),
         Chore::Layers => layers::check(),
+        Chore::Public { accept: true } => public::accept(),
+        Chore::Public { .. } => public::check(),
         Chore::Tidy => tidy::check(),
         Chore::Soak {
             histories,

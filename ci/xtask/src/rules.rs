@@ -6,4 +6,5 @@ mod lab_names;
 pub(crate) mod layers;
 mod modules;
 mod names;
+pub(crate) mod public;
 pub(crate) mod tidy;

@@ -5,7 +5,7 @@ use std::thread;
 
 use anyhow::{Context, Result, ensure};
 
-use crate::rules::{layers, tidy};
+use crate::rules::{layers, public, tidy};
 use crate::toolbox::{self, cargo};
 
 /// Lints all code but that of the features `https` and `systems`.
@@ -30,6 +30,7 @@ pub(crate) fn run() -> Result<()> {
     cargo(&["fmt", "--all", "--check"], &[])?;
     layers::check()?;
     tidy::check()?;
+    public::check()?;
     // It is silent, because the command that needs this build reports its errors again.
     let head_start = Background::start(&format!("{SLOW_TESTS} --no-run"), Stdio::null())?;
     cargo(&words(TESTS), &[])?;
