@@ -16,7 +16,10 @@ inputs:
     description: A scenario file of this repository. Without one, `arguments` have to name a system
     default: ""
   arguments:
-    description: Further arguments of `testimony run`, such as --target raft --time 20s
+    description: Further arguments of `testimony run` or `hunt`, such as --target raft --time 20s
+    default: ""
+  hunt:
+    description: Hunt for this long, such as 10m, instead of running `seeds`
     default: ""
   seeds:
     description: How many seeds to run
@@ -48,6 +51,7 @@ runs:
         SCENARIO: ${{ inputs.scenario }}
         ARGUMENTS: ${{ inputs.arguments }}
         SEEDS: ${{ inputs.seeds }}
+        HUNT: ${{ inputs.hunt }}
         FIRST: ${{ inputs.first-seed }}
         SHARDS: ${{ inputs.shards }}
         SHARD: ${{ inputs.shard }}
@@ -79,6 +83,8 @@ runs:
           "such as --target raft"
         [[ -z $SCENARIO || -f $SCENARIO ]] || fail "there is no file $SCENARIO here: is" \
           "\`scenario\` spelt as in the repository, and does actions/checkout come before this?"
+        # No hunt gets through so many seeds, so each build has new ones.
+        [[ -z $HUNT ]] || SEEDS=1000000000
         [[ $SEEDS =~ ^[1-9][0-9]*$ ]] || fail "\`seeds\` is \"$SEEDS\": give a number from 1 on"
         : "${FIRST:=$((GITHUB_RUN_NUMBER * SEEDS))}"
         [[ $FIRST =~ ^(0|[1-9][0-9]*)$ ]] || fail "\`first-seed\` is \"$FIRST\", which is no number"
@@ -171,6 +177,7 @@ runs:
         SCENARIO: ${{ inputs.scenario }}
         ARGUMENTS: ${{ inputs.arguments }}
         SEEDS: ${{ steps.prepare.outputs.seeds }}
+        HUNT: ${{ inputs.hunt }}
         SHARD: ${{ steps.prepare.outputs.shard }}
         MERGE: ${{ inputs.merge }}
         PROGRAM: ${{ steps.prepare.outputs.program }}
@@ -185,7 +192,9 @@ runs:
           exec "$PROGRAM/bin/testimony" merge "$RUNS" --out "$RUNS"
         fi
         set -f
-        exec "$PROGRAM/bin/testimony" run --seeds "$SEEDS" --out "$RUNS" \
+        command=(run --seeds "$SEEDS")
+        [[ -z $HUNT ]] || command=(hunt --for "$HUNT" --seed "${SEEDS%%..*}")
+        exec "$PROGRAM/bin/testimony" "${command[@]}" --out "$RUNS" \
           --junit "$RUNS/junit.xml" ${SHARD:+--shard "$SHARD"} ${SCENARIO:+"$SCENARIO"} $ARGUMENTS
     # upload-artifact drops the modes of loose files, so that no server among them would start again.
     # It also refuses some names, and follows the link `latest`. Hidden files stay out on purpose:

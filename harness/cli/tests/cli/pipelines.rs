@@ -37,6 +37,19 @@ fn a_scenario_is_run_with_seeds_that_no_other_build_has() {
 }
 
 #[test]
+fn the_action_hunts_from_a_seed_that_no_other_build_has() {
+    let mut github = Github::new();
+    github.more = vec![("inputs.hunt", "5m")];
+    github.job(0, 1).uses(SCENARIO).exits_with(1);
+    let call = github.place.calls().pop().expect("it was called");
+    assert!(
+        call.starts_with("hunt --for 5m --seed 7000000000 --out"),
+        "{call}"
+    );
+    assert!(call.ends_with("junit.xml ci/scenario.toml"), "{call}");
+}
+
+#[test]
 fn every_leg_runs_its_shard_and_uploads_it_for_the_job_that_merges() {
     let mut github = Github::new();
     github.more = vec![("inputs.shards", "3"), ("strategy.job-total", "2")];

@@ -63,7 +63,7 @@ impl Job<'_> {
             ),
             ("strategy.job-index".to_owned(), self.leg.to_string()),
         ]);
-        let empty = ["first-seed", "shards", "shard", "merge"];
+        let empty = ["hunt", "first-seed", "shards", "shard", "merge"];
         known.extend(empty.map(|name| (format!("inputs.{name}"), String::new())));
         let more = [("strategy.job-total", "1")]
             .iter()
