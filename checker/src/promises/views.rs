@@ -189,7 +189,7 @@ impl ViewSearch<'_> {
     fn verify(&mut self) -> Result<(), Reason> {
         if !self.graph.is_sorted() {
             return Err(Reason::EvidenceFailed(
-                "the order breaks the promise".to_owned(),
+                "the order violates the promise".to_owned(),
             ));
         }
         for op in 0..narrow(self.rules.all.len()) {

@@ -82,7 +82,7 @@ fn doubt(ladder: &Ladder<'_>, (asked, found): (Level, &Contradiction)) -> Option
     let mut broken = levels.filter(|it| ladder.standing(**it) == Standing::Broken);
     (found.rests_on_deletes && broken.all(|it| oracle::minds_deletes(*it))).then(|| {
         Reason::Reading(format!(
-            "{asked} is broken ({}) if each delete conflicts with all other writes of its key. In \
+            "{asked} is violated ({}) if each delete conflicts with all other writes of its key. In \
              SQL it need not: a delete that finds no row writes nothing, and a row that is \
              inserted again is another row. If your deletes do conflict, record them as \
              [\"w\", key, null]",
@@ -122,8 +122,9 @@ fn unrefuted(ladder: &Ladder<'_>, assessment: &mut Assessment) -> Verdict {
         (None, None) => gave_up(Level::ReadUncommitted),
     };
     undecided(
-        reason
-            .unwrap_or_else(|| Reason::EvidenceFailed(format!("{level} both holds and is broken"))),
+        reason.unwrap_or_else(|| {
+            Reason::EvidenceFailed(format!("{level} both holds and is violated"))
+        }),
     )
 }
 

@@ -49,7 +49,7 @@ const SERIES: &[Series] = &[
     ("queues", serial::swapping_queue, LEAN),
     ("causal", stores::replicas, VIEWS),
     (
-        "causal, broken",
+        "causal, violated",
         |size| stores::with_stale_read(stores::replicas(size)),
         &[(100_000, "")],
     ),
@@ -60,7 +60,7 @@ const SERIES: &[Series] = &[
     ),
     ("sequential", stores::lagging_log, VIEWS),
     (
-        "sequential, broken",
+        "sequential, violated",
         |size| stores::with_stale_read(stores::lagging_log(size)),
         &[(100_000, "")],
     ),

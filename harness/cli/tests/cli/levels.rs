@@ -46,7 +46,7 @@ fn json(answer: &Answer) -> Json {
 fn the_level_that_is_asked_for_decides_alone() {
     let skew = jsonl(SKEW);
     check(&skew, "--level serializable").exits_with(1).says(&[
-        "h breaks serializable",
+        "h violates serializable",
         "Write skew (G2-item)",
         "T1 did not see that T2 appended 1 to key x; so T1 came before T2.",
         "holds strong-snapshot-isolation",

@@ -36,7 +36,7 @@ fn two_keys_break_a_promise_that_each_keeps() {
     );
     typed(at, "explain h").exits_with(0).says(&[
         "keeps the promise \"causal\"",
-        "broken linearizable, sequential, stale 1s",
+        "violated linearizable, sequential, stale 1s",
     ]);
     typed(at, "check h --json").says(&[
         r#""verdict":"legal""#,
@@ -51,7 +51,7 @@ fn two_keys_break_a_promise_that_each_keeps() {
     for report in ["page", "xml"] {
         let text = text_of(at, report);
         assert!(
-            text.contains("breaks the promise") && text.contains("stale 10s"),
+            text.contains("violates the promise") && text.contains("stale 10s"),
             "{text}"
         );
     }
@@ -155,7 +155,7 @@ mod slow {
         ] {
             typed(at, line)
                 .exits_with(0)
-                .says(&["keeps the promise \"stale 1m\"", "broken linearizable"]);
+                .says(&["keeps the promise \"stale 1m\"", "violated linearizable"]);
         }
         typed(at, "explain runs/latest --promise stale=1ms").exits_with(1);
         typed(at, "simulate s.toml --seeds 0..1").exits_with(0);

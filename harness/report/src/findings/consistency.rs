@@ -57,10 +57,10 @@ fn doubt(why: Doubt) -> String {
     match why {
         Doubt::NothingToTest => UNTESTED.to_owned(),
         Doubt::AnswersNotAsked(1) => {
-            "not seen broken, but 1 answer says too little to tell".to_owned()
+            "not seen violated, but 1 answer says too little to tell".to_owned()
         }
         Doubt::AnswersNotAsked(answers) => format!(
-            "not seen broken, but {} answers say too little to tell",
+            "not seen violated, but {} answers say too little to tell",
             phrase::count(answers)
         ),
         Doubt::ReadsContradict => {

@@ -27,13 +27,22 @@ pub fn verdict_name(property: Property, standing: Standing) -> &'static str {
     }
 }
 
+/// How a property stands, for people. JSON says `broken`, which in a text means that nothing was
+/// tested.
+pub(crate) fn in_a_word(standing: Standing) -> &'static str {
+    match standing {
+        Standing::Broken => "violated",
+        other => other.name(),
+    }
+}
+
 impl Report<'_> {
-    /// The verdict as a phrase to follow the history's name: `breaks serializable`.
+    /// The verdict as a phrase to follow the history's name: `violates serializable`.
     pub(crate) fn claim(&self) -> Option<String> {
         let judgement = self.judgement?;
         let verb = match judgement.verdict.standing() {
             Standing::Holds => "keeps",
-            Standing::Broken => "breaks",
+            Standing::Broken => "violates",
             Standing::Undecided => "may or may not keep",
         };
         let asked = match self.property {
@@ -52,7 +61,7 @@ impl Report<'_> {
             (Verdict::Linearizable(_), true, _) => {
                 format!("shows no balances that {level} forbids")
             }
-            (Verdict::Illegal(_), _, None) => "breaks even read-uncommitted".to_owned(),
+            (Verdict::Illegal(_), _, None) => "violates even read-uncommitted".to_owned(),
             _ => format!("{verb} {level}"),
         })
     }
@@ -98,7 +107,7 @@ impl Report<'_> {
         for standing in [Standing::Holds, Standing::Broken, Standing::Undecided] {
             let alike = detail.other_promises.iter().filter(|it| it.1 == standing);
             let names = Vec::from_iter(alike.map(|it| it.0.to_string())).join(", ");
-            rows.extend((!names.is_empty()).then_some((standing.name(), names)));
+            rows.extend((!names.is_empty()).then_some((in_a_word(standing), names)));
         }
         rows
     }
@@ -154,7 +163,7 @@ pub(crate) fn level_rows(
         .collect();
     let mut rows = vec![
         ("holds", names(&assessment.strongest).join(", ")),
-        ("broken", names(&assessment.broken_at).join(", ")),
+        ("violated", names(&assessment.broken_at).join(", ")),
         ("undecided", names(&open).join(", ")),
         ("anomalies", assessment.anomalies.join(", ")),
     ];

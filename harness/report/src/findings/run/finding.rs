@@ -46,7 +46,7 @@ pub(crate) fn claim(finding: Option<&Finding>) -> &'static str {
         Some((FindingKind::Panic, _)) => "panicked",
         Some((FindingKind::TwoLeaders, _)) => "had two leaders in one term",
         Some((FindingKind::Divergence, _)) => "let its replicas diverge",
-        Some((FindingKind::Invariant, _)) => "broke an invariant of its own",
+        Some((FindingKind::Invariant, _)) => "violated an invariant of its own",
         Some((FindingKind::Stall, cause)) if cause.ends_with("no progress") => "stalled",
         Some((FindingKind::Stall, cause)) if cause.ends_with("availability") => {
             "completed too few calls"

@@ -4,7 +4,8 @@ use maud::{Markup, html};
 use testimony_checker::Standing;
 use testimony_checker::examination::Examination;
 
-use crate::findings::consistency::{delta, not_examined, promises, staleness, word};
+use crate::findings::consistency::{delta, not_examined, promises, staleness};
+use crate::findings::property::in_a_word;
 use crate::formats::html::page::section;
 use crate::plot::canvas::sheet::Sheet;
 use crate::plot::staleness::staleness as drawn;
@@ -52,8 +53,8 @@ fn table(examination: &Examination) -> Markup {
                         tr {
                             th scope="row" { (name) }
                             @if standing == Standing::Broken {
-                                td { span.bad { (word(standing)) } }
-                            } @else { td { (word(standing)) } }
+                                td { span.bad { (in_a_word(standing)) } }
+                            } @else { td { (in_a_word(standing)) } }
                             td.words { (because) }
                         }
                     }

@@ -145,7 +145,7 @@ pub(super) fn lines(raw: &str) -> Markup {
         details {
             summary { "counterexample.jsonl, " (phrase::counted(lines as u64, "line")) }
             p.note {
-                "A history that is illegal by itself: " code { "testimony check counterexample.jsonl" }
+                "A history that is a violation by itself: " code { "testimony check counterexample.jsonl" }
                 " says so. "
                 a download="counterexample.jsonl" href={ "data:application/jsonl," (percent(raw)) } {
                     "Save it"

@@ -6,7 +6,7 @@ use testimony_checker::{Judgement, Verdict};
 use testimony_history::{Level, Precedence, Recording};
 
 use crate::evidence::contradiction_lines;
-use crate::findings::property::{level_rows, names};
+use crate::findings::property::{in_a_word, level_rows, names};
 use crate::formats::html::contradiction::{faults, lines, table};
 use crate::formats::html::page::section;
 use crate::formats::text::shrunk;
@@ -35,7 +35,7 @@ pub(super) fn isolation(
         .flatten();
     let told = |found: &Contradiction, before: &str| {
         let title = format!(
-            "{before}{} breaks {}",
+            "{before}{} violates {}",
             found.name,
             names(&found.levels).join(" and ")
         );
@@ -86,7 +86,7 @@ fn contradiction(found: &Contradiction, recording: &Recording, bands: &[Band]) -
 fn levels(assessment: &Assessment) -> Markup {
     let cell = |&(level, standing): &(Level, Standing)| {
         html! {
-            span.bad[standing == Standing::Broken] { (standing.name()) }
+            span.bad[standing == Standing::Broken] { (in_a_word(standing)) }
             @if assessment.asked == Some(level) { b { " (asked for)" } }
             br; span.note { (level) }
         }

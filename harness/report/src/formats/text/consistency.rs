@@ -36,7 +36,7 @@ fn examined(page: &mut Screen, examination: &Examination) {
         }
     }
     for (why, names) in by_reason(broken) {
-        wrapped(page, "broken", &format!("{}: {why}", names.join(", ")));
+        wrapped(page, "violated", &format!("{}: {why}", names.join(", ")));
     }
     if !holds.is_empty() {
         wrapped(page, "holds", &holds.join(", "));
@@ -46,7 +46,7 @@ fn examined(page: &mut Screen, examination: &Examination) {
         unknown.retain(|(_, why)| why != UNTESTED);
     }
     for (why, names) in by_reason(unknown) {
-        wrapped(page, "unknown", &format!("{}: {why}", names.join(", ")));
+        wrapped(page, "undecided", &format!("{}: {why}", names.join(", ")));
     }
 }
 

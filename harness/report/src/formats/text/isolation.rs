@@ -36,7 +36,8 @@ pub(super) fn levels(
             .map(|it| format!("breaks-{}.jsonl", it.levels[0]));
         let files = Vec::from_iter(files).join(", ");
         if !files.is_empty() {
-            let text = format!("what is broken was not asked for; the evidence has it in {files}");
+            let text =
+                format!("the violated level was not asked for; the evidence has it in {files}");
             page.paragraph("", &text, 86);
         }
         return;
@@ -51,7 +52,7 @@ pub(super) fn levels(
             page.gap();
         }
         let levels = names(&found.levels).join(" and ");
-        page.sentences(&format!("For information, this breaks {levels}:"));
+        page.sentences(&format!("For information, this violates {levels}:"));
         contradiction(
             page,
             &Scene::of_transactions(&found.evidence, recording, &[]),
