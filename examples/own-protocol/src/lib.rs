@@ -2,7 +2,7 @@
 //!
 //! Take this crate as a template for an implementation of your own. [`Chain`] is a node of the
 //! protocol, [`Log`] is what it keeps over a crash, [`OneOrder`] is what must hold across all
-//! nodes, and [`Message`] is what nodes tell each other. `tests/simulated.rs` runs thousands of
+//! nodes, and [`Message`] is what nodes tell each other. `tests/hunt.rs` runs thousands of
 //! calls under faults and judges what clients saw; `tests/threads.rs` judges a map that has nothing
 //! to do with replication. Nothing in Testimony has to be changed for either.
 //!

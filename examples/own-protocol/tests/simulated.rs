@@ -1,4 +1,4 @@
-//! Chain replication in the simulated lab: a few seeds here, thousands if you like.
+//! Chain replication under plans that the test builds and judges itself, which `hunt.rs` need not.
 //!
 //! `OWN_PROTOCOL_SEEDS=2000 cargo test --release -p own-protocol` tries so many.
 
@@ -12,7 +12,7 @@ use testimony_engine::{
     Draft, Fault, FaultKind, NemesisDraft, Plan, PlannedInjection, Recovery, TargetInfo,
 };
 use testimony_history::{Model, ReadOptions, read};
-use testimony_lab::sim::{SimError, SimOptions, Simulated, simulate_replica};
+use testimony_sim::{SimError, SimOptions, Simulated, simulate_replica};
 
 /// How many seeds a plain run of the tests tries.
 const SEEDS: u64 = 3;

@@ -8,10 +8,8 @@ use std::collections::HashMap;
 use std::sync::{Barrier, Mutex};
 use std::thread;
 
-use testimony_checker::{Budget, Verdict, check_recorded};
-use testimony_history::{
-    Answer, Call, Ending, Header, Model, ReadOptions, Recorder, Reply, Value, read,
-};
+use testimony::{CheckOptions, Error, Outcome, Report};
+use testimony_history::{Answer, Call, Ending, Header, Model, Recorder, Reply, Value};
 
 const CLIENTS: u64 = 4;
 const ROUNDS: u64 = 10;
@@ -133,7 +131,7 @@ fn call(f: &str, key: u64, value: Option<Value>) -> Call {
 /// Lets clients work at the same time, and judges what they saw. In every round each client reads
 /// all keys and writes its own; a round begins when all have ended the last one, so that what was
 /// written in it must be seen from then on.
-fn verdict<C: Client>(clients: impl Iterator<Item = C>) -> Verdict {
+fn verdict<C: Client>(clients: impl Iterator<Item = C>) -> Result<Report, Error> {
     let header = Header {
         model: Some(Model::Kv),
         ..Header::default()
@@ -158,17 +156,9 @@ fn verdict<C: Client>(clients: impl Iterator<Item = C>) -> Verdict {
             });
         }
     });
-    judge(&recorder.finish().expect("memory takes it"))
-}
-
-fn judge(history: &[u8]) -> Verdict {
-    let recording = read(history, &ReadOptions::default()).expect("well-formed");
-    let (history, warnings) = recording.history(Model::Kv).expect("it fits the model");
-    assert_eq!(warnings, []);
-    // A verdict about nothing would be worth nothing.
-    let calls = usize::try_from(CLIENTS * ROUNDS * (CLIENTS + 1)).expect("few");
-    assert_eq!(history.operations().len(), calls);
-    check_recorded(Model::Kv, None, &history, &Budget::for_tests()).verdict
+    let file = tempfile::NamedTempFile::new().expect("a temporary file");
+    std::fs::write(&file, recorder.finish().expect("memory takes it")).expect("it can be written");
+    testimony::check(&file, &CheckOptions::default())
 }
 
 #[test]
@@ -178,8 +168,7 @@ fn a_map_behind_a_lock_is_linearizable_also_if_answers_get_lost() {
         map: &map,
         writes: 0,
     });
-    let verdict = verdict(clients);
-    assert!(matches!(verdict, Verdict::Linearizable(_)), "{verdict:?}");
+    verdict(clients).unwrap();
 }
 
 #[test]
@@ -189,10 +178,10 @@ fn a_cache_that_is_not_invalidated_is_found() {
         map: &map,
         known: HashMap::new(),
     });
-    let Verdict::Illegal(found) = verdict(clients) else {
-        panic!("the stale reads were not found");
-    };
-    // Two values contradict each other. Each has its write, its first read and its last read.
-    let size = found.operations.operations().len();
-    assert!((2..=6).contains(&size), "{}", found.explanation.headline);
+    let error = verdict(clients).expect_err("the stale reads are found");
+    assert_eq!(
+        error.report().map(Report::outcome),
+        Some(Outcome::Violation)
+    );
+    assert!(error.to_string().contains("brute force"), "{error}");
 }

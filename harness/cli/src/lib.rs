@@ -40,3 +40,7 @@ pub use library::report::{Error, Report};
 pub use library::simulating::{hunt, shrink, simulate};
 pub use testimony_consensus as consensus;
 pub use testimony_report::RunOutcome as Outcome;
+
+#[cfg(doctest)]
+#[doc = include_str!("../manual/guides/your-protocol.md")]
+mod guide {}

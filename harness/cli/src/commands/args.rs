@@ -10,14 +10,13 @@ use crate::search::shrink::SHRINK_TRIES;
 mod campaign;
 mod choice;
 mod elle;
-mod examples;
 mod fixing;
 mod heading;
+mod help;
 mod hunt;
 mod internal;
 mod maelstrom;
 mod options;
-mod overview;
 mod running;
 mod values;
 
@@ -28,12 +27,13 @@ pub(crate) use elle::ElleOutput;
 pub(crate) use fixing::{
     BisectArguments, ConfirmArguments, KeepArguments, PackArguments, Repeating,
 };
+use help::examples;
+pub(crate) use help::grouped;
 pub(crate) use hunt::HuntArguments;
 pub(crate) use internal::{
     EnterArguments, ExecArguments, FirstArguments, NodeArguments, ShardArguments, WorkerArguments,
 };
 pub(crate) use maelstrom::{MaelstromCommand, MaelstromTest};
-pub(crate) use overview::grouped;
 pub(crate) use running::{
     ClientArguments, ReplayArguments, RunArguments, SharedArguments, SimulateArguments,
 };
@@ -97,7 +97,7 @@ pub(crate) enum Command {
     /// Repeat an earlier run from its plan.
     #[command(after_help = examples::REPLAY)]
     Replay(ReplayArguments),
-    /// Reduce an illegal history to a few operations, or a failing run to a smaller plan.
+    /// Reduce a violation to a few operations, or a failing run to a smaller plan.
     #[command(after_help = examples::SHRINK)]
     Shrink(ShrinkArguments),
     /// Measure how often a run's finding shows, or prove with that rate that it is fixed.
@@ -385,6 +385,17 @@ mod tests {
     #[test]
     fn the_command_line_is_consistent() {
         Arguments::command().debug_assert();
+    }
+
+    #[test]
+    fn the_help_lists_twelve_commands_and_the_rest_on_one_line() {
+        let help = grouped(Arguments::command()).render_help().to_string();
+        let (groups, rest) = help.split_once("More: ").unwrap();
+        assert_eq!(groups.lines().filter(|it| it.starts_with("  ")).count(), 12);
+        assert!(
+            rest.starts_with("campaign, ") && !help.contains("simulate"),
+            "{help}"
+        );
     }
 
     #[test]

@@ -209,7 +209,7 @@ mod tests {
             [HTTP, CLIENT].map(|it| containers(&files, &nodes, &[80, 81], &[nodes.to_vec()]) + it)
         {
             for draft in [seeded(&text), seeded(&uncommented(&text))] {
-                let info = crate::running::planning::info(&draft).unwrap();
+                let info = crate::running::planning::targets::info(&draft).unwrap();
                 assert_eq!(Plan::resolve(draft, &info).unwrap().nodes, 2);
             }
         }

@@ -67,7 +67,8 @@ impl Options {
 
     pub(super) fn out_folder(&self) -> PathBuf {
         self.out.clone().unwrap_or_else(|| {
-            // Cargo tells a running test neither that folder nor the workspace, but marks the folder.
+            // Cargo tells a running test neither that folder nor the workspace, but marks the
+            // folder.
             let test = std::env::current_exe().unwrap_or_default();
             let target = test
                 .ancestors()

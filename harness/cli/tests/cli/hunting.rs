@@ -27,6 +27,40 @@ fn a_hunt_of_a_correct_protocol_passes_and_says_what_it_covered() {
 }
 
 #[test]
+fn run_and_hunt_take_the_same_options() {
+    let folder = tempfile::tempdir().unwrap();
+    let at = folder.path();
+    let load =
+        "--lab sim --target raft --time 5s --rate 21 --clients 4 --nemesis partition,kill,pause";
+    for command in ["run", "hunt"] {
+        let dry = typed(at, &format!("{command} {load} --seed 3 --dry-run"));
+        dry.exits_with(0)
+            .says(&["DRY RUN", "4 clients, 21 operations/s"]);
+        for (target, code) in [("raft", 0), ("broadcast", 1)] {
+            let load = load.replace("raft", target);
+            typed(at, &format!("{command} {load} --seeds 3..4 --junit j.xml")).exits_with(code);
+            let junit = std::fs::read_to_string(at.join("j.xml")).unwrap();
+            assert!(
+                junit.contains(&format!(r#"failures="{code}" errors="0""#)),
+                "{junit}"
+            );
+        }
+    }
+}
+
+#[test]
+fn the_checkers_time_limit_is_not_taken_for_the_length_of_a_run() {
+    let folder = tempfile::tempdir().unwrap();
+    for (time, warns) in [("", true), (" --time 9s", false)] {
+        let answer = typed(
+            folder.path(),
+            &format!("run --dry-run --time-limit 60s{time}"),
+        );
+        assert_eq!(answer.stderr.contains("limits the checker"), warns);
+    }
+}
+
+#[test]
 fn a_hunt_that_keeps_going_groups_its_findings_and_varies_declared_settings() {
     let folder = tempfile::tempdir().unwrap();
     let choices = "[hunt]\nfailover = '250ms'\nsettings.lease-reads = ['maybe']";

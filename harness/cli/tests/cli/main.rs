@@ -22,6 +22,7 @@ mod keeping;
 #[cfg(feature = "slow-tests")]
 mod laws;
 mod levels;
+mod library;
 mod maelstrom;
 mod manual;
 mod modelling;

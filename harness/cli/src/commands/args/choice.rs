@@ -63,7 +63,18 @@ impl SharedArguments {
 }
 
 impl RunArguments {
-    /// The same, with the lab that `--interleavings` selects.
+    /// In Jepsen, `--time-limit` is the length of the test.
+    pub(crate) fn warn_of_time_limit(&self) {
+        let scenario = self.choice().scenario();
+        let is_plan = scenario.as_deref().is_some_and(scenario_file::is_plan);
+        if self.limits.time_limit.is_some() && self.time.is_none() && !is_plan {
+            console::tell(
+                "warning: --time-limit limits the checker; --time sets how long the run lasts",
+            );
+        }
+    }
+
+    /// The typed options, with the lab that `--interleavings` selects.
     pub(crate) fn draft(&self) -> Result<Draft, Failure> {
         let mut draft = self.shared.draft()?;
         if self.interleavings.is_some() {

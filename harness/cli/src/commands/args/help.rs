@@ -1,5 +1,7 @@
 //! The program's own `--help`, which groups the commands by the user's job.
 
+pub(super) mod examples;
+
 use std::fmt::Write;
 
 use clap::Command;

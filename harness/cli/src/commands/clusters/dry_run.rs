@@ -21,6 +21,7 @@ use crate::shell::failure::Failure;
 type Lines = Vec<(String, String)>;
 
 pub(crate) fn run(arguments: &RunArguments) -> Result<RunOutcome, Failure> {
+    arguments.warn_of_time_limit();
     let path = arguments.choice().scenario();
     let mut draft = scenario_file::over(path.as_deref(), arguments.draft()?)?;
     draft.seed.get_or_insert_with(chance::seed);

@@ -47,12 +47,7 @@ pub(crate) fn run(arguments: &RunArguments) -> Result<RunOutcome, Failure> {
         console::tell(scenario_file::BUNDLED);
     }
     arguments.choice().remark();
-    let is_plan = scenario.as_deref().is_some_and(scenario_file::is_plan);
-    if arguments.limits.time_limit.is_some() && arguments.time.is_none() && !is_plan {
-        console::tell(
-            "warning: --time-limit limits the checker; --time sets how long the run lasts",
-        );
-    }
+    arguments.warn_of_time_limit();
     let outcome = sweep(arguments, &draft?, scenario.as_deref(), &mut output)?;
     if outcome == RunOutcome::Pass && arguments.seeds.is_none() && arguments.interleavings.is_none()
     {

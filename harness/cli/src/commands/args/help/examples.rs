@@ -1,6 +1,6 @@
 //! The examples at the end of `--help`. A test parses each of them.
 
-pub(super) const PROGRAM: &str = "Examples:
+pub(crate) const PROGRAM: &str = "Examples:
   testimony run                           # test the bundled Raft cluster
   testimony run --bug local-reads --open  # find a planted bug, and open the report
   testimony check history.jsonl           # check a recorded history
@@ -10,7 +10,7 @@ pub(super) const PROGRAM: &str = "Examples:
 Exit codes: 0 pass, 1 violation, 2 usage error or unreadable input, 3 undecided, 4 broken run \
 (the harness failed, or nothing was tested).";
 
-pub(super) const RUN: &str = "Examples:
+pub(crate) const RUN: &str = "Examples:
   testimony run --target raft --time 10s
   testimony run scenario.toml --seeds 20 --jobs 4 --junit junit.xml
   testimony run --target etcd --nemesis kill-leader,halves
@@ -19,34 +19,34 @@ pub(super) const RUN: &str = "Examples:
 
 More: testimony manual runs, labs, faults, workloads or scenario-keys";
 
-pub(super) const HUNT: &str = "Examples:
+pub(crate) const HUNT: &str = "Examples:
   testimony hunt scenario.toml --for 10m
   testimony hunt --bug commit-earlier-term --no-audit
   testimony hunt --target multi-paxos --seeds 1000 --keep-going
 
 More: testimony manual hunt";
 
-pub(super) const SIMULATE: &str = "Examples:
+pub(crate) const SIMULATE: &str = "Examples:
   testimony simulate --seeds 200
   testimony simulate --target multi-paxos --seeds 0..1000 --shard 1/4 --json
   testimony simulate --bug half-quorum
 
 More: testimony manual simulation";
 
-pub(super) const MERGE: &str = "Examples:
+pub(crate) const MERGE: &str = "Examples:
   testimony merge part-1.json part-2.json
   testimony merge downloaded-shards --out campaign
 
 More: testimony manual campaigns";
 
-pub(super) const CAMPAIGN: &str = "Examples:
+pub(crate) const CAMPAIGN: &str = "Examples:
   testimony campaign --on kubernetes --image my-system --shards 100 -- hunt scenario.toml --for 1h
   testimony campaign --on slurm --shards 10 --print -- run scenario.toml --seeds 1000
   testimony campaign --attach runs/campaign-20260101t120000z-4711
 
 More: testimony manual campaigns";
 
-pub(super) const CHECK: &str = "Examples:
+pub(crate) const CHECK: &str = "Examples:
   testimony check history.jsonl
   testimony check --model cas-register --html why.html --open history.edn
   testimony check runs/latest --key k4
@@ -55,81 +55,81 @@ pub(super) const CHECK: &str = "Examples:
 
 More: testimony manual properties, history-format or transactions";
 
-pub(super) const REPLAY: &str = "Examples:
+pub(crate) const REPLAY: &str = "Examples:
   testimony replay runs/latest --until-violation 5
   testimony replay runs/latest --interleavings 0..200
 
 More: testimony manual runs or virtual";
 
-pub(super) const SHRINK: &str = "Examples:
+pub(crate) const SHRINK: &str = "Examples:
   testimony shrink history.jsonl --output small.jsonl
   testimony shrink runs/latest --within 30s";
 
-pub(super) const CONFIRM: &str = "Examples:
+pub(crate) const CONFIRM: &str = "Examples:
   testimony confirm runs/latest
   testimony confirm runs/latest --fixed
 
 More: testimony manual fixing";
 
-pub(super) const BISECT: &str = "Examples:
+pub(crate) const BISECT: &str = "Examples:
   testimony bisect runs/latest v1.2..HEAD --build make
 
 More: testimony manual fixing";
 
-pub(super) const KEEP: &str = "Examples:
+pub(crate) const KEEP: &str = "Examples:
   testimony keep runs/latest
 
 More: testimony manual fixing";
 
-pub(super) const PACK: &str = "Examples:
+pub(crate) const PACK: &str = "Examples:
   testimony pack runs/latest --output red.tar.gz
   testimony replay red.tar.gz
 
 More: testimony manual fixing";
 
-pub(super) const EXPLAIN: &str = "Examples:
+pub(crate) const EXPLAIN: &str = "Examples:
   testimony explain runs/latest
   testimony explain history.edn --key 3
   testimony explain history.jsonl --shrinking
 
 More: testimony manual runs or staleness";
 
-pub(super) const REPORT: &str = "Examples:
+pub(crate) const REPORT: &str = "Examples:
   testimony report runs/latest --open";
 
-pub(super) const CONVERT: &str = "Examples:
+pub(crate) const CONVERT: &str = "Examples:
   testimony convert history.edn history.jsonl
   testimony convert runs/latest operations.csv
 
 More: testimony manual history-format";
 
-pub(super) const INIT: &str = "Examples:
+pub(crate) const INIT: &str = "Examples:
   testimony init
   testimony init --from compose.yaml
   testimony init ci/scenario.toml --target external
 
 More: testimony manual your-system";
 
-pub(super) const CLIENT: &str = "Examples:
+pub(crate) const CLIENT: &str = "Examples:
   testimony client --check scenario.toml
   testimony client --check -- python3 client.py
 
 More: testimony manual clients";
 
-pub(super) const MAELSTROM: &str = "Examples:
+pub(crate) const MAELSTROM: &str = "Examples:
   testimony maelstrom test -w echo --bin ./node --node-count 1 --time-limit 10
   testimony maelstrom test -w broadcast --bin ./node --rate 100 --nemesis partition
 
 More: testimony manual maelstrom";
 
-pub(super) const MANUAL: &str = "Examples:
+pub(crate) const MANUAL: &str = "Examples:
   testimony manual your-system | less";
 
-pub(super) const COMPLETIONS: &str = "Examples:
+pub(crate) const COMPLETIONS: &str = "Examples:
   testimony completions bash > ~/.local/share/bash-completion/completions/testimony
   testimony completions zsh > ~/.zfunc/_testimony
   testimony completions fish > ~/.config/fish/completions/testimony.fish";
 
-pub(super) const MAN: &str = "Examples:
+pub(crate) const MAN: &str = "Examples:
   testimony man | man -l -
   testimony man --out ~/.local/share/man/man1";

@@ -1,0 +1,150 @@
+//! OmniPaxos as a [`Replica`]. Updates and queries both go through its log.
+
+mod storage;
+
+use std::{cell::RefCell, collections::BTreeMap, rc::Rc, time::Duration};
+
+use omnipaxos::storage::{Entry, Snapshot};
+use omnipaxos::{OmniPaxos, OmniPaxosConfig, messages::Message, util::LogEntry};
+use storage::{Buffered, Record, Saved};
+use testimony::consensus::machine::{StateMachine, store::Store};
+use testimony::consensus::{NodeId, replica::*};
+
+/// A request, behind the node that has to answer it and its ticket.
+#[derive(Clone, Debug)]
+pub struct Call(u64, u64, Rc<Request<Store>>);
+
+/// A snapshot lists its calls, since a delta of compare-and-sets is no state.
+#[derive(Clone, Debug)]
+pub struct Calls(Vec<Call>);
+
+impl Entry for Call {
+    type Snapshot = Calls;
+}
+
+#[rustfmt::skip]
+impl Snapshot<Call> for Calls {
+    fn create(entries: &[Call]) -> Self { Calls(entries.to_vec()) }
+    fn merge(&mut self, delta: Self) { self.0.extend(delta.0) }
+    fn use_snapshots() -> bool { true }
+}
+
+pub struct Node {
+    paxos: OmniPaxos<Call, Buffered>,
+    unsaved: Rc<RefCell<Vec<Record>>>,
+    store: Store,
+    applied: usize,
+    life: u64,
+    /// By peer: the number of the last message to it, and the life and number of the last from it.
+    links: BTreeMap<u64, (u64, (u64, u64))>,
+}
+
+impl Replica for Node {
+    type Machine = Store;
+    /// With the sender's life and the message's number, and the life of the receiver.
+    type Message = (Message<Call>, (u64, u64), u64);
+    type Record = Record;
+    type Disk = Saved;
+    type Audit = NoAudit;
+    const SESSIONS: bool = false;
+
+    fn start(setup: &Setup, disk: &Saved) -> Result<Self, StartError> {
+        let mut config = OmniPaxosConfig::default();
+        let (cluster, server) = (&mut config.cluster_config, &mut config.server_config);
+        cluster.nodes = setup.nodes.iter().map(|it| it.0).collect();
+        (cluster.configuration_id, server.pid, server.buffer_size) = (1, setup.id.0, 64);
+        (server.election_tick_timeout, server.resend_message_tick_timeout) = (10, 20);
+        let (unsaved, life) = (Rc::new(RefCell::new(vec![None])), disk.starts + 1);
+        let paxos = config.build(Buffered(disk.clone(), Rc::clone(&unsaved)));
+        let paxos = paxos.map_err(|error| setup.refuse(error.to_string()))?;
+        let (store, links) = Default::default();
+        Ok(Node { paxos, unsaved, store, applied: 0, life, links })
+    }
+
+    fn step(&mut self, _: Duration, input: Input<Self>, outputs: &mut Vec<Output<Self>>) {
+        match input {
+            Input::Tick => self.paxos.tick(),
+            // OmniPaxos assumes connections: they keep the order, and a loss is a reconnection.
+            Input::Message { from, message: (message, stamp, life) } => {
+                let last = &mut self.links.entry(from.0).or_default().1;
+                if stamp > *last && life == self.life {
+                    if stamp != (last.0, last.1 + 1) {
+                        self.paxos.reconnected(from.0);
+                    }
+                    self.paxos.handle_incoming(message);
+                }
+                *last = (*last).max(if life == self.life { stamp } else { (stamp.0, 0) });
+            }
+            Input::Request { ticket, request: Request::Snapshot } => {
+                let refusal = self.paxos.snapshot(None, true).err();
+                let reply = refusal.map_or(Reply::Done, |it| Reply::Refused(it.to_string()));
+                outputs.push(Output::Reply { ticket, reply });
+            }
+            Input::Request { ticket, request } if self.view().role == Role::Leader => {
+                let call = Call(self.paxos.get_pid(), ticket, request.into());
+                self.paxos.append(call).expect("the members never change");
+            }
+            Input::Request { ticket, .. } => {
+                let reply = Reply::NotLeader { leader: self.view().leader };
+                outputs.push(Output::Reply { ticket, reply });
+            }
+        }
+        outputs.extend(self.unsaved.take().into_iter().map(Output::Save));
+        let mut messages = Vec::new();
+        self.paxos.take_outgoing_messages(&mut messages);
+        for message in messages {
+            let to = NodeId(message.get_receiver());
+            let (sent, (life, _)) = self.links.entry(to.0).or_default();
+            *sent += 1;
+            outputs.push(Output::Send { to, message: (message, (self.life, *sent), *life) });
+        }
+        for entry in self.paxos.read_decided_suffix(self.applied).unwrap_or_default() {
+            if let LogEntry::Decided(Call(node, ticket, request)) = entry {
+                let reply = Output::Reply { ticket, reply: execute(&mut self.store, &request) };
+                outputs.extend((node == self.paxos.get_pid()).then_some(reply));
+                self.applied += 1;
+            } else if let LogEntry::Snapshotted(it) = entry {
+                (self.store, self.applied) = (Store::default(), it.trimmed_idx);
+                it.snapshot.0.iter().for_each(|call| drop(execute(&mut self.store, &call.2)));
+            }
+        }
+    }
+
+    fn view(&self) -> View {
+        let (ballot, leader) = (self.paxos.get_promise(), self.paxos.get_current_leader());
+        let leads = leader == Some((self.paxos.get_pid(), true));
+        View {
+            role: if leads { Role::Leader } else { Role::Follower },
+            // Two nodes may lead under one number, since a ballot includes its node.
+            term: u64::from(ballot.n) * 100 + ballot.pid,
+            leader: leader.map(|it| NodeId(it.0)),
+            ..View::default()
+        }
+    }
+
+    fn state(&self) -> Option<(u64, &Store)> {
+        Some((self.applied as u64, &self.store))
+    }
+
+    fn describe((message, ..): &Self::Message) -> Description {
+        use omnipaxos::messages::sequence_paxos::PaxosMsg::*;
+        let (kind, bytes) = match message {
+            Message::BLE(_) => ("heartbeat", 40),
+            Message::SequencePaxos(it) => match it.msg {
+                Prepare(_) | PrepareReq(_) => ("prepare", 64),
+                Promise(_) => ("promise", 500),
+                AcceptSync(_) => ("sync", 1_000),
+                _ => ("accept", 128),
+            },
+        };
+        Description { kind, bytes }
+    }
+}
+
+fn execute(store: &mut Store, request: &Request<Store>) -> Reply<Store> {
+    match request {
+        Request::Apply { command, .. } => Reply::Applied(store.apply(command)),
+        Request::Query(query) => Reply::Answer(store.query(query)),
+        _ => Reply::Refused("the adapter has no such request".to_owned()),
+    }
+}
