@@ -124,7 +124,7 @@ impl Settings {
         variables.retain(|name, value| before.get(name) != Some(value));
         Settings {
             variables,
-            program: program(&changed).filter(|it| program(&own).as_ref() != Some(it)),
+            program: program(changed).filter(|it| program(own).as_ref() != Some(it)),
         }
     }
 
