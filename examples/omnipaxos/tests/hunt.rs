@@ -1,7 +1,7 @@
 //! Red with OmniPaxos 0.2.4. `SEEDS=0..20000 cargo test --release` hunts for longer.
 
-use omnipaxos_replica::{Node};
-use testimony::{Options};
+use omnipaxos_replica::Node;
+use testimony::Options;
 
 #[test]
 fn omnipaxos_survives_a_hunt() -> Result<(), Box<dyn std::error::Error>> {

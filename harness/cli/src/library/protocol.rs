@@ -16,7 +16,7 @@ use crate::shell::failure::Failure;
 pub(super) const NOT_DETERMINISTIC: &str = "the protocol is not deterministic: two runs of one plan \
     differ, so no finding can be repeated or shrunk. Look for a `HashMap` or `HashSet` that is \
     iterated, random numbers that do not come from `Setup::seed`, a clock other than `now`, a \
-    thread or a global variable";
+    thread or a global variable, also in its dependencies";
 
 /// All that depends on the type of a protocol.
 #[derive(Clone, Copy)]

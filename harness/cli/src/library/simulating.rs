@@ -107,8 +107,13 @@ fn test(protocol: Protocol, method: Method, options: &Options) -> Result<Report,
     let replayed = variable(REPLAY)
         .map(|it| plan_in(it.as_ref()))
         .transpose()?;
-    if let Some(plan) = replayed.filter(|it| regressions::is_same_system(it, &setup.usual)) {
-        return replay(protocol, &plan, &storage.out);
+    if let Some(plan) = replayed {
+        if regressions::is_same_system(&plan, &setup.usual) {
+            return replay(protocol, &plan, &storage.out);
+        }
+        console::tell(&format!(
+            "{REPLAY} names a run of another protocol or mode, so this test runs as usual"
+        ));
     }
     let (seed, time) = (Some(0), draft.time.or(Some(TRIAL_TIME)));
     let trial = setup.plan(Draft {
@@ -132,6 +137,15 @@ fn search(protocol: Protocol, setup: &mut HuntSetup<'_>) -> Result<Report, Failu
         folder: None,
     };
     let Some((seed, run)) = first else {
+        let troubled = hunted.results.troubles.keys().next();
+        if let Some(&seed) = troubled.filter(|_| report.outcome != RunOutcome::Pass)
+            && let Ok(run) = setup
+                .plan(setup.draft(seed)?)
+                .and_then(|it| replay(protocol, &it, hunted.sweep.out))
+        {
+            report.text += &format!("\n{}", run.text);
+            report.folder = run.folder;
+        }
         return Ok(report);
     };
     let folder = Path::new(&run.folder);

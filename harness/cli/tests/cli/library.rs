@@ -158,7 +158,8 @@ fn a_protocol_passes_only_if_it_is_deterministic_and_was_tested() {
         None,
         &["power-loss"],
     );
-    hunt::<Flawed>(&options("mute")).unwrap_err();
+    let mute = hunt::<Flawed>(&options("mute")).unwrap_err();
+    assert!(mute.report().and_then(Report::folder).is_some(), "{mute}");
 }
 
 /// The variables and the folder of the regressions belong to a process, so this test starts itself

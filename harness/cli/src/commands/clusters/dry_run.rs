@@ -77,7 +77,9 @@ fn show(plan: &RunSpec) -> Result<RunOutcome, Failure> {
     let faults = plan.injections.iter();
     lines.extend(faults.map(|it| (format!("at {}", span::format(it.at)), it.name().to_owned())));
     for trigger in &plan.keys().triggers {
-        let strikes = Vec::from_iter(trigger.strike.iter().map(ToString::to_string)).join(" or ");
+        let mut strikes = Vec::from_iter(trigger.strike.iter().map(ToString::to_string));
+        strikes.dedup();
+        let strikes = strikes.join(" or ");
         lines.push(("trigger".into(), format!("on {}: {strikes}", trigger.on)));
     }
     let mut text = format!(
