@@ -72,6 +72,7 @@ const PAGES: &[(&str, &str)] = pages![
     "results/costs",
     "findings/omnipaxos-delta-snapshot",
     "findings/omnipaxos-withdrawn-promise",
+    "findings/omnipaxos-repeated-delta",
     "findings/pysyncobj-snapshot-commit",
     "findings/pysyncobj-journal-cleared",
     "findings/rabbitmq-boot-hang",
