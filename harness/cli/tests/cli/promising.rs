@@ -60,7 +60,7 @@ fn two_keys_break_a_promise_that_each_keeps() {
         .says(&["\"sequential\""]);
     typed(at, "check h --promise linearizable")
         .exits_with(1)
-        .says(&["not linearizable", "broken sequential consistency"]);
+        .says(&["not linearizable", "violated sequential consistency"]);
     typed(at, "check h --promise read-your-writes")
         .exits_with(3)
         .says(&["nothing tests"]);
