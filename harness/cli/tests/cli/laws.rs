@@ -313,13 +313,16 @@ fn the_limits_of_time_and_memory_hold() {
         if trial.seed > 0 {
             return Ok(());
         }
-        // A file of a few megabytes is read under any limit.
+        // A file of a few megabytes is read under any limit, so spaces make this one longer.
         let text = text_of(trial.at, "history.jsonl");
         let (header, events) = text.split_once('\n').expect("a header");
         file(
             trial.at,
             "long.jsonl",
-            format!("{header}\n{}", events.repeat(300)),
+            format!(
+                "{header}\n{}",
+                events.replace("}\n", &format!("{:8000}}}\n", ""))
+            ),
         );
         let judged = trial.check("long.jsonl", &["--memory-limit", "1MB"]);
         require(judged.code == UNDECIDED, "a megabyte", &judged)
