@@ -30,12 +30,9 @@ const PAGES: &[(&str, &str)] = pages![
     "guides/your-system",
     "guides/http",
     "guides/clients",
-    "guides/clusters",
     "guides/compose",
-    "guides/external",
     "guides/maelstrom",
     "guides/recording",
-    "guides/your-model",
     "guides/your-protocol",
     "guides/ci",
     "guides/hunt",
@@ -55,7 +52,10 @@ const PAGES: &[(&str, &str)] = pages![
     "reference/streams",
     "reference/watches",
     "reference/staleness",
-    "reference/exit-codes",
+    "reference/commands",
+    "reference/workload-rules",
+    "reference/compose-rules",
+    "reference/virtual-rules",
     "reference/timing",
     "reference/limits",
     "results/systems",
@@ -70,6 +70,7 @@ const PAGES: &[(&str, &str)] = pages![
     "results/known-bugs",
     "results/benchmarks",
     "results/costs",
+    "results/maelstrom-results",
     "findings/omnipaxos-delta-snapshot",
     "findings/omnipaxos-withdrawn-promise",
     "findings/omnipaxos-repeated-delta",
@@ -77,6 +78,7 @@ const PAGES: &[(&str, &str)] = pages![
     "findings/pysyncobj-journal-cleared",
     "findings/rabbitmq-boot-hang",
     "internals/algorithms",
+    "internals/hunting",
     "internals/add-a-model",
     "internals/add-a-system",
     "internals/add-a-fault",
@@ -86,7 +88,13 @@ const PAGES: &[(&str, &str)] = pages![
 ];
 
 /// The names that pages had in earlier releases, and their names now.
-const ALIASES: &[(&str, &str)] = &[("consistency", "promises")];
+const ALIASES: &[(&str, &str)] = &[
+    ("clusters", "your-system"),
+    ("consistency", "promises"),
+    ("exit-codes", "commands"),
+    ("external", "labs"),
+    ("your-model", "recording"),
+];
 
 /// Prints the page with the given name or link, or else the list of pages.
 pub(crate) fn page(arguments: &ManualArguments) -> Result<RunOutcome, Failure> {

@@ -73,6 +73,6 @@ impl Check for CustomModel {
 
 fn failed(command: &str, why: &str) -> Failure {
     Failure::usage(anyhow!(
-        "the model program `{command}` failed: {why}; see `testimony manual your-model`"
+        "the model program `{command}` failed: {why}; see `testimony manual recording`"
     ))
 }
