@@ -86,7 +86,7 @@ enum Chore {
         #[arg(long, default_value = "60s")]
         time: String,
     },
-    /// Regenerate the README's example of a violation, and its picture.
+    /// Regenerate the example of a violation in the README and the manual, with its pictures.
     Readme,
     /// Compare the processor time of `cargo build --release` and `cargo test --workspace` with that
     /// of an earlier commit.

@@ -12,7 +12,7 @@ use super::region;
 use crate::toolbox;
 
 const FILE: &str = "docs/results/costs.md";
-const NODES: [u64; 4] = [3, 5, 7, 9];
+const NODES: [u64; 2] = [3, 9];
 /// Protocols, and what kills the node that matters most: the leader, where there is one.
 const PROTOCOLS: [(&str, &str); 4] = [
     ("raft", "kill-leader"),

@@ -1,5 +1,6 @@
-//! Regenerates the README's example of a violation: its story, and the report's picture of it.
+//! Regenerates the example of a violation in the README and in the manual, with its pictures.
 
+use std::fmt::Write;
 use std::fs;
 
 use anyhow::{Context, Result, ensure};
@@ -10,8 +11,17 @@ use crate::toolbox;
 /// A simulated run, so the output is the same on every machine.
 const RUN: &str = "run --lab sim --bug stale-leader-read --time 5s --seed 1";
 const PICTURE: &str = "docs/start/violation.svg";
+const PAGE: &str = "docs/start/report.md";
+const OVERVIEW: &str = "docs/start/report.svg";
+/// The headings in the HTML report whose drawings the overview shows.
+const SECTIONS: [&str; 4] = [
+    "The contradiction",
+    "Faults",
+    "Leader and term",
+    "Throughput",
+];
 
-/// Makes the run, and writes the README's excerpt and the picture.
+/// Makes the run, and writes the README's excerpt, the whole report and the pictures.
 pub(crate) fn write() -> Result<()> {
     let out = toolbox::root().join("target").join("readme");
     let folder = out.display().to_string();
@@ -24,20 +34,74 @@ pub(crate) fn write() -> Result<()> {
     let story = story.context("the output has no story")?;
     let excerpt = format!("```text\n$ testimony {RUN}\n{verdict}\n\n{story}\n```");
     region::replace("README.md", "readme", &excerpt)?;
+    // The last word is the run's folder, whose name holds the time of day.
+    let run = answer.stdout.split_whitespace().last().unwrap_or(&folder);
+    let whole = answer.stdout.replace(run, "runs/latest");
+    region::replace(
+        PAGE,
+        "readme",
+        &format!("```text\n$ testimony {RUN}\n{whole}```"),
+    )?;
     let report = fs::read_to_string(out.join("latest").join("report.html"))?;
-    let picture = first_picture(&report).context("the report has no timeline")?;
-    fs::write(toolbox::root().join(PICTURE), picture).context(PICTURE)
+    for (file, drawing) in [
+        (PICTURE, first_drawing(&report)),
+        (OVERVIEW, overview(&report)),
+    ] {
+        let picture = drawing.and_then(|it| picture(&report, &it));
+        let picture = picture.with_context(|| format!("the report lacks a drawing of {file}"))?;
+        fs::write(toolbox::root().join(file), picture).context(file)?;
+    }
+    Ok(())
 }
 
-/// The report's first drawing as a file of its own, on a white card that also suits dark pages.
-fn first_picture(report: &str) -> Option<String> {
-    let (_, rest) = report.split_once("<div class=\"drawing narrow\">")?;
+#[derive(Default)]
+struct Drawing {
+    label: String,
+    width: f64,
+    height: f64,
+    content: String,
+}
+
+fn first_drawing(html: &str) -> Option<Drawing> {
+    let (_, rest) = html.split_once("<div class=\"drawing narrow\">")?;
     let (tag, content) = rest.split_once("</svg>")?.0.split_once('>')?;
-    let (attributes, size) = tag.split_once("viewBox=\"0 0 ")?;
-    let (width, height) = size.trim_end_matches('"').split_once(' ')?;
+    let behind = |start: &str| tag.split_once(start)?.1.split('"').next();
+    let (width, height) = behind("viewBox=\"0 0 ")?.split_once(' ')?;
+    Some(Drawing {
+        label: behind("aria-label=\"")?.to_owned(),
+        width: width.parse().ok()?,
+        height: height.parse().ok()?,
+        content: content.to_owned(),
+    })
+}
+
+/// The first drawing of each section, one below the other under their headings.
+fn overview(report: &str) -> Option<Drawing> {
+    let mut all = Drawing {
+        label: SECTIONS.join(", "),
+        ..Drawing::default()
+    };
+    for heading in SECTIONS {
+        let drawing = first_drawing(report.split_once(&format!(">{heading}</h"))?.1)?;
+        let (top, content) = (all.height + 30.0, drawing.content);
+        let _ = writeln!(
+            all.content,
+            "<g transform=\"translate(0 {top})\">\
+             <text y=\"-12\" style=\"font:bold 15px sans-serif\">{heading}</text>{content}</g>"
+        );
+        all.width = all.width.max(drawing.width);
+        all.height = top + drawing.height + 8.0;
+    }
+    Some(all)
+}
+
+/// A drawing as a file of its own, on a white card that also suits dark pages.
+fn picture(report: &str, drawing: &Drawing) -> Option<String> {
+    let Drawing { label, content, .. } = drawing;
+    let attributes =
+        format!("<svg xmlns=\"http://www.w3.org/2000/svg\" role=\"img\" aria-label=\"{label}\" ");
     // The margin keeps the labels off the edge of the card.
-    let (width, height) = (width.parse::<f64>().ok()?, height.parse::<f64>().ok()?);
-    let (width, height) = (width + 24.0, height + 12.0);
+    let (width, height) = (drawing.width + 24.0, drawing.height + 12.0);
     let size = format!("width=\"{width}\" height=\"{height}\"");
     let (_, style) = report.split_once("<style>")?;
     let (style, _) = style.split_once("</style>")?;

@@ -18,73 +18,130 @@ macro_rules! pages {
     };
 }
 
-/// The path and the text of each page, in reading order. A page's first folder is its part.
-const PAGES: &[(&str, &str)] = pages![
-    "start/install",
-    "start/tutorial",
-    "concepts/labs",
-    "concepts/faults",
-    "concepts/workloads",
-    "concepts/findings",
-    "concepts/properties",
-    "guides/your-system",
-    "guides/http",
-    "guides/clients",
-    "guides/compose",
-    "guides/maelstrom",
-    "guides/recording",
-    "guides/your-protocol",
-    "guides/ci",
-    "guides/hunt",
-    "guides/fixing",
-    "guides/campaigns",
-    "guides/virtual",
-    "guides/netns",
-    "guides/power-loss",
-    "guides/simulation",
-    "reference/scenario-keys",
-    "reference/runs",
-    "reference/history-format",
-    "reference/transactions",
-    "reference/isolation-levels",
-    "reference/promises",
-    "reference/convergence",
-    "reference/streams",
-    "reference/watches",
-    "reference/staleness",
-    "reference/commands",
-    "reference/workload-rules",
-    "reference/compose-rules",
-    "reference/virtual-rules",
-    "reference/timing",
-    "reference/limits",
-    "results/systems",
-    "results/systems/etcd",
-    "results/systems/nats",
-    "results/systems/openraft",
-    "results/systems/postgres",
-    "results/systems/redis",
-    "results/systems/zookeeper",
-    "results/protocols",
-    "results/bugs",
-    "results/known-bugs",
-    "results/benchmarks",
-    "results/costs",
-    "results/maelstrom-results",
-    "findings/omnipaxos-delta-snapshot",
-    "findings/omnipaxos-withdrawn-promise",
-    "findings/omnipaxos-repeated-delta",
-    "findings/pysyncobj-snapshot-commit",
-    "findings/pysyncobj-journal-cleared",
-    "findings/rabbitmq-boot-hang",
-    "internals/algorithms",
-    "internals/hunting",
-    "internals/add-a-model",
-    "internals/add-a-system",
-    "internals/add-a-fault",
-    "internals/add-a-lab",
-    "internals/add-a-workload",
-    "internals/building",
+/// The path and the text of a page.
+type Page = (&'static str, &'static str);
+
+/// The parts that a user reads, in reading order. The README's table lists the same pages.
+const GUIDE: &[(&str, &[Page])] = &[
+    (
+        "start",
+        pages![
+            "start/install",
+            "start/tutorial",
+            "start/report",
+            "start/other-tools"
+        ],
+    ),
+    (
+        "test",
+        pages![
+            "guides/your-system",
+            "guides/http",
+            "guides/clients",
+            "guides/whose-bug",
+            "concepts/labs",
+            "guides/compose",
+            "concepts/faults",
+            "concepts/workloads",
+            "guides/ci",
+            "guides/your-protocol",
+            "guides/maelstrom"
+        ],
+    ),
+    (
+        "check",
+        pages![
+            "guides/histories",
+            "concepts/properties",
+            "guides/recording"
+        ],
+    ),
+    (
+        "reproduce",
+        pages!["guides/hunt", "guides/fixing", "guides/virtual"],
+    ),
+    (
+        "reference",
+        pages![
+            "reference/commands",
+            "reference/scenario-keys",
+            "reference/glossary"
+        ],
+    ),
+];
+
+/// The parts for looking things up. `docs/appendix.md` lists them too.
+const APPENDIX: &[(&str, &[Page])] = &[
+    ("appendix", pages!["appendix"]),
+    (
+        "appendix: exact rules",
+        pages![
+            "reference/limits",
+            "reference/runs",
+            "concepts/findings",
+            "reference/timing",
+            "reference/workload-rules",
+            "reference/substitution",
+            "reference/program-protocols",
+            "reference/fixing-rules",
+            "guides/campaigns",
+            "guides/netns",
+            "guides/power-loss",
+            "reference/virtual-rules",
+            "reference/compose-rules",
+            "guides/simulation",
+            "reference/history-format",
+            "reference/promises",
+            "reference/transactions",
+            "reference/isolation-levels",
+            "reference/convergence",
+            "reference/streams",
+            "reference/watches",
+            "reference/staleness"
+        ],
+    ),
+    (
+        "appendix: results",
+        pages![
+            "results/systems",
+            "results/systems/etcd",
+            "results/systems/nats",
+            "results/systems/openraft",
+            "results/systems/postgres",
+            "results/systems/redis",
+            "results/systems/zookeeper",
+            "results/known-bugs",
+            "results/protocols",
+            "results/bugs",
+            "results/benchmarks",
+            "results/costs",
+            "results/maelstrom-results"
+        ],
+    ),
+    (
+        "appendix: bug reports",
+        pages![
+            "findings/omnipaxos-delta-snapshot",
+            "findings/omnipaxos-withdrawn-promise",
+            "findings/omnipaxos-repeated-delta",
+            "findings/pysyncobj-snapshot-commit",
+            "findings/pysyncobj-journal-cleared",
+            "findings/rabbitmq-boot-hang"
+        ],
+    ),
+    (
+        "appendix: internals",
+        pages![
+            "internals/algorithms",
+            "internals/hunting",
+            "internals/add-a-model",
+            "internals/add-a-system",
+            "internals/add-a-fault",
+            "internals/add-a-lab",
+            "internals/add-a-workload",
+            "internals/building"
+        ],
+    ),
 ];
 
 /// The names that pages had in earlier releases, and their names now.
@@ -104,7 +161,7 @@ pub(crate) fn page(arguments: &ManualArguments) -> Result<RunOutcome, Failure> {
     };
     let alias = ALIASES.iter().find(|(old, _)| *old == stem(typed));
     let name = alias.map_or(stem(typed), |(_, new)| new);
-    let found = PAGES.iter().find(|(path, _)| stem(path) == name);
+    let found = all_pages().find(|(path, _)| stem(path) == name);
     let unknown = || anyhow!("no page is called {typed:?}\n{}", contents().trim_end());
     let (_, text) = found.ok_or_else(unknown).map_err(Failure::usage)?;
     terminal::verbatim(|out| out.write_all(text.as_bytes()))?;
@@ -117,14 +174,14 @@ fn stem(link: &str) -> &str {
     file.split(['.', '#']).next().unwrap_or(file)
 }
 
-fn part(path: &str) -> &str {
-    path.split('/').next().unwrap_or(path)
+fn all_pages() -> impl Iterator<Item = &'static Page> {
+    GUIDE.iter().chain(APPENDIX).flat_map(|(_, pages)| *pages)
 }
 
 fn contents() -> String {
     let mut lines = vec!["`testimony manual PAGE` prints one of these pages.".to_owned()];
-    for pages in PAGES.chunk_by(|(a, _), (b, _)| part(a) == part(b)) {
-        lines.push(format!("\n{}", part(pages[0].0)));
+    for (part, pages) in GUIDE.iter().chain(APPENDIX) {
+        lines.push(format!("\n{part}"));
         lines.extend(pages.iter().map(|(path, text)| {
             let title = text.lines().next().unwrap_or_default();
             format!("  {:18} {}", stem(path), title.trim_start_matches("# "))
@@ -158,4 +215,120 @@ pub(crate) fn man(arguments: &ManArguments) -> Result<RunOutcome, Failure> {
             .map_err(Failure::usage)?,
     }
     Ok(RunOutcome::Pass)
+}
+
+#[cfg(test)]
+mod tests {
+    use clap::Parser;
+    use testimony_engine::Draft;
+
+    use super::*;
+
+    fn readme() -> String {
+        fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/../../README.md")).unwrap()
+    }
+
+    fn guide() -> impl Iterator<Item = &'static Page> {
+        GUIDE.iter().flat_map(|(_, pages)| *pages)
+    }
+
+    fn text_of(name: &str) -> &'static str {
+        all_pages().find(|it| stem(it.0) == name).expect(name).1
+    }
+
+    /// The words of a line from `testimony` on, as a shell would pass them.
+    fn command_in(line: &str) -> Option<Vec<&str>> {
+        let mut words = Vec::new();
+        for (index, piece) in line.split('"').enumerate() {
+            match index % 2 {
+                0 => words.extend(piece.split_whitespace()),
+                _ => words.push(piece),
+            }
+        }
+        let mut commands = words.split(|it| ["$", "|", "&&", "#", ">", "<"].contains(it));
+        let ours = commands.find(
+            |it| matches!(it, ["testimony", next, ..] if next.starts_with(char::is_lowercase)),
+        );
+        ours.map(<[_]>::to_vec)
+    }
+
+    #[test]
+    fn every_command_can_be_typed() {
+        let readme = readme();
+        let (mut parsed, mut refused) = (0, Vec::new());
+        for text in all_pages().map(|it| it.1).chain([readme.as_str()]) {
+            let blocks = text.split("```").skip(1).step_by(2).flat_map(str::lines);
+            let prose = text.split("```").step_by(2);
+            let inline = prose.flat_map(|it| it.split('`').skip(1).step_by(2));
+            // A sentence may name a command without its arguments.
+            let inline = inline.filter_map(command_in).filter(|it| it.len() > 3);
+            for words in blocks.filter_map(command_in).chain(inline) {
+                let error = Arguments::try_parse_from(&words).err();
+                refused.extend(error.map(|it| format!("{}: {it}", words.join(" "))));
+                parsed += 1;
+            }
+        }
+        assert!(parsed > 100 && refused.is_empty(), "{parsed} {refused:#?}");
+    }
+
+    #[test]
+    fn every_scenario_of_the_guide_can_be_read() {
+        // These have a reading, a Cargo.toml, and fragments that the tests of `init` complete.
+        let others = ["histories", "recording", "http"];
+        for (path, text) in guide().filter(|it| !others.contains(&stem(it.0))) {
+            for rest in text.split("```toml\n").skip(1) {
+                let (sample, _) = rest.split_once("```").unwrap();
+                Draft::from_toml(sample).unwrap_or_else(|error| panic!("{path}: {error}"));
+            }
+        }
+    }
+
+    #[test]
+    fn the_table_of_commands_has_those_of_the_help() {
+        let help = crate::commands::args::grouped(Arguments::command())
+            .render_help()
+            .to_string();
+        let (_, more) = help.split_once("More:").unwrap();
+        let more = more.lines().next().unwrap();
+        for name in Arguments::command()
+            .get_subcommands()
+            .map(clap::Command::get_name)
+        {
+            let is_listed = help.contains(&format!("\n  {name} ")) || more.contains(name);
+            let has_row = text_of("commands").contains(&format!("`{name}`"));
+            assert_eq!(is_listed, has_row, "{name}");
+        }
+    }
+
+    #[test]
+    fn the_guide_can_be_read_in_an_evening() {
+        let words = guide().flat_map(|it| it.1.split_whitespace()).count();
+        assert!(
+            words <= 35_000,
+            "{words} words; move exact rules to the appendix"
+        );
+        assert!(
+            guide().count() <= 25,
+            "join two pages, or move one to the appendix"
+        );
+        assert!(readme().lines().count() <= 120, "the README is too long");
+    }
+
+    #[test]
+    fn every_page_is_in_a_table_of_contents() {
+        let readme = readme();
+        for (part, pages) in GUIDE {
+            let row = readme
+                .lines()
+                .find(|it| it.starts_with(&format!("| {part} |")));
+            let listed = row.expect(part).split("](docs/").skip(1);
+            let listed = Vec::from_iter(listed.filter_map(|it| it.split(".md").next()));
+            assert_eq!(listed, Vec::from_iter(pages.iter().map(|it| it.0)));
+        }
+        let lists = [readme.as_str(), text_of("appendix"), text_of("systems")].concat();
+        for (path, _) in all_pages() {
+            let link = format!("/{}.md)", stem(path));
+            assert!(lists.contains(&link), "list {path} in docs/appendix.md");
+        }
+    }
 }

@@ -3,7 +3,7 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use crate::program::{testimony, text_of, typed};
+use crate::program::{file, testimony, text_of, typed};
 
 fn root() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("../..")
@@ -53,8 +53,8 @@ fn every_page_of_the_manual_is_in_the_binary() {
     let parts = list.stdout.lines().skip(1);
     let parts = Vec::from_iter(parts.filter(|it| it.starts_with(char::is_alphabetic)));
     assert_eq!(
-        parts.join(" "),
-        "start concepts guides reference results findings internals"
+        parts[..6].join(" "),
+        "start test check reproduce reference appendix"
     );
     list.says(&["ci Testimony in CI"]);
     typed(folder.path(), "manual cj")
@@ -62,10 +62,20 @@ fn every_page_of_the_manual_is_in_the_binary() {
         .complains(&["no page", "your-system"]);
 }
 
+/// Every page of the releases 0.1.0 to 0.1.2.
+const RELEASED: &str = "\
+    add-a-fault add-a-lab add-a-model add-a-system add-a-workload algorithms benchmarks bugs \
+    building campaigns ci clients clusters compose consistency convergence costs etcd exit-codes \
+    external faults findings fixing history-format http hunt install isolation-levels known-bugs \
+    labs limits maelstrom nats netns omnipaxos-delta-snapshot openraft postgres power-loss \
+    promises properties protocols pysyncobj-journal-cleared pysyncobj-snapshot-commit \
+    rabbitmq-boot-hang recording redis runs scenario-keys simulation staleness streams systems \
+    timing transactions tutorial virtual watches workloads your-model your-system zookeeper";
+
 #[test]
 fn the_names_of_pages_in_earlier_releases_still_work() {
     let folder = tempfile::tempdir().unwrap();
-    for name in ["consistency", "campaigns", "systems/etcd", "docs/ci.md"] {
+    for name in RELEASED.split(' ').chain(["systems/etcd", "docs/ci.md"]) {
         testimony(folder.path(), &["manual", name]).exits_with(0);
     }
 }
@@ -73,7 +83,8 @@ fn the_names_of_pages_in_earlier_releases_still_work() {
 #[test]
 fn every_link_leads_to_a_file_and_a_heading_that_exist() {
     let others = "README.md ARCHITECTURE.md CONTRIBUTING.md CHANGELOG.md llms.txt \
-                  examples/README.md examples/own-protocol/README.md examples/races/README.md";
+                  examples/README.md examples/own-protocol/README.md examples/races/README.md \
+                  examples/omnipaxos/README.md targets/known-bugs/README.md";
     let others = others.split(' ').map(|name| root().join(name));
     let (mut links, mut broken) = (0, Vec::new());
     for page in others.chain(pages_in(&root().join("docs"))) {
@@ -93,6 +104,54 @@ fn every_link_leads_to_a_file_and_a_heading_that_exist() {
         }
     }
     assert!(links > 100 && broken.is_empty(), "{broken:#?}");
+}
+
+/// The first block of code on a page that begins with `start`, without that beginning.
+fn block(page: &str, start: &str) -> String {
+    let text = text_of(&root().join("docs"), page);
+    let found = text.split("```").find_map(|it| it.strip_prefix(start));
+    found.expect(start).to_owned()
+}
+
+/// If this fails after a change to the report, run `cargo xtask readme`.
+#[test]
+fn the_explained_report_is_real_and_its_json_fields_are_listed() {
+    let folder = tempfile::tempdir().unwrap();
+    let example = block("start/report.md", "text\n$ testimony ");
+    let (words, shown) = example.split_once('\n').unwrap();
+    let printed = typed(folder.path(), words).exits_with(1).stdout;
+    let verdict = text_of(folder.path(), "runs/latest/verdict.json");
+    let verdict: serde_json::Value = serde_json::from_str(&verdict).unwrap();
+    let run = printed.split_whitespace().last().unwrap();
+    assert_eq!(printed.replace(run, "runs/latest"), shown);
+    let page = text_of(&root(), "docs/reference/runs.md");
+    for field in verdict.as_object().unwrap().keys() {
+        assert!(page.contains(&format!("`{field}`")), "{field} is missing");
+    }
+}
+
+#[test]
+fn the_home_made_table_is_judged_as_the_page_says() {
+    let (folder, page) = (tempfile::tempdir().unwrap(), "guides/histories.md");
+    file(folder.path(), "calls.csv", block(page, "csv\n"));
+    file(folder.path(), "reading.toml", block(page, "toml\n"));
+    let example = block(page, "text\n$ testimony ");
+    let (words, shown) = example.split_once('\n').unwrap();
+    let printed = typed(folder.path(), words).exits_with(1).stdout;
+    assert!(shown.lines().all(|it| printed.contains(it)), "{printed}");
+}
+
+#[test]
+fn the_table_of_limits_has_the_defaults_of_the_options() {
+    let folder = tempfile::tempdir().unwrap();
+    let help = typed(folder.path(), "run --help").exits_with(0).stdout;
+    let page = text_of(&root(), "docs/reference/limits.md").replace(' ', "");
+    for option in ["--time-limit", "--out-limit"] {
+        let (_, rest) = help.split_once(&format!("{option} <")).expect(option);
+        let (_, rest) = rest.split_once("[default:").expect(option);
+        let default = rest.split(']').next().unwrap().trim();
+        assert!(page.contains(&format!("`{option}`,{default}|")), "{option}");
+    }
 }
 
 #[test]

@@ -41,7 +41,7 @@ fn says(text: &str, options: &[&str], code: i32, said: &[&str]) {
 fn every_example_of_the_manual_is_read() {
     let page = concat!(
         env!("CARGO_MANIFEST_DIR"),
-        "/../../docs/reference/history-format.md"
+        "/../../docs/guides/histories.md"
     );
     let page = std::fs::read_to_string(page).expect("the manual");
     let rows = page

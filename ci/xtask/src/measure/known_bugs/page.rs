@@ -47,7 +47,7 @@ fn tables(systems: &[System]) -> Result<String> {
             known.len()
         ),
         table(known_head, &known),
-        "## What stands against the others".to_owned(),
+        "## Why the other bugs are missed".to_owned(),
         table("bug | buggy → fixed | obstacle", &obstacles),
         "## The newest releases".to_owned(),
         table(newest_head, &newest),

@@ -126,7 +126,7 @@ struct ReadArgs {
     /// For transactions: a first value for each key, such as '{"x":10,"y":[1,2]}'.
     #[arg(long, value_name = "JSON", help_heading = heading::INPUT)]
     initial_by_key: Option<String>,
-    /// The transactions are a part of a longer history, so values from before it are no garbage.
+    /// The transactions are a part of a longer history, so reads may show values from before it.
     #[arg(long, help_heading = heading::INPUT)]
     excerpt: bool,
     /// The file's format: jsonl, edn, jepsen-txt, jepsen-log, json-records, csv, porcupine-log,

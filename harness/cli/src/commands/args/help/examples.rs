@@ -17,7 +17,7 @@ pub(crate) const RUN: &str = "Examples:
   testimony run --lab virtual --interleavings 0..50
   testimony run --lab maelstrom -- ./node.py
 
-More: testimony manual runs, labs, faults, workloads or scenario-keys";
+More: testimony manual report, labs, faults, workloads or scenario-keys";
 
 pub(crate) const HUNT: &str = "Examples:
   testimony hunt scenario.toml --for 10m
@@ -53,13 +53,13 @@ pub(crate) const CHECK: &str = "Examples:
   testimony check --follow --until-quiet 10s history.jsonl
   testimony check --level snapshot-isolation transactions.edn
 
-More: testimony manual properties, history-format or transactions";
+More: testimony manual histories, properties or transactions";
 
 pub(crate) const REPLAY: &str = "Examples:
   testimony replay runs/latest --until-violation 5
   testimony replay runs/latest --interleavings 0..200
 
-More: testimony manual runs or virtual";
+More: testimony manual fixing or virtual";
 
 pub(crate) const SHRINK: &str = "Examples:
   testimony shrink history.jsonl --output small.jsonl
@@ -92,7 +92,7 @@ pub(crate) const EXPLAIN: &str = "Examples:
   testimony explain history.edn --key 3
   testimony explain history.jsonl --shrinking
 
-More: testimony manual runs or staleness";
+More: testimony manual report or staleness";
 
 pub(crate) const REPORT: &str = "Examples:
   testimony report runs/latest --open";
