@@ -2,6 +2,7 @@
 
 use std::os::unix::fs::PermissionsExt;
 
+use testimony_engine::scenario::Setup;
 use testimony_engine::{Draft, Plan};
 
 use crate::program::{file, typed};
@@ -28,7 +29,7 @@ fn section_of(table: &str) -> &'static str {
 }
 
 #[test]
-fn the_page_of_keys_lists_every_key() {
+fn the_manual_lists_every_key() {
     let tops = "system virtual server system.roles.NAME external.faults.NAME".split(' ');
     let mut tables = Vec::from_iter(tops.map(|it| format!("{it}.")).chain([String::new()]));
     let mut seen = Vec::new();
@@ -63,30 +64,52 @@ fn the_page_of_keys_lists_every_key() {
 }
 
 #[test]
-fn writing_a_default_from_the_page_of_keys_changes_no_plan() {
+fn writing_a_default_from_the_manual_changes_no_plan() {
     let plan = |text: &str| {
         let draft = Draft::from_toml(&format!("seed = 1\n{text}")).expect(text);
         Plan::resolve(draft, &testimony_systems::bundled::raft::info()).expect(text)
     };
     let mut compared = 0;
-    for table in ["", "nemesis.", "workload."] {
+    for (table, start) in [
+        ("", ""),
+        ("nemesis.", "[nemesis]\n"),
+        ("workload.", "[workload]\n"),
+        ("findings.", "[findings]\n"),
+        ("tempo.", "[tempo]\n"),
+        ("sim.", "lab = 'sim'\n[sim]\n"),
+        ("virtual.", "lab = 'virtual'\n[virtual]\n"),
+        ("triggers.", "[[triggers]]\non = 'send'\nstrike = 'kill'\n"),
+    ] {
+        let usual = plan(start);
         for row in section_of(table).lines() {
-            let cells = Vec::from_iter(row.split('|').map(|it| it.trim_matches([' ', '`'])));
-            let ["", key, default, ..] = cells[..] else {
+            let cells = Vec::from_iter(row.split('|').map(str::trim));
+            let ["", keys, default, ..] = cells[..] else {
                 continue;
             };
-            let line = match default.parse::<u64>() {
-                Ok(number) => format!("{table}{key} = {number}"),
-                Err(_) if default.starts_with(char::is_numeric) => {
-                    format!("{table}{key} = '{default}'")
-                }
-                Err(_) => continue,
+            // Naming the kinds, even as `all`, turns `swarm` off. A plan has no default patience.
+            let is_stored = !["`kinds`", "`patience`"].contains(&keys);
+            let Some(value) = as_toml(default).filter(|_| is_stored) else {
+                continue;
             };
-            assert!(plan(&line) == plan(""), "{line} is not the default");
-            compared += 1;
+            for key in keys.split('`').skip(1).step_by(2) {
+                let text = format!("{start}{key} = {value}");
+                assert!(plan(&text) == usual, "{table}{key} is not {value}");
+                compared += 1;
+            }
         }
     }
-    assert!(compared > 20, "{compared}");
+    assert!(compared > 35, "{compared}");
+    let timeout = humantime::format_duration(Setup::USUAL_LIMIT);
+    assert!(PAGE.contains(&format!("| `timeout` | {timeout};")));
+}
+
+/// The value in a cell, unless the cell describes it in words.
+fn as_toml(cell: &str) -> Option<String> {
+    if cell.parse::<u64>().is_ok() || cell.parse::<bool>().is_ok() {
+        return Some(cell.to_owned());
+    }
+    let is_value = cell.starts_with(|c: char| c == '`' || c.is_numeric()) && !cell.contains(' ');
+    is_value.then(|| format!("'{}'", cell.trim_matches('`')))
 }
 
 #[test]
