@@ -70,6 +70,7 @@ def serve(connect: Callable[[Node], object]) -> None:
     if init["protocol"] != _PROTOCOL:
         raise RuntimeError(f"Testimony speaks protocol {init['protocol']}: upgrade this package")
     functions += _offered(connect, _OF_WORKLOAD.get(init["workload"], ()))
+    functions += _offered(connect, tuple(init.get("operations", ())))
     server = _Server(connect, init, answers)
     server.send(json.dumps({"id": init["id"], "type": "ok", "value": functions}))
     for line in sys.stdin:

@@ -7,6 +7,7 @@ mod judged;
 pub(crate) mod judged_run;
 pub(crate) mod live;
 mod losses;
+pub(crate) mod own_coverage;
 mod properties;
 pub(crate) mod rate;
 mod run_facts;

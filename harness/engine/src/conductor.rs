@@ -71,6 +71,10 @@ pub struct Conductor {
     pace: Pace,
     /// The operations that the plan lists, if it does.
     calls: Option<Calls>,
+    /// Whether a program of the user's makes all calls, so that the conductor makes none.
+    has_program: bool,
+    /// The names of the declared operations that are no reads.
+    declared_updates: Option<BTreeSet<String>>,
     injections: Injections,
     status: Option<ClusterStatus>,
     /// The last leader, and its term.
@@ -116,7 +120,14 @@ impl Conductor {
             started_at: Nanos::ZERO,
             deadline: Nanos::ZERO,
             least_warm_up: None,
-            workload: Workload::new(plan.seed, &plan.workload).limited(keys.max_txn_length),
+            workload: spec.generator(),
+            has_program: spec.workload_program().is_some(),
+            declared_updates: spec.declared_operations().map(|all| {
+                all.iter()
+                    .filter(|it| !it.1.read)
+                    .map(|it| it.0.clone())
+                    .collect()
+            }),
             processes: Processes::new(plan),
             pace: Pace::new(plan),
             calls: Calls::new(plan),
@@ -135,7 +146,7 @@ impl Conductor {
             tempo: keys.tempo.clone(),
             real_time: None,
             monitor: monitor.clone(),
-            summary: tally::blank(plan),
+            summary: tally::blank(spec),
         }
     }
 

@@ -1,6 +1,7 @@
 //! Faults as a plan states them, with nodes named by their role, and the actions that they become.
 
 pub mod action;
+pub(crate) mod declared;
 pub(crate) mod draw;
 #[doc(hidden)]
 pub mod links;
@@ -21,6 +22,7 @@ mod resolve;
 mod selector;
 mod table;
 
+pub use declared::DeclaredFaults;
 pub use kind::UnknownFaultKind;
 pub use planned::PlannedInjection;
 pub(crate) use resolve::Unresolved;
@@ -201,6 +203,13 @@ pub enum Fault {
         /// The damage to the folder.
         how: Damage,
     },
+    /// Injects a declared fault that has no heal.
+    Once {
+        /// The user's name for it.
+        name: String,
+        /// The node.
+        node: Selector,
+    },
 }
 
 /// A turn of events that an ambush waits for.
@@ -264,6 +273,7 @@ macro_rules! fields {
             | Fault::Replace { node }
             | Fault::Transfer { to: node }
             | Fault::Command { node, .. }
+            | Fault::Once { node, .. }
             | Fault::Damage { node, .. }
             | Fault::Snapshot { node } => Fields::One(node),
         }
@@ -354,6 +364,7 @@ impl Fault {
             Fault::LockDisk { .. } => Action::LockDisk { nodes },
             Fault::Starve { percent, .. } => Action::Starve { nodes, percent },
             Fault::Command { name, .. } => Action::Command { name, node },
+            Fault::Once { name, .. } => Action::Once { name, node },
             Fault::Ambush { turn, .. } => Action::Ambush { nodes, turn },
             Fault::PowerLoss { written_back, .. } => Action::PowerLoss {
                 nodes,
@@ -368,7 +379,10 @@ impl Fault {
     pub fn is_instant(&self) -> bool {
         matches!(
             self,
-            Fault::Reset { .. } | Fault::Transfer { .. } | Fault::Snapshot { .. }
+            Fault::Reset { .. }
+                | Fault::Transfer { .. }
+                | Fault::Snapshot { .. }
+                | Fault::Once { .. }
         )
     }
 }

@@ -41,7 +41,7 @@ pub enum Capability {
     Internals,
     /// Kill a node when it votes or begins to lead.
     Elections,
-    /// Run the user's own commands.
+    /// Run the commands and requests of the faults that a scenario declares.
     Commands,
 }
 
@@ -121,13 +121,13 @@ macro_rules! labs {
 labs! {
     /// Local processes on loopback, with a proxy for each link.
     Process = "process" {
-        capabilities: &[Links, Processes, Admin, Programs, Elections, DataFiles],
+        capabilities: &[Links, Processes, Admin, Programs, Elections, DataFiles, Commands],
     }
     /// Local processes in network namespaces, joined by a bridge.
     Netns = "netns" {
         capabilities: &[
             Links, Processes, Admin, Programs, LoseMessages, CorruptMessages, Clocks, Disks, Mounts,
-            Cpu, Power, Elections, DataFiles,
+            Cpu, Power, Elections, DataFiles, Commands,
         ],
         has_addresses: true,
         offers_addresses: true,
@@ -149,7 +149,7 @@ labs! {
     Virtual = "virtual" {
         capabilities: &[
             Links, Processes, Admin, Programs, LoseMessages, Clocks, Disks, Mounts, Power,
-            Elections, DataFiles,
+            Elections, DataFiles, Commands,
         ],
         named_only: &[Elections, Disks, Mounts],
         offers_addresses: true,
@@ -158,12 +158,14 @@ labs! {
     }
     /// Programs that speak Maelstrom's protocol.
     Maelstrom = "maelstrom" {
-        capabilities: &[Links, Processes, LoseMessages],
+        capabilities: &[Links, Processes, LoseMessages, Commands],
         nodes: NodeSource::Stdio,
     }
     /// The containers of a compose file, each with a sidecar that carries its packets.
     Compose = "compose" {
-        capabilities: &[Links, Processes, Programs, LoseMessages, CorruptMessages, Elections],
+        capabilities: &[
+            Links, Processes, Programs, LoseMessages, CorruptMessages, Elections, Commands,
+        ],
         nodes: NodeSource::Containers,
     }
 }

@@ -11,6 +11,7 @@ mod api;
 mod description;
 mod external;
 mod lifecycle;
+pub mod own_test;
 mod replica;
 mod requests;
 pub mod secrets;

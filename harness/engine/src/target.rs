@@ -19,6 +19,7 @@ use thiserror::Error;
 use crate::cluster::node::{NodeName, ProcessId};
 use crate::cluster::status::NodeStatus;
 use crate::finding::{Convergence, ReplicaState};
+use crate::scenario::own_test::FaultRequest;
 
 pub use crate::plan::{BugInfo, RunProfile, TargetInfo};
 
@@ -122,6 +123,34 @@ pub trait Target: Send + Sync {
         _keys: &'a [Value],
     ) -> BoxFuture<'a, Option<ReplicaState>> {
         Box::pin(async { None })
+    }
+
+    /// The fields of the status of `node` that `findings.agree` lists, or `None` if it does not
+    /// tell all of them.
+    fn status_fields<'a>(
+        &'a self,
+        _cluster: &'a Cluster,
+        _node: &'a NodeName,
+    ) -> BoxFuture<'a, Option<ReplicaState>> {
+        Box::pin(async { None })
+    }
+
+    /// The value of a placeholder in a declared fault, if the target knows it better than the lab.
+    fn placeholder(&self, _cluster: &Cluster, _node: &NodeName, _word: &str) -> Option<String> {
+        None
+    }
+
+    /// Sends a request of a declared fault to the node at `url`. `words` has its placeholders.
+    ///
+    /// # Errors
+    /// The answer that was no success, or why none came.
+    fn request<'a>(
+        &'a self,
+        _url: &'a str,
+        _request: &'a FaultRequest,
+        _words: &'a BTreeMap<&str, String>,
+    ) -> BoxFuture<'a, Result<(), String>> {
+        Box::pin(async { Err("this target sends no requests".to_owned()) })
     }
 
     /// Asks the cluster's current leader for `action`. Ends when the action has taken effect. Most

@@ -9,6 +9,8 @@ mod params;
 pub mod steps;
 pub mod watches;
 
+use std::collections::BTreeMap;
+
 use testimony_history::{Answer, Call, Ending, Value};
 
 use crate::cluster::node::ProcessId;
@@ -16,6 +18,8 @@ use crate::units::nanos::Nanos;
 use generator::Generator;
 
 pub(crate) use generator::is_update;
+pub(crate) use generators::declared::DeclaredOperation;
+use generators::declared::DeclaredOperations;
 pub use kinds::WorkloadKind;
 pub use params::{Mix, WorkloadParams};
 
@@ -33,6 +37,17 @@ impl Workload {
     /// The workload of a run with that seed.
     pub fn new(seed: u64, params: &WorkloadParams) -> Self {
         Workload((params.name.row().generator)(seed, params))
+    }
+
+    /// The workload of the operations that a scenario declares.
+    pub(crate) fn declared(
+        seed: u64,
+        params: &WorkloadParams,
+        operations: &BTreeMap<String, DeclaredOperation>,
+    ) -> Self {
+        Workload(Box::new(
+            DeclaredOperations::new(seed, params).with(operations),
+        ))
     }
 
     /// The same workload, whose transactions have at most so many accesses.

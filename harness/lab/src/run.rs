@@ -8,6 +8,7 @@ mod node_watch;
 mod observer;
 mod options;
 mod output_sizes;
+pub(crate) mod own_test;
 mod processes;
 mod progress;
 mod replicas;

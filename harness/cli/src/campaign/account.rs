@@ -7,6 +7,7 @@ use serde::{Deserialize, Serialize};
 use testimony_report::RunOutcome;
 
 use crate::campaign::schedule::Part;
+use crate::judge::own_coverage::OwnCoverage;
 
 /// The runs of one shard.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -28,6 +29,8 @@ pub(crate) struct Account {
     /// The first run with each panic that changed no outcome, by the panic's cause.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub(crate) panics: BTreeMap<String, String>,
+    #[serde(default, skip_serializing_if = "OwnCoverage::is_empty")]
+    pub(crate) coverage: OwnCoverage,
 }
 
 /// The runs that did not pass for one reason.
@@ -77,6 +80,7 @@ impl Account {
             virtual_micros: 0,
             causes: Vec::new(),
             panics: BTreeMap::new(),
+            coverage: OwnCoverage::default(),
         }
     }
 
@@ -108,6 +112,7 @@ impl Account {
         for other in attempts.iter().rev() {
             best.clear_broken_runs(other);
             best.panics.extend(other.panics.clone());
+            best.coverage.assertions.extend(&other.coverage.assertions);
         }
         for outcome in [RunOutcome::Violation, RunOutcome::Undecided] {
             let causes = attempts.iter().rev().flat_map(|it| &it.causes);

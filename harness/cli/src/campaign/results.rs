@@ -11,6 +11,7 @@ use crate::campaign::account::{Account, Cause, Found};
 use crate::campaign::run_result::RunResult;
 use crate::campaign::schedule::{Part, RunId, Seeds};
 use crate::campaign::subject::{Method, Subject};
+use crate::judge::own_coverage::OwnCoverage;
 
 /// A hunt passes only if at most one in so many runs is broken or undecided.
 pub(crate) const TROUBLED_SHARE: u64 = 5;
@@ -58,7 +59,7 @@ impl Results {
 
     /// Counts a run of that shard. Returns its cause, unless it passed.
     pub(crate) fn add(&mut self, run: &RunResult) -> Option<&Cause> {
-        self.note_panics(run);
+        self.note(run);
         let account = self.own();
         account.runs += u64::from(!run.is_extra);
         account.operations += run.summary.completed();
@@ -76,8 +77,9 @@ impl Results {
         Some(self.own().note(cause))
     }
 
-    /// Keeps the panics of a run, also of one that is not counted.
-    pub(crate) fn note_panics(&mut self, run: &RunResult) {
+    /// Keeps the panics and the coverage of a run, also of one that is not counted.
+    pub(crate) fn note(&mut self, run: &RunResult) {
+        self.own().coverage.extend(&run.coverage);
         let known = &mut self.own().panics;
         for (cause, text) in run
             .panics
@@ -88,6 +90,21 @@ impl Results {
             known
                 .entry(cause.clone())
                 .or_insert(format!("{text} (seed {seed})"));
+        }
+    }
+
+    pub(crate) fn coverage(&self) -> OwnCoverage {
+        let mut all = OwnCoverage::default();
+        self.accounts.iter().for_each(|it| all.extend(&it.coverage));
+        all
+    }
+
+    /// Why the coverage of a hunt is too small for a pass. One shard of several cannot tell.
+    pub(crate) fn gaps(&self) -> Vec<String> {
+        let is_whole = self.is_whole || self.accounts.iter().all(|it| it.part.of == 1);
+        match is_whole && self.subject.method == Method::Hunt {
+            true => self.coverage().gaps(),
+            false => Vec::new(),
         }
     }
 
@@ -250,6 +267,7 @@ impl Results {
                 None => format!("{name}: ended after {runs}, before the time was up"),
             });
         }
+        missing.extend(self.gaps());
         missing.extend(self.doubts.iter().map(|it| it.1.clone()));
         missing
     }
@@ -274,6 +292,9 @@ impl Results {
                 1 => writeln!(text, "{}", cause.smallest),
                 count => writeln!(text, "{count} runs, the smallest is {}", cause.smallest),
             };
+        }
+        for assertion in self.coverage().assertions.unmet() {
+            let _ = writeln!(text, "never met: {assertion}");
         }
         for sentence in self
             .notes

@@ -14,6 +14,7 @@ use testimony_sim::{SimOptions, Simulator};
 use crate::campaign::schedule::RunId;
 use crate::files::run_folder::RunFolder;
 use crate::judge::judged_run::JudgedRun;
+use crate::judge::own_coverage::OwnCoverage;
 use crate::running::rendered::Rendered;
 use crate::running::simulation;
 use crate::shell::limits::Limits;
@@ -34,6 +35,7 @@ pub(crate) struct RunResult {
     /// The cause and the text of each panic that is only a warning.
     pub(crate) panics: Vec<(String, String)>,
     pub(crate) summary: RunSummary,
+    pub(crate) coverage: OwnCoverage,
     pub(crate) strikes: StrikeLog,
     /// How many strikes a run had that was ended before it wrote their log.
     pub(crate) unlogged_strikes: u64,
@@ -59,6 +61,7 @@ impl RunResult {
             cause: Some((RunOutcome::Broken.name().to_owned(), why)),
             signature: None,
             harm: None,
+            coverage: OwnCoverage::default(),
             panics: Vec::new(),
             summary: RunSummary::default(),
             strikes: StrikeLog::default(),
@@ -109,6 +112,7 @@ impl RunResult {
         let panics = findings.filter(|it| it.kind == FindingKind::Panic && !it.is_violation());
         RunResult {
             harm: report.harm(),
+            coverage: judged.coverage.clone(),
             panics: panics
                 .map(|it| (it.cause.clone(), it.text.clone()))
                 .collect(),

@@ -43,6 +43,7 @@ const GUIDE: &[(&str, &[Page])] = &[
             "guides/compose",
             "concepts/faults",
             "concepts/workloads",
+            "guides/your-test",
             "guides/ci",
             "guides/your-protocol",
             "guides/maelstrom"

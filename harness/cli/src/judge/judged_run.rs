@@ -6,6 +6,7 @@ use std::fs;
 use std::path::Path;
 
 use testimony_checker::Verdict;
+use testimony_engine::finding::own::Assertions;
 use testimony_engine::finding::{Finding, FindingKind};
 use testimony_engine::{
     InjectionRecord, LabKind, Moment, Nanos, NodeSource, Plan, RunSpec, RunSummary, Stretch, story,
@@ -18,6 +19,7 @@ use crate::files::history_file::HistoryFile;
 use crate::files::reading::options::Reading;
 use crate::files::run_folder::{PAGE, RunArtifacts, RunFolder};
 use crate::judge::checked::Checked;
+use crate::judge::own_coverage::OwnCoverage;
 use crate::judge::{losses, run_facts};
 use crate::shell::console;
 use crate::shell::failure::Failure;
@@ -30,6 +32,7 @@ pub(crate) const REPLAY: &str = "TESTIMONY_REPLAY";
 pub(crate) struct JudgedRun {
     pub(crate) checked: Checked,
     pub(crate) outcome: RunOutcome,
+    pub(crate) coverage: OwnCoverage,
     folder: RunFolder,
     artifacts: RunArtifacts,
     has_page: bool,
@@ -54,7 +57,11 @@ impl JudgedRun {
         artifacts: RunArtifacts,
         limits: &Limits,
     ) -> Result<Self, Failure> {
-        let file = HistoryFile::load(folder.path(), &as_recorded(&artifacts.plan))?;
+        let reading = Reading {
+            model_program: artifacts.plan.model_program().map(str::to_owned),
+            ..as_recorded(&artifacts.plan)
+        };
+        let file = HistoryFile::load(folder.path(), &reading)?;
         JudgedRun::of_checked(folder, artifacts, Checked::of_run(file, limits)?)
     }
 
@@ -77,7 +84,17 @@ impl JudgedRun {
             end.summary = RunSummary::recounted(&artifacts.plan, events, &artifacts.injections);
             end.summary.interrupted = interrupted;
         }
-        run_facts::compare(end, file);
+        let (plan, faults) = (&artifacts.plan, &artifacts.injections);
+        run_facts::compare(plan, end, file);
+        let coverage = OwnCoverage::of(
+            plan,
+            faults,
+            json_in(&folder, Assertions::FILE).unwrap_or_default(),
+        );
+        // A fault fails on a node that has crashed, and is not to blame for that.
+        if !end.findings.iter().any(Finding::is_violation) {
+            end.deaths.extend(coverage.faults_in_vain(plan, faults));
+        }
         if let Some(stopped) = end
             .stopped_early
             .as_ref()
@@ -90,15 +107,16 @@ impl JudgedRun {
         }
         date_restarts(&mut artifacts.injections, events);
         losses::count(&mut checked, &end.summary, &artifacts.injections);
-        let stretch = fs::read(folder.file(Stretch::FILE)).ok();
+
         let mut run = JudgedRun {
             #[cfg(feature = "cli")]
-            traffic: traffic(&folder),
+            traffic: json_in(&folder, testimony_lab::maelstrom::MessageCounts::FILE),
+            coverage,
             outcome: RunOutcome::Broken,
             has_page: folder.file(PAGE).is_file(),
             recap: Vec::new(),
             logs: node_logs::files(folder.path(), &artifacts.plan),
-            stretch: stretch.and_then(|bytes| serde_json::from_slice(&bytes).ok()),
+            stretch: json_in(&folder, Stretch::FILE),
             checked,
             folder,
             artifacts,
@@ -172,6 +190,7 @@ impl JudgedRun {
         if let Some(traffic) = &self.traffic {
             run.costs = Some(traffic.per_operation(it.run_end.summary.invoked()));
         }
+        run.assertions = Some(&self.coverage.assertions);
         run.rule_effects = it.rule_effects.as_deref();
         report.run = Some(run);
         // No file of a run in virtual time depends on a clock.
@@ -325,10 +344,8 @@ fn date_restarts(faults: &mut [InjectionRecord], events: &[Event]) {
     }
 }
 
-#[cfg(feature = "cli")]
-fn traffic(folder: &RunFolder) -> Option<testimony_lab::maelstrom::MessageCounts> {
-    let file = folder.file(testimony_lab::maelstrom::MessageCounts::FILE);
-    serde_json::from_slice(&fs::read(file).ok()?).ok()
+fn json_in<T: serde::de::DeserializeOwned>(folder: &RunFolder, name: &str) -> Option<T> {
+    serde_json::from_slice(&fs::read(folder.file(name)).ok()?).ok()
 }
 
 fn is_simulated(plan: &RunSpec) -> bool {

@@ -70,10 +70,10 @@ fn doubt_the_box(plan: &RunSpec, findings: &mut [Finding]) {
 }
 
 /// Notes what only the recording shows: that it is not the one that the run counted, that a node
-/// has only spun since its panic, or that no transaction read what another wrote.
-pub(super) fn compare(end: &mut RunEnd, file: &HistoryFile) {
+/// has only spun since its panic, or that no answer shows an update.
+pub(super) fn compare(plan: &RunSpec, end: &mut RunEnd, file: &HistoryFile) {
     let (counted, completed) = (end.summary.completed(), file.completed);
-    if end.summary.finished && counted != completed {
+    if end.summary.finished && counted != completed && plan.has_history() {
         end.deaths.push(format!(
             "The recording has {completed} completed operations, but the run counted {counted}: it \
              was changed or cut."
@@ -88,8 +88,14 @@ pub(super) fn compare(end: &mut RunEnd, file: &HistoryFile) {
             *finding = crash.unwrap_or_else(|| finding.clone());
         }
     }
-    if file.database.is_some() && file.recording.warnings.contains(&Warning::NothingTold) {
+    let has = |warning| file.recording.warnings.contains(&warning);
+    if file.database.is_some() && has(Warning::NothingTold) {
         end.deaths.push(NO_WRITE_READ.to_owned());
+    } else if plan.keys().own_test.workload.is_some()
+        && (has(Warning::NothingTold) || has(Warning::NoUpdateCompleted))
+    {
+        let why = "The history has no completed update, or no answer that could be wrong.";
+        end.deaths.push(why.to_owned());
     }
 }
 

@@ -73,7 +73,7 @@ pub(crate) fn judge(
         Ok(checked) => checked,
         Err(failure) => return Assessed::broken(&failure),
     };
-    run_facts::compare(&mut end, &checked.file);
+    run_facts::compare(plan, &mut end, &checked.file);
     let mut report = checked.report();
     report.run = Some(run_facts::of(plan, &end));
     Assessed {

@@ -122,14 +122,20 @@ pub(crate) fn headline(plan: &RunSpec) -> String {
         count => format!(" and {}", counted(count, "trigger")),
     };
     let place = plan.clients_at.map(|place| format!(" {place}"));
+    let load = match plan.workload_program() {
+        Some(_) => "a workload program".to_owned(),
+        None => format!(
+            "{}{}, {}/s",
+            counted(plan.clients.into(), "client"),
+            place.unwrap_or_default(),
+            counted(plan.rate.into(), "operation")
+        ),
+    };
     format!(
-        "seed {}: {}{bug}, {}, {}{}, {}/s, {} in {}",
+        "seed {}: {}{bug}, {}, {load}, {} in {}",
         plan.seed,
         plan.system_name(),
         counted(plan.nodes.into(), "node"),
-        counted(plan.clients.into(), "client"),
-        place.unwrap_or_default(),
-        counted(plan.rate.into(), "operation"),
         counted(plan.injections.len() as u64, "fault") + &triggers,
         testimony_engine::span::format(plan.time),
     )

@@ -10,6 +10,7 @@ use std::path::{Path, PathBuf};
 use anyhow::{Context, anyhow};
 use testimony_engine::{ClientPlace, Draft, LabKind, NodeSource, Plan};
 
+use crate::files::run_folder::RunFolder;
 use crate::shell::console;
 use crate::shell::failure::Failure;
 
@@ -89,6 +90,34 @@ pub(crate) fn as_written(
     }
     let lab = scenario.lab.clone();
     Ok((scenario.overlay(typed), lab))
+}
+
+/// Refuses to judge a run by a model program that only its folder names. The folder may be a
+/// stranger's, and a command that only reads it must run nothing from it.
+pub(crate) fn check_model_program(folder: &RunFolder) -> Result<(), Failure> {
+    let Some(command) = folder
+        .plan()
+        .ok()
+        .and_then(|it| it.model_program().map(str::to_owned))
+    else {
+        return Ok(());
+    };
+    let scenario = as_written(Some(USUAL.as_ref()), Draft::default()).ok();
+    let own = scenario.and_then(|mut it| {
+        it.0.change_keys(|keys| keys.own_test.workload.take())
+            .ok()??
+            .model_program
+    });
+    if own.as_ref() == Some(&command) {
+        return Ok(());
+    }
+    let [run, command] =
+        [folder.path().display().to_string(), command].map(|it| testimony_engine::quoted(&it));
+    let hint = format!("if you trust it: testimony explain {run} --model-program {command}");
+    Err(Failure::usage_with_hint(
+        anyhow!("{run} is judged by a model program that {USUAL} does not name"),
+        Some(&hint),
+    ))
 }
 
 /// Whether the file is a whole plan, which leaves nothing open.

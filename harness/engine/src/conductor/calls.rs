@@ -75,12 +75,13 @@ impl Conductor {
     /// Whether the workload draws operations now: always, unless the plan lists them; then only to
     /// see which nodes serve.
     pub(super) fn draws(&self) -> bool {
-        self.calls.as_ref().is_none_or(|calls| {
-            calls.probes
-                && calls.are_over()
-                && self.phase == Phase::Healing
-                && self.healed_at.is_some()
-        })
+        !self.has_program
+            && self.calls.as_ref().is_none_or(|calls| {
+                calls.probes
+                    && calls.are_over()
+                    && self.phase == Phase::Healing
+                    && self.healed_at.is_some()
+            })
     }
 
     /// Makes the calls that the plan lists and that are due.

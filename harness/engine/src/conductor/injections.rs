@@ -12,7 +12,7 @@ use super::signal::Command;
 use crate::cluster::node::NodeName;
 use crate::cluster::status::ClusterStatus;
 use crate::fault::action::{Action, Targets};
-use crate::fault::{FaultKind, PlannedInjection, Unresolved};
+use crate::fault::{DeclaredFaults, FaultKind, PlannedInjection, Unresolved};
 use crate::plan::{Plan, RunSpec};
 use crate::recording::summary::{InjectionCounts, InjectionTrouble, Trouble};
 use crate::units::nanos::Nanos;
@@ -22,7 +22,7 @@ use strikes::{Strikes, Struck};
 /// Why an injection is skipped if the time of faults ends before it could begin.
 const TOO_LATE: &str = "the time of faults was over before it could begin";
 const CUT_OFF: &str = "the run was ended early";
-const NODE_DIED: &str = "a node ended by itself, and further faults would have hidden the cause";
+const DECIDED: &str = "the run could no longer pass, and further faults would have hidden why";
 const FUTILE: &str = "the first fault of this kind was waited for in vain";
 /// How often the heal of an injection is asked for at most.
 const HEALS_MAX: u32 = 3;
@@ -106,6 +106,7 @@ pub(super) struct Injections {
     /// Absent if every fault keeps its planned length.
     pacing: Option<tempo::Pacing>,
     strikes: Strikes,
+    declared: DeclaredFaults,
 }
 
 impl Injections {
@@ -131,6 +132,7 @@ impl Injections {
             stalled_since: None,
             pacing: None,
             strikes: Strikes::new(plan),
+            declared: plan.declared_faults(),
         }
     }
 
@@ -171,9 +173,9 @@ impl Injections {
         self.advance(now, None)
     }
 
-    /// No further fault begins, since the lab will investigate the death of a node.
+    /// No further fault begins, since the outcome of the run is decided.
     pub(super) fn end_early(&mut self) {
-        self.skip_waiting(Trouble::Skipped, NODE_DIED);
+        self.skip_waiting(Trouble::Skipped, DECIDED);
     }
 
     /// Gives up all that have not begun, and counts them.
@@ -366,7 +368,10 @@ impl Injections {
             return Err(leader.map_or(Unresolved::NoLeader.into(), |_| Obstacle::NoElection));
         }
         for (id, kind, other) in self.in_effect() {
-            if action.fights(other) || takes_turns(self.list[index].planned.kind, kind) {
+            if action.fights(other)
+                || self.declared.fight(&action, other)
+                || takes_turns(self.list[index].planned.kind, kind)
+            {
                 return Err(Obstacle::Fights { id, kind });
             }
         }
@@ -532,7 +537,9 @@ fn takes_turns(kind: FaultKind, other: FaultKind) -> bool {
 fn needs_up(action: &Action) -> Option<&NodeName> {
     match action {
         Action::Transfer { to } => Some(to),
-        Action::Snapshot { node } => Some(node),
+        Action::Snapshot { node } | Action::Command { node, .. } | Action::Once { node, .. } => {
+            Some(node)
+        }
         _ => None,
     }
 }

@@ -24,7 +24,8 @@ pub(super) fn prepare(spec: &RunSpec) -> (Plan, Monitor) {
         progress: keys.require_progress,
     };
     plan.recovery = plan.recovery.max(required.recovery.unwrap_or_default());
-    let monitor = Monitor::new(plan.node_names(), keys.findings.clone(), required);
+    let monitor = Monitor::new(plan.node_names(), keys.findings.clone(), required)
+        .with_faults(spec.declared_faults());
     (plan, monitor)
 }
 

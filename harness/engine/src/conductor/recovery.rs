@@ -83,6 +83,9 @@ impl Conductor {
         if self.is_quiet {
             return true;
         }
+        if let Some(updates) = &self.declared_updates {
+            return updates.is_empty() || updates.contains(call.f.name());
+        }
         if self.plan.workload.name.is_transactional() {
             return !steps::only_reads(call);
         }
@@ -94,7 +97,8 @@ impl Conductor {
     /// awaited, since the run has its finding.
     pub(super) fn silent(&self) -> Vec<NodeName> {
         let mut silent = self.remaining();
-        silent.retain(|name| !(self.served.contains(name) && self.is_present(name)));
+        let has_served = |name: &NodeName| self.has_program || self.served.contains(name);
+        silent.retain(|name| !(has_served(name) && self.is_present(name)));
         if self.real_time.is_some() && self.monitor.has_crash() {
             silent.retain(|name| !self.monitor.has_died(name));
         }
@@ -113,6 +117,6 @@ impl Conductor {
     pub(super) fn had_time(&self, node: &NodeName) -> bool {
         let half = self.deadline - self.plan.recovery / 2;
         let asked = self.asked.get(node).is_some_and(|asked| *asked <= half);
-        asked || self.processes.any_open_since(half)
+        self.has_program || asked || self.processes.any_open_since(half)
     }
 }

@@ -4,12 +4,22 @@ use std::time::Duration;
 
 use testimony_history::{Call, Ending};
 
-use crate::plan::Plan;
+use crate::plan::{Plan, RunSpec};
 use crate::recording::summary::{Misread, RunSummary};
 use crate::scenario;
 
 /// The summary of a run that has not begun.
-pub(super) fn blank(plan: &Plan) -> RunSummary {
+pub(super) fn blank(plan: &RunSpec) -> RunSummary {
+    if let Some(workload) = &plan.keys().own_test.workload {
+        let weights = workload
+            .operations
+            .iter()
+            .map(|(name, it)| (name.clone(), it.weight));
+        return RunSummary {
+            mix: weights.collect(),
+            ..RunSummary::default()
+        };
+    }
     if plan.workload.name.is_transactional() {
         // Its mix weights the steps of calls, which the summary does not count.
         return RunSummary::default();

@@ -16,7 +16,7 @@ impl Conductor {
     /// warm-up, or lists its calls, means its times as they are and is not touched.
     #[must_use]
     pub fn needing_an_answer(mut self) -> Self {
-        if !self.plan.warm_up.is_zero() && self.calls.is_none() {
+        if !self.plan.warm_up.is_zero() && self.calls.is_none() && !self.has_program {
             self.least_warm_up = Some(self.plan.warm_up);
             self.plan.warm_up = self.plan.warm_up.max(PATIENCE);
         }

@@ -179,6 +179,13 @@ pub enum Action {
         /// The damage to the folder.
         how: Damage,
     },
+    /// A declared fault that has no heal is injected. Instant.
+    Once {
+        /// The user's name for it.
+        name: String,
+        /// The node.
+        node: NodeName,
+    },
 }
 
 /// The links or the nodes that an action affects.
@@ -234,6 +241,7 @@ impl Action {
             | Action::Replace { node }
             | Action::Transfer { to: node }
             | Action::Command { node, .. }
+            | Action::Once { node, .. }
             | Action::Damage { node, .. }
             | Action::Snapshot { node } => Targets::Nodes([node].into()),
         }
@@ -243,7 +251,10 @@ impl Action {
     pub fn is_instant(&self) -> bool {
         matches!(
             self,
-            Action::Reset { .. } | Action::Transfer { .. } | Action::Snapshot { .. }
+            Action::Reset { .. }
+                | Action::Transfer { .. }
+                | Action::Snapshot { .. }
+                | Action::Once { .. }
         )
     }
 
@@ -350,7 +361,7 @@ impl fmt::Display for Action {
             Action::FillDisk { .. } => "fill the disks of",
             Action::LockDisk { .. } => "restart with unwritable disks",
             Action::Starve { percent, .. } => &format!("leave {percent}% of the time to"),
-            Action::Command { name, .. } => name,
+            Action::Command { name, .. } | Action::Once { name, .. } => name,
             Action::Ambush { turn, .. } => match turn {
                 Turn::Votes => "kill when it has voted, the first of",
                 Turn::Leads => "kill when it begins to lead, the first of",

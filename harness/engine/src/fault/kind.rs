@@ -84,7 +84,11 @@ impl FaultKind {
 
     /// Whether the lab of that name can inject it.
     pub fn is_possible_in(self, lab: &str) -> bool {
-        LabKind::of(lab).can(self.needs())
+        let (lab, may_be_declared) = (
+            LabKind::of(lab),
+            matches!(self, FaultKind::TransferLeader | FaultKind::SnapshotNow),
+        );
+        lab.can(self.needs()) || (may_be_declared && lab.can(Capability::Commands))
     }
 
     /// Whether `--nemesis all` has it, provided that the target and the lab support it.

@@ -46,7 +46,7 @@ impl PlannedInjection {
     /// The name of its kind, or the user's name for a fault of their own.
     pub fn name(&self) -> &str {
         match &self.fault {
-            Fault::Command { name, .. } => name,
+            Fault::Command { name, .. } | Fault::Once { name, .. } => name,
             _ => self.kind.name(),
         }
     }

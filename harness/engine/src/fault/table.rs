@@ -248,7 +248,7 @@ faults! {
         needs: Cpu, lane: Life, nodes_min: 1, weight: 2,
         group: Crashes, draw: One(|d| d.starve()),
     }
-    /// A command from `[external.faults]` breaks one node, and another command heals it.
+    /// One node gets a fault that the scenario declares in `[system.faults]`.
     Command = "command" {
         needs: Commands, lane: Command, nodes_min: 1, weight: 1,
         group: Described, draw: One(|d| d.command()),

@@ -103,6 +103,8 @@ pub(super) struct Circumstances<'a> {
     pub(super) since: Nanos,
     /// Whether the lab has restarted the node after an explained exit since then.
     pub(super) is_retry: bool,
+    /// Whether a fault of the scenario says that it ends the node.
+    pub(super) is_declared: bool,
 }
 
 impl Ended {
@@ -144,6 +146,8 @@ impl Ended {
         let removes = |it: &Action| removes(it, &self.node);
         if it.rules.expected_exits.iter().any(|rule| self.fits(rule)) {
             Some("the scenario expects this exit")
+        } else if it.is_declared {
+            Some("a fault with `exits = true` had struck it")
         } else if self.exit.is_none() {
             None
         } else if it.faults.damaged.contains(&self.node) {
@@ -186,7 +190,7 @@ impl Ended {
         lacks_resources(&self.lines)
     }
 
-    fn cause(&self) -> String {
+    pub(super) fn cause(&self) -> String {
         let parts = [self.exit.map(|exit| exit.to_string()), gist(&self.lines)];
         Vec::from_iter(parts.into_iter().flatten()).join(": ")
     }

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
 
 use crate::cluster::node::{Link, NodeName};
+use crate::fault::DeclaredFaults;
 use crate::fault::action::{Action, Targets};
 use crate::units::nanos::Nanos;
 
@@ -21,6 +22,9 @@ pub(super) struct Faults {
     pub(super) damaged: BTreeSet<NodeName>,
     /// The nodes whose removal was not confirmed. It may take effect after its heal.
     pub(super) unsure_members: BTreeSet<NodeName>,
+    pub(super) declared: DeclaredFaults,
+    /// The latest declared fault that may end each node, and the cause of the exit once it has.
+    exiting: BTreeMap<NodeName, (Action, Option<String>)>,
 }
 
 #[derive(Clone, Debug)]
@@ -34,6 +38,9 @@ struct Open {
 impl Faults {
     pub(super) fn asked(&mut self, now: Nanos, injection: u64, action: &Action) {
         self.damaged.extend(action.damaged().into_iter().cloned());
+        if let Some((.., node)) = self.declared.of(action).filter(|it| it.1.exits) {
+            self.exiting.insert(node.clone(), (action.clone(), None));
+        }
         if action.is_instant() {
             return self.remember(now, action.clone());
         }
@@ -91,6 +98,19 @@ impl Faults {
     pub(super) fn since(&self, since: Nanos) -> impl Iterator<Item = &Action> + Clone {
         let recent = self.recent.iter().filter(move |(end, _)| *end >= since);
         self.in_effect().chain(recent.map(|(_, action)| action))
+    }
+
+    /// Whether a declared fault explains an exit. It explains a further one only if that has the
+    /// same cause: a node that cannot start after the fault has crashed.
+    pub(super) fn explains_exit(&mut self, node: &NodeName, cause: &str, since: Nanos) -> bool {
+        let Some((action, first)) = self.exiting.get(node) else {
+            return false;
+        };
+        // A fault without a heal stays armed until it has ended its node.
+        let is_armed =
+            (action.is_instant() && first.is_none()) || self.since(since).any(|it| it == action);
+        let first = self.exiting.get_mut(node).filter(|_| is_armed);
+        first.is_some_and(|(_, first)| first.get_or_insert_with(|| cause.to_owned()) == cause)
     }
 
     /// Whether the node's disk has refused to save at some time from `since` on.

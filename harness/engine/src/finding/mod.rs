@@ -9,6 +9,7 @@ mod faults;
 mod leaders;
 mod monitor;
 mod output;
+pub mod own;
 mod panics;
 mod patience;
 mod record;

@@ -6,7 +6,7 @@ use std::time::Duration;
 use super::exits::{self, Circumstances, Ended, Exit};
 use super::faults::{Faults, restarted};
 use super::leaders::Leaders;
-use super::output::{Stream, Tail, is_unfinished};
+use super::output::{LINE_MAX, Stream, Tail, is_unfinished, shortened};
 use super::panics::Panics;
 use super::patience::{Patience, Scheduling, Wait};
 use super::record::{Finding, FindingKind, Severity, listed, rounded};
@@ -15,6 +15,7 @@ use super::rules::{FindingRules, PanicRule, Required};
 use super::stalls::{Progress, STARVED, Service, Silence};
 use crate::cluster::node::NodeName;
 use crate::cluster::status::{ClusterStatus, NodeStatus};
+use crate::fault::DeclaredFaults;
 use crate::fault::action::Action;
 use crate::units::nanos::Nanos;
 use crate::units::span;
@@ -50,6 +51,7 @@ pub struct Monitor {
     /// The wait for recovery, from the last heal on.
     recovery: Option<Wait>,
     replicas: Replicas,
+    statuses: Option<Replicas>,
     /// Why the run takes longer than planned, and whether the lab has been told.
     notice: Option<(String, bool)>,
     /// The findings that no later event changes.
@@ -90,6 +92,12 @@ impl Monitor {
 
     /// A node has written a line.
     pub fn logged(&mut self, now: Nanos, node: &NodeName, stream: Stream, line: &str) {
+        if let Some(pattern) = self.rules.log.iter().find(|it| it.is_in(line)) {
+            let text = format!("{node} logged a line that matches `{pattern}`.");
+            let mut finding = Finding::new(FindingKind::Log, now, vec![node.clone()], text);
+            finding.lines.push(shortened(line, LINE_MAX));
+            self.report(finding.because(&pattern.to_string()));
+        }
         let tail = self.tails.entry(node.clone()).or_default();
         let Some(lines) = tail.push(now, stream, line).filter(|it| !is_unfinished(it)) else {
             return;
@@ -117,7 +125,9 @@ impl Monitor {
         };
         let earlier = self.ended.iter().rfind(|it| it.node == *node);
         let is_retry = earlier.is_some_and(|it| it.time >= since && is_explained(it));
+        let is_declared = self.faults.explains_exit(node, &ended.cause(), since);
         ended.excuse = ended.excuse_in(&Circumstances {
+            is_declared,
             rules: &self.rules,
             nodes: &self.nodes,
             leader: self.leader.as_ref(),
@@ -190,7 +200,8 @@ impl Monitor {
             return true;
         }
         let limit = (&self.patience, self.patience.limit(self.rules.patience));
-        match self.replicas.settle(now, (&nodes, &states), limit) {
+        let compared = self.statuses.as_mut().unwrap_or(&mut self.replicas);
+        match compared.settle(now, (&nodes, &states), limit) {
             Settling::Pending(waited) => {
                 if waited >= NOTICE_AFTER {
                     let limit = span::format(limit.1);
@@ -204,6 +215,11 @@ impl Monitor {
                 true
             }
         }
+    }
+
+    /// From now on [`settle`](Self::settle) gets the fields that `findings.agree` lists.
+    pub fn turn_to_statuses(&mut self) {
+        self.statuses.get_or_insert_default().are_statuses = true;
     }
 
     /// The run has ended before [`settle`](Self::settle) came to a result.
@@ -242,6 +258,11 @@ impl Monitor {
             required,
             ..Monitor::default()
         }
+    }
+
+    pub(crate) fn with_faults(mut self, declared: DeclaredFaults) -> Self {
+        self.faults.declared = declared;
+        self
     }
 
     /// The nodes are real programs, which first served after this time.
@@ -379,7 +400,9 @@ impl Monitor {
 
     /// Whether further faults would only hide the cause of a violation.
     pub(crate) fn has_seen_enough(&self) -> bool {
-        self.has_crash() || self.panics.all().iter().any(Finding::is_violation)
+        self.found.iter().any(|it| it.kind.is_own())
+            || self.has_crash()
+            || self.panics.all().iter().any(Finding::is_violation)
     }
 
     /// The last heal is over, or was given up.

@@ -7,7 +7,7 @@ use crate::units::nanos::Nanos;
 /// How many lines of each stream are kept.
 const LINES_MAX: usize = 8;
 /// How many letters of a line are kept, and of a cause. The node's folder has all of them.
-const LINE_MAX: usize = 500;
+pub(super) const LINE_MAX: usize = 500;
 const CAUSE_MAX: usize = 120;
 /// A reason has room for a long path and the message after it.
 const REASON_MAX: usize = 320;

@@ -46,6 +46,14 @@ pub enum FindingKind {
     Stall,
     /// The simulator's audit saw an invariant of the protocol broken.
     Invariant,
+    /// An assertion of an Antithesis SDK failed.
+    Assertion,
+    /// A node logged a line that `findings.log` describes.
+    Log,
+    /// The workload program reported a finding by its exit code.
+    Workload,
+    /// The check after the last heal did.
+    Check,
 }
 
 /// A finding's effect on the outcome of its run, from the worst to the mildest.
@@ -70,7 +78,19 @@ impl FindingKind {
             FindingKind::Divergence => "divergence",
             FindingKind::Stall => "stall",
             FindingKind::Invariant => "invariant",
+            FindingKind::Assertion => "assertion",
+            FindingKind::Log => "log",
+            FindingKind::Workload => "workload",
+            FindingKind::Check => "check",
         }
+    }
+
+    /// Whether the user has stated the invariant, in the scenario or in a program.
+    pub fn is_own(self) -> bool {
+        matches!(
+            self,
+            FindingKind::Assertion | FindingKind::Log | FindingKind::Workload | FindingKind::Check
+        )
     }
 
     /// The value of `finding` in `verdict.json`, where a stall has always been `unavailable`.
@@ -96,6 +116,15 @@ impl Finding {
             cause: kind.name().to_owned(),
             text,
             lines: Vec::new(),
+        }
+    }
+
+    /// A reason why the run cannot show whether there is a finding of this kind.
+    pub fn untested(kind: FindingKind, time: Nanos, text: String) -> Self {
+        let finding = Finding::new(kind, time, Vec::new(), text).because("untested");
+        Finding {
+            severity: Severity::Broken,
+            ..finding
         }
     }
 

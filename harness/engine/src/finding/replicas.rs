@@ -92,6 +92,8 @@ pub(super) struct Replicas {
     latest: Option<(States, Wait, Wait)>,
     /// How long after the run they were seen to be equal, if any two could be compared.
     pub(super) equal_after: Option<Duration>,
+    /// Whether the states are the fields that `findings.agree` lists.
+    pub(super) are_statuses: bool,
 }
 
 /// How the comparison after a run stands.
@@ -147,7 +149,7 @@ impl Replicas {
         if !mute.is_empty() {
             let is_late = is_given_up || it.waited(*first, now) >= limit.min(ANSWER_TIME);
             return match is_late {
-                true => Settling::Done(Some(unanswered(now, mute))),
+                true => Settling::Done(Some(unanswered(now, mute, self.are_statuses))),
                 false => Settling::Pending(now.since(first.since)),
             };
         }
@@ -165,7 +167,12 @@ impl Replicas {
         if is_split && is_current && it.waited(*quiet, now) >= limit {
             let when = format!("{} after the last change", span::format(limit));
             let finding = differing(now, &converging, &when);
-            return Settling::Done(Some(finding.because("no convergence")));
+            let cause = if self.are_statuses {
+                "status"
+            } else {
+                "no convergence"
+            };
+            return Settling::Done(Some(finding.because(cause)));
         }
         if !is_given_up {
             return Settling::Pending(now.since(first.since));
@@ -214,7 +221,14 @@ fn differing(now: Nanos, states: &States, when: &str) -> Finding {
     Finding::new(FindingKind::Divergence, now, odd, text)
 }
 
-fn unanswered(now: Nanos, nodes: Vec<NodeName>) -> Finding {
+fn unanswered(now: Nanos, nodes: Vec<NodeName>, are_statuses: bool) -> Finding {
+    if are_statuses {
+        let text = format!(
+            "The status of {} lacks a field of `findings.agree`, or could not be read.",
+            listed(&nodes)
+        );
+        return Finding::untested(FindingKind::Divergence, now, text);
+    }
     let text = format!("The replica of {} could not be read.", listed(&nodes));
     let why = "So the replicas were not compared: check the request for it, or set \
                `findings.divergence = false`.";

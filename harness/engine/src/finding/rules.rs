@@ -5,6 +5,7 @@ use std::time::Duration;
 use serde::de::Error;
 use serde::{Deserialize, Deserializer, Serialize};
 
+use crate::units::pattern::Pattern;
 use crate::units::span;
 
 /// The rules that define a finding. By default every kind does, except a panic that the node
@@ -30,6 +31,18 @@ pub struct FindingRules {
     /// The least time that a real cluster gets to recover and to converge, if not a minute.
     #[serde(with = "span::text_option", skip_serializing_if = "Option::is_none")]
     pub patience: Option<Duration>,
+    /// If false, programs get no file for their assertions.
+    #[serde(skip_serializing_if = "Clone::clone")]
+    pub assertions: bool,
+    /// Whether a hunt passes only if its runs have met every assertion.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub require_assertions: bool,
+    /// A line of a node's log that matches one of these is a finding.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub log: Vec<Pattern>,
+    /// JSON pointers to the fields of the status on which the nodes must agree at the end.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub agree: Vec<String>,
     /// The exits that are no crash. The lab restarts the node after each.
     #[serde(skip_serializing_if = "Vec::is_empty", deserialize_with = "exits")]
     pub expected_exits: Vec<ExpectedExit>,
@@ -81,6 +94,10 @@ impl Default for FindingRules {
             two_leaders: true,
             panic: PanicRule::Warning,
             patience: None,
+            assertions: true,
+            require_assertions: false,
+            log: Vec::new(),
+            agree: Vec::new(),
             expected_exits: Vec::new(),
         }
     }

@@ -119,6 +119,37 @@ pub(super) fn deposing(
     triggers
 }
 
+/// Lets the faults that the scenario declares open about half of the episodes, and strike within
+/// them at rare events.
+pub(super) fn add_declared(
+    triggers: &mut Vec<Trigger>,
+    repertoire: &Repertoire,
+    nodes: u32,
+    chance: &mut Chance,
+) {
+    let strikes = repertoire.declared_strikes(nodes);
+    let Some(opening) = triggers.first_mut().filter(|_| !strikes.is_empty()) else {
+        return;
+    };
+    opening
+        .strike
+        .extend(strikes.repeat(opening.strike.len().div_ceil(strikes.len())));
+    opening.faults.clone_from(&repertoire.commands);
+    let opening = opening.clone();
+    if let Some(rare) = triggers
+        .iter()
+        .find(|it| matches!(it.on, EventPattern::Rare(_)))
+    {
+        triggers.push(Trigger {
+            strike: strikes,
+            percent: chance.one_of(&[5, 15]),
+            times: rare.times,
+            on: rare.on.clone(),
+            ..opening
+        });
+    }
+}
+
 /// Gives real servers time to serve between the episodes of a run that lasts for `time`.
 ///
 /// They do many rare things while they restart, so each kill provokes the next. An endless episode

@@ -94,7 +94,8 @@ impl Load {
                 false => chance.one_of(&[30, 60, 80]),
             };
             let rest = mix.total() - u64::from(mix.read);
-            mix.read = u32::try_from((rest * reads).div_ceil(100 - reads)).unwrap_or(u32::MAX);
+            mix.read =
+                u32::try_from((rest * reads).div_ceil(100 - reads).max(1)).unwrap_or(u32::MAX);
         }
         workload.mix.get_or_insert(mix);
     }

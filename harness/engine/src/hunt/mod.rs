@@ -108,6 +108,7 @@ impl Hunt {
         mut choices: Choices,
     ) -> Result<Hunt, PlanError> {
         Hunt::blind(&mut target);
+        scenario.add_own_test(&mut target);
         scenario.seed = Some(0);
         let mut keys = scenario.change_keys(|keys| std::mem::take(&mut keys.hunt))?;
         let usual = RunSpec::try_from(Plan::resolve(scenario.clone(), &target)?)?;
@@ -290,9 +291,12 @@ impl Hunt {
             _ => chains::draw(&self.repertoire, nodes, style, self.failover(), chance),
         };
         if !self.usual.lab_kind().is_simulated() {
+            chains::add_declared(&mut chains, &self.repertoire, nodes, chance);
             chains::add_rests(&mut chains, self.failover(), time, chance);
         }
-        draft.nemesis = match style != Style::Wide && !chains.is_empty() {
+        // The lab does not see the answers that a workload program gets, so triggers may never fire.
+        let strikes_alone = style != Style::Wide && self.usual.workload_program().is_none();
+        draft.nemesis = match strikes_alone && !chains.is_empty() {
             true => Some(self.repertoire.beside_strikes(nodes, self.failover())),
             false => self.repertoire.nemesis(nodes, self.failover(), chance),
         };

@@ -30,6 +30,10 @@ pub(super) struct Repertoire {
     reorders: bool,
     /// Whether a trigger can wait for a sync in this lab.
     pub(super) sees_syncs: bool,
+    /// The kinds of the faults in `[system.faults]`, as far as they are chosen.
+    declared: BTreeSet<FaultKind>,
+    /// The declared faults that the nemesis names one by one.
+    pub(super) commands: Vec<String>,
 }
 
 impl Repertoire {
@@ -45,6 +49,8 @@ impl Repertoire {
         }
         chosen.retain(|it| supported.contains(it) && nemesis.weights.get(it) != Some(&0));
         Repertoire {
+            declared: &scenario.declared_faults().kinds() & &chosen,
+            commands: scenario.chosen_faults(),
             chosen,
             supported,
             nemesis: scenario.nemesis.clone(),
@@ -73,6 +79,12 @@ impl Repertoire {
             .chain([&kind])
             .any(|it| self.chosen.contains(it));
         is_chosen && self.supported.contains(&kind) && kind.nodes_min() <= nodes
+    }
+
+    pub(super) fn declared_strikes(&self, nodes: u32) -> Vec<Strike> {
+        let mut strikes = vec![Strike::Command, Strike::Transfer, Strike::Snapshot];
+        strikes.retain(|it| self.declared.contains(&it.kind()) && self.allows(*it, nodes));
+        strikes
     }
 
     /// Whether a cut may reset connections, as it must to lose a message that TCP carries.
@@ -150,6 +162,7 @@ impl Repertoire {
         }
         chance.shuffle(&mut kinds);
         kinds.truncate(chance.log_uniform_u32(2, 7) as usize);
+        kinds.extend(self.declared_strikes(nodes).into_iter().map(Strike::kind));
         let mut around = |min, max| {
             let middle = chance.log_uniform(min, max);
             SpanRange {

@@ -14,11 +14,12 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 use testimony_history::{Level, Promise, Property};
 
-use super::draft::Draft;
+use super::draft::{Draft, NemesisDraft};
 use super::spec::RunSpec;
 use super::spec::keys::{ScenarioKeys, Server};
 use super::virtual_lab::Virtual;
 use super::{Plan, PlanError};
+use crate::fault::UnknownFaultKind;
 use crate::scenario::{Description, OwnSystem, SETTING as SYSTEM};
 use released::boxed::VIRTUAL;
 use released::isolation::{ISOLATION, LEVEL, is_setting};
@@ -26,6 +27,8 @@ use released::promise::PROMISE;
 
 /// The setting that holds the [`ScenarioKeys`]. No setting of a target has a space in its name.
 const KEYS: &str = "scenario keys";
+/// The setting of a draft that lists the declared faults which its nemesis names.
+pub(super) const CHOSEN: &str = "chosen faults";
 /// The settings that hold TOML. A file shows that text in their place.
 const TABLES: [&str; 3] = [SYSTEM, VIRTUAL, KEYS];
 
@@ -155,6 +158,28 @@ impl Draft {
         read(&self.settings, KEYS).ok()
     }
 
+    /// Sets the nemesis as `--nemesis` does. The words may name faults that `scenario` declares.
+    ///
+    /// # Errors
+    /// If a word names no fault.
+    pub fn choose_faults(&mut self, words: &str, scenario: &Draft) -> Result<(), UnknownFaultKind> {
+        let mut chosen = Vec::new();
+        let kinds = scenario.declared_faults().to_kinds(words, &mut chosen);
+        self.nemesis = Some(NemesisDraft::from_words(&kinds)?);
+        put_chosen(&chosen, &mut self.settings);
+        Ok(())
+    }
+
+    /// The declared faults that the nemesis names one by one.
+    pub(crate) fn chosen_faults(&self) -> Vec<String> {
+        let names = self
+            .settings
+            .get(CHOSEN)
+            .into_iter()
+            .flat_map(|it| it.split(','));
+        names.map(str::to_owned).collect()
+    }
+
     /// Whether it names an isolation or a level, which only transactions have.
     pub(super) fn asks_for_isolation(&self) -> bool {
         self.settings.keys().any(|name| is_setting(name))
@@ -179,6 +204,9 @@ impl Draft {
             // Keys that cannot be read stay as they are, and `Plan::resolve` reports them.
             let _ = self.change_keys(|keys| keys.server = Server::default());
         }
+        if over.nemesis.is_some() {
+            self.settings.remove(CHOSEN);
+        }
         if over.system.is_some() {
             self.settings.remove(SYSTEM);
         }
@@ -188,7 +216,7 @@ impl Draft {
 /// Whether a setting belongs to the plan, so that no target lists it among its own.
 pub(super) fn is_hidden(name: &str, has_system: bool) -> bool {
     let is_system = has_system && name == SYSTEM;
-    is_system || is_setting(name) || [PROMISE, VIRTUAL, KEYS].contains(&name)
+    is_system || is_setting(name) || [PROMISE, VIRTUAL, KEYS, CHOSEN].contains(&name)
 }
 
 fn property(plan: &Plan) -> Result<Property, PlanError> {
@@ -250,6 +278,12 @@ fn put_description(mut description: Description, settings: &mut Settings) -> Own
         put_table(SYSTEM, &description, settings);
     }
     system
+}
+
+fn put_chosen(chosen: &[String], settings: &mut Settings) {
+    if !chosen.is_empty() {
+        settings.insert(CHOSEN.to_owned(), chosen.join(","));
+    }
 }
 
 fn put_keys(keys: &ScenarioKeys, settings: &mut Settings) {

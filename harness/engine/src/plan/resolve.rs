@@ -4,15 +4,19 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use super::draft::{Draft, NemesisDraft, WorkloadDraft};
-use super::spec::RunSpec;
+use super::spec::{RunSpec, own_test};
 use super::{Plan, PlanError, PlannedInjection, RunProfile, TargetInfo, VERSION, compat};
 use crate::cluster::place::ClientPlace;
-use crate::fault::FaultKind;
+use crate::fault::{Fault, FaultKind};
 use crate::labs::Capability;
 use crate::labs::{LabKind, NodeSource};
 use crate::nemesis::{self, NemesisParams};
 use crate::units::span;
 use crate::workload::{WorkloadKind, WorkloadParams};
+
+/// The weight of each fault in `[system.faults]`. Its user has written it for this system, so it
+/// comes more often than any built-in kind.
+const DECLARED_WEIGHT: u32 = 6;
 
 impl Plan {
     /// Fills the gaps of `draft`: from the profiles of the target, its mode and the bug (that of
@@ -21,7 +25,11 @@ impl Plan {
     ///
     /// # Errors
     /// If a word is unknown to the target, a size is impossible, or an injection is.
-    pub fn resolve(draft: Draft, target: &TargetInfo) -> Result<Plan, PlanError> {
+    pub fn resolve(mut draft: Draft, target: &TargetInfo) -> Result<Plan, PlanError> {
+        let (mut target, commands) = (target.clone(), draft.chosen_faults());
+        draft.settings.remove(compat::CHOSEN);
+        draft.add_own_test(&mut target);
+        let target = &target;
         let (name, mode) = target_and_mode(&draft, target)?;
         let profile = profile(&draft, mode.as_deref(), target)?;
         let seed = draft.seed.ok_or(PlanError::NoSeed)?;
@@ -62,11 +70,12 @@ impl Plan {
         let mut spec = RunSpec::try_from(plan)?.fit_virtual_lab();
         spec.validate()?;
         spec.check_own()?;
+        spec.check_own_test(target.leaderless)?;
         let names_lengths = |it: &NemesisDraft| it.duration.is_some() || !it.durations.is_empty();
         let has_lengths = draft.injections.is_some() || draft.nemesis.iter().any(names_lengths);
         spec.plan.injections = match draft.injections {
             Some(listed) => numbered(listed),
-            None => spec.draw(draft.nemesis.as_ref(), &profile.nemesis, target)?,
+            None => spec.draw(draft.nemesis.as_ref(), &commands, &profile.nemesis, target)?,
         };
         spec.check_tempo(target.leaderless)?;
         spec.check_updates_until()?;
@@ -81,12 +90,15 @@ impl Plan {
         }
         Ok(spec.plan)
     }
+}
 
+impl RunSpec {
     /// Draws from the profile, with what the user chose in its place. A kind that a user names must
     /// be possible; an impossible one of a profile is left out.
     fn draw(
         &self,
         chosen: Option<&NemesisDraft>,
+        commands: &[String],
         profile: &NemesisDraft,
         target: &TargetInfo,
     ) -> Result<Vec<PlannedInjection>, PlanError> {
@@ -107,7 +119,7 @@ impl Plan {
             self.supports(target, *kind)?;
         }
         let draft = &chosen.map_or_else(|| profile.clone(), |chosen| profile.overlay(chosen));
-        let mut params = self.nemesis(draft, target)?;
+        let mut params = self.nemesis(draft, commands, target)?;
         let is_named_only =
             |kind: &FaultKind| self.lab_kind().row().named_only.contains(&kind.needs());
         params
@@ -117,6 +129,13 @@ impl Plan {
         let drawn = nemesis::schedule_up_to(most, self.seed, &params, self.nodes, self.time);
         let mut drawn = drawn.ok_or_else(|| too_many_faults(self.time))?;
         self.name_nodes_of(&mut drawn);
+        let declared = self.declared_faults();
+        for injection in &mut drawn {
+            if let Fault::Command { name, node } = &injection.fault {
+                injection.fault = declared.planned(name.clone(), node.clone());
+                injection.duration *= u32::from(!injection.fault.is_instant());
+            }
+        }
         let speaks_maelstrom = self.lab_kind().row().nodes == NodeSource::Stdio;
         if speaks_maelstrom && !named.contains(&FaultKind::LossyLinks) {
             nemesis::never_twice(&mut drawn);
@@ -132,6 +151,7 @@ impl Plan {
     fn nemesis(
         &self,
         draft: &NemesisDraft,
+        commands: &[String],
         target: &TargetInfo,
     ) -> Result<NemesisParams, PlanError> {
         let kinds = draft.kinds.as_ref().unwrap_or(&target.faults);
@@ -146,7 +166,14 @@ impl Plan {
             .filter(|kind| kind.is_possible_in(&self.lab));
         let mut params = NemesisParams::of(possible.copied());
         for (kind, weight) in &mut params.weights {
-            *weight = draft.weights.get(kind).copied().unwrap_or(*weight);
+            let declared = self
+                .keys
+                .own_test
+                .faults
+                .values()
+                .filter(|it| it.kind() == *kind);
+            let usual = declared.map(|_| DECLARED_WEIGHT).sum::<u32>().max(*weight);
+            *weight = draft.weights.get(kind).copied().unwrap_or(usual);
         }
         params.duration = draft.duration.unwrap_or(params.duration);
         params.gap = draft.gap.unwrap_or(params.gap);
@@ -155,7 +182,7 @@ impl Plan {
             .swarm
             .unwrap_or(draft.kinds.is_none() && draft.weights.is_empty());
         params.durations.clone_from(&draft.durations);
-        params.commands = self.commands();
+        params.commands = self.declared_faults().commands(commands);
         check_percent(params.overlap)?;
         Ok(params)
     }
@@ -331,6 +358,7 @@ fn workload(
         .or(isolates.then_some(WorkloadKind::Txn))
         .or_else(|| usual(target));
     let workload = draft.resolve();
+    own_test::check_declared(workload.name, target)?;
     let model = workload.name.model();
     if !target.models.contains(&model) {
         return Err(PlanError::Model {

@@ -11,7 +11,7 @@ use testimony_history::{Call, Event, Function, Kind, Process, Value};
 use super::{Plan, PlanError};
 use crate::cluster::node::NodeName;
 use crate::units::span;
-use crate::workload::steps;
+use crate::workload::{WorkloadKind, steps};
 
 /// The operations of a run, all of them: there are no others, and no reads at the end.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -144,7 +144,9 @@ impl Plan {
         if !self.node_names().contains(&call.node) {
             return Some(format!("there is no node {}", call.node));
         }
-        if !known.contains(&Function::from_name(&call.f)) {
+        // The client program refuses an operation of its own that it does not offer.
+        if self.workload.name != WorkloadKind::Own && !known.contains(&Function::from_name(&call.f))
+        {
             return Some(format!("the workload has no operation `{}`", call.f));
         }
         if self.workload.name.is_transactional() && steps::of(&call.call()).is_none() {

@@ -3,6 +3,7 @@
 pub(super) mod compose;
 pub(super) mod hunt_keys;
 pub(super) mod keys;
+pub(super) mod own_test;
 pub(super) mod tempo;
 mod triggers;
 mod unused;

@@ -4,9 +4,9 @@ use testimony_history::Model;
 
 use super::spec::RunSpec;
 use super::{Plan, PlanError};
-use crate::fault::Fault;
+
 use crate::labs::NodeSource;
-use crate::scenario::{Aim, Requests};
+use crate::scenario::Requests;
 use crate::units::number::counted;
 
 impl Plan {
@@ -92,6 +92,12 @@ impl RunSpec {
         // A client program names its operations when it starts.
         match system.client {
             Some(_) => Ok(()),
+            None if self.keys().own_test.workload.is_some() => Ok(()),
+            None if system.http.is_empty() => Err(PlanError::Own(
+                "the scenario does not say how to call the system: add [system.http] or \
+                 [system.client], or a program in [system.workload]"
+                    .into(),
+            )),
             None if self.isolation().is_some() => Err(PlanError::Own(
                 "only a client program receives the isolation: write it into [system.http.txn]"
                     .into(),
@@ -131,32 +137,5 @@ impl RunSpec {
             }
             _ => Ok(()),
         }
-    }
-}
-
-impl Plan {
-    /// That the user has a command for every injection that is one.
-    pub(super) fn check_commands(&self) -> Result<(), PlanError> {
-        let known = self.commands();
-        for injection in &self.injections {
-            if let Fault::Command { name, .. } = &injection.fault
-                && !known.iter().any(|(known, _)| known == name)
-            {
-                return Err(PlanError::Injection {
-                    id: injection.id,
-                    kind: injection.kind,
-                    problem: format!("has no command: describe [external.faults.{name}]"),
-                });
-            }
-        }
-        Ok(())
-    }
-
-    /// The user-defined faults, each with the node that it aims at.
-    pub(super) fn commands(&self) -> Vec<(String, Aim)> {
-        let faults = self.external.iter().flat_map(|external| &external.faults);
-        faults
-            .map(|(name, fault)| (name.clone(), fault.node))
-            .collect()
     }
 }

@@ -20,6 +20,10 @@ pub struct Virtual {
     /// Where commands start, below the top of the project. The first run settles it.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub folder: Option<String>,
+    /// Whether programs get a file for their assertions. A plan that was stored without this
+    /// would make another run with it.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub assertions: bool,
     /// The environment of the programs.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub environment: BTreeMap<String, String>,

@@ -37,7 +37,7 @@ impl InjectionRecord {
     /// The name of its kind, or the user's name for a fault of their own.
     pub fn name(&self) -> &str {
         match &self.action {
-            Action::Command { name, .. } => name,
+            Action::Command { name, .. } | Action::Once { name, .. } => name,
             _ => self.kind.name(),
         }
     }

@@ -68,7 +68,7 @@ fn headers<'de, D: Deserializer<'de>>(from: D) -> Result<BTreeMap<String, String
     }
 }
 
-fn command<'de, D: Deserializer<'de>>(from: D) -> Result<Vec<String>, D::Error> {
+pub(super) fn command<'de, D: Deserializer<'de>>(from: D) -> Result<Vec<String>, D::Error> {
     let words = match serde_json::Value::deserialize(from)? {
         serde_json::Value::String(line) => vec!["sh".into(), "-c".into(), line],
         other => Vec::deserialize(other).unwrap_or_default(),

@@ -6,6 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use super::access::{ClientProgram, Connection};
 use super::lifecycle::{Members, Setup, Variation};
+use super::own_test::{DeclaredFault, OwnTest, OwnWorkload, TestProgram};
 use super::replica::ReplicaLookup;
 use super::requests::Requests;
 use super::{LeaderLookup, OwnSystem, Ready, Start};
@@ -50,6 +51,11 @@ pub struct Description {
     /// The damage to a minority's data that the system claims to survive.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub survives: Vec<Damage>,
+    // A file has these three here, and `take_test` moves them to the plan's keys.
+    #[serde(skip_serializing)]
+    faults: BTreeMap<String, DeclaredFault>,
+    workload: Option<OwnWorkload>,
+    check: Option<TestProgram>,
 }
 
 impl Description {
@@ -126,6 +132,15 @@ impl Description {
         toml::to_string(self).expect("a description is tables, words and numbers")
     }
 
+    /// Takes out the tables that any target can have.
+    pub(crate) fn take_test(&mut self) -> OwnTest {
+        OwnTest {
+            faults: std::mem::take(&mut self.faults),
+            workload: self.workload.take(),
+            check: self.check.take(),
+        }
+    }
+
     /// Takes out the part that [`OwnSystem`] can hold.
     pub(crate) fn take_system(&mut self) -> OwnSystem {
         OwnSystem {
@@ -152,8 +167,6 @@ impl Description {
         let replica = self.replica.as_ref();
         let problem = if self.client.is_some() && !self.http.is_empty() {
             "[system.client] and [system.http] both say how to call the system: remove one"
-        } else if self.client.is_none() && self.http.is_empty() {
-            "the scenario does not say how to call the system: add [system.http] or [system.client]"
         } else if self.connection.is_some() && !self.uses_http() {
             "[system.connection] is for HTTP requests; a client program connects by itself"
         } else if let Some(problem) = replica.and_then(|it| it.problem(self.client.is_some())) {

@@ -297,6 +297,15 @@ impl<V: Vocabulary> Template<V> {
         command
     }
 
+    /// The same text in a place that has all of its placeholders.
+    pub(super) fn widened<W>(&self) -> Template<W> {
+        Template {
+            source: self.source.clone(),
+            parts: self.parts.clone(),
+            vocabulary: PhantomData,
+        }
+    }
+
     /// As it was written.
     pub fn source(&self) -> &str {
         &self.source

@@ -11,11 +11,12 @@ use std::time::Duration;
 use super::event::NodeEvent;
 use super::log::RareCounts;
 use super::rarity::Rarity;
-use super::{EventPattern, Trigger};
+use super::{EventPattern, Strike, Trigger};
 use crate::chance::Chance;
 use crate::cluster::node::NodeName;
 use crate::cluster::status::{ClusterStatus, NodeStatus};
-use crate::fault::{Fault, FaultKind};
+use crate::fault::{DeclaredFaults, Fault, FaultKind, Selector};
+use crate::scenario::Aim;
 use crate::units::nanos::Nanos;
 use crate::units::span::SpanRange;
 
@@ -58,6 +59,7 @@ pub(crate) struct ArmedTriggers {
     /// The last status in which each node told a role.
     told: Vec<NodeStatus>,
     leader: Option<usize>,
+    declared: DeclaredFaults,
 }
 
 #[derive(Clone, Debug)]
@@ -103,8 +105,13 @@ impl ArmedTriggers {
             awaitable: Vec::new(),
             told: vec![NodeStatus::default(); nodes.len()],
             leader: None,
+            declared: DeclaredFaults::default(),
             nodes,
         }
+    }
+
+    pub(crate) fn with_faults(self, declared: DeclaredFaults) -> Self {
+        ArmedTriggers { declared, ..self }
     }
 
     /// The events will be those of real servers, which log many lines at a time.
@@ -263,7 +270,30 @@ impl ArmedTriggers {
         let peer = receiver.filter(|_| !hits_receiver && chance.percent(50));
         let aim = (victim, peer.unwrap_or(any_other));
         let duration = span(chance, trigger.duration);
-        let fault = strike.fault(&self.nodes, aim, duration, chance);
+        let node_for = |aim| match (aim, self.leader) {
+            (Aim::Any, _) => Selector::Node(self.nodes[victim].clone()),
+            // Without a leader this names no node, and the strike is left out.
+            (_, None) => Selector::Leader,
+            (Aim::Leader, Some(leader)) => Selector::Node(self.nodes[leader].clone()),
+            (Aim::Follower, Some(leader)) => Selector::Node(
+                self.nodes[if leader == victim { any_other } else { victim }].clone(),
+            ),
+        };
+        let fault = match strike.fault(&self.nodes, aim, duration, chance) {
+            Some(fault) => fault,
+            None if strike == Strike::Transfer => Fault::Transfer {
+                to: node_for(Aim::Follower),
+            },
+            None => {
+                let commands = self.declared.commands(&trigger.faults);
+                let (name, aim) = commands
+                    .get(chance.index(commands.len()))
+                    .cloned()
+                    .unwrap_or_default();
+                self.declared.planned(name, node_for(aim))
+            }
+        };
+        let duration = duration * u32::from(!fault.is_instant());
         // A trigger that never resets draws nothing for it, so that stored plans keep their runs.
         let is_cut = matches!(fault, Fault::Partition { .. } | Fault::OneWay { .. });
         let resets = is_cut && trigger.resets > 0 && chance.percent(trigger.resets);

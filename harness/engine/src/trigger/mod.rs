@@ -34,6 +34,9 @@ pub struct Trigger {
     /// The strikes, of which one is drawn each time. One that is listed twice is twice as likely.
     #[serde(with = "strike::words")]
     pub strike: Vec<Strike>,
+    /// The declared faults that [`Strike::Command`] draws from; all of them if this is empty.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub faults: Vec<String>,
     /// How many of a hundred matching events are struck.
     #[serde(default = "always")]
     pub percent: u32,
@@ -101,6 +104,7 @@ impl Trigger {
     pub fn new(on: EventPattern, strike: Vec<Strike>) -> Self {
         Trigger {
             strike,
+            faults: Vec::new(),
             percent: always(),
             after: at_once(),
             duration: usual_duration(),

@@ -35,10 +35,16 @@ pub enum Strike {
     Split,
     /// Delays its messages until after the strike has ended.
     Delay,
+    /// Injects one of the faults that the scenario declares.
+    Command,
+    /// Asks the leader to hand over to the node, or to another one if the node leads.
+    Transfer,
+    /// Asks the node for a snapshot.
+    Snapshot,
 }
 
 /// Each strike with its name, and the kind that its injections are counted as.
-const STRIKES: [(Strike, &str, FaultKind); 12] = [
+const STRIKES: [(Strike, &str, FaultKind); 15] = [
     (Strike::Kill, "kill", FaultKind::KillOne),
     (Strike::KillAll, "kill-all", FaultKind::KillAll),
     (Strike::PowerLoss, "power-loss", FaultKind::PowerLossOne),
@@ -55,6 +61,13 @@ const STRIKES: [(Strike, &str, FaultKind); 12] = [
     (Strike::CutOneWay, "cut-one-way", FaultKind::OneWay),
     (Strike::Split, "split", FaultKind::Halves),
     (Strike::Delay, "delay", FaultKind::SlowLinks),
+    (Strike::Command, "command", FaultKind::Command),
+    (
+        Strike::Transfer,
+        "transfer-leader",
+        FaultKind::TransferLeader,
+    ),
+    (Strike::Snapshot, "snapshot-now", FaultKind::SnapshotNow),
 ];
 
 /// A delayed message arrives after up to so many times the duration of its strike.
@@ -67,14 +80,19 @@ impl Strike {
         STRIKES[self as usize].2
     }
 
+    pub(crate) fn from_name(word: &str) -> Option<Self> {
+        STRIKES.iter().find(|row| row.1 == word).map(|row| row.0)
+    }
+
     /// The fault that hits `nodes[victim]`. A strike at one link takes that to `nodes[peer]`.
+    /// `None` if the fault depends on the leader or on the scenario.
     pub(super) fn fault(
         self,
         nodes: &[NodeName],
         (victim, peer): (usize, usize),
         duration: Duration,
         chance: &mut Chance,
-    ) -> Fault {
+    ) -> Option<Fault> {
         let all = || Vec::from_iter(nodes.iter().cloned().map(Selector::Node));
         let mut others = all();
         let (peer, victim) = (vec![others[peer].clone()], vec![others.remove(victim)]);
@@ -86,7 +104,7 @@ impl Strike {
             nodes,
             written_back: 0,
         };
-        match self {
+        Some(match self {
             Strike::Kill => Fault::Kill { nodes: victim },
             Strike::KillAll => Fault::Kill { nodes: all() },
             Strike::PowerLoss => power_loss(victim),
@@ -110,7 +128,11 @@ impl Strike {
                     jitter: Duration::ZERO,
                 }
             }
-        }
+            Strike::Snapshot => Fault::Snapshot {
+                node: victim[0].clone(),
+            },
+            Strike::Command | Strike::Transfer => return None,
+        })
     }
 }
 
@@ -138,8 +160,7 @@ pub(super) mod words {
         from: D,
     ) -> Result<Vec<Strike>, D::Error> {
         let strike = |word: &str| {
-            let row = STRIKES.iter().find(|row| row.1 == word.trim());
-            row.map(|row| row.0).ok_or_else(|| {
+            Strike::from_name(word.trim()).ok_or_else(|| {
                 let names = STRIKES.map(|row| row.1).join(", ");
                 D::Error::custom(format!("unknown strike `{word}`; choose from {names}"))
             })
@@ -161,6 +182,10 @@ mod tests {
                 let nodes = Vec::from_iter((1..=count).map(NodeName::numbered));
                 let aim = (nodes.len() - 1, 0);
                 let fault = strike.fault(&nodes, aim, Duration::from_secs(1), &mut chance);
+                let Some(fault) = fault else {
+                    assert!(matches!(strike, Strike::Command | Strike::Transfer));
+                    continue;
+                };
                 assert!(fault.resolve(&nodes, None).is_ok(), "{strike}, {count}");
                 let victim = Selector::Node(NodeName::numbered(count));
                 assert!(fault.selectors().contains(&&victim), "{strike}, {count}");

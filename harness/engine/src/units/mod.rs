@@ -3,5 +3,6 @@
 pub mod json;
 pub mod nanos;
 pub mod number;
+pub(crate) mod pattern;
 pub(crate) mod shell;
 pub mod span;

@@ -2,6 +2,7 @@
 
 pub(super) mod bank;
 pub(super) mod barrier;
+pub(super) mod declared;
 pub(super) mod objects;
 pub(super) mod single;
 pub(super) mod streams;

@@ -15,6 +15,7 @@ use testimony_history::{Function, Header, Model, Promise, Verb};
 use super::generator::Generator;
 use super::generators::bank::Bank;
 use super::generators::barrier::Barriers;
+use super::generators::declared::DeclaredOperations;
 use super::generators::objects::Objects;
 use super::generators::objects::key::KeyKind;
 use super::generators::objects::locks::{Holding, Locks};
@@ -329,6 +330,13 @@ workloads! {
         functions: &[Write, Remove, Batch, Watch],
         defaults: |usual| WorkloadParams { keys: 2, ..usual },
         generator: |seed, params| Box::new(Watchers::new(seed, params)),
+    }
+    /// The operations that `[system.workload]` declares for a model of the user's own.
+    Own = "own" [read: 100] {
+        model: Model::Own,
+        // Each new state costs the checker a question to the model program.
+        defaults: |usual| WorkloadParams { operations_per_key: 60, unknowns_per_key: 3, ..usual },
+        generator: |seed, params| Box::new(DeclaredOperations::new(seed, params)),
     }
 }
 

@@ -97,7 +97,7 @@ pub(crate) fn tail(path: &Path) -> io::Result<String> {
     tail_within(path, 0, TAIL_BYTES)
 }
 
-fn tail_within(path: &Path, from: u64, bytes: u64) -> io::Result<String> {
+pub(crate) fn tail_within(path: &Path, from: u64, bytes: u64) -> io::Result<String> {
     let mut file = File::open(path)?;
     let length = file.metadata()?.len();
     file.seek(SeekFrom::Start(length.saturating_sub(bytes).max(from)))?;

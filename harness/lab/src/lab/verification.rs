@@ -33,3 +33,9 @@ pub(crate) fn at<E: Display>(place: impl Display) -> impl FnOnce(E) -> String {
 pub(crate) fn text(error: impl Display) -> String {
     format!("{error}")
 }
+
+/// The reason why a fault or a heal has failed that was not seen within the `limit`.
+pub(crate) fn too_late(what: &str, limit: std::time::Duration) -> String {
+    let millis = limit.as_millis();
+    format!("took longer than {millis} ms to verify the {what} (`verify_timeout`)")
+}

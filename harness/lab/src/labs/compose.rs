@@ -98,12 +98,16 @@ pub async fn run(
             let cluster = ContainerCluster::new(plan, target, file.project, around, folder);
             let mut cluster = cluster.map_err(LabError::Network)?;
             cluster.upgrade = file.upgrade;
-            Ok(Arc::new(ComposeLab {
-                containers: Arc::new(cluster),
-                host,
-                deadline,
-                hits_only_links: plan.fault_kinds().all(FaultKind::is_of_links),
-            }) as _)
+            let shell = Arc::clone(&host.shell);
+            Ok((
+                Arc::new(ComposeLab {
+                    containers: Arc::new(cluster),
+                    host,
+                    deadline,
+                    hits_only_links: plan.fault_kinds().all(FaultKind::is_of_links),
+                }) as _,
+                Some(shell),
+            ))
         })
     });
     perform(plan, build, options).await

@@ -6,29 +6,20 @@ use std::collections::BTreeMap;
 use std::net::{Ipv4Addr, SocketAddr};
 use std::path::PathBuf;
 use std::sync::Arc;
-use std::time::Duration;
 
-use testimony_engine::scenario::secrets::Secrets;
-use testimony_engine::scenario::{External, InCommand, Template};
 use testimony_engine::{
     Action, BoxFuture, Client, ClientOptions, Cluster, ClusterNode, LabKind, NodeName, NodeStatus,
     Plan, ProcessId, RunSpec, Target,
 };
-use tokio::time::sleep;
 
 use crate::lab::Lab;
 use crate::lab::error::LabError;
-use crate::lab::injection::{Injection, Prepared};
-use crate::lab::verification::Seen;
-use crate::os::process::secrets_of;
+use crate::lab::injection::Prepared;
 use crate::run::host::LabHost;
 use crate::run::{BuildLab, Ended, LabOptions, perform};
 
 /// Its name in plans.
 pub const LAB: &str = LabKind::External.name();
-
-/// How long to wait before `verify` is asked again.
-const LOOK_INTERVAL: Duration = Duration::from_millis(200);
 
 /// Runs a plan on the cluster that its `external` names. The recording is that of
 /// [`run`](crate::run()), and `commands/` has what the user's commands said.
@@ -43,7 +34,11 @@ pub async fn run(
     let build: BuildLab = Box::new(|plan, launcher, folder, notes| {
         Box::pin(async move {
             let host = LabHost::attach(plan, &*target, launcher, folder, notes.breaks)?;
-            Ok(Arc::new(ExternalCluster::new(plan, target, host)?) as _)
+            let shell = Arc::clone(&host.shell);
+            Ok((
+                Arc::new(ExternalCluster::new(plan, target, host)?) as _,
+                Some(shell),
+            ))
         })
     });
     let ended = perform(plan, build, options).await;
@@ -62,10 +57,6 @@ fn as_seen_from_here(error: LabError) -> LabError {
 struct ExternalCluster {
     cluster: Cluster,
     target: Arc<dyn Target>,
-    external: External,
-    /// With the secrets.
-    variables: BTreeMap<String, String>,
-    secrets: Secrets,
     host: Arc<LabHost>,
 }
 
@@ -81,74 +72,14 @@ impl ExternalCluster {
             data: PathBuf::new(),
             routes: BTreeMap::new(),
         };
-        let secrets = secrets_of(plan).map_err(|error| LabError::Form(error.to_string()))?;
+        plan.external.as_ref().ok_or(LabError::NoCluster)?;
         Ok(ExternalCluster {
             cluster: Cluster {
                 nodes: plan.node_names().into_iter().map(node).collect(),
             },
             target,
-            external: plan.external.clone().ok_or(LabError::NoCluster)?,
-            variables: plan.variables_with(&secrets),
-            secrets,
             host,
         })
-    }
-
-    fn filled(&self, command: &Template<InCommand>, node: &NodeName) -> Result<String, String> {
-        let endpoint = self.external.nodes.get(node);
-        let endpoint = endpoint.ok_or_else(|| format!("there is no node {node}"))?;
-        Ok(command.filled_script(&self.variables, |word| match word {
-            "node" => node.to_string(),
-            "url" => endpoint.url_with(&self.secrets),
-            "host" => endpoint.host().to_owned(),
-            _ => endpoint.port().to_string(),
-        }))
-    }
-}
-
-/// A fault from `[external.faults]`, with its commands filled in for one node.
-struct UserCommands {
-    host: Arc<LabHost>,
-    inject: String,
-    verify: String,
-    heal: String,
-    verify_heal: Option<String>,
-    /// The advice for the user if the last heal fails.
-    advice: String,
-}
-
-impl Injection for UserCommands {
-    fn inject(&mut self) -> BoxFuture<'_, Seen> {
-        Box::pin(async {
-            self.host.shell.run(&self.inject).await?;
-            loop {
-                match self.host.shell.run(&self.verify).await {
-                    Ok(said) => return Ok(said),
-                    Err(why) => tracing::debug!(why, "not in effect yet"),
-                }
-                sleep(LOOK_INTERVAL).await;
-            }
-        })
-    }
-
-    fn heal(&mut self) -> BoxFuture<'_, Seen> {
-        Box::pin(async {
-            self.host.shell.run(&self.heal).await?;
-            loop {
-                let is_undone = match &self.verify_heal {
-                    Some(verify) => self.host.shell.run(verify).await.is_ok(),
-                    None => self.host.shell.run(&self.verify).await.is_err(),
-                };
-                if is_undone {
-                    return Ok(None);
-                }
-                sleep(LOOK_INTERVAL).await;
-            }
-        })
-    }
-
-    fn manual_heal(&self) -> Option<String> {
-        Some(self.advice.clone())
     }
 }
 
@@ -177,23 +108,8 @@ impl Lab for ExternalCluster {
         self.target.client(&self.cluster, process, options)
     }
 
-    fn prepare(self: Arc<Self>, _id: u64, action: &Action) -> Result<Prepared, String> {
-        let Action::Command { name, node } = action else {
-            return Err("the external lab injects only the faults in [external.faults]".to_owned());
-        };
-        let fault = self.external.faults.get(name);
-        let fault = fault.ok_or_else(|| format!("there is no [external.faults.{name}]"))?;
-        let filled = |command| self.filled(command, node);
-        let heal = filled(&fault.heal)?;
-        let shown = self.secrets.redact(&heal);
-        Ok(Prepared::lasting(UserCommands {
-            host: Arc::clone(&self.host),
-            inject: filled(&fault.inject)?,
-            verify: filled(&fault.verify)?,
-            verify_heal: fault.verify_heal.as_ref().map(filled).transpose()?,
-            advice: format!("run `{shown}` by hand: {node} is not healed"),
-            heal,
-        }))
+    fn prepare(self: Arc<Self>, _id: u64, _action: &Action) -> Result<Prepared, String> {
+        Err("the external lab injects only the faults that the scenario declares".to_owned())
     }
 
     fn stop(&self) -> BoxFuture<'_, Vec<String>> {

@@ -62,11 +62,15 @@ pub async fn run(
                     .collect()
             };
             let planned = (!plan.keys().triggers.is_empty()).then(planned);
-            Ok(Arc::new(LocalLab {
-                host,
-                planned,
-                ..lab
-            }) as _)
+            let shell = host.as_ref().map(|it| Arc::clone(&it.shell));
+            Ok((
+                Arc::new(LocalLab {
+                    host,
+                    planned,
+                    ..lab
+                }) as _,
+                shell,
+            ))
         })
     });
     perform(plan, build, options).await

@@ -108,9 +108,12 @@ pub fn check_settings(plan: &Plan) -> Result<(), String> {
 /// recording cannot be written.
 pub async fn run(plan: &Plan, options: LabOptions) -> Result<Ended, LabError> {
     let build: BuildLab = Box::new(|plan, launcher, folder, notes| {
-        Box::pin(
-            async move { Ok(Arc::new(MaelstromLab::new(plan, launcher, folder, notes)?) as _) },
-        )
+        Box::pin(async move {
+            Ok((
+                Arc::new(MaelstromLab::new(plan, launcher, folder, notes)?) as _,
+                None,
+            ))
+        })
     });
     perform(plan, build, options).await
 }

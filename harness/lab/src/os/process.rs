@@ -1,5 +1,6 @@
 //! Node processes: started so that they cannot outlive the harness, signalled, watched, reaped.
 
+pub(crate) mod assertion_files;
 mod child;
 mod exec;
 pub(crate) mod family;

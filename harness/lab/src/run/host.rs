@@ -21,7 +21,7 @@ use conversation::ClientProcess;
 pub(crate) const EXTRA_PORT: u16 = 9_000;
 
 pub(crate) struct LabHost {
-    pub(crate) shell: Shell,
+    pub(crate) shell: Arc<Shell>,
     folder: Folder,
     /// Whether every node has an address of its own.
     has_addresses: bool,
@@ -48,7 +48,7 @@ impl LabHost {
     ) -> Result<Arc<Self>, LabError> {
         let spawner = Spawner::for_plan(launcher, plan).map_err(LabError::Network)?;
         let host = Arc::new(LabHost {
-            shell: Shell::new(spawner, folder.file("commands"))?,
+            shell: Shell::new(spawner, folder),
             folder: folder.clone(),
             has_addresses: plan.has_addresses(),
             spaces: OnceLock::new(),
@@ -76,7 +76,7 @@ impl LabHost {
 
 impl Host for LabHost {
     fn run<'a>(&'a self, command: &'a str) -> BoxFuture<'a, Result<(), String>> {
-        Box::pin(async { self.shell.run(command).await.map(drop) })
+        Box::pin(async { self.shell.run(command, None).await.map(drop) })
     }
 
     fn converse<'a>(

@@ -6,10 +6,13 @@ use std::time::Duration;
 
 use testimony_engine::{Action, BoxFuture};
 use tokio::sync::Mutex as AsyncMutex;
+use tokio::time::{Instant, sleep};
 
+use super::own_test::context::TestContext;
+use super::own_test::faults;
 use crate::lab::Lab;
 use crate::lab::injection::{Injection, Prepared};
-use crate::lab::verification::Seen;
+use crate::lab::verification::{Seen, too_late};
 
 type Table = BTreeMap<u64, Arc<AsyncMutex<Box<dyn Injection>>>>;
 
@@ -20,6 +23,8 @@ pub(crate) struct Injections {
     /// How long an injection or a heal may take.
     pub(crate) timeout: Duration,
     active: Arc<Mutex<Table>>,
+    /// Present if the scenario may declare faults, which are carried out alike in every lab.
+    declared: Option<Arc<TestContext>>,
 }
 
 impl Injections {
@@ -28,18 +33,28 @@ impl Injections {
             lab,
             timeout,
             active: Arc::default(),
+            declared: None,
         }
+    }
+
+    pub(crate) fn with_declared(self, declared: Option<Arc<TestContext>>) -> Self {
+        Injections { declared, ..self }
     }
 
     /// Carries out the action, and verifies that it took effect.
     pub(crate) async fn inject(&self, id: u64, action: &Action) -> Seen {
-        let injection = match Arc::clone(&self.lab).prepare(id, action)? {
-            Prepared::Instant(work) if action.is_instant() => {
-                return self.limited("fault", work).await;
-            }
-            Prepared::Instant(_) => return Err(format!("this lab cannot heal `{action}`")),
-            Prepared::Lasting(injection) => Arc::new(AsyncMutex::new(injection)),
-        };
+        let declared = self
+            .declared
+            .as_ref()
+            .and_then(|it| faults::prepare(it, action, self.timeout));
+        let injection =
+            match declared.map_or_else(|| Arc::clone(&self.lab).prepare(id, action), Ok)? {
+                Prepared::Instant(work) if action.is_instant() => {
+                    return self.limited("fault", work).await;
+                }
+                Prepared::Instant(_) => return Err(format!("this lab cannot heal `{action}`")),
+                Prepared::Lasting(injection) => Arc::new(AsyncMutex::new(injection)),
+            };
         // An injection that fails halfway must be healed too, so it is registered first.
         self.active().insert(id, Arc::clone(&injection));
         let mut injection = injection.lock().await;
@@ -52,7 +67,20 @@ impl Injections {
             return Ok(None);
         };
         let mut injection = injection.lock().await;
-        let note = self.limited("heal", injection.heal()).await?;
+        // A node that a declared fault ends just now is back soon, and can be healed then.
+        let expects_exits = self.declared.as_ref().is_some_and(|it| it.expects_exits());
+        let retries_end = expects_exits.then(|| Instant::now() + self.timeout / 2);
+        let attempts = async {
+            loop {
+                match injection.heal().await {
+                    Err(_) if retries_end.is_some_and(|it| Instant::now() < it) => {
+                        sleep(faults::RETRY_INTERVAL).await;
+                    }
+                    healed => return healed,
+                }
+            }
+        };
+        let note = self.limited("heal", Box::pin(attempts)).await?;
         self.active().remove(&id);
         Ok(note)
     }
@@ -72,10 +100,8 @@ impl Injections {
     }
 
     async fn limited(&self, what: &str, work: BoxFuture<'_, Seen>) -> Seen {
-        let millis = self.timeout.as_millis();
-        let late = format!("took longer than {millis} ms to verify the {what} (`verify_timeout`)");
         let seen = tokio::time::timeout(self.timeout, work).await;
-        seen.unwrap_or(Err(late))
+        seen.unwrap_or(Err(too_late(what, self.timeout)))
     }
 
     fn active(&self) -> MutexGuard<'_, Table> {

@@ -15,12 +15,15 @@ use crate::recording::folder::Folder;
 
 /// The most that is read of a file at a time. Of a node that writes faster, lines are skipped.
 const CHUNK_MAX: u64 = 256 * 1024;
+/// The same where a skipped line could be a finding.
+pub(super) const SEARCHED_CHUNK_MAX: u64 = 16 << 20;
 /// How often the files are read for triggers, and so how late a strike at a log line may be.
 const TRIGGER_INTERVAL: Duration = Duration::from_millis(10);
 
 /// Both output files of every node.
 pub(super) struct LogFollower {
     files: Vec<LogFile>,
+    pub(super) chunk_max: u64,
 }
 
 struct LogFile {
@@ -29,6 +32,7 @@ struct LogFile {
     file: OutputFile,
     /// How many bytes have been handed on.
     read: u64,
+    has_skipped: bool,
 }
 
 impl LogFollower {
@@ -43,10 +47,19 @@ impl LogFollower {
                     stream,
                     file: OutputFile::at(path),
                     read: 0,
+                    has_skipped: false,
                 }
             }));
         }
-        LogFollower { files }
+        LogFollower {
+            files,
+            chunk_max: CHUNK_MAX,
+        }
+    }
+
+    /// A node that has written too fast for all its lines to be handed on.
+    pub(super) fn flooding(&self) -> Option<&NodeName> {
+        Some(&self.files.iter().find(|it| it.has_skipped)?.node)
     }
 
     /// Reports each line to the triggers, until the future is dropped.
@@ -67,7 +80,9 @@ impl LogFollower {
         mut take: impl FnMut(&NodeName, Stream, &str),
     ) {
         for file in &mut self.files {
-            let bytes = file.read(ended == Some(&file.node)).unwrap_or_default();
+            let bytes = file
+                .read(ended == Some(&file.node), self.chunk_max)
+                .unwrap_or_default();
             for line in String::from_utf8_lossy(&bytes).lines() {
                 take(&file.node, file.stream, line);
             }
@@ -76,9 +91,10 @@ impl LogFollower {
 }
 
 impl LogFile {
-    fn read(&mut self, has_ended: bool) -> Option<Vec<u8>> {
+    fn read(&mut self, has_ended: bool, chunk_max: u64) -> Option<Vec<u8>> {
         let (file, length) = self.file.look().filter(|it| it.1 > self.read)?;
-        self.read = self.read.max(length.saturating_sub(CHUNK_MAX));
+        self.has_skipped |= length - self.read > chunk_max;
+        self.read = self.read.max(length.saturating_sub(chunk_max));
         let mut bytes = vec![0; usize::try_from(length - self.read).ok()?];
         file.read_exact_at(&mut bytes, self.read).ok()?;
         if !has_ended {

@@ -6,11 +6,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use testimony_engine::finding::{Convergence, Finding, FindingKind, Scheduling};
-use testimony_engine::{Conductor, Nanos, NodeName, NodeStatus, Phase};
+use testimony_engine::{Conductor, Nanos, NodeName, NodeStatus, Phase, RunSpec};
 use tokio::task::JoinSet;
 
-use super::logs::LogFollower;
-use super::replicas::ReplicaReader;
+use super::logs::{LogFollower, SEARCHED_CHUNK_MAX};
+use super::own_test::assertions::AssertionWatch;
+use super::replicas::{ReplicaReader, StatePart};
 use crate::lab::Lab;
 use crate::lab::death::Death;
 use crate::lab::error::LabError;
@@ -24,6 +25,9 @@ const WINDOW: Duration = Duration::from_millis(500);
 pub(super) struct NodeWatch {
     lab: Arc<dyn Lab>,
     logs: LogFollower,
+    pub(super) assertions: AssertionWatch,
+    /// The nodes that have to agree on fields of their status.
+    agreeing: Vec<NodeName>,
     /// Whether time is virtual, so that the load of the machine cannot matter.
     is_virtual: bool,
     sees_processes: bool,
@@ -39,17 +43,23 @@ pub(super) struct NodeWatch {
 }
 
 impl NodeWatch {
-    pub(super) fn new(
-        lab: &Arc<dyn Lab>,
-        folder: &Folder,
-        nodes: &[NodeName],
-        is_virtual: bool,
-    ) -> Self {
+    pub(super) fn new(lab: &Arc<dyn Lab>, folder: &Folder, plan: &RunSpec) -> Self {
+        let (nodes, rules) = (&plan.node_names(), &plan.keys().findings);
+        let mut logs = LogFollower::new(folder, nodes);
+        if !rules.log.is_empty() {
+            logs.chunk_max = SEARCHED_CHUNK_MAX;
+        }
+        let system = plan.description().filter(|_| !rules.agree.is_empty());
+        let agreeing = nodes
+            .iter()
+            .filter(|node| system.is_some_and(|it| it.serves_clients(node)));
         let promise = |node: &NodeName| Some((node.clone(), lab.target()?.0.convergence(node)?));
         NodeWatch {
             lab: Arc::clone(lab),
-            logs: LogFollower::new(folder, nodes),
-            is_virtual,
+            logs,
+            assertions: AssertionWatch::new(plan, folder),
+            agreeing: agreeing.cloned().collect(),
+            is_virtual: plan.lab_kind().row().repeatable,
             sees_processes: nodes.iter().all(|node| lab.processes(node).is_some()),
             window: (Nanos::ZERO, BTreeMap::new()),
             replicas: nodes.iter().filter_map(promise).collect(),
@@ -67,7 +77,11 @@ impl NodeWatch {
             return self.replicas.clear();
         }
         let nodes = self.replicas.keys().cloned().collect();
-        self.reader = Some(ReplicaReader::start(Arc::clone(&self.lab), nodes, None));
+        self.reader = Some(ReplicaReader::start(
+            Arc::clone(&self.lab),
+            nodes,
+            StatePart::Replica,
+        ));
     }
 
     /// The clients have stopped. From now on the replicas have to become equal.
@@ -76,7 +90,31 @@ impl NodeWatch {
         if conductor.has_recovered() && !self.replicas.is_empty() {
             let (nodes, keys) = (self.replicas.keys().cloned(), conductor.used_keys());
             let lab = Arc::clone(&self.lab);
-            self.reader = Some(ReplicaReader::start(lab, nodes.collect(), Some(keys)));
+            self.reader = Some(ReplicaReader::start(
+                lab,
+                nodes.collect(),
+                StatePart::FinalReplica(keys),
+            ));
+            self.is_settling = true;
+        }
+    }
+
+    /// The replicas are compared. From now on the fields of `findings.agree` have to become equal.
+    pub(super) fn begin_to_agree(&mut self, conductor: &mut Conductor) {
+        self.agreeing
+            .retain(|node| conductor.awaited_nodes().contains(node));
+        if conductor.has_recovered() && !self.agreeing.is_empty() {
+            conductor.monitor().turn_to_statuses();
+            let nodes = self.agreeing.clone();
+            self.replicas = nodes
+                .iter()
+                .map(|it| (it.clone(), Convergence::Eventually))
+                .collect();
+            self.reader = Some(ReplicaReader::start(
+                Arc::clone(&self.lab),
+                nodes,
+                StatePart::Status,
+            ));
             self.is_settling = true;
         }
     }
@@ -139,20 +177,35 @@ impl NodeWatch {
     }
 
     /// Writes the last findings. What nodes log while the lab stops them does not count.
-    pub(super) fn finish(mut self, now: Nanos, conductor: &mut Conductor) -> Result<(), LabError> {
+    pub(super) fn finish(&mut self, now: Nanos, conductor: &mut Conductor) -> Result<(), LabError> {
         self.read_logs(now, conductor, None);
         if self.is_settling {
             conductor.monitor().leave_unsettled(now);
         }
         conductor.monitor().finish();
+        self.reader = None;
+        self.restarts.abort_all();
         self.write(conductor)
     }
 
     fn read_logs(&mut self, now: Nanos, conductor: &mut Conductor, ended: Option<&NodeName>) {
         let monitor = conductor.monitor();
+        // A failed assertion says more than the log line or the exit that follows it.
+        self.assertions.read(now, monitor);
         self.logs.read(ended, |node, stream, line| {
             monitor.logged(now, node, stream, line);
         });
+        if let Some(node) = self
+            .logs
+            .flooding()
+            .filter(|_| !monitor.rules().log.is_empty())
+        {
+            let text = format!(
+                "{node} logged over {} MiB at once, so `findings.log` has missed lines: let it log less.",
+                SEARCHED_CHUNK_MAX >> 20
+            );
+            monitor.report(Finding::untested(FindingKind::Log, now, text));
+        }
     }
 
     fn look_at_scheduling(&mut self, now: Nanos, conductor: &mut Conductor) {

@@ -8,6 +8,7 @@ use futures_util::future::LocalBoxFuture;
 use testimony_engine::{RunSpec, RunSummary};
 use tokio::sync::mpsc;
 
+use super::host::command::Shell;
 use super::progress::Progress;
 use crate::lab::death::Death;
 use crate::lab::error::LabError;
@@ -32,11 +33,12 @@ pub struct LabOptions {
     pub keep_data: bool,
 }
 
-/// Builds a lab's lab in the folder of the run. It starts no node.
+/// Builds a lab in the folder of the run, with the shell of its target if that has one. It starts
+/// no node.
 pub(crate) type BuildLab =
     Box<dyn for<'a> FnOnce(&'a RunSpec, Launcher, &'a Folder, Notes) -> Building<'a>>;
 
-type Building<'a> = LocalBoxFuture<'a, Result<Arc<dyn Lab>, LabError>>;
+type Building<'a> = LocalBoxFuture<'a, Result<(Arc<dyn Lab>, Option<Arc<Shell>>), LabError>>;
 
 /// A run that came to its end.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -26,6 +26,17 @@ const FINAL_DEADLINE: Duration = Duration::from_secs(60);
 
 pub(super) type States = BTreeMap<NodeName, ReplicaState>;
 
+/// The part of the nodes' state that is read.
+#[derive(PartialEq)]
+pub(super) enum StatePart {
+    /// The replica, while clients call.
+    Replica,
+    /// The replica with these keys, once the clients have stopped.
+    FinalReplica(Vec<Value>),
+    /// The fields of the status on which the nodes must agree.
+    Status,
+}
+
 /// The rounds of answers. Dropping it ends the reading.
 pub(super) struct ReplicaReader {
     rounds: mpsc::UnboundedReceiver<States>,
@@ -33,13 +44,13 @@ pub(super) struct ReplicaReader {
 }
 
 impl ReplicaReader {
-    /// Starts reading. `keys` are given once the clients have stopped.
-    pub(super) fn start(lab: Arc<dyn Lab>, nodes: Vec<NodeName>, keys: Option<Vec<Value>>) -> Self {
+    /// Starts reading.
+    pub(super) fn start(lab: Arc<dyn Lab>, nodes: Vec<NodeName>, part: StatePart) -> Self {
         let (sender, rounds) = mpsc::unbounded_channel();
         let mut task = JoinSet::new();
         task.spawn(async move {
             loop {
-                let reads = nodes.iter().map(|node| read(&*lab, node, keys.as_deref()));
+                let reads = nodes.iter().map(|node| read(&*lab, node, &part));
                 let answers = nodes.iter().cloned().zip(join_all(reads).await);
                 let answers = Vec::from_iter(answers.filter_map(|(node, it)| Some((node, it?))));
                 let fastest = answers.iter().map(|(_, (_, took))| *took).min();
@@ -48,7 +59,12 @@ impl ReplicaReader {
                     return;
                 }
                 let rest = PAUSE.max(fastest.unwrap_or_default() * REST);
-                sleep(if keys.is_some() { FINAL_PAUSE } else { rest }).await;
+                sleep(if part == StatePart::Replica {
+                    rest
+                } else {
+                    FINAL_PAUSE
+                })
+                .await;
             }
         });
         ReplicaReader {
@@ -68,10 +84,14 @@ impl ReplicaReader {
 async fn read(
     lab: &dyn Lab,
     node: &NodeName,
-    keys: Option<&[Value]>,
+    part: &StatePart,
 ) -> Option<(ReplicaState, Duration)> {
     let ((target, cluster), begun) = (lab.target()?, Instant::now());
-    let ask = || target.replica(cluster, node, keys.unwrap_or_default());
+    let ask = || match part {
+        StatePart::Replica => target.replica(cluster, node, &[]),
+        StatePart::FinalReplica(keys) => target.replica(cluster, node, keys),
+        StatePart::Status => target.status_fields(cluster, node),
+    };
     let twice = async {
         let state = ask().await?;
         let is_torn = state.has_position() && ask().await? != state;
@@ -81,6 +101,10 @@ async fn read(
             state
         })
     };
-    let deadline = keys.map_or(DEADLINE, |_| FINAL_DEADLINE);
+    let deadline = if matches!(part, StatePart::FinalReplica(_)) {
+        FINAL_DEADLINE
+    } else {
+        DEADLINE
+    };
     Some((timeout(deadline, twice).await.ok()??, begun.elapsed()))
 }

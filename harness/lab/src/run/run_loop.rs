@@ -23,6 +23,8 @@ use super::logs::LogFollower;
 use super::node_watch::NodeWatch;
 use super::observer::{self, Observer};
 use super::options::{BuildLab, Ended, LabOptions};
+use super::own_test::context::TestContext;
+use super::own_test::programs::TestPrograms;
 use super::processes::Processes;
 use super::progress::{Progress, Tally};
 use crate::lab::death::Death;
@@ -56,6 +58,7 @@ pub(super) struct RunLoop {
     journal_path: PathBuf,
     observer: Observer,
     watch: NodeWatch,
+    programs: Option<TestPrograms>,
     processes: Processes,
     signals: mpsc::UnboundedReceiver<Signal>,
     death_notes: mpsc::UnboundedReceiver<Death>,
@@ -109,8 +112,9 @@ impl RunLoop {
             deaths,
             breaks: sender,
         };
-        let lab = build(plan, options.launcher.clone(), &folder, notes).await?;
+        let (lab, shell) = build(plan, options.launcher.clone(), &folder, notes).await?;
         let guard = DestroyOnDrop(Arc::clone(&lab));
+        let context = TestContext::of(plan, &lab, &folder, shell, options.launcher.clone())?;
         let recording = Recording::create(&folder, plan, clock)?;
         let journal_path = folder.file("injections.jsonl");
         let out = File::create(&journal_path).map_err(LabError::write(&journal_path))?;
@@ -122,16 +126,11 @@ impl RunLoop {
         }
         let (sender, signals) = mpsc::unbounded_channel();
         let recorder = Arc::clone(recording.recorder());
-        let (conductor, sink) = (
-            Conductor::of(plan),
-            EventSink::new(&node_names, sender.clone()),
-        );
+        let conductor = Conductor::of(plan);
+        let sink = EventSink::new(&node_names, sender.clone());
         let sink = conductor.wants_events().then_some(sink);
-        let mut log_reporter = JoinSet::new();
-        if let Some(sink) = &sink {
-            lab.report_events(sink);
-            log_reporter.spawn(LogFollower::new(&folder, &node_names).report_to(sink.clone()));
-        }
+        let log_reporter =
+            report_events(&*lab, LogFollower::new(&folder, &node_names), sink.as_ref());
         let mut ticks = interval(observer::INTERVAL);
         ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
         Ok(RunLoop {
@@ -140,13 +139,15 @@ impl RunLoop {
             clock,
             conductor,
             options,
-            injections: Injections::new(Arc::clone(&lab), plan.verify_timeout),
+            programs: context.clone().map(TestPrograms::new),
+            injections: Injections::new(Arc::clone(&lab), plan.verify_timeout)
+                .with_declared(context),
             works: FuturesUnordered::new(),
             recording,
             journal,
             journal_path,
             observer: Observer::create(&folder, &node_names, &lab)?,
-            watch: NodeWatch::new(&lab, &folder, &node_names, plan.lab_kind().row().repeatable),
+            watch: NodeWatch::new(&lab, &folder, plan),
             processes: Processes::new(Arc::clone(&lab), plan, recorder, sender, sink)?,
             node_names,
             folder,
@@ -164,10 +165,8 @@ impl RunLoop {
     /// From the first look at the nodes to the conductor's `Finish`; then takes everything down.
     pub(super) async fn perform(mut self) -> Result<Ended, LabError> {
         let performed = self.play().await;
-        while let Ok(death) = self.death_notes.try_recv() {
-            self.died(death);
-        }
-        let watched = self.watch.finish(self.clock.now(), &mut self.conductor);
+        let watched = self.finish_watching().await;
+        let performed = self.unless_explained(performed);
         let is_finished = performed.is_ok() && self.conductor.summary().finished;
         let RunLoop {
             lab,
@@ -183,7 +182,7 @@ impl RunLoop {
             }
         }
         self.conductor.count_late_dequeues(processes.stop().await);
-        let finished = self.conductor.summary();
+        let mut finished = self.conductor.summary();
         drop((works, observer));
         if is_finished {
             tokio::select! {
@@ -209,6 +208,8 @@ impl RunLoop {
         let written = written.map_err(LabError::write(&self.journal_path));
         let written = written.and(self.recording.finish()).and(watched);
         let written = written.and(record(&self.folder, &self.conductor));
+        let written = written.and(self.watch.assertions.finish());
+        let written = written.and(self.programs.map_or(Ok(()), |it| it.record(&mut finished)));
         performed.map_err(|error| match error {
             // A client often dies because its node did.
             LabError::Client(why) => LabError::Client(
@@ -225,17 +226,48 @@ impl RunLoop {
         })
     }
 
+    /// Takes in the last findings, before the lab stops the nodes.
+    async fn finish_watching(&mut self) -> Result<(), LabError> {
+        while let Ok(death) = self.death_notes.try_recv() {
+            self.died(death);
+        }
+        let (now, monitor) = (self.clock.now(), self.conductor.monitor());
+        if let Some(programs) = &mut self.programs {
+            programs.abandon(now, monitor).await;
+            self.watch.assertions.read(now, monitor);
+            programs.collect(now, &self.watch.assertions.seen, monitor);
+        }
+        self.watch.finish(now, &mut self.conductor)
+    }
+
+    /// A failed assertion stands, also if its program has then broken the run off.
+    fn unless_explained(&mut self, performed: Result<(), LabError>) -> Result<(), LabError> {
+        let findings = self.conductor.monitor().findings();
+        let has_failed = findings
+            .iter()
+            .any(|it| it.kind.is_own() && it.is_violation());
+        performed.or_else(|error| match error {
+            LabError::Write { .. } => Err(error),
+            _ if !has_failed => Err(error),
+            _ => {
+                tracing::warn!("the run broke off after its finding: {error}");
+                Ok(())
+            }
+        })
+    }
+
     async fn play(&mut self) -> Result<(), LabError> {
         let lab = Arc::clone(&self.lab);
         let Some((target, cluster)) = lab.target() else {
             self.await_service().await?;
-            return self.conduct().await;
+            self.conduct().await?;
+            return self.examine().await;
         };
         self.attend(target.form(cluster), LabError::Form).await?;
         self.await_service().await?;
         self.attend(lab.set_up(), LabError::SetUp).await?;
         self.conduct().await?;
-        self.settle_replicas().await?;
+        self.examine().await?;
         tokio::select! {
             biased;
             vouched = target.vouch() => vouched.map_err(LabError::Client),
@@ -262,6 +294,9 @@ impl RunLoop {
 
     async fn conduct(&mut self) -> Result<(), LabError> {
         self.watch.begin(&mut self.conductor);
+        if let Some(programs) = &mut self.programs {
+            programs.start_workload(self.clock.now());
+        }
         let mut commands = self.signal(Signal::Started);
         loop {
             for command in commands {
@@ -300,10 +335,49 @@ impl RunLoop {
         self.deaths.push(death);
     }
 
-    /// Waits until the replicas are equal, or the monitor has judged their difference.
-    async fn settle_replicas(&mut self) -> Result<(), LabError> {
+    /// After the last heal: lets the workload program finish, compares the nodes, and runs the
+    /// check.
+    async fn examine(&mut self) -> Result<(), LabError> {
+        if !self.conductor.summary().finished {
+            return Ok(());
+        }
+        self.observe_while(|it| {
+            it.programs
+                .as_ref()
+                .is_some_and(|programs| programs.awaits_leader(it.clock.now(), &mut it.conductor))
+        })
+        .await?;
+        if let Some(programs) = &mut self.programs {
+            programs.stop_workload(self.clock.now())?;
+        }
+        self.await_program().await?;
         self.watch.begin_to_settle(&self.conductor);
-        while self.watch.is_settling() {
+        self.observe_while(|it| it.watch.is_settling()).await?;
+        if self.watch.is_settling() {
+            return Ok(());
+        }
+        self.watch.begin_to_agree(&mut self.conductor);
+        self.observe_while(|it| it.watch.is_settling()).await?;
+        if let Some(programs) = self.programs.as_mut().filter(|_| !self.watch.is_settling()) {
+            programs.start_check(self.clock.now(), &mut self.conductor);
+        }
+        self.await_program().await
+    }
+
+    async fn await_program(&mut self) -> Result<(), LabError> {
+        self.observe_while(|it| it.programs.as_ref().is_some_and(TestPrograms::is_running))
+            .await?;
+        if let Some(programs) = &mut self.programs {
+            programs
+                .abandon(self.clock.now(), self.conductor.monitor())
+                .await;
+        }
+        Ok(())
+    }
+
+    /// Goes on watching the nodes while the condition holds, or until an interrupt.
+    async fn observe_while(&mut self, holds: fn(&mut Self) -> bool) -> Result<(), LabError> {
+        while holds(self) {
             match self.next_event().await {
                 LoopEvent::Tick => drop(self.observe(self.clock.now())?),
                 LoopEvent::Death(death) => self.died(death),
@@ -396,6 +470,9 @@ impl RunLoop {
         let status = self.observer.sample(now)?;
         let answers = self.observer.new_answers();
         self.watch.look(now, &mut self.conductor, &answers)?;
+        if let Some(programs) = &mut self.programs {
+            programs.look(now, &status, &mut self.conductor);
+        }
         Ok(status)
     }
 
@@ -467,6 +544,16 @@ impl RunLoop {
         };
         Ok(self.signal(signal))
     }
+}
+
+/// Has the lab and the logs report the nodes' events, if triggers wait for any.
+fn report_events(lab: &dyn Lab, logs: LogFollower, sink: Option<&EventSink>) -> JoinSet<()> {
+    let mut reporter = JoinSet::new();
+    if let Some(sink) = sink {
+        lab.report_events(sink);
+        reporter.spawn(logs.report_to(sink.clone()));
+    }
+    reporter
 }
 
 fn record(folder: &Folder, conductor: &Conductor) -> Result<(), LabError> {

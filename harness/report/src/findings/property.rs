@@ -68,6 +68,9 @@ impl Report<'_> {
 
     pub(super) fn meaning_of_pass(&self) -> String {
         let meaning = match self.property {
+            _ if !self.has_history() => {
+                "The workload program succeeded and nothing else was found. It recorded no history."
+            }
             Property::Promise(promise) => return promises::meaning(promise),
             Property::Isolation(_) if self.judgement.is_some_and(is_bank) => {
                 "Balances can refute an isolation level, but they prove none."

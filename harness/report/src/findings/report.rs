@@ -127,6 +127,7 @@ impl<'a> Report<'a> {
     pub fn cause(&self) -> Option<(&'static str, String)> {
         let outcome = self.outcome().name();
         match (self.verdict()?, self.finding()) {
+            _ if let Some(it) = self.failed_assertion() => Some((it.kind.word(), it.text.clone())),
             (Verdict::Illegal(found), _) => Some((
                 property::name(self.property),
                 found.explanation.headline.clone(),

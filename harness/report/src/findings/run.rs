@@ -5,6 +5,7 @@ pub(crate) mod logs;
 
 use std::collections::BTreeSet;
 
+use testimony_engine::finding::own::Assertions;
 use testimony_engine::finding::{Finding, FindingKind, Severity};
 use testimony_engine::power::RuleEffect;
 use testimony_engine::trigger::Trigger;
@@ -66,6 +67,8 @@ pub struct RunFacts<'a> {
     pub page: Option<String>,
     /// The command that looks for the run's violation in the virtual lab.
     pub search: Option<String>,
+    /// The assertions that the run's programs have declared or reached.
+    pub assertions: Option<&'a Assertions>,
 }
 
 impl Report<'_> {
@@ -74,9 +77,12 @@ impl Report<'_> {
         let what = match (self.outcome(), self.claim()) {
             (RunOutcome::Broken, _) if run.lacks_its_end_only() => "was tested in part only",
             (RunOutcome::Broken, _) => "was not tested",
-            (RunOutcome::Violation, _) if self.counterexample().is_none() => {
+            (RunOutcome::Violation, _)
+                if self.counterexample().is_none() || self.failed_assertion().is_some() =>
+            {
                 finding::claim(self.finding())
             }
+            (RunOutcome::Pass, _) if !self.has_history() => "passed its workload",
             (_, Some(claim)) => return format!("{system} {claim} (seed {seed})"),
             (RunOutcome::Violation, None) => "is not linearizable",
             (RunOutcome::Pass, None) => "answered linearizably",
@@ -88,6 +94,11 @@ impl Report<'_> {
         format!("{system} {what} (seed {seed})")
     }
 
+    /// Whether operations were recorded, which a workload program need not do.
+    pub(crate) fn has_history(&self) -> bool {
+        self.run.as_ref().is_none_or(|it| it.spec.has_history())
+    }
+
     /// Nodes that ended by themselves come first, because the rest mostly follows from that.
     pub(super) fn shortcomings_of_run(&self, run: &RunFacts<'_>) -> Vec<String> {
         let mut said = Vec::from_iter(run.spoilers());
@@ -95,7 +106,8 @@ impl Report<'_> {
         let is_explained = run
             .found(FindingKind::Crash)
             .or(run.found(FindingKind::Stall))
-            .is_some();
+            .is_some()
+            || run.findings.iter().any(|it| it.kind.is_own());
         if run.summary.completed() == 0 && !is_explained {
             let kinds = Vec::from_iter(self.errors().iter().map(Errors::in_words)).join("; ");
             said.extend((!kinds.is_empty()).then(|| format!("Only errors came back: {kinds}.")));
@@ -166,6 +178,7 @@ impl<'a> RunFacts<'a> {
             costs: None,
             page: None,
             search: None,
+            assertions: None,
         }
     }
 
@@ -341,6 +354,9 @@ impl<'a> RunFacts<'a> {
         let rest = is_excused.then_some(" (no call had completed on the rest)");
         let replicas = self.stretch.and_then(|it| it.replicas_equal_after);
         let replicas = replicas.map_or("", |_| "; the replicas were equal");
+        if self.spec.workload_program().is_some() {
+            return recovery.replace("served", "answered") + replicas;
+        }
         format!(
             "{recovery}; {} of {} read at the end{}{replicas}",
             phrase::count(read),
@@ -393,7 +409,10 @@ impl<'a> RunFacts<'a> {
                 None => groups.push(vec![trouble]),
             }
         }
-        groups.iter().map(|group| trouble_in_words(group)).collect()
+        groups
+            .iter()
+            .map(|group| trouble_in_words(group, self))
+            .collect()
     }
 
     /// The first few of them.
@@ -526,13 +545,28 @@ fn band(injection: &InjectionRecord, end: u64, nodes: u32) -> Band {
 }
 
 /// Describes a group of injections that went wrong for the same reason.
-fn trouble_in_words(group: &[&InjectionTrouble]) -> String {
+fn trouble_in_words(group: &[&InjectionTrouble], run: &RunFacts<'_>) -> String {
     let what = match group[0].trouble {
         Trouble::Skipped | Trouble::OutOfTime | Trouble::NodeRefused => "skipped",
         Trouble::Failed => "not seen to take effect",
         Trouble::HealFailed => "not seen to be undone",
     };
-    let named = |trouble: &&InjectionTrouble| format!("{} ({})", trouble.injection, trouble.kind);
+    let named = |trouble: &&InjectionTrouble| {
+        let (id, mut records) = (trouble.injection, run.injections.iter());
+        let planned = run
+            .plan
+            .injections
+            .iter()
+            .find(|it| it.id == id && trouble.kind == FaultKind::Command);
+        let name = records
+            .find(|it| it.injection == id)
+            .map(|it| it.name())
+            .or(planned.map(|it| it.name()));
+        format!(
+            "{id} ({})",
+            phrase::printable(name.unwrap_or(trouble.kind.name()))
+        )
+    };
     let mut names: Vec<String> = group.iter().take(NAMED_MAX).map(named).collect();
     let more = group.len() - names.len();
     names.extend((more > 0).then(|| format!("and {} more", phrase::count(more as u64))));

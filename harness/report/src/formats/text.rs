@@ -61,7 +61,7 @@ impl Report<'_> {
             page.entries("records", &Vec::from_iter(groups.map(ToString::to_string)));
             page.entries("examples", &understanding::examples(self.recording));
         }
-        if let Some(judgement) = self.judgement {
+        if let Some(judgement) = self.judgement.filter(|_| self.has_history()) {
             page.entry("judged", &judged(judgement, self.model));
         }
         if let Some(timings) = self.timings {

@@ -81,11 +81,17 @@ impl Coverage {
             lines: Vec::new(),
         };
         it.lines.push(("exercised", it.exercised()));
+        let assertions = run.assertions.filter(|it| !it.is_empty());
+        it.lines
+            .extend(assertions.map(|it| ("assertions", it.to_string())));
         let outage = it.longest_outage.map(Outage::in_words);
         it.lines.extend(outage.map(|words| ("outage", words)));
         if report.outcome() == RunOutcome::Pass {
             // A promise of delivery and a census have a row of their own for this.
-            if report.detail.undelivered.is_none() && report.detail.census.is_none() {
+            if report.detail.undelivered.is_none()
+                && report.detail.census.is_none()
+                && report.has_history()
+            {
                 it.lines.push(("excused", excused(run, losses)));
             }
             let no_failover = it.leaders.as_ref().and_then(Leaders::warning);
@@ -122,7 +128,9 @@ impl Leaders {
         let faults = run.injections.iter().filter(|fault| fault.verified);
         let on_leader = faults.clone().filter(|fault| {
             let leader = reign_at(&reigns, span(fault).0);
-            stopped(&fault.action).len() * 2 <= nodes as usize
+            // An action such as a compaction is not meant to depose a leader.
+            !fault.action.is_instant()
+                && stopped(&fault.action).len() * 2 <= nodes as usize
                 && nodes > 1
                 && leader.is_some_and(|it| hits(fault, it.node.as_str(), nodes))
         });

@@ -67,7 +67,7 @@ pub(super) fn hits(fault: &InjectionRecord, node: &str, nodes: u32) -> bool {
             let cut = links.iter().filter(|link| link.from.as_str() == node);
             cut.count() * 2 >= nodes as usize
         }
-        Action::Command { node: aim, .. } => aim.as_str() == node,
+        Action::Command { node: aim, .. } | Action::Once { node: aim, .. } => aim.as_str() == node,
         action => stopped(action).iter().any(|it| it.as_str() == node),
     }
 }

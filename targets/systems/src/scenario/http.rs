@@ -20,6 +20,7 @@ pub(super) mod answer;
 pub(super) mod client;
 pub(super) mod connection;
 pub(super) mod encoding;
+pub(super) mod fault;
 pub(super) mod leader_guess;
 pub(super) mod replica;
 pub(super) mod request;

@@ -146,7 +146,7 @@ impl Layout<'_> {
         })
     }
 
-    fn word(&self, word: &str, this: &ClusterNode) -> String {
+    pub(crate) fn word(&self, word: &str, this: &ClusterNode) -> String {
         let first = &self.cluster.nodes[0];
         let ports = self.ports.and_then(|ports| ports.get(&this.name));
         let extra = |number: usize| ports.map_or(0, |ports| ports[number]).to_string();
@@ -163,7 +163,8 @@ impl Layout<'_> {
                 let own = services.find(|(node, _)| node.name == this.name);
                 own.map(|(_, service)| service.clone()).unwrap_or_default()
             }
-            "ip" => self.address(this).host,
+            "url" => self.address(this).url,
+            "ip" | "host" => self.address(this).host,
             "port" | "client-port" => self.address(this).port.to_string(),
             "peer-port" => this.peer_listen.port().to_string(),
             "extra-port" => extra(0),

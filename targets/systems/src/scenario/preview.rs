@@ -2,8 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use testimony_engine::workload::Workload;
-use testimony_engine::{Cluster, ClusterNode, Nanos, Plan, ProcessId};
+use testimony_engine::{Cluster, ClusterNode, Nanos, ProcessId, RunSpec};
 use testimony_history::{Answer, Call, Ending};
 
 use super::address::Address;
@@ -26,7 +25,7 @@ pub(crate) fn ports(cluster: &Cluster) -> ExtraPorts {
     cluster.nodes.iter().zip(9_001..).map(ports).collect()
 }
 
-pub(crate) fn of(layout: &Layout<'_>, plan: &Plan, prefix: &str) -> Vec<(String, String)> {
+pub(crate) fn of(layout: &Layout<'_>, plan: &RunSpec, prefix: &str) -> Vec<(String, String)> {
     let system = layout.system;
     let (Some(first), Some(last)) = (layout.serving().next(), layout.cluster.nodes.last()) else {
         return Vec::new();
@@ -55,7 +54,7 @@ pub(crate) fn of(layout: &Layout<'_>, plan: &Plan, prefix: &str) -> Vec<(String,
     }
     let samples = samples(plan);
     for (call, id) in samples.values().zip(1..) {
-        let question = Question::of(call, PROCESS, prefix);
+        let question = Question::in_workload(plan.workload.name, call, PROCESS, prefix);
         lines.push((question.name, asked(layout, &question, &to, id)));
     }
     lines
@@ -80,10 +79,10 @@ fn asked(layout: &Layout<'_>, question: &Question<'_>, to: &Address, id: u64) ->
 }
 
 /// The workload's first call of each operation.
-fn samples(plan: &Plan) -> BTreeMap<String, Call> {
-    let mut workload = Workload::new(plan.seed, &plan.workload);
+fn samples(plan: &RunSpec) -> BTreeMap<String, Call> {
+    let mut workload = plan.generator();
     let mut samples = BTreeMap::new();
-    for _ in 0..CALLS {
+    for _ in 0..plan.workload_program().map_or(CALLS, |_| 0) {
         let call = workload.next(PROCESS, Nanos::ZERO);
         workload.observe(PROCESS, &call, &Ending::Ok(Answer::default()));
         let name = Question::of(&call, PROCESS, "").name.to_owned();

@@ -17,6 +17,28 @@ pub(crate) struct Question<'a> {
 }
 
 impl<'a> Question<'a> {
+    /// A declared operation keeps its name and its argument, also if a bundled one has that name.
+    pub(crate) fn in_workload(
+        workload: WorkloadKind,
+        call: &'a Call,
+        process: ProcessId,
+        prefix: &str,
+    ) -> Self {
+        if workload != WorkloadKind::Own {
+            return Question::of(call, process, prefix);
+        }
+        let key = call
+            .key
+            .iter()
+            .map(|it| ("key", Value::str(&format!("{prefix}{}", plain(it)))));
+        Question {
+            name: call.f.name(),
+            arguments: key
+                .chain(call.value.clone().map(|it| ("value", it)))
+                .collect(),
+        }
+    }
+
     /// Every key gets the `prefix`.
     pub(crate) fn of(call: &'a Call, process: ProcessId, prefix: &str) -> Self {
         if let Some(steps) = steps::of(call) {
@@ -93,6 +115,7 @@ pub(crate) fn answer(
     let named = |name: &str| number(told.get(name)?);
     let model = workload.model();
     match (&call.f, model) {
+        (_, Model::Own) => answer.result = Some(to_value(told)),
         (_, Model::Txn) => return committed(call, workload, told),
         (_, Model::Watch) => return watches::answer(call, told),
         (Function::Read, Model::Log) if call.value.is_some() => {

@@ -1,10 +1,11 @@
 //! Carries a description out: starts its client program, sets the cluster up, and makes clients.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 
 use testimony_engine::finding::{Convergence, ReplicaState};
+use testimony_engine::scenario::own_test::FaultRequest;
 use testimony_engine::scenario::{ClientProgram, Description, External, OwnSystem, Setup};
 use testimony_engine::target::host::Host;
 use testimony_engine::{
@@ -17,7 +18,7 @@ use tokio::time::timeout;
 
 use super::conformance::{self, Finding};
 use super::http::client::OwnClient;
-use super::http::{connection, leader_guess, status};
+use super::http::{connection, fault, leader_guess, replica, status};
 use super::layout::{ExtraPorts, Layout, Life, Variables};
 use super::operator::{self, Membership, Step};
 use super::program::client::ProgramClient;
@@ -428,6 +429,50 @@ impl Target for OwnTarget {
                 (None, None) => self.sessions().first()?.digest(&address).await,
             }
         })
+    }
+
+    fn status_fields<'a>(
+        &'a self,
+        cluster: &'a Cluster,
+        node: &'a NodeName,
+    ) -> BoxFuture<'a, Option<ReplicaState>> {
+        Box::pin(async {
+            let address = self.layout(cluster).address(cluster.node(node)?);
+            let leader = self.system.leader.as_ref().map(|it| &it.path);
+            let status = match leader.or(self.system.ready.as_ref().map(|it| &it.path)) {
+                Some(path) => {
+                    status::get(&self.http, &address.url, path)
+                        .await
+                        .ok()??
+                        .json?
+                }
+                None => self.sessions().first()?.whole_status(&address).await?,
+            };
+            replica::fields(
+                &status,
+                &self.plan.as_ref()?.keys().findings.agree,
+                &self.variables.secrets,
+            )
+        })
+    }
+
+    fn placeholder(&self, cluster: &Cluster, node: &NodeName, word: &str) -> Option<String> {
+        Some(self.layout(cluster).word(word, cluster.node(node)?))
+    }
+
+    fn request<'a>(
+        &'a self,
+        url: &'a str,
+        request: &'a FaultRequest,
+        words: &'a BTreeMap<&str, String>,
+    ) -> BoxFuture<'a, Result<(), String>> {
+        Box::pin(fault::send(
+            &self.http,
+            url,
+            request,
+            words,
+            &self.variables,
+        ))
     }
 
     fn admin<'a>(

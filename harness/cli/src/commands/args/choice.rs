@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use anyhow::anyhow;
-use testimony_engine::{Draft, LabKind, NemesisDraft, WorkloadDraft, WorkloadKind};
+use testimony_engine::{Draft, LabKind, WorkloadDraft, WorkloadKind};
 
 use super::running::{PropertyArgs, RunArguments, SharedArguments, SimulateArguments};
 use crate::running::scenario_file;
@@ -108,16 +108,23 @@ impl Choice<'_> {
 
     /// These options as a draft.
     pub(crate) fn draft(&self) -> Result<Draft, Failure> {
-        Ok(Draft {
+        let mut draft = Draft {
             target: self.target.cloned(),
             bug: self.bug.cloned(),
             time: self.time,
             settings: self.property.settings(),
             workload: self.workload.map(workload).transpose()?,
-            nemesis: nemesis(self.nemesis)?,
             program: (!self.program.is_empty()).then(|| self.program.to_vec()),
             ..Draft::default()
-        })
+        };
+        if let Some(words) = self.nemesis {
+            let (scenario, _) =
+                scenario_file::as_written(self.scenario().as_deref(), Draft::default())?;
+            draft
+                .choose_faults(&words.join(","), &scenario)
+                .map_err(Failure::usage)?;
+        }
+        Ok(draft)
     }
 }
 
@@ -128,13 +135,4 @@ fn workload(word: &str) -> Result<WorkloadDraft, Failure> {
         name: Some(name),
         ..WorkloadDraft::default()
     })
-}
-
-fn nemesis(words: Option<&Vec<String>>) -> Result<Option<NemesisDraft>, Failure> {
-    let Some(words) = words else {
-        return Ok(None);
-    };
-    NemesisDraft::from_words(&words.join(","))
-        .map(Some)
-        .map_err(Failure::usage)
 }

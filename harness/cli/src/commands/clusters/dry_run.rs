@@ -2,6 +2,8 @@
 
 use std::net::{Ipv4Addr, SocketAddr};
 
+use testimony_engine::scenario::own_test::TestProgram;
+use testimony_engine::trigger::Strike;
 use testimony_engine::{Cluster, ClusterNode, NodeName, NodeSource, RunSpec, Target, quoted, span};
 use testimony_lab::command_line;
 use testimony_lab::compose::ResolvedFile;
@@ -65,23 +67,33 @@ fn show(plan: &RunSpec) -> Result<RunOutcome, Failure> {
     } else if plan.lab_kind().row().nodes == NodeSource::Started {
         lines.extend(nodes(&*target_of(plan)?, &cluster));
     }
-    for (name, fault) in plan.external.iter().flat_map(|it| &it.faults) {
-        let (inject, verify, heal) = (&fault.inject, &fault.verify, &fault.heal);
+    for (name, fault) in plan.declared_faults().iter() {
         lines.push((
             name.clone(),
-            format!("inject: {inject}\nverify: {verify}\nheal: {heal}"),
+            fault
+                .steps()
+                .map(|(key, step)| format!("{key}: {step}\n"))
+                .collect(),
         ));
     }
-    let (workload, operations) = (plan.workload.name, plan.operations().join(", "));
-    lines.push(("workload".into(), format!("{workload}: {operations}")));
-    let faults = plan.injections.iter();
-    lines.extend(faults.map(|it| (format!("at {}", span::format(it.at)), it.name().to_owned())));
-    for trigger in &plan.keys().triggers {
-        let mut strikes = Vec::from_iter(trigger.strike.iter().map(ToString::to_string));
-        strikes.dedup();
-        let strikes = strikes.join(" or ");
-        lines.push(("trigger".into(), format!("on {}: {strikes}", trigger.on)));
-    }
+    let command = |it: &TestProgram| words(&it.command_with(&plan.variables_with(&secrets)));
+    let workload = match plan.workload_program().and_then(|it| it.program()) {
+        Some(program) => command(&program),
+        None => format!("{}: {}", plan.workload.name, plan.operations().join(", ")),
+    };
+    lines.push(("workload".into(), workload));
+    lines.extend(
+        plan.model_program()
+            .map(|it| ("model".into(), it.to_owned())),
+    );
+    lines.extend(
+        plan.keys()
+            .own_test
+            .check
+            .iter()
+            .map(|it| ("check".into(), command(it))),
+    );
+    lines.extend(faults(plan));
     let mut text = format!(
         "DRY RUN  nothing was started or tested; a run assigns its own ports and folders\n\n  {}\n\n",
         headline(plan)
@@ -94,6 +106,26 @@ fn show(plan: &RunSpec) -> Result<RunOutcome, Failure> {
     // This restores `${NAME}` where a URL has encoded it.
     terminal::answer(&secrets.redact(&text))?;
     Ok(RunOutcome::Pass)
+}
+
+fn faults(plan: &RunSpec) -> Lines {
+    let planned = plan.injections.iter();
+    let mut lines = Lines::from_iter(
+        planned.map(|it| (format!("at {}", span::format(it.at)), it.name().to_owned())),
+    );
+    for trigger in &plan.keys().triggers {
+        let name = |strike: &Strike| match strike {
+            Strike::Command if !trigger.faults.is_empty() => trigger.faults.join(" or "),
+            strike => strike.to_string(),
+        };
+        let mut strikes = Vec::from_iter(trigger.strike.iter().map(name));
+        strikes.dedup();
+        lines.push((
+            "trigger".into(),
+            format!("on {}: {}", trigger.on, strikes.join(" or ")),
+        ));
+    }
+    lines
 }
 
 fn nodes(target: &dyn Target, cluster: &Cluster) -> Lines {

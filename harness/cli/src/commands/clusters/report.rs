@@ -7,11 +7,14 @@ use crate::commands::terminal;
 use crate::files::browser;
 use crate::files::run_folder::RunFolder;
 use crate::judge::judged_run::JudgedRun;
+use crate::running::scenario_file::check_model_program;
 use crate::shell::failure::Failure;
 
 /// Judges the recording again and writes everything that follows from it.
 pub(crate) fn run(arguments: &ReportArguments) -> Result<RunOutcome, Failure> {
-    let mut judged = JudgedRun::of(RunFolder::open(&arguments.run)?, &arguments.limits)?;
+    let folder = RunFolder::open(&arguments.run)?;
+    check_model_program(&folder)?;
+    let mut judged = JudgedRun::of(folder, &arguments.limits)?;
     judged.write();
     terminal::verdict(&judged.text());
     if let Some(page) = judged.page().filter(|_| arguments.open) {

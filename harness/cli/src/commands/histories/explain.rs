@@ -10,6 +10,7 @@ use crate::commands::terminal;
 use crate::files::run_folder::RunFolder;
 use crate::judge::checked::Checked;
 use crate::judge::judged_run::JudgedRun;
+use crate::running::scenario_file::check_model_program;
 use crate::shell::console;
 use crate::shell::failure::Failure;
 use crate::shell::limits::Limits;
@@ -28,7 +29,9 @@ pub(crate) fn run(arguments: &ExplainArguments) -> Result<RunOutcome, Failure> {
     );
     let is_run = key.is_none() && !reading.names_a_property() && input.join("plan.toml").exists();
     let (answer, outcome, mut checked) = if is_run {
-        let run = JudgedRun::of(RunFolder::open(input)?, &limits)?;
+        let folder = RunFolder::open(input)?;
+        check_model_program(&folder)?;
+        let run = JudgedRun::of(folder, &limits)?;
         let object = to_json(&run.report_here(), &run.checked, arguments);
         (
             object.unwrap_or_else(|| run.text()),

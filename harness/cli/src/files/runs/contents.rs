@@ -27,7 +27,7 @@ const WRITTEN_LATER: [&str; 8] = [
 ];
 
 /// What else a run without a list may hold at its top. It was killed, or an older version made it.
-const USUAL: [&str; 18] = [
+const USUAL: [&str; 21] = [
     "plan.toml",
     "history.jsonl",
     "injections.jsonl",
@@ -44,6 +44,9 @@ const USUAL: [&str; 18] = [
     "nodes",
     "client",
     "commands",
+    "workload",
+    "check",
+    "assertions.json",
     "project",
     "second",
 ];

@@ -11,7 +11,7 @@ use std::sync::mpsc::{Receiver, RecvTimeoutError, Sender, TryRecvError, channel}
 use std::thread::{self, JoinHandle};
 use std::time::Duration;
 
-use testimony_engine::Plan;
+use testimony_engine::{Plan, RunSpec};
 use testimony_report::StoppedEarly;
 use tokio::sync::mpsc::UnboundedSender;
 
@@ -59,9 +59,10 @@ pub(crate) struct StopOnViolation {
 }
 
 impl StopOnViolation {
-    /// Not under a weaker promise: the live check would stop at a stale read that it allows.
-    pub(crate) fn can_watch(plan: &Plan) -> bool {
-        plan.promise().is_none()
+    /// Not under a weaker promise: the live check would stop at a stale read that it allows. It
+    /// also knows no model of the user's, and does not see the calls of a workload program.
+    pub(crate) fn can_watch(plan: &RunSpec) -> bool {
+        plan.promise().is_none() && plan.keys().own_test.workload.is_none()
     }
 
     /// Starts to watch the run in `folder`.

@@ -76,6 +76,7 @@ impl Surroundings {
             .get_or_insert_with(|| start_of(&here, &text));
         let mut project = project_at(&here, Path::new(start))?;
         if is_first {
+            virtual_lab.assertions = true;
             let written = std::mem::replace(
                 &mut virtual_lab.environment,
                 inherited(plan.virtual_lab(), &project),
@@ -127,6 +128,7 @@ impl Surroundings {
             return (Surroundings::default(), plan.clone());
         }
         let plan = plan.with_virtual_lab(|it| {
+            it.assertions |= server.is_some() && !it.environment.contains_key("PATH");
             for name in names {
                 if let Ok(value) = env::var(&name) {
                     it.environment.entry(name).or_insert(value);

@@ -12,11 +12,14 @@ use crate::campaign::account::Cause;
 use crate::campaign::results::{Results, TROUBLED_SHARE};
 use crate::campaign::run_result::RunResult;
 use crate::campaign::subject::Method;
+use crate::judge::own_coverage::OwnCoverage;
 
 /// A hunt gives up after so many runs if none has passed or found anything.
 const HOPELESS_RUNS: u64 = 12;
 /// So many reasons for broken runs, seeds of a cause, and unstruck events are shown.
 const SHOWN: usize = 5;
+/// So many assertions that no run has met are shown.
+const UNMET_SHOWN: usize = 30;
 
 /// What a hunt knows of its runs beside their [`Results`].
 #[derive(Default, Serialize)]
@@ -68,6 +71,8 @@ struct TallyJson<'a> {
     findings: Vec<CauseJson<'a>>,
     troubles: Vec<CauseJson<'a>>,
     panics: Vec<String>,
+    #[serde(skip_serializing_if = "OwnCoverage::is_empty")]
+    coverage: OwnCoverage,
 }
 
 #[derive(Serialize)]
@@ -84,12 +89,15 @@ struct CauseJson<'a> {
 impl Tally {
     /// Counts a run here and in the results. Returns whether it is a violation of a new cause.
     pub(crate) fn add(&mut self, results: &mut Results, run: RunResult) -> bool {
-        self.has_answered |= run.summary.completed() > 0;
+        self.note_answers(&run);
         self.failovers += run.summary.leader_changes;
         self.strikes += run.strikes.injections.len() as u64 + run.unlogged_strikes;
         self.is_interrupted |= run.is_interrupted;
         if let Some(plan) = &run.plan {
-            *self.workloads.entry(plan.workload.name.name()).or_default() += 1;
+            let name = plan
+                .workload_program()
+                .map_or(plan.workload.name.name(), |_| "program");
+            *self.workloads.entry(name).or_default() += 1;
         }
         let injections = run.summary.injections.iter();
         for (kind, counts) in injections.filter(|it| it.1.verified > 0) {
@@ -117,8 +125,13 @@ impl Tally {
 
     /// Keeps what matters of a run that is not counted.
     pub(crate) fn pass_over(&mut self, results: &mut Results, run: &RunResult) {
-        self.has_answered |= run.summary.completed() > 0;
-        results.note_panics(run);
+        self.note_answers(run);
+        results.note(run);
+    }
+
+    /// A workload program may pass by its assertions alone.
+    fn note_answers(&mut self, run: &RunResult) {
+        self.has_answered |= run.summary.completed() > 0 || run.outcome == RunOutcome::Pass;
     }
 
     pub(crate) fn take_smallest_run(&mut self, cause: &Cause) -> Option<RunResult> {
@@ -166,6 +179,7 @@ impl Tally {
             findings: listed(true),
             troubles: listed(false),
             panics: results.panics(),
+            coverage: results.coverage(),
         };
         serde_json::to_string(&json).expect("it is words and numbers") + "\n"
     }
@@ -210,6 +224,7 @@ impl Tally {
             format!("{operations} completed; workloads {workloads}"),
         ));
         rows.extend(self.fault_rows());
+        rows.extend(coverage_rows(&results.coverage()));
         rows.push(("elections", format!("{} won", self.failovers)));
         if !self.rare_events.is_empty() {
             rows.extend(self.rare_rows(violations));
@@ -223,6 +238,7 @@ impl Tally {
                 "no run came to its end in the time of --for; give more time".to_owned()
             }
             _ if runs == 0 => "it had no seed to run".to_owned(),
+            _ if !results.gaps().is_empty() => results.gaps().join("; "),
             _ if results.subject.method != Method::Hunt => {
                 "a run was broken or undecided".to_owned()
             }
@@ -268,6 +284,22 @@ impl Tally {
         }
         rows
     }
+}
+
+fn coverage_rows(coverage: &OwnCoverage) -> Vec<(&'static str, String)> {
+    let OwnCoverage {
+        assertions, faults, ..
+    } = coverage;
+    let faults = Vec::from_iter(faults.iter().map(|(name, count)| format!("{count} {name}")));
+    let mut rows = Vec::from_iter((!faults.is_empty()).then(|| ("your faults", faults.join(", "))));
+    rows.extend((!assertions.is_empty()).then(|| ("assertions", assertions.to_string())));
+    let mut unmet = assertions.unmet();
+    if unmet.len() > UNMET_SHOWN {
+        let more = unmet.split_off(UNMET_SHOWN).len();
+        unmet.push(format!("and {more} more, which --json lists"));
+    }
+    rows.extend(unmet.into_iter().map(|it| ("never met", it)));
+    rows
 }
 
 fn key(cause: &Cause) -> (String, String) {

@@ -43,7 +43,10 @@ pub(super) fn run(options: &ShrinkOptions, earlier: &RunFolder) -> Result<Shrunk
     let mut remark = String::new();
     if is_virtual {
         cut(&mut tries, &VIRTUAL_ROUNDS)?;
-        remark = shrink_operations(&mut tries)?;
+        // A plan cannot list the calls that a workload program makes.
+        if tries.best.plan().workload_program().is_none() {
+            remark = shrink_operations(&mut tries)?;
+        }
     } else {
         console::progress("shrinking in real time: each try runs the cluster (--tries, --within)");
         cut(&mut tries, &REAL_ROUNDS)?;

@@ -74,8 +74,12 @@ impl Symptom {
         let mut findings = report.run.iter().flat_map(|it| &it.findings);
         let found = findings.find(|it| it.cause == self.signature);
         let last = found.map(|it| it.time.0).or(last_call(&report))?;
-        let span =
-            Duration::from_nanos(last.saturating_sub(report.recording.events.first()?.time?));
+        // The first event of a workload program may come long after its start.
+        let first = match run.plan().workload_program() {
+            Some(_) => 0,
+            None => report.recording.events.first()?.time?,
+        };
+        let span = Duration::from_nanos(last.saturating_sub(first));
         Some(Duration::from_secs(span.as_secs() + 1) + run.plan().call_timeout)
     }
 }

@@ -51,7 +51,8 @@ impl Strikes {
     pub(super) fn new(plan: &RunSpec) -> Self {
         let triggers = plan.keys().triggers.clone();
         Strikes {
-            triggers: ArmedTriggers::new(triggers, plan.node_names(), plan.seed),
+            triggers: ArmedTriggers::new(triggers, plan.node_names(), plan.seed)
+                .with_faults(plan.declared_faults()),
             last_id: plan.injections.iter().map(|it| it.id).max().unwrap_or(0),
             opened_at: Nanos::ZERO,
             busy_at: Nanos::ZERO,

@@ -3,19 +3,24 @@
 use std::collections::BTreeMap;
 use std::ops::Range;
 
+use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use toml::Spanned;
-use toml::de::{DeTable, DeValue, Deserializer, Error};
+use toml::de::{DeTable, DeValue, Deserializer, Error, ValueDeserializer};
 
 use super::{KEYS, PROMISE, SYSTEM, Settings, VIRTUAL};
-use super::{put_description, put_keys, put_table, to_toml};
+use super::{put_chosen, put_description, put_keys, put_table, to_toml};
+use crate::fault::DeclaredFaults;
 use crate::plan::draft::Draft;
 use crate::plan::spec::RunSpec;
 use crate::plan::spec::keys::ScenarioKeys;
 use crate::plan::virtual_lab::Virtual;
 use crate::plan::{Plan, PlanError, VERSION};
-use crate::scenario::OwnSystem;
+use crate::scenario::own_test::OwnTest;
+use crate::scenario::{Description, External, OwnSystem};
 use crate::workload::WorkloadKind;
+
+const EXTERNAL: &str = crate::labs::LabKind::External.name();
 
 // TOML is half of this crate's machine code, and used once in a run. Inline, these functions are
 // compiled with the caller, and not for speed as the conductor is.
@@ -87,9 +92,26 @@ fn read<T: DeserializeOwned>(
     let mut file = DeTable::parse(text)?;
     move_promise(file.get_mut());
     rename_weights(file.get_mut());
-    let mut description: BTreeMap<String, _> = take(&mut file, &[SYSTEM])?;
+    let mut description: BTreeMap<String, Description> = take(&mut file, &[SYSTEM])?;
+    let own_test = description
+        .get_mut(SYSTEM)
+        .map(Description::take_test)
+        .unwrap_or_default();
+    description.retain(|_, it| own_test == OwnTest::default() || *it != Description::default());
+    let external = file
+        .get_ref()
+        .get(EXTERNAL)
+        .cloned()
+        .map(ValueDeserializer::from);
+    let external = external.map(External::deserialize).transpose()?;
+    let declared = DeclaredFaults::new(&own_test, external.as_ref());
+    let chosen = rename_faults(file.get_mut(), &declared);
     let virtual_lab: BTreeMap<String, Virtual> = take(&mut file, &[VIRTUAL])?;
-    let keys: ScenarioKeys = take(&mut file, ScenarioKeys::NAMES)?;
+    let mut keys: ScenarioKeys = take(&mut file, ScenarioKeys::NAMES)?;
+    keys.own_test = own_test;
+    for (trigger, names) in keys.triggers.iter_mut().zip(chosen.triggers) {
+        trigger.faults.extend(names);
+    }
     let mut value = T::deserialize(Deserializer::from(file))?;
     let (system, settings) = fields(&mut value);
     *system = description
@@ -99,6 +121,7 @@ fn read<T: DeserializeOwned>(
         put_table(VIRTUAL, table, settings);
     }
     put_keys(&keys, settings);
+    put_chosen(&chosen.nemesis, settings);
     Ok(value)
 }
 
@@ -142,6 +165,48 @@ fn rename_weights(file: &mut DeTable<'_>) -> Option<()> {
         }
     }
     Some(())
+}
+
+/// The declared faults that a file names in its nemesis, and in each trigger.
+#[derive(Default)]
+struct ChosenFaults {
+    nemesis: Vec<String>,
+    triggers: Vec<Vec<String>>,
+}
+
+/// Gives the declared faults that the nemesis and the triggers name the names of their kinds.
+fn rename_faults(file: &mut DeTable<'_>, declared: &DeclaredFaults) -> ChosenFaults {
+    fn rename(
+        value: &mut DeValue<'_>,
+        key: &str,
+        declared: &DeclaredFaults,
+        names: &mut Vec<String>,
+    ) {
+        let inner = match value {
+            DeValue::String(words) => return *words = declared.to_kinds(words, names).into(),
+            DeValue::Array(items) => items.iter_mut().collect(),
+            DeValue::Table(table) => Vec::from_iter(table.get_mut(key)),
+            _ => return,
+        };
+        for value in inner {
+            rename(value.get_mut(), key, declared, names);
+        }
+    }
+    let mut chosen = ChosenFaults::default();
+    if let Some(nemesis) = file.get_mut("nemesis") {
+        rename(nemesis.get_mut(), "kinds", declared, &mut chosen.nemesis);
+    }
+    if let Some(DeValue::Array(triggers)) = file.get_mut("triggers").map(Spanned::get_mut) {
+        for trigger in triggers.iter_mut() {
+            rename(
+                trigger.get_mut(),
+                "strike",
+                declared,
+                chosen.triggers.push_mut(Vec::new()),
+            );
+        }
+    }
+    chosen
 }
 
 /// Lets the error show its line of `text`, but for what may be a secret there.

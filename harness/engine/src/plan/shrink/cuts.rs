@@ -29,7 +29,8 @@ pub fn likely_cuts(plan: &Plan) -> Vec<(&'static str, Plan)> {
             .map(|size| only(&|it| it + size >= count)),
     );
     cuts.push(("time", with_only(spec, &|_| true)));
-    if plan.script.is_none() {
+    let has_clients = spec.workload_program().is_none();
+    if plan.script.is_none() && has_clients {
         let mut one_key = plan.clone();
         one_key.workload.keys = 1;
         cuts.push(("keys", one_key));
@@ -43,13 +44,15 @@ pub fn likely_cuts(plan: &Plan) -> Vec<(&'static str, Plan)> {
     cuts.extend(two_fewer.map(|it| ("nodes", it)));
     if plan.script.is_none() {
         let clients = plan.clients / 2;
-        cuts.push((
-            "processes",
-            Plan {
-                clients,
-                ..plan.clone()
-            },
-        ));
+        cuts.extend(has_clients.then(|| {
+            (
+                "processes",
+                Plan {
+                    clients,
+                    ..plan.clone()
+                },
+            )
+        }));
         let idle = plan.injections.iter().map(|it| it.at + it.duration).max();
         let end = plan.warm_up + (plan.time + idle.unwrap_or_default()) / 2;
         cuts.extend(

@@ -15,6 +15,7 @@ use super::hunt_keys::{HuntKeys, SimKeys};
 use super::tempo::Tempo;
 use crate::cluster::disk::DiskRules;
 use crate::finding::FindingRules;
+use crate::scenario::own_test::OwnTest;
 use crate::trigger::Trigger;
 use crate::units::span;
 
@@ -70,6 +71,9 @@ pub struct ScenarioKeys {
     /// Faults that strike at events, besides the planned ones.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub triggers: Vec<Trigger>,
+    /// The user's own faults, workload and check. A file has them in `[system]`.
+    #[serde(rename = "system", skip_serializing_if = "is_default")]
+    pub own_test: OwnTest,
 }
 
 impl ScenarioKeys {

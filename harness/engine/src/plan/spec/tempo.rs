@@ -74,7 +74,10 @@ impl RunSpec {
     pub(crate) fn can_only_read(&self) -> bool {
         let workload = &self.workload;
         let has_reads = workload.name.watch() == Function::Read && workload.mix.read > 0;
-        has_reads && !workload.name.is_transactional() && self.script.is_none()
+        has_reads
+            && !workload.name.is_transactional()
+            && self.script.is_none()
+            && self.keys.own_test.workload.is_none()
     }
 
     /// Refuses an `updates_until` that would leave the clients nothing to call.

@@ -33,6 +33,11 @@ impl RunSpec {
                 "findings.expected_exits",
                 !has_programs && !found.expected_exits.is_empty(),
             ),
+            ("findings.log", !has_programs && !found.log.is_empty()),
+            (
+                "[system.faults]",
+                lab.is_simulated() && !keys.own_test.faults.is_empty(),
+            ),
         ];
         sentences(&unused, &format!("in the {lab} lab"))
     }

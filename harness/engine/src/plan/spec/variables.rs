@@ -140,10 +140,12 @@ impl RunSpec {
     /// Checks that every `{var.NAME}` is declared.
     pub(in crate::plan) fn check_variables(&self) -> Result<(), PlanError> {
         let mut texts = Vec::from_iter(self.description().map(Description::to_toml));
-        for fault in self.external.iter().flat_map(|it| it.faults.values()) {
-            let commands = [&fault.inject, &fault.heal, &fault.verify];
-            let commands = commands.into_iter().chain(&fault.verify_heal);
-            texts.extend(commands.map(ToString::to_string));
+        for (_, fault) in self.declared_faults().iter() {
+            texts.extend(fault.steps().map(|it| it.1.to_string()));
+        }
+        let workload = self.workload_program().and_then(|it| it.program());
+        for program in workload.iter().chain(&self.keys.own_test.check) {
+            texts.extend_from_slice(program.words());
         }
         let mut used = texts.iter().flat_map(|text| variables_in(text));
         used.try_for_each(|name| self.check_declared(&name))

@@ -1,12 +1,14 @@
 //! Rebuilds a run's summary from its recording, if the harness was killed before writing it.
 
 use std::collections::BTreeSet;
+use std::ops::Range;
 
 use testimony_history::{Event, InjectionState, Kind, Process, Value};
 
 use super::RunSummary;
 use crate::plan::Plan;
 use crate::recording::record::InjectionRecord;
+use crate::units::nanos::Nanos;
 
 impl RunSummary {
     /// The summary of a run that has none: what was called and what broke, by what was written down
@@ -37,6 +39,19 @@ impl RunSummary {
         }
         summary.injections_cut_off = plan.injections.len().saturating_sub(due.len()) as u64;
         summary
+    }
+
+    /// Counts the operations that a workload program has recorded, on the clock of the run.
+    pub fn count_recorded(&mut self, events: &[Event], faults: &Range<Nanos>) {
+        for event in events
+            .iter()
+            .filter(|it| matches!(it.process, Process::Client(_)))
+        {
+            self.count(event);
+            let is_during = event.time.is_none_or(|it| faults.contains(&Nanos(it)));
+            self.completed_during_faults += u64::from(event.kind == Kind::Ok && is_during);
+        }
+        self.operations_planned = self.invoked();
     }
 
     fn count(&mut self, event: &Event) {

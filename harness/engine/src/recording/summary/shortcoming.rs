@@ -3,8 +3,10 @@
 use std::fmt;
 use std::time::Duration;
 
+use testimony_history::Model;
+
 use super::{Recovery, RunSummary, Trouble, commits};
-use crate::plan::{Plan, Script};
+use crate::plan::{Plan, RunSpec, Script};
 use crate::units::number::counted;
 use crate::units::span;
 
@@ -123,7 +125,7 @@ pub enum Shortcoming {
     },
 }
 
-/// `plan` matters only if it lists its calls.
+/// `plan` matters only if it lists its calls, or has a workload of the user's own.
 pub(super) fn of(summary: &RunSummary, plan: Option<&Plan>) -> Vec<Shortcoming> {
     let gave_up = summary.finished && !summary.interrupted && !summary.reached_faults;
     if gave_up && summary.completed() == 0 {
@@ -146,7 +148,11 @@ pub(super) fn of(summary: &RunSummary, plan: Option<&Plan>) -> Vec<Shortcoming> 
     found.extend(misread(summary));
     found.extend(match plan.and_then(|it| Some((it, it.script.as_ref()?))) {
         Some((plan, script)) => listed_operations(summary, plan, script),
-        None => operations(summary),
+        // Assertions may be all that such a run has, so the lab judges whether it has tested enough.
+        None if plan.is_some_and(|it| summary.mix.is_empty() && !RunSpec::of(it).has_history()) => {
+            Vec::new()
+        }
+        None => operations(summary, plan.is_some_and(|it| it.model() == Model::Own)),
     });
     found.extend(faults(summary));
     found.extend(end(summary));
@@ -175,7 +181,7 @@ fn is_misread(summary: &RunSummary, function: &str) -> bool {
     is_missed || misread.answers > completed / 10
 }
 
-fn operations(summary: &RunSummary) -> Vec<Shortcoming> {
+fn operations(summary: &RunSummary, has_own_model: bool) -> Vec<Shortcoming> {
     let mut found = Vec::new();
     let completed = summary
         .completed()
@@ -195,7 +201,7 @@ fn operations(summary: &RunSummary) -> Vec<Shortcoming> {
         .operations
         .get("cas")
         .map_or(0, |counts| counts.completed);
-    if cas >= EXPECTED_MIN && summary.cas_swapped == 0 {
+    if cas >= EXPECTED_MIN && summary.cas_swapped == 0 && !has_own_model {
         found.push(Shortcoming::NoCasSwapped { completed: cas });
     }
     if summary.reached_faults && summary.completed_during_faults == 0 {

@@ -44,7 +44,7 @@ impl ContainerCluster {
     pub(super) fn new(
         plan: &RunSpec,
         target: Arc<dyn Target>,
-        project: Project,
+        mut project: Project,
         around: Arc<Surroundings>,
         folder: &Folder,
     ) -> io::Result<Self> {
@@ -65,6 +65,11 @@ impl ContainerCluster {
                     container.port = inner.map(|inner| (inner, port));
                 }
                 containers.push(Arc::new(container));
+            }
+        }
+        for container in &containers {
+            if let Some(file) = container.renew_assertion_file()? {
+                project.mount_assertion_file(&container.service.name, &file);
             }
         }
         Ok(ContainerCluster {

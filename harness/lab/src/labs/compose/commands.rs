@@ -22,7 +22,7 @@ pub(super) const LOG: &str = "compose.log";
 
 /// The way to the engine for one run. What the run makes there goes with this.
 pub(super) struct Commands {
-    spawner: Spawner,
+    pub(super) spawner: Spawner,
     compose: ComposeProgram,
     log: PathBuf,
     children: Mutex<Vec<Weak<Child>>>,

@@ -105,6 +105,22 @@ impl Container {
         self.life.borrow().clone()
     }
 
+    /// Makes the file for the assertions of a node's next start. A container keeps its environment,
+    /// so that names a link, which this returns.
+    pub(super) fn renew_assertion_file(&self) -> std::io::Result<Option<PathBuf>> {
+        let file = self
+            .node
+            .as_ref()
+            .map(|_| self.around.commands.spawner.assertion_file(&self.folder));
+        let Some(file) = file.transpose()?.flatten() else {
+            return Ok(None);
+        };
+        let link = file.with_file_name(".current");
+        // Before the first start there is none.
+        let _ = std::fs::remove_file(&link);
+        std::fs::hard_link(file, &link).map(|()| Some(link))
+    }
+
     /// Begins to watch a container that Compose has started.
     pub(super) async fn adopt(self: &Arc<Self>) -> Result<(), String> {
         let output = self.copy_output(&["logs", "--follow"]).await?;
@@ -131,6 +147,7 @@ impl Container {
             if before.process.is_some() {
                 return Ok(());
             }
+            self.renew_assertion_file().map_err(text)?;
             // Unlike `logs`, this gives exactly the lines of this start.
             let output = self.copy_output(&["start", "--attach"]).await?;
             loop {
@@ -156,6 +173,7 @@ impl Container {
             if self.life().process.is_some() {
                 return Ok(());
             }
+            self.renew_assertion_file().map_err(text)?;
             let up = [
                 "up",
                 "--detach",

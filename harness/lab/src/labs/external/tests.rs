@@ -1,13 +1,15 @@
 //! Claims about commands of the user's: what they say decides.
 
 use std::fs;
+use std::time::Duration;
 
 use testimony_engine::RunSpec;
-use testimony_engine::scenario::UserFault;
+use testimony_engine::scenario::{External, UserFault};
 
 use super::*;
 use crate::recording::folder::Folder;
 use crate::run::injections::Injections;
+use crate::run::own_test::context::TestContext;
 use crate::testing::{DEADLINE, Fake, launcher};
 
 fn fault(inject: &str, heal: &str, verify: &str) -> UserFault {
@@ -23,17 +25,14 @@ fn elsewhere(folder: &tempfile::TempDir, fault: UserFault, patience: Duration) -
     let (target, (breaks, _)) = (Fake::default(), tokio::sync::mpsc::unbounded_channel());
     let folder = Folder::create(folder.path(), &[]).unwrap();
     let draft = testimony_engine::Draft::from_toml("seed = 1").unwrap();
-    let plan = Plan::resolve(draft, &testimony_systems::bundled::raft::info()).unwrap();
-    let host = LabHost::attach(&RunSpec::of(&plan), &target, launcher(), &folder, breaks).unwrap();
-    let lab = ExternalCluster {
-        cluster: Cluster::default(),
-        target: Arc::new(target),
-        external,
-        variables: BTreeMap::new(),
-        secrets: Secrets::default(),
-        host,
-    };
-    Injections::new(Arc::new(lab), patience)
+    let mut plan = Plan::resolve(draft, &testimony_systems::bundled::raft::info()).unwrap();
+    plan.external = Some(external);
+    let plan = RunSpec::of(&plan);
+    let host = LabHost::attach(&plan, &target, launcher(), &folder, breaks).unwrap();
+    let shell = Some(Arc::clone(&host.shell));
+    let lab: Arc<dyn Lab> = Arc::new(ExternalCluster::new(&plan, Arc::new(target), host).unwrap());
+    let context = TestContext::of(&plan, &lab, &folder, shell, launcher()).unwrap();
+    Injections::new(lab, patience).with_declared(context)
 }
 
 fn action() -> Action {

@@ -77,7 +77,8 @@ pub(super) fn prepare(
         | Action::Replace { .. }
         | Action::Lie { .. }
         | Action::Ambush { .. }
-        | Action::Command { .. } => return Err(UNSUPPORTED.to_owned()),
+        | Action::Command { .. }
+        | Action::Once { .. } => return Err(UNSUPPORTED.to_owned()),
     })
 }
 

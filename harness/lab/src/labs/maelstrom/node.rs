@@ -10,6 +10,7 @@ use std::time::Duration;
 
 use serde_json::json;
 use testimony_engine::NodeName;
+use testimony_engine::finding::own::is_banner;
 use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
 use tokio::net::unix::pipe;
 use tokio::sync::{Notify, mpsc, watch};
@@ -80,7 +81,7 @@ impl MaelstromNode {
 
     /// Starts the process and says `init` to it.
     pub(crate) async fn start(&self, spawner: &Spawner) -> io::Result<()> {
-        let mut started = spawner.start(self.command()?).await?;
+        let mut started = spawner.start_asserting(self.command()?).await?;
         let pipes = started.pipes.take();
         let child = Arc::new(Child::new(started)?);
         let pipes = pipes.ok_or_else(|| io::Error::other("the process has no standard streams"))?;
@@ -300,6 +301,7 @@ impl Reader {
             let heard = match line.trim() {
                 _ if is_endless => Err(format!("a line has at most {} MiB", LINE_MAX >> 20)),
                 "" => Ok(()),
+                line if is_banner(line) => Ok(()),
                 _ => self.hear(&line),
             };
             if let Err(problem) = heard {

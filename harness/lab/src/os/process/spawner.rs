@@ -12,7 +12,7 @@ use std::os::fd::OwnedFd;
 use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
-use std::sync::{Arc, mpsc};
+use std::sync::{Arc, Mutex, PoisonError, mpsc};
 use std::thread;
 
 use rustix::process::Signal;
@@ -20,6 +20,7 @@ use testimony_engine::RunSpec;
 use testimony_engine::scenario::secrets::Secrets;
 use tokio::sync::oneshot;
 
+use super::assertion_files;
 use super::exec::EXEC_SUBCOMMAND;
 use super::guard::Guard;
 use super::output::RedactedOutput;
@@ -79,6 +80,9 @@ pub(crate) struct Pipes {
 #[derive(Debug)]
 pub(crate) struct Spawner {
     requests: mpsc::Sender<Request>,
+    /// How often a program was started with its output in each folder. `None` if the run reads no
+    /// assertions.
+    starts: Option<Mutex<BTreeMap<PathBuf, u64>>>,
     secrets: Arc<Secrets>,
 }
 
@@ -93,7 +97,10 @@ impl Spawner {
     /// Its children get the plan's variables and secrets, and their logs are redacted.
     pub(crate) fn for_plan(launcher: Launcher, plan: &RunSpec) -> io::Result<Self> {
         let secrets = secrets_of(plan)?;
-        Spawner::with(launcher, plan.variables_with(&secrets), secrets)
+        Ok(Spawner {
+            starts: plan.reads_assertions().then(Mutex::default),
+            ..Spawner::with(launcher, plan.variables_with(&secrets), secrets)?
+        })
     }
 
     fn with(
@@ -120,12 +127,37 @@ impl Spawner {
         thread::Builder::new()
             .name("spawner".to_owned())
             .spawn(work)?;
-        Ok(Spawner { requests, secrets })
+        Ok(Spawner {
+            requests,
+            secrets,
+            starts: None,
+        })
     }
 
     /// The secrets to remove from a text before it is written to the run's folder.
     pub(crate) fn secrets(&self) -> &Arc<Secrets> {
         &self.secrets
+    }
+
+    /// Makes the file for the assertions of the next program with its output in this folder.
+    pub(crate) fn assertion_file(&self, output: &Path) -> io::Result<Option<PathBuf>> {
+        let Some(starts) = &self.starts else {
+            return Ok(None);
+        };
+        let mut starts = starts.lock().unwrap_or_else(PoisonError::into_inner);
+        let count = starts.entry(output.to_owned()).or_default();
+        let path = assertion_files::create(output, *count + 1)?;
+        *count += 1;
+        Ok(Some(path))
+    }
+
+    /// Starts a program whose assertions the run reads.
+    pub(crate) async fn start_asserting(&self, mut start: Start) -> io::Result<Started> {
+        let file = self.assertion_file(start.stderr.parent().unwrap_or(&start.stderr))?;
+        start
+            .env
+            .extend(file.map(|it| (assertion_files::VARIABLE.into(), it.into())));
+        self.start(start).await
     }
 
     pub(crate) async fn start(&self, start: Start) -> io::Result<Started> {

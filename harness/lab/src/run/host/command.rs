@@ -3,55 +3,90 @@
 use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::Duration;
 
 use rustix::process::{Pid, Signal, kill_process_group};
 
-use crate::lab::error::LabError;
+use crate::lab::death::tail_within;
 use crate::lab::verification::Seen;
 use crate::os::process::{Child, Exit, Spawner, Start};
+use crate::recording::folder::Folder;
 
 /// How much of what a command said is told.
 const TOLD_MAX: usize = 300;
+/// How often the size of a command's output is compared with its limit.
+const SIZE_INTERVAL: Duration = Duration::from_millis(50);
 
 /// Runs commands with `sh -c`.
 pub(crate) struct Shell {
-    pub(super) spawner: Spawner,
+    pub(crate) spawner: Spawner,
     folder: PathBuf,
     commands: AtomicU64,
 }
 
 /// A command that runs. When it is dropped, whatever it started is killed.
-struct Running(Child);
+pub(crate) struct Running(pub(crate) Child);
 
 impl Shell {
-    /// The output of commands is kept in `folder`.
-    pub(crate) fn new(spawner: Spawner, folder: PathBuf) -> Result<Self, LabError> {
-        Ok(Shell {
+    /// The output of commands is kept in the run's folder.
+    pub(crate) fn new(spawner: Spawner, folder: &Folder) -> Arc<Self> {
+        Arc::new(Shell {
             spawner,
-            folder,
+            folder: folder.file("commands"),
             commands: AtomicU64::new(1),
         })
     }
 
     /// Runs a command to its end. What it said, or, if it fails, why. It ends when its future is
-    /// dropped.
-    pub(crate) async fn run(&self, text: &str) -> Seen {
+    /// dropped, or when it has written more than `mebibytes`.
+    pub(crate) async fn run(&self, text: &str, mebibytes: Option<u64>) -> Seen {
         let args = ["-c".into(), text.into()];
         let text = self.spawner.secrets().redact(text);
         let broken = |error: io::Error| format!("`{text}` could not be run: {error}");
         fs::create_dir_all(&self.folder).map_err(broken)?;
         let number = self.commands.fetch_add(1, Ordering::Relaxed);
         let path = self.folder.join(format!("{number}.txt"));
-        fs::write(&path, format!("$ {text}\n")).map_err(broken)?;
+        let heading = format!("$ {text}\n");
+        fs::write(&path, &heading).map_err(broken)?;
         let start = Start::plain("/bin/sh", &args, path.clone());
         let started = self.spawner.start(start).await.map_err(broken)?;
         let running = Running(Child::new(started).map_err(broken)?);
-        let exit = running.0.ended().await.map_err(broken)?;
-        let said = said(&path);
+        let exit = match mebibytes {
+            Some(limit) => running
+                .ended_within(&path, limit)
+                .await
+                .map_err(|why| format!("`{text}` {why}"))?,
+            None => running.0.ended().await.map_err(broken)?,
+        };
+        let said = said(&path, heading.len() as u64);
         match exit {
             Exit { code: Some(0), .. } => Ok((!said.is_empty()).then_some(said)),
             exit => Err(format!("`{text}` ended with {exit}: {said}")),
+        }
+    }
+}
+
+impl Running {
+    /// Waits for its end, unless its `output` grows past so many `mebibytes` first.
+    pub(crate) async fn ended_within(self, output: &Path, mebibytes: u64) -> Result<Exit, String> {
+        loop {
+            let ended = tokio::time::timeout(SIZE_INTERVAL, self.0.ended()).await;
+            if fs::metadata(output).is_ok_and(|it| it.len() > mebibytes << 20) {
+                drop(self);
+                // A fault's command may flood again at each injection, which must not fill the disk.
+                let _ = fs::File::options()
+                    .write(true)
+                    .open(output)
+                    .and_then(|it| it.set_len(1 << 20));
+                return Err(format!(
+                    "wrote more than {mebibytes} MiB of output, and was killed"
+                ));
+            }
+            if let Ok(ended) = ended {
+                return ended.map_err(|error| format!("could not be awaited: {error}"));
+            }
         }
     }
 }
@@ -70,10 +105,8 @@ impl Drop for Running {
 }
 
 /// The end of what a command said, without the line that names it.
-fn said(path: &Path) -> String {
-    let bytes = fs::read(path).unwrap_or_default();
-    let text = String::from_utf8_lossy(&bytes);
-    let said = text.split_once('\n').map_or("", |(_, said)| said.trim());
+fn said(path: &Path, from: u64) -> String {
+    let said = tail_within(path, from, 8 * TOLD_MAX as u64).unwrap_or_default();
     let too_many = said.chars().count().saturating_sub(TOLD_MAX);
     said.chars().skip(too_many).collect()
 }

@@ -46,7 +46,7 @@ impl ClientProcess {
             talks: true,
             ..Start::plain(program, args, folder.join("stderr"))
         };
-        let mut started = spawner.start(start).await?;
+        let mut started = spawner.start_asserting(start).await?;
         let pipes = started.pipes.take();
         let child = Arc::new(Child::new(started)?);
         let pipes = pipes.ok_or(io::ErrorKind::BrokenPipe)?;

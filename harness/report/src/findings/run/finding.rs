@@ -11,10 +11,20 @@ impl Report<'_> {
     /// The signature shared by all violations of the same bug: the name of the broken property, or
     /// the cause of the first finding.
     pub fn signature(&self) -> Option<String> {
-        match self.counterexample() {
+        match self
+            .counterexample()
+            .filter(|_| self.failed_assertion().is_none())
+        {
             Some(_) => Some(property::name(self.property).to_owned()),
             None => Some(self.finding()?.cause.clone()),
         }
+    }
+
+    /// The first finding, if it is a failed assertion or a forbidden log line. That is the cause of
+    /// a run whether or not a client has also got a wrong answer.
+    pub(crate) fn failed_assertion(&self) -> Option<&Finding> {
+        self.finding()
+            .filter(|it| matches!(it.kind, FindingKind::Assertion | FindingKind::Log))
     }
 
     /// The first finding that makes the run a violation.
@@ -44,6 +54,10 @@ pub(crate) fn claim(finding: Option<&Finding>) -> &'static str {
     match finding.map(|it| (it.kind, it.cause.as_str())) {
         Some((FindingKind::Crash, _)) => "crashed",
         Some((FindingKind::Panic, _)) => "panicked",
+        Some((FindingKind::Assertion, _)) => "failed an assertion",
+        Some((FindingKind::Log, _)) => "logged a forbidden line",
+        Some((FindingKind::Workload, _)) => "failed its workload",
+        Some((FindingKind::Check, _)) => "failed its check",
         Some((FindingKind::TwoLeaders, _)) => "had two leaders in one term",
         Some((FindingKind::Divergence, _)) => "let its replicas diverge",
         Some((FindingKind::Invariant, _)) => "violated an invariant of its own",
@@ -84,6 +98,8 @@ pub(crate) fn way_out(finding: &Finding) -> Option<&'static str> {
             "If it needs longer or an operator's help, see `findings.patience` and \
              `findings.stall`.",
         ),
+        FindingKind::Workload => Some("All of its output is in workload/output."),
+        FindingKind::Check => Some("All of its output is in check/output."),
         FindingKind::TwoLeaders => {
             Some("If its terms may have several leaders, set `findings.two_leaders = false`.")
         }

@@ -1,7 +1,7 @@
 //! The lines that only the report of a run has: its counts, and where its files are.
 
 use testimony_engine::RunSummary;
-use testimony_engine::finding::FindingKind;
+use testimony_engine::finding::{FindingKind, Severity};
 
 use crate::findings::errors::HEADS;
 use crate::findings::outcome::RunOutcome;
@@ -18,7 +18,10 @@ const ERRORS_WIDTH: usize = 100;
 pub(super) fn findings(page: &mut Screen, report: &Report<'_>) {
     for finding in report.leading_findings() {
         page.sentences(&phrase::printable(&in_words(finding)));
-        for line in &finding.lines {
+        // The sentence has the reason of an expected exit, and its stack trace would only distract.
+        let is_expected =
+            finding.kind == FindingKind::Crash && finding.severity == Severity::Warning;
+        for line in finding.lines.iter().filter(|_| !is_expected) {
             page.line(&format!("    | {}", phrase::printable(line)));
         }
         way_out(finding).inspect(|advice| page.sentences(advice));

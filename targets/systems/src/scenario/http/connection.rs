@@ -85,7 +85,7 @@ pub(crate) fn tls_trouble(error: &reqwest::Error) -> Option<String> {
 }
 
 /// The innermost error.
-fn cause(error: &dyn std::error::Error) -> String {
+pub(super) fn cause(error: &dyn std::error::Error) -> String {
     error.source().map_or_else(|| error.to_string(), cause)
 }
 

@@ -84,6 +84,20 @@ pub(crate) fn state(
     (!is_empty).then(|| ReplicaState::of_digest(text(digest, secrets), position))
 }
 
+/// The state that consists of these fields of a status, if it has all of them.
+pub(crate) fn fields(
+    status: &Json,
+    pointers: &[String],
+    secrets: &Secrets,
+) -> Option<ReplicaState> {
+    let values = pointers
+        .iter()
+        .map(|it| Some((it.clone(), text(status.pointer(it)?, secrets))));
+    values
+        .collect::<Option<Vec<_>>>()
+        .map(ReplicaState::of_values)
+}
+
 /// A body of JSON is compared as a value, since two servers may order its fields differently.
 fn found(place: &Place, heard: &Heard) -> Option<Json> {
     match (place, &heard.json) {

@@ -65,7 +65,7 @@ pub(crate) fn filled(
 }
 
 /// A value as JSON; within quotes as what a JSON string says.
-fn as_json(value: Option<&Value>, quoted: bool) -> String {
+pub(super) fn as_json(value: Option<&Value>, quoted: bool) -> String {
     let Some(value) = value else {
         return String::new();
     };
@@ -77,7 +77,7 @@ fn as_json(value: Option<&Value>, quoted: bool) -> String {
 }
 
 /// Outside quotes, a variable that spells a number, `true` or `false` is that; any other is text.
-fn variable(text: &str) -> Value {
+pub(super) fn variable(text: &str) -> Value {
     let json: Json = serde_json::from_str(text).unwrap_or_default();
     // `1.50` must not reach the system as `1.5`.
     let spelling = json.to_string();

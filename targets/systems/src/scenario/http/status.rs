@@ -91,7 +91,7 @@ fn too_long(path: &str) -> NodeStatus {
     }
 }
 
-pub(super) async fn get(
+pub(crate) async fn get(
     http: &reqwest::Client,
     url: &str,
     path: &str,

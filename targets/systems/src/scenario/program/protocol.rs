@@ -4,7 +4,7 @@ use serde::{Deserialize, Deserializer};
 use serde_json::{Value as Json, json};
 use testimony_engine::json::{from_value, parse};
 use testimony_engine::scenario::secrets::Secrets;
-use testimony_engine::{NodeStatus, Plan, ProcessId, Role, WorkloadKind};
+use testimony_engine::{NodeStatus, ProcessId, Role, RunSpec, WorkloadKind};
 use testimony_history::{Answer, Call, Function};
 
 use crate::scenario::address::Address;
@@ -50,15 +50,19 @@ fn present<'de, D: Deserializer<'de>>(from: D) -> Result<Option<Json>, D::Error>
     Json::deserialize(from).map(Some)
 }
 
-pub(crate) fn init(plan: &Plan) -> Json {
-    json!({
+pub(crate) fn init(plan: &RunSpec) -> Json {
+    let mut line = json!({
         "f": "init",
         "protocol": VERSION,
         "workload": plan.workload.name.name(),
         "isolation": plan.isolation(),
         "clients": plan.clients,
         "timeout_ms": u64::try_from(plan.call_timeout.as_millis()).unwrap_or(u64::MAX),
-    })
+    });
+    if plan.workload.name == WorkloadKind::Own {
+        line["operations"] = plan.operations().into();
+    }
+    line
 }
 
 /// A request without arguments.

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use serde_json::Value as Json;
 use testimony_engine::finding::ReplicaState;
+use testimony_engine::finding::own::is_banner;
 use testimony_engine::scenario::secrets::Secrets;
 use testimony_engine::target::host::{Conversation, Host};
 use testimony_engine::{NodeName, NodeStatus, ProcessId, RunSpec, WorkloadKind, span};
@@ -108,7 +109,7 @@ impl Session {
         to: &Address,
         call: &Call,
     ) -> Result<oneshot::Receiver<AnswerLine>, String> {
-        let question = Question::of(call, process, &self.prefix);
+        let question = Question::in_workload(self.workload, call, process, &self.prefix);
         if !self.offers(question.name) {
             return Err(format!("the client program offers no `{}`", question.name));
         }
@@ -131,6 +132,15 @@ impl Session {
             }
             Outcome::Offers(_) | Outcome::Holds(..) | Outcome::Completed(_) => None,
         }
+    }
+
+    /// The answer to `status`, with the fields that only the user's scenario knows.
+    pub(crate) async fn whole_status(&self, of: &Address) -> Option<Json> {
+        let (_, answer) = self
+            .offers("status")
+            .then(|| self.send(protocol::request("status", of), Asked::Status))?;
+        let line: Json = testimony_engine::json::parse(&answer.await.ok()?.text).ok()?;
+        line.get("value").cloned()
     }
 
     pub(crate) async fn digest(&self, of: &Address) -> Option<ReplicaState> {
@@ -226,6 +236,9 @@ impl Session {
     }
 
     fn deliver(&self, number: u64, text: &str) -> Result<(), String> {
+        if text.is_empty() || is_banner(text) {
+            return Ok(());
+        }
         let line = Line::parse(text)?.redacted(&self.secrets);
         let (id, mut calls) = (line.id, self.calls());
         calls.silent_since = None;

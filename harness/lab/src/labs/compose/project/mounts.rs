@@ -10,10 +10,12 @@ use serde_json::{Value, json};
 
 use super::model::{entries, entries_mut, escaped, items, items_mut, plain, push};
 use super::{LABEL, Project};
+use crate::os::process::assertion_files;
 
 /// A folder is copied for every run, so a larger one is refused.
 const COPY_BYTES_MAX: u64 = 512 << 20;
 const COPY_FILES_MAX: u64 = 20_000;
+const ASSERTIONS: &str = "/testimony-assertions";
 const SOCKET: &str = "a socket or a device through which it could change this machine";
 
 /// A folder of this machine whose content a volume gets before anything starts.
@@ -136,6 +138,18 @@ impl Project {
             }
         }
         Ok(())
+    }
+
+    /// Mounts the folder of a file of the run's own, and has a node write its assertions there.
+    pub(crate) fn mount_assertion_file(&mut self, node: &str, file: &Path) {
+        let source = escaped(&file.parent().unwrap_or(file).to_string_lossy());
+        let name = file.file_name().unwrap_or_default().to_string_lossy();
+        // An engine on another machine has no such folder, and would otherwise start nothing.
+        let bind = json!({ "create_host_path": true, "selinux": "z" });
+        let mount = json!({ "type": "bind", "source": source, "target": ASSERTIONS, "bind": bind });
+        let service = self.service(node);
+        push(&mut service["volumes"], mount);
+        service["environment"][assertion_files::VARIABLE] = format!("{ASSERTIONS}/{name}").into();
     }
 
     /// Names a node's anonymous volumes, and those that its image `declares`. They then have the

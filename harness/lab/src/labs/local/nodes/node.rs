@@ -115,7 +115,7 @@ impl LocalNode {
             if let Some((supervisor, name)) = &self.place.supervisor {
                 start.saves = Some(supervisor.expect(name)?);
             }
-            let started = spawner.start(start).await?;
+            let started = spawner.start_asserting(start).await?;
             self.children().push(Arc::new(Child::new(started)?));
         }
         Ok(self.children().clone())

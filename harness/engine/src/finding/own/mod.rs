@@ -1,0 +1,50 @@
+//! Judges the invariants that users state themselves: in assertions, and by exit codes.
+
+mod assertions;
+
+use super::exits::Exit;
+use super::output::shortened;
+use super::record::{Finding, FindingKind};
+use crate::scenario::own_test::TestProgram;
+use crate::units::nanos::Nanos;
+
+pub use assertions::{Assertions, is_banner};
+
+/// How many letters of a line of evidence are shown. The run's folder has all of them.
+const EVIDENCE_MAX: usize = 500;
+
+/// The finding for a workload program or a check that has ended, unless it has succeeded.
+pub fn of_exit(
+    kind: FindingKind,
+    program: &TestProgram,
+    time: Nanos,
+    exit: Exit,
+    last_lines: &[String],
+) -> Option<Finding> {
+    let (name, codes) = (kind.name(), program.finding_codes());
+    let mut finding = match exit.code {
+        Some(0) => return None,
+        Some(code) if codes.iter().any(|it| i32::from(*it) == code) => {
+            let text = format!("The {name} program reported a finding with {exit}.");
+            Finding::new(kind, time, Vec::new(), text).because(&exit.to_string())
+        }
+        Some(126 | 127) => {
+            let text = format!(
+                "The {name} program could not be started: correct `command` in [system.{name}]."
+            );
+            Finding::untested(kind, time, text)
+        }
+        _ => {
+            let text = format!(
+                "The {name} program ended with {exit}. If that means that the system is wrong, \
+                 add the code to `finding_codes` in [system.{name}], which is {codes:?}."
+            );
+            Finding::untested(kind, time, text)
+        }
+    };
+    finding.lines = last_lines
+        .iter()
+        .map(|it| shortened(it, EVIDENCE_MAX))
+        .collect();
+    Some(finding)
+}

@@ -1,0 +1,291 @@
+//! Fits the user's own faults, workload and check into a plan, and refuses those that cannot run.
+
+use std::collections::BTreeMap;
+
+use super::RunSpec;
+use crate::fault::{DeclaredFaults, Fault, FaultKind};
+use crate::labs::NodeSource;
+use crate::plan::draft::{Draft, NemesisDraft};
+use crate::plan::{PlanError, TargetInfo};
+use crate::scenario::Aim;
+use crate::scenario::own_test::{DeclaredFault, OwnWorkload};
+use crate::trigger::Strike;
+use crate::workload::{DeclaredOperation, Workload, WorkloadKind};
+
+const NAME_MAX: usize = 60;
+
+impl Draft {
+    pub(crate) fn declared_faults(&self) -> DeclaredFaults {
+        DeclaredFaults::new(
+            &self.keys().unwrap_or_default().own_test,
+            self.external.as_ref(),
+        )
+    }
+
+    /// Adds the declared faults and workload to those that the target offers, and chooses that
+    /// workload.
+    pub(crate) fn add_own_test(&mut self, target: &mut TargetInfo) {
+        let test = self.keys().unwrap_or_default().own_test;
+        let kinds = DeclaredFaults::new(&test, self.external.as_ref()).kinds();
+        target.faults.extend(&kinds);
+        for profile in target
+            .mode_profiles
+            .values_mut()
+            .chain([&mut target.profile])
+        {
+            profile
+                .nemesis
+                .kinds
+                .iter_mut()
+                .for_each(|it| it.extend(&kinds));
+        }
+        if let Some(workload) = &test.workload {
+            let drawn = self.workload.get_or_insert_default();
+            let kind = *drawn
+                .name
+                .get_or_insert(workload.kind().unwrap_or_default());
+            drawn.mix.get_or_insert(kind.default_mix());
+            (target.models, target.workloads) = (vec![kind.model()], vec![kind]);
+        }
+    }
+}
+
+impl RunSpec {
+    /// The faults that the scenario declares.
+    pub fn declared_faults(&self) -> DeclaredFaults {
+        DeclaredFaults::new(&self.keys.own_test, self.external.as_ref())
+    }
+
+    /// The workload, if a program of the user's makes all calls in place of the clients.
+    pub fn workload_program(&self) -> Option<&OwnWorkload> {
+        self.keys
+            .own_test
+            .workload
+            .as_ref()
+            .filter(|it| it.operations.is_empty())
+    }
+
+    /// Whether the run records operations. A workload program need not.
+    pub fn has_history(&self) -> bool {
+        self.workload_program().is_none_or(|it| it.kind().is_some())
+    }
+
+    /// The command of the user's own model, if the scenario names one.
+    pub fn model_program(&self) -> Option<&str> {
+        self.keys
+            .own_test
+            .workload
+            .as_ref()?
+            .model_program
+            .as_deref()
+    }
+
+    /// Whether the run's programs get a file for their assertions, which the lab reads.
+    pub fn reads_assertions(&self) -> bool {
+        self.keys.findings.assertions
+            && (self.virtual_lab.assertions || !self.lab_kind().row().has_interleavings)
+    }
+
+    /// The generator of the clients' operations.
+    pub fn generator(&self) -> Workload {
+        match self.declared_operations() {
+            Some(operations) => Workload::declared(self.seed, &self.workload, operations),
+            None => Workload::new(self.seed, &self.workload).limited(self.keys.max_txn_length),
+        }
+    }
+
+    /// The names of the operations that the clients need of a system.
+    pub fn operations(&self) -> Vec<String> {
+        match &self.keys.own_test.workload {
+            Some(workload) => workload.operations.keys().cloned().collect(),
+            None => self.plan.operations(),
+        }
+    }
+
+    pub(crate) fn declared_operations(&self) -> Option<&BTreeMap<String, DeclaredOperation>> {
+        Some(&self.keys.own_test.workload.as_ref()?.operations).filter(|it| !it.is_empty())
+    }
+
+    /// Checks that the injections and triggers name only declared faults.
+    pub(in crate::plan) fn check_commands(&self) -> Result<(), PlanError> {
+        let declared = self.declared_faults();
+        for injection in &self.injections {
+            let (Fault::Command { name, node } | Fault::Once { name, node }) = &injection.fault
+            else {
+                continue;
+            };
+            let problem = if declared.get(name).is_none() {
+                format!("has no command: describe [system.faults.{name}]")
+            } else if declared.planned(name.clone(), node.clone()) != injection.fault {
+                r#"needs `do = "command"` if its fault has a heal, and else `do = "once"`"#
+                    .to_owned()
+            } else {
+                continue;
+            };
+            return Err(PlanError::Injection {
+                id: injection.id,
+                kind: injection.kind,
+                problem,
+            });
+        }
+        for (number, trigger) in (1..).zip(&self.keys.triggers) {
+            let is_unknown =
+                |name: &&String| declared.get(name).is_none_or(|it| it.built_in.is_some());
+            if let Some(name) = trigger.faults.iter().find(is_unknown) {
+                let problem = format!("there is no [system.faults.{name}] without `as`");
+                return Err(PlanError::Trigger { number, problem });
+            }
+        }
+        Ok(())
+    }
+
+    pub(in crate::plan) fn check_own_test(&self, is_leaderless: bool) -> Result<(), PlanError> {
+        let test = &self.keys.own_test;
+        let at = |table: &str, problem: &str| format!("[{table}]: {problem}");
+        let fault = test.faults.iter().find_map(|(name, fault)| {
+            let problem = self.fault_problem(name, fault, is_leaderless)?;
+            Some(at(
+                &format!("system.faults.{}", name.escape_debug()),
+                &problem,
+            ))
+        });
+        let workload = test.workload.as_ref().and_then(|it| {
+            it.problem()
+                .or(self.workload_problem(it).map(str::to_owned))
+        });
+        let check = test.check.as_ref().and_then(|it| {
+            it.problem().or(self
+                .lab_kind()
+                .is_simulated()
+                .then_some("the simulator runs no programs"))
+        });
+        let problem = fault
+            .or(workload.map(|it| at("system.workload", &it)))
+            .or(check.map(|it| at("system.check", it)))
+            .or(self.findings_problem().map(|it| at("findings", it)));
+        problem.map(PlanError::Own).map_or(Ok(()), Err)
+    }
+
+    fn fault_problem(
+        &self,
+        name: &str,
+        fault: &DeclaredFault,
+        is_leaderless: bool,
+    ) -> Option<String> {
+        let nodes = self.lab_kind().row().nodes;
+        let words = Vec::from_iter(fault.steps().flat_map(|it| it.1.words()));
+        let is_word = name
+            .chars()
+            .all(|it| it.is_alphanumeric() || "-_".contains(it));
+        let is_taken = NemesisDraft::from_words(name).is_ok() || Strike::from_name(name).is_some();
+        let needs_leader = fault.node != Aim::Any
+            || fault.kind() == FaultKind::TransferLeader
+            || words.iter().any(|it| it.starts_with("leader-"));
+        let alike = self
+            .keys
+            .own_test
+            .faults
+            .values()
+            .filter(|it| it.built_in.is_some() && it.built_in == fault.built_in);
+        let problem = if !is_word || !(1..=NAME_MAX).contains(&name.len()) {
+            "a name has 1 to 60 letters, digits, hyphens and underscores"
+        } else if is_taken && fault.built_in.is_none_or(|_| fault.kind().name() != name) {
+            "a built-in fault has this name: choose another, or supply that fault with `as`"
+        } else if self.external.iter().any(|it| it.faults.contains_key(name)) {
+            "[external.faults] has a fault of this name too: remove one"
+        } else if alike.count() > 1 {
+            "another fault has the same `as`: remove one"
+        } else if needs_leader && is_leaderless {
+            "it needs a leader, but no node says that it leads: describe [system.leader]"
+        } else if fault.requests().next().is_some() && self.description().is_none() {
+            "requests are for a system of your own: give a command, such as curl with {url}"
+        } else if fault.exits && nodes == NodeSource::Running {
+            "this lab sees no exits and restarts no node: use `verify` and `heal`, not `exits`"
+        } else if let Some(word) = words.iter().find(|it| !self.has_word(it)) {
+            return Some(format!(
+                "{{{word}}} has no value for {} in the {} lab",
+                self.system_name(),
+                self.lab
+            ));
+        } else {
+            fault.problem()?
+        };
+        Some(problem.to_owned())
+    }
+
+    /// Whether a placeholder of a fault has a value in this plan's lab.
+    fn has_word(&self, word: &str) -> bool {
+        use NodeSource::{Containers, Simulated, Started, Stdio};
+        let nodes = self.lab_kind().row().nodes;
+        nodes == Simulated
+            || match word.trim_start_matches("leader-") {
+                "node" | "id" => true,
+                "data" | "pid" => matches!(nodes, Started | Stdio),
+                "service" => nodes == Containers,
+                "peer-port" => nodes == Started,
+                word if word.starts_with("extra-port") => {
+                    nodes == Started && self.description().is_some()
+                }
+                _ => nodes != Stdio,
+            }
+    }
+
+    fn workload_problem(&self, workload: &OwnWorkload) -> Option<&'static str> {
+        let (keys, nodes) = (&self.keys, self.lab_kind().row().nodes);
+        let needs_calls = self.script.is_some()
+            || keys.require_progress.is_some()
+            || keys.require_recovery.is_some();
+        let reads_keys = self
+            .description()
+            .and_then(|it| it.replica.as_ref())
+            .is_some_and(|it| it.read.is_some());
+        let is_program = workload.operations.is_empty();
+        Some(
+            if matches!(nodes, NodeSource::Simulated | NodeSource::Stdio) {
+                "the nodes of this lab have no addresses that a program could call"
+            } else if workload.kind().unwrap_or_default().model() != self.model() {
+                "it replaces the bundled workloads: leave out --workload and `workload.name`"
+            } else if !is_program && self.description().is_none_or(|it| it.client.is_none()) {
+                "`operations` need a client program: add [system.client]"
+            } else if is_program && (needs_calls || reads_keys) {
+                "the run does not see a program's calls as they happen: remove [script], \
+             `require_progress`, `require_recovery` and `system.replica.read`"
+            } else if !self.has_history()
+                && (self.promise().is_some() || keys.require_availability.is_some())
+            {
+                "`promise` and `require_availability` need a history: name its `model`"
+            } else {
+                return None;
+            },
+        )
+    }
+
+    fn findings_problem(&self) -> Option<&'static str> {
+        let rules = &self.keys.findings;
+        let has_status = self
+            .description()
+            .is_some_and(|it| it.leader.is_some() || it.ready.is_some() || it.client.is_some());
+        Some(if rules.agree.iter().any(|it| !it.starts_with('/')) {
+            r#"`agree` lists JSON pointers into a node's status, such as "/members""#
+        } else if !rules.agree.is_empty() && !has_status {
+            "`agree` needs a status: describe [system.leader], [system.ready] or [system.client]"
+        } else if rules.require_assertions && (!rules.assertions || self.lab_kind().is_simulated())
+        {
+            "`require_assertions` needs `assertions = true` and a lab that runs programs"
+        } else {
+            return None;
+        })
+    }
+}
+
+/// Refuses the workload `own` where the scenario declares nothing for it.
+pub(in crate::plan) fn check_declared(
+    kind: WorkloadKind,
+    target: &TargetInfo,
+) -> Result<(), PlanError> {
+    if kind != WorkloadKind::Own || target.models.contains(&kind.model()) {
+        return Ok(());
+    }
+    let problem = "the workload `own` needs [system.workload]; see `testimony manual your-test`";
+    Err(PlanError::Own(problem.to_owned()))
+}

@@ -1,0 +1,140 @@
+//! `[system.workload]` and `[system.check]`.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use serde::{Deserialize, Serialize};
+use testimony_history::Model;
+
+use crate::scenario::access::{ClientProgram, command};
+use crate::units::pattern::Pattern;
+use crate::units::span;
+use crate::workload::{DeclaredOperation, WorkloadKind};
+
+/// The default exit code of a finding. It is not 1, because a script that dies of a refused
+/// connection exits with that, and would accuse a correct system.
+const FINDING_CODE: u8 = 10;
+const USUAL_TIMEOUT: Duration = Duration::from_secs(60);
+const TIMEOUT_MAX: Duration = Duration::from_secs(24 * 3_600);
+
+/// A workload program or a check.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct TestProgram {
+    #[serde(deserialize_with = "command")]
+    command: Vec<String>,
+    finding_codes: Option<Vec<u8>>,
+    #[serde(default, with = "span::text_option")]
+    timeout: Option<Duration>,
+}
+
+/// A program that calls the nodes itself, or operations that a client program performs.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields, default)]
+#[non_exhaustive]
+pub struct OwnWorkload {
+    #[serde(deserialize_with = "command", skip_serializing_if = "Vec::is_empty")]
+    command: Vec<String>,
+    finding_codes: Option<Vec<u8>>,
+    #[serde(with = "span::text_option")]
+    timeout: Option<Duration>,
+    /// Whether the program is started again and again until the last heal.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub repeat: bool,
+    /// Each line of the program's output that matches counts as a completed operation.
+    pub completed: Option<Pattern>,
+    /// The bundled model of the history that the program records.
+    model: Option<String>,
+    /// The shell command of the user's own model.
+    pub model_program: Option<String>,
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub(crate) operations: BTreeMap<String, DeclaredOperation>,
+}
+
+impl TestProgram {
+    /// The command with these values in place of its `{var.NAME}`.
+    pub fn command_with(&self, variables: &BTreeMap<String, String>) -> Vec<String> {
+        ClientProgram::new(self.command.clone()).command_with(variables)
+    }
+
+    /// How long it may run after the last heal.
+    pub fn timeout(&self) -> Duration {
+        self.timeout.unwrap_or(USUAL_TIMEOUT)
+    }
+
+    pub(crate) fn finding_codes(&self) -> &[u8] {
+        self.finding_codes.as_deref().unwrap_or(&[FINDING_CODE])
+    }
+
+    pub(crate) fn words(&self) -> &[String] {
+        &self.command
+    }
+
+    pub(crate) fn problem(&self) -> Option<&'static str> {
+        if self
+            .finding_codes()
+            .iter()
+            .any(|it| [0, 126, 127].contains(it))
+        {
+            return Some(
+                "0 means success, and 126 and 127 that a program is missing: remove them from \
+                 `finding_codes`",
+            );
+        }
+        (self.timeout().is_zero() || self.timeout() > TIMEOUT_MAX)
+            .then_some("`timeout` is above zero, and at most a day")
+    }
+}
+
+impl OwnWorkload {
+    /// The program, unless the workload consists of operations.
+    pub fn program(&self) -> Option<TestProgram> {
+        (!self.command.is_empty()).then(|| TestProgram {
+            command: self.command.clone(),
+            finding_codes: self.finding_codes.clone(),
+            timeout: self.timeout,
+        })
+    }
+
+    /// The workload of the same model, by whose rules the history is judged. `None` if there is
+    /// no history.
+    pub fn kind(&self) -> Option<WorkloadKind> {
+        let bundled = self.model.as_deref().and_then(Model::from_name);
+        let model = self
+            .model_program
+            .as_ref()
+            .map(|_| Model::Own)
+            .or(bundled)?;
+        WorkloadKind::all().find(|kind| kind.model() == model)
+    }
+
+    pub(crate) fn problem(&self) -> Option<String> {
+        let is_for_a_program = self.repeat
+            || self.completed.is_some()
+            || self.timeout.is_some()
+            || self.finding_codes.is_some();
+        let is_bundled = self.kind().is_some_and(|it| it != WorkloadKind::Own);
+        let problem = match self.program() {
+            Some(_) if !self.operations.is_empty() => "give `command` or `operations`, not both",
+            _ if self.model.is_some() && !is_bundled => {
+                "give either `model`, a bundled model such as kv or set, or `model_program`"
+            }
+            Some(_) if self.kind().is_some() && (self.repeat || self.completed.is_some()) => {
+                "a program that records a history runs once, and its history counts its \
+                 operations: remove `repeat` and `completed`"
+            }
+            Some(program) => program.problem()?,
+            None if self.operations.is_empty() => "give a `command`, or `operations`",
+            None if self.model_program.is_none() => "`operations` need a `model_program`",
+            None if is_for_a_program => {
+                "`repeat`, `completed`, `timeout` and `finding_codes` need a `command`"
+            }
+            None => {
+                return self.operations.iter().find_map(|(name, it)| {
+                    Some(format!("the operation `{name}` {}", it.problem(name)?))
+                });
+            }
+        };
+        Some(problem.to_owned())
+    }
+}

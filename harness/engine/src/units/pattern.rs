@@ -1,0 +1,49 @@
+//! A regular expression that a scenario gives for lines of output.
+
+use std::fmt;
+
+use regex_lite::Regex;
+use serde::de::Error;
+use serde::{Deserialize, Deserializer, Serialize, Serializer};
+
+/// A regular expression that may match anywhere in a line.
+#[derive(Clone, Debug)]
+pub struct Pattern(Regex);
+
+impl Pattern {
+    /// Whether a part of the line matches.
+    pub fn is_in(&self, line: &str) -> bool {
+        self.0.is_match(line)
+    }
+}
+
+impl PartialEq for Pattern {
+    fn eq(&self, other: &Self) -> bool {
+        self.0.as_str() == other.0.as_str()
+    }
+}
+
+impl Eq for Pattern {}
+
+impl fmt::Display for Pattern {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.0.fmt(f)
+    }
+}
+
+impl Serialize for Pattern {
+    fn serialize<S: Serializer>(&self, to: S) -> Result<S::Ok, S::Error> {
+        to.collect_str(self)
+    }
+}
+
+impl<'de> Deserialize<'de> for Pattern {
+    fn deserialize<D: Deserializer<'de>>(from: D) -> Result<Self, D::Error> {
+        let problem = match Regex::new(&String::deserialize(from)?) {
+            Ok(regex) if !regex.is_match("") => return Ok(Pattern(regex)),
+            Ok(_) => "this pattern matches even an empty line: make it narrower".to_owned(),
+            Err(error) => format!("this is no regular expression: {error}"),
+        };
+        Err(D::Error::custom(problem))
+    }
+}

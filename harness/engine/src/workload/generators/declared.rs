@@ -1,0 +1,268 @@
+//! Draws the operations that a scenario declares for a model of the user's own.
+
+use std::collections::BTreeMap;
+
+use serde::{Deserialize, Serialize};
+use serde_json::Value as Json;
+use testimony_history::{Answer, Call, Ending, Function, Value};
+
+use crate::chance::Chance;
+use crate::cluster::node::ProcessId;
+use crate::units::json::to_value;
+use crate::units::nanos::Nanos;
+use crate::workload::generator::{Generator, keyed};
+use crate::workload::params::WorkloadParams;
+
+/// One entry of `[system.workload.operations]`.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields, default)]
+pub(crate) struct DeclaredOperation {
+    pub(crate) weight: u32,
+    /// Whether it changes nothing, so that the final reads call it.
+    pub(crate) read: bool,
+    /// The arguments, of which each call draws one.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    values: Vec<Json>,
+}
+
+impl Default for DeclaredOperation {
+    fn default() -> Self {
+        DeclaredOperation {
+            weight: 1,
+            read: false,
+            values: Vec::new(),
+        }
+    }
+}
+
+/// A string in an argument that stands for a number.
+enum NumberSlot {
+    Unique,
+    Process,
+    Between(u32, u32),
+}
+
+impl NumberSlot {
+    fn parse(word: &str) -> Option<Self> {
+        match word {
+            "unique" => Some(NumberSlot::Unique),
+            "process" => Some(NumberSlot::Process),
+            range => {
+                let (min, max) = range.split_once("..")?;
+                let (min, max) = (min.parse().ok()?, max.parse().ok()?);
+                (min <= max).then_some(NumberSlot::Between(min, max))
+            }
+        }
+    }
+}
+
+/// Replaces the placeholders in an argument. `None` if a string has a brace and is no placeholder.
+fn fill(argument: &mut Json, number: &mut dyn FnMut(NumberSlot) -> u64) -> Option<()> {
+    match argument {
+        Json::Array(items) => items.iter_mut().try_for_each(|it| fill(it, number))?,
+        Json::Object(fields) => fields.values_mut().try_for_each(|it| fill(it, number))?,
+        Json::String(text) if text.contains('{') => {
+            let slot = NumberSlot::parse(text.strip_prefix('{')?.strip_suffix('}')?)?;
+            *argument = number(slot).into();
+        }
+        // TOML's `nan` is read as null, which no plan could hold.
+        Json::Null => return None,
+        _ => {}
+    }
+    Some(())
+}
+
+impl DeclaredOperation {
+    pub(crate) fn problem(&self, name: &str) -> Option<&'static str> {
+        let is_word = name
+            .chars()
+            .all(|it| it.is_alphanumeric() || "-_".contains(it));
+        if !is_word || ["", "init", "status", "digest"].contains(&name) {
+            Some("needs another name: one word, and none of init, status and digest")
+        } else if self.weight == 0 {
+            Some("would never be called: give it a `weight` above 0")
+        } else {
+            let is_wrong = fill(&mut self.values.clone().into(), &mut |_| 0).is_none();
+            is_wrong.then_some(
+                "has a value that cannot be drawn: a string with braces is \"{unique}\", \
+                 \"{process}\" or a range such as \"{1..9}\"",
+            )
+        }
+    }
+
+    /// The argument at `index`, for the call with this number.
+    fn argument(
+        &self,
+        index: usize,
+        (process, call): (ProcessId, u64),
+        chance: &mut Chance,
+    ) -> Option<Value> {
+        let mut argument = self.values.get(index)?.clone();
+        fill(&mut argument, &mut |slot| match slot {
+            NumberSlot::Unique => call,
+            NumberSlot::Process => process.0,
+            NumberSlot::Between(min, max) => chance.between(min.into(), max.into()),
+        })?;
+        Some(to_value(&argument))
+    }
+}
+
+#[derive(Clone, Debug)]
+struct KeyInUse {
+    key: Value,
+    calls: u32,
+    unknowns: u32,
+}
+
+#[derive(Clone, Debug)]
+pub(in crate::workload) struct DeclaredOperations {
+    params: WorkloadParams,
+    chance: Chance,
+    operations: Vec<(Function, DeclaredOperation)>,
+    in_use: Vec<KeyInUse>,
+    touched: Vec<Value>,
+    calls: u64,
+}
+
+impl DeclaredOperations {
+    /// A workload that only reads.
+    pub(in crate::workload) fn new(seed: u64, params: &WorkloadParams) -> Self {
+        DeclaredOperations {
+            params: params.clone(),
+            chance: Chance::new(seed, "workload"),
+            operations: vec![(Function::Read, DeclaredOperation::default())],
+            in_use: Vec::new(),
+            touched: Vec::new(),
+            calls: 0,
+        }
+    }
+
+    /// The same with these operations, of which there is at least one.
+    pub(in crate::workload) fn with(
+        mut self,
+        operations: &BTreeMap<String, DeclaredOperation>,
+    ) -> Self {
+        self.operations = operations
+            .iter()
+            .map(|(name, it)| (Function::from_name(name), it.clone()))
+            .collect();
+        self
+    }
+
+    /// Each read with the index of each of its arguments.
+    fn reads(&self) -> impl Iterator<Item = (&(Function, DeclaredOperation), usize)> {
+        let reads = self.operations.iter().filter(|it| it.1.read);
+        reads.flat_map(|it| (0..it.1.values.len().max(1)).map(move |index| (it, index)))
+    }
+
+    fn draw_key(&mut self) -> Value {
+        let params = &self.params;
+        self.in_use.retain(|it| {
+            it.calls < params.operations_per_key && it.unknowns < params.unknowns_per_key
+        });
+        let place = self
+            .chance
+            .index(params.keys as usize)
+            .min(self.in_use.len());
+        if place == self.in_use.len() {
+            let key = Value::str(&format!("k{}", self.touched.len() + 1));
+            self.touched.push(key.clone());
+            self.in_use.push(KeyInUse {
+                key,
+                calls: 0,
+                unknowns: 0,
+            });
+        }
+        self.in_use[place].calls += 1;
+        self.in_use[place].key.clone()
+    }
+}
+
+impl Generator for DeclaredOperations {
+    fn next(&mut self, process: ProcessId, _now: Nanos) -> Call {
+        self.calls += 1;
+        let key = self.draw_key();
+        let weights = Vec::from_iter(self.operations.iter().map(|it| (it, it.1.weight.into())));
+        let (f, operation) = self
+            .chance
+            .weighted(&weights)
+            .unwrap_or(&self.operations[0]);
+        let index = self.chance.index(operation.values.len());
+        keyed(
+            f.clone(),
+            &key,
+            operation.argument(index, (process, self.calls), &mut self.chance),
+        )
+    }
+
+    fn observe(&mut self, _process: ProcessId, call: &Call, ending: &Ending) {
+        if matches!(ending, Ending::Info(_)) && self.reads().all(|(read, _)| read.0 != call.f) {
+            let keys = self.in_use.iter_mut();
+            keys.filter(|it| call.key.as_ref() == Some(&it.key))
+                .for_each(|it| it.unknowns += 1);
+        }
+    }
+
+    fn final_keys(&self) -> &[Value] {
+        self.reads().next().map_or(&[], |_| &self.touched)
+    }
+
+    fn final_read(&self, key: &Value, shown: u64) -> Call {
+        let read = (0..).zip(self.reads()).find(|it| it.0 == shown);
+        let (_, ((f, operation), index)) = read.expect("`reads_on` stays among the reads");
+        let chance = &mut Chance::new(shown, &key.to_string());
+        keyed(
+            f.clone(),
+            key,
+            operation.argument(index, (ProcessId(0), 0), chance),
+        )
+    }
+
+    fn reads_on(&self, shown: u64, _answer: &Answer) -> Option<u64> {
+        Some(shown + 1).filter(|next| *next < self.reads().count() as u64)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::collections::BTreeSet;
+
+    use super::*;
+    use crate::units::json::from_value;
+    use crate::workload::WorkloadKind;
+
+    #[test]
+    fn arguments_are_drawn_as_declared_and_keys_are_retired() {
+        let text = "book.values = [{ seat = '{2..4}', ids = ['{unique}', '{process}'] }]
+            look = { read = true, values = ['a', 'b'] }";
+        let params = WorkloadParams::of(WorkloadKind::Own);
+        let mut workload = DeclaredOperations::new(1, &params).with(&toml::from_str(text).unwrap());
+        let calls = Vec::from_iter((0..1_000).map(|_| workload.next(ProcessId(7), Nanos::ZERO)));
+        let books = Vec::from_iter(
+            calls
+                .iter()
+                .filter(|it| it.f.name() == "book")
+                .map(|it| from_value(it.value.as_ref().unwrap())),
+        );
+        let all = |pointer| {
+            BTreeSet::from_iter(books.iter().filter_map(|it| it.pointer(pointer)?.as_u64()))
+        };
+        assert_eq!(
+            (all("/seat"), all("/ids/1")),
+            ([2, 3, 4].into(), [7].into())
+        );
+        assert_eq!(all("/ids/0").len(), books.len());
+        for key in workload.final_keys() {
+            let count = calls
+                .iter()
+                .filter(|it| it.key.as_ref() == Some(key))
+                .count();
+            assert!((1..=60).contains(&count), "{key}: {count}");
+            assert_eq!(workload.final_read(key, 1).value, Some(Value::str("b")));
+        }
+        assert_eq!(
+            [0, 1].map(|it| workload.reads_on(it, &Answer::default())),
+            [Some(1), None]
+        );
+    }
+}

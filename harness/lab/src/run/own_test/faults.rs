@@ -1,0 +1,211 @@
+//! Injects, verifies and heals the faults that a scenario declares.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use testimony_engine::scenario::own_test::{BuiltIn, DeclaredFault, FaultStep};
+use testimony_engine::{Action, BoxFuture, NodeName, Role};
+use tokio::time::{sleep, timeout};
+
+use super::context::TestContext;
+use crate::lab::injection::{Injection, Prepared};
+use crate::lab::verification::{Seen, too_late};
+
+/// How long to wait before a step is tried again.
+pub(in crate::run) const RETRY_INTERVAL: Duration = Duration::from_millis(200);
+/// The most that a command may write, in MiB.
+const OUTPUT_MAX: u64 = 16;
+
+/// `None` if no declared fault carries the action out. The run allows each half the `limit`.
+pub(in crate::run) fn prepare(
+    context: &Arc<TestContext>,
+    action: &Action,
+    limit: Duration,
+) -> Option<Prepared> {
+    let declared = context.plan.declared_faults();
+    let (_, fault, node) = declared.of(action)?;
+    let mut injection = DeclaredInjection {
+        context: Arc::clone(context),
+        fault: fault.clone(),
+        node: node.clone(),
+        processes: context.lab.processes(node).unwrap_or_default(),
+        limit,
+        trouble: String::new(),
+        exit_note: None,
+    };
+    Some(match action.is_instant() {
+        true => Prepared::instant(async move { injection.inject().await }),
+        false => Prepared::lasting(injection),
+    })
+}
+
+struct DeclaredInjection {
+    context: Arc<TestContext>,
+    fault: DeclaredFault,
+    node: NodeName,
+    /// The node's processes before the fault.
+    processes: Vec<u32>,
+    limit: Duration,
+    /// Why the fault or its heal has not been verified yet.
+    trouble: String,
+    /// Present while the node restarts after the exit that has verified the fault.
+    exit_note: Option<String>,
+}
+
+impl DeclaredInjection {
+    fn words(&self, step: &FaultStep) -> Result<BTreeMap<&'static str, String>, String> {
+        step.words()
+            .into_iter()
+            .map(|word| Ok((word, self.context.word(&self.node, word)?)))
+            .collect()
+    }
+
+    async fn run(&self, step: &FaultStep) -> Seen {
+        let (context, words) = (&self.context, self.words(step)?);
+        match step {
+            FaultStep::Command(command) => {
+                let script = command.filled_script(&context.variables, |word| words[word].clone());
+                context.shell.run(&script, Some(OUTPUT_MAX)).await
+            }
+            FaultStep::Request(request) => {
+                let url = context.word(
+                    &self.node,
+                    if request.to_leader {
+                        "leader-url"
+                    } else {
+                        "url"
+                    },
+                )?;
+                let (target, _) = context.lab.target().ok_or("this lab sends no requests")?;
+                target.request(&url, request, &words).await.map(|()| None)
+            }
+        }
+    }
+
+    /// Whether the node has ended as the fault says it may.
+    fn has_exited(&self) -> bool {
+        let running = self.context.lab.processes(&self.node).unwrap_or_default();
+        self.fault.exits && self.processes.iter().any(|it| !running.contains(it))
+    }
+
+    async fn verify(&self) -> Seen {
+        let node = &self.node;
+        match &self.fault.verify {
+            Some(step) => self.run(step).await,
+            None if self.fault.exits => Err(format!("{node} has not exited")),
+            None if self.fault.built_in == Some(BuiltIn::TransferLeader) => {
+                let role = self.context.lab.status(node).await.and_then(|it| it.role);
+                (role == Some(Role::Leader))
+                    .then_some(None)
+                    .ok_or(format!("{node} does not lead"))
+            }
+            None => Ok(None),
+        }
+    }
+
+    async fn apply(&mut self) -> Seen {
+        self.trouble = "`inject` did not end".to_owned();
+        let injected = self.run(&self.fault.inject).await;
+        // A node that exits at once may not have answered.
+        if injected.is_err() && !self.fault.exits {
+            return injected;
+        }
+        self.trouble = "`verify` did not end".to_owned();
+        while !self.has_exited() {
+            let verified = if injected.is_ok() {
+                self.verify().await
+            } else {
+                injected.clone()
+            };
+            let Err(why) = verified else { return verified };
+            self.trouble = why;
+            sleep(RETRY_INTERVAL).await;
+        }
+        // The next fault must not find the node down.
+        self.exit_note = Some(format!("{} exited", self.node));
+        while self
+            .context
+            .lab
+            .status(&self.node)
+            .await
+            .is_none_or(|it| !it.alive)
+        {
+            sleep(RETRY_INTERVAL).await;
+        }
+        Ok(self.exit_note.take())
+    }
+
+    async fn undo(&mut self) -> Seen {
+        self.trouble = "`heal` did not end".to_owned();
+        while let Some(heal) = &self.fault.heal
+            && let Err(why) = self.run(heal).await
+        {
+            // The node may be down for the moment, by this fault or another. The lab takes no node
+            // of an external cluster down.
+            if self.context.plan.external.is_some() {
+                return Err(why);
+            }
+            self.trouble = why;
+            sleep(RETRY_INTERVAL).await;
+        }
+        self.trouble = "its verification did not end".to_owned();
+        loop {
+            let trouble = match (&self.fault.verify_heal, &self.fault.verify) {
+                (Some(step), _) => self.run(step).await.err(),
+                (None, Some(step)) => self
+                    .run(step)
+                    .await
+                    .ok()
+                    .map(|_| "`verify` still succeeds".to_owned()),
+                (None, None) => None,
+            };
+            let Some(why) = trouble else { return Ok(None) };
+            self.trouble = why;
+            sleep(RETRY_INTERVAL).await;
+        }
+    }
+
+    /// A little less than the run's limit, whose message could not name the failing step.
+    fn patience(&self) -> Duration {
+        self.limit - self.limit / 20
+    }
+
+    fn give_up(&self, what: &str) -> Seen {
+        Err(format!("{}: {}", too_late(what, self.limit), self.trouble))
+    }
+}
+
+impl Injection for DeclaredInjection {
+    fn inject(&mut self) -> BoxFuture<'_, Seen> {
+        Box::pin(async {
+            let seen = timeout(self.patience(), self.apply()).await;
+            seen.unwrap_or_else(|_| {
+                self.exit_note
+                    .take()
+                    .map_or(self.give_up("fault"), |note| Ok(Some(note)))
+            })
+        })
+    }
+
+    fn heal(&mut self) -> BoxFuture<'_, Seen> {
+        Box::pin(async {
+            let seen = timeout(self.patience(), self.undo()).await;
+            seen.unwrap_or_else(|_| self.give_up("heal"))
+        })
+    }
+
+    /// A command may have changed anything, and a request only its node.
+    fn manual_heal(&self) -> Option<String> {
+        let (context, heal) = (&self.context, self.fault.heal.as_ref()?);
+        let words = self.words(heal).ok()?;
+        let step = match heal {
+            FaultStep::Command(it) => {
+                it.filled_script(&context.variables, |word| words[word].clone())
+            }
+            FaultStep::Request(_) => context.plan.external.as_ref().map(|_| heal.to_string())?,
+        };
+        let step = context.shell.spawner.secrets().redact(&step);
+        Some(format!("run `{step}` by hand: {} is not healed", self.node))
+    }
+}
