@@ -4,6 +4,7 @@ use std::fs;
 use std::path::Path;
 
 use crate::compose::{lay_recipe, shell, try_shell};
+use crate::example::{PYTHON, change, example, workplace};
 use crate::program::{Answer, file, has_lab, text_of, typed};
 
 macro_rules! journeys {
@@ -23,6 +24,10 @@ journeys! {
     process_lab_with_a_wrong_answer: real("process", "linearizability", "forgets", "");
     netns_lab_with_a_crash: real("netns", "crash", "exits", "");
     compose_lab_with_a_wrong_answer: real("compose", "linearizability", "forgets", "");
+    an_assertion_in_rust: with_failpoints("assertion", "in-place");
+    a_bug_behind_a_failpoint: with_failpoints("linearizability", "keeps-unsaved");
+    an_assertion_in_python: reservations("assertion", SAVED_ASSERTION);
+    a_model_of_ones_own: reservations("linearizability", "");
 }
 
 /// A system with a mistake, and what Testimony is to say about it.
@@ -150,6 +155,128 @@ fn real(lab: &str, cause: &str, mistake: &str, more: &str) {
     let patient = wrong.replace("Timeout: time.Second", "Timeout: 2 * time.Second");
     let change = &|_: &str, is_true| build(if is_true { right } else { &patient });
     Journey { at, cause, change }.travel();
+}
+
+/// Runs a script that fetches packages into a folder that outlasts the test, and returns that.
+fn fetched(name: &str, script: &str) -> Option<String> {
+    let folder = format!("{}/{name}", env!("CARGO_TARGET_TMPDIR"));
+    let output = try_shell(env!("CARGO_MANIFEST_DIR").as_ref(), script, &folder);
+    if !output.status.success() {
+        prerequisites::skip_without("packages", &String::from_utf8_lossy(&output.stderr));
+    }
+    output.status.success().then_some(folder)
+}
+
+/// An example with its `command`, whose mistake is switched on by a script in front of it.
+fn with_mistake(at: &Path, cause: &str, mistake: &str, command: &str) {
+    change(
+        at,
+        "scenario.toml",
+        "time = \"8s\"",
+        "time = '3s'\nwarm_up = '500ms'\nlab = 'virtual'",
+    );
+    change(
+        at,
+        "scenario.toml",
+        "start.command = [",
+        "start.command = ['sh', 'node.sh', ",
+    );
+    let start = |mistake: &str| {
+        drop(file(
+            at,
+            "node.sh",
+            format!("shift; MISTAKE={mistake} exec {command} \"$@\""),
+        ));
+    };
+    start(mistake);
+    let change = &|_: &str, is_true| {
+        start(&if is_true {
+            "none".to_owned()
+        } else {
+            format!("'{mistake}'")
+        });
+    };
+    Journey { at, cause, change }.travel();
+}
+
+fn with_failpoints(cause: &str, mistake: &str) {
+    let ready = workplace().and_then(|_| {
+        example("failpoints").zip(fetched(
+            "failpoints",
+            "cd ../../examples/failpoints; cargo fetch",
+        ))
+    });
+    let Some((folder, built)) = ready else { return };
+    shell(
+        env!("CARGO_MANIFEST_DIR").as_ref(),
+        "cd ../../examples/failpoints; cargo build --target-dir \"$1\"",
+        &built,
+    );
+    shell(folder.path(), "cp \"$1/debug/failpoints\" .", &built);
+    with_mistake(folder.path(), cause, mistake, "./failpoints");
+}
+
+/// Notes each acknowledged guest outside the data, and asserts at a restart that the last one
+/// still has a seat.
+const SAVED_ASSERTION: &str = "from antithesis.assertions import always
+note, plain = Path(folder).parent / 'last', perform
+last = note.read_text() if note.exists() else ''
+guests = [str(guest) for seats in shows.values() for guest in seats.values()]
+always(not last or last in guests, 'the last guest has a seat', {'guest': last})
+def perform(f, *arguments):
+    if f != 'guests':
+        note.write_text('')
+    answer = plain(f, *arguments)
+    if answer is True:
+        note.write_text(str(arguments[2]))
+    return answer
+";
+
+fn reservations(cause: &str, assertion: &str) {
+    let Some(folder) = workplace().and_then(|_| example("reservations")) else {
+        return;
+    };
+    let at = folder.path();
+    if !assertion.is_empty() {
+        let install = format!("{PYTHON} -m venv \"$1\"; \"$1/bin/pip\" install antithesis==0.4.0");
+        let Some(packages) = fetched("antithesis", &install) else {
+            return;
+        };
+        shell(
+            at,
+            "cp -r \"$1\"/lib/*/site-packages/antithesis .",
+            &packages,
+        );
+        change(
+            at,
+            "server.py",
+            "class Handler",
+            &format!("{assertion}class Handler"),
+        );
+        // A lost update without a failed assertion would be another cause.
+        change(at, "scenario.toml", "{1..4}", "{unique}");
+        change(at, "scenario.toml", "operations.cancel", "# ");
+        // Unbuffered, the SDK's line reaches the protocol.
+        change(
+            at,
+            "client.py",
+            "import json",
+            "import antithesis.assertions, json",
+        );
+    }
+    change(
+        at,
+        "scenario.toml",
+        "\"python3\", \"client.py\"",
+        &format!("'{PYTHON}', '-u', 'client.py'"),
+    );
+    change(
+        at,
+        "scenario.toml",
+        "python3 model",
+        &format!("{PYTHON} model"),
+    );
+    with_mistake(at, cause, "saves-late", PYTHON);
 }
 
 fn has_go(at: &Path) -> bool {

@@ -7,6 +7,7 @@ mod campaigns;
 mod checking;
 mod compose;
 mod converging;
+mod declaring;
 mod example;
 mod explaining;
 mod external;

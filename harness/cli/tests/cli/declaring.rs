@@ -1,0 +1,311 @@
+//! Faults, invariants, workloads and checks that a scenario declares.
+
+use std::path::Path;
+
+use crate::program::{Answer, file, typed};
+
+const SYSTEM: &str = "nodes = 2
+    seed = 1
+    rate = 20
+    clients = 2
+    warm_up = '500ms'
+    time = '2s'
+    nemesis.duration = '100ms'
+    nemesis.gap = '50ms'
+    findings.patience = '2s'
+    variables.MISTAKE = 'none'
+    system.start.command = ['/usr/bin/python3', 'server.py', '{node}', '{ip}', '{port}', '{data}']
+    system.ready.path = '/status'
+    system.leader = { path = '/status', role = '/leads', leads = true }
+    system.faults.jam.inject = { path = '/jam/on' }
+    system.faults.jam.verify = { path = '/status', contains = '\"jammed\": true' }
+    system.faults.jam.heal = { path = '/jam/off' }";
+const CLIENTS: &str = "workload = { keys = 1, operations_per_key = 9999 }
+    system.http.read = { path = '/read/{key}', ok = 200, value = '/v' }
+    system.http.write = { path = '/write/{key}/{value}', ok = 200 }";
+
+/// Types a command beside the scenario with these further lines.
+fn with(at: &Path, lines: &[&str], command: &str) -> Answer {
+    file(at, "server.py", include_str!("declaring/server.py"));
+    file(at, "workload.py", include_str!("declaring/workload.py"));
+    file(
+        at,
+        "scenario.toml",
+        format!("{SYSTEM}\n{}", lines.join("\n")),
+    );
+    typed(at, command)
+}
+
+#[test]
+fn a_mistake_in_a_declaration_is_refused_with_its_remedy() {
+    let folder = tempfile::tempdir().unwrap();
+    for (line, remedy) in [
+        (
+            "system.faults.a = { inject = 'x', heal = 'y' }",
+            "add `verify`",
+        ),
+        ("system.faults.a.injekt = 'x'", "injekt"),
+        (
+            "system.faults.a.inject = 'x {nod}'",
+            "{nod} is not a placeholder",
+        ),
+        ("system.faults.a.inject = '{var.X}'", "X"),
+        ("system.faults.a.inject = '{service}'", "has no value"),
+        ("system.faults.a.inject.path = 'x'", "begins with a slash"),
+        (
+            "system.faults.kill.inject = 'x'",
+            "a built-in fault has this name",
+        ),
+        ("system.workload.repeat = true", "give a `command`"),
+        (
+            "system.workload = { command = 'x', model = 'kvv' }",
+            "a bundled model",
+        ),
+        (
+            "system.workload.operations.a = {}",
+            "need a `model_program`",
+        ),
+        (
+            "system.check = { command = 'x', finding_codes = [0] }",
+            "0 means success",
+        ),
+        ("findings.log = ['(']", "no regular expression"),
+        ("findings.log = ['a|']", "even an empty line"),
+        ("findings.agree = ['members']", "JSON pointers"),
+    ] {
+        with(folder.path(), &[CLIENTS, line], "run --dry-run")
+            .exits_with(2)
+            .complains(&[remedy]);
+    }
+}
+
+#[test]
+fn the_nemesis_and_triggers_take_the_name_of_a_declared_fault() {
+    let folder = tempfile::tempdir().unwrap();
+    let lines = [
+        CLIENTS,
+        "system.faults.flush.inject = 'true'",
+        "triggers = [{ on = 'answer', strike = 'jam' }]",
+    ];
+    let planned = with(
+        folder.path(),
+        &lines,
+        "run --dry-run --nemesis flush --time 20s",
+    )
+    .exits_with(0)
+    .says(&["on answer: jam"]);
+    let faults = Vec::from_iter(planned.stdout.lines().filter(|it| it.starts_with("  at ")));
+    assert!(
+        faults.len() > 2 && faults.iter().all(|it| it.ends_with("flush")),
+        "{faults:?}"
+    );
+}
+
+#[cfg(feature = "slow-tests")]
+mod slow {
+    use super::*;
+    use crate::example::{example, workplace};
+    use crate::program::text_of;
+
+    const RUN: &str = "run --lab virtual --nemesis jam";
+
+    /// A shell command that writes an assertion as an SDK does.
+    fn asserting(kind: &str, condition: bool) -> String {
+        let line =
+            format!(r#""assert_type":"{kind}","condition":{condition},"message":"$(odd) <b>""#);
+        let line = format!(r#"{{"antithesis_assert":{{{line},"hit":true,"must_hit":true}}}}"#);
+        format!("echo '{line}' >>$ANTITHESIS_SDK_LOCAL_OUTPUT")
+    }
+
+    #[test]
+    fn a_fault_counts_only_if_it_takes_effect() {
+        let Some(folder) = workplace() else { return };
+        let at = folder.path();
+        let handing =
+            "system.faults.hand = { as = 'transfer-leader', inject.path = '/lead/{node}' }";
+        with(
+            at,
+            &[CLIENTS, handing, "nemesis.kinds = ['jam', 'hand']"],
+            "run --lab virtual",
+        )
+        .exits_with(0);
+        let injections = text_of(at, "runs/latest/injections.jsonl");
+        assert!(
+            injections.contains("transfer-leader") && injections.contains("jam"),
+            "{injections}"
+        );
+        for (fault, why) in [
+            (
+                "inject = 'true', verify = 'echo no; false'",
+                "exit code 1: no",
+            ),
+            ("inject = './absent'", "not found"),
+            ("inject = 'sleep 99'", "`inject` did not end"),
+            ("inject = 'yes'", "more than 16 MiB"),
+            (
+                "inject = 'true', as = 'transfer-leader'",
+                "n2 does not lead",
+            ),
+        ] {
+            let fault = format!("system.faults.dud = {{ {fault} }}");
+            with(
+                at,
+                &[
+                    CLIENTS,
+                    &fault,
+                    "nemesis.kinds = ['jam', 'dud']",
+                    "verify_timeout = '1s'",
+                ],
+                "run --lab virtual",
+            )
+            .exits_with(4)
+            .says(&["The fault `dud` never took effect", why]);
+        }
+    }
+
+    #[test]
+    fn an_expected_exit_does_not_excuse_a_node_that_cannot_start_again() {
+        let Some(folder) = workplace() else { return };
+        let lines = [
+            CLIENTS,
+            "system.faults.die = { inject.path = '/die', exits = true }",
+            "nemesis.kinds = ['die', 'pause-one']",
+        ];
+        let run = "run --lab virtual";
+        with(folder.path(), &lines, run)
+            .exits_with(0)
+            .says(&["That is no crash"]);
+        with(folder.path(), &lines, &format!("{run} --set MISTAKE=rots"))
+            .exits_with(1)
+            .says(&["crashed", "rotten"]);
+    }
+
+    #[test]
+    fn log_lines_and_fields_of_the_status_are_invariants() {
+        let Some(folder) = workplace() else { return };
+        let (at, drifting) = (folder.path(), &format!("{RUN} --set MISTAKE=drifts"));
+        let (log, agree) = (
+            "findings.log = ['at [3-9]']",
+            "findings.agree = ['/members']",
+        );
+        with(at, &[CLIENTS, log, agree], RUN).exits_with(0);
+        with(at, &[CLIENTS, log], drifting)
+            .exits_with(1)
+            .says(&["| jammed at 3"]);
+        with(at, &[CLIENTS, agree], drifting)
+            .exits_with(1)
+            .says(&["n2 has /members = 2"]);
+        with(at, &[CLIENTS, "findings.agree = ['/typo']"], RUN)
+            .exits_with(4)
+            .says(&["lacks a field"]);
+    }
+
+    #[test]
+    fn the_history_of_a_workload_program_is_judged_and_repeats() {
+        let Some(folder) = workplace() else { return };
+        let at = folder.path();
+        let lines = [
+            "system.workload.command = '/usr/bin/python3 workload.py'",
+            "system.workload.model = 'register'",
+        ];
+        with(at, &lines, RUN)
+            .exits_with(0)
+            .says(&["answered linearizably"]);
+        with(at, &lines, &format!("{RUN} --set MISTAKE=stale"))
+            .exits_with(1)
+            .says(&["jam (injection", "two runs gave the same bytes"]);
+        with(at, &lines[..1], RUN)
+            .exits_with(4)
+            .says(&["which nothing judges"]);
+    }
+
+    #[test]
+    fn exit_codes_and_assertions_tell_a_finding_from_a_broken_run() {
+        let Some(folder) = workplace() else { return };
+        let (repeat, fine) = ("system.workload.repeat = true", "echo fine; sleep 1");
+        let check = |command: &str| format!("{repeat}\nsystem.check.command = '{command}'");
+        for (command, more, code, said) in [
+            (fine, check("true").as_str(), 0, "passed its workload"),
+            (fine, &check("echo sum 99; exit 10"), 1, "| sum 99"),
+            (
+                fine,
+                &check("./absent"),
+                4,
+                "check program could not be started",
+            ),
+            ("sleep 1", repeat, 4, "no assertion was met"),
+            ("echo fine", "", 4, "before half of the time"),
+            ("exit 1", "", 4, "add the code to `finding_codes`"),
+            (
+                "exit 1",
+                "system.workload.finding_codes = [1]",
+                1,
+                "failed its workload",
+            ),
+            (
+                "sleep 99",
+                "system.workload.timeout = '1s'",
+                4,
+                "still ran 1s after",
+            ),
+            (&asserting("always", true), repeat, 0, "1 of 1 were met"),
+            (
+                &asserting("always", false),
+                repeat,
+                1,
+                "assertion \"$(odd) <b>\"",
+            ),
+            (&asserting("never", true), repeat, 4, "cannot be read"),
+        ] {
+            let command = format!("system.workload.command = {command:?}");
+            with(
+                folder.path(),
+                &[&command, "system.workload.completed = 'fine'", more],
+                RUN,
+            )
+            .exits_with(code)
+            .says(&[said]);
+        }
+    }
+
+    #[test]
+    fn a_hunt_lists_the_assertions_that_it_never_met_and_can_require_them() {
+        let Some(folder) = workplace() else { return };
+        let check = format!("system.check.command = {:?}", asserting("sometimes", false));
+        for (more, code) in [("", 0), ("findings.require_assertions = true", 4)] {
+            with(
+                folder.path(),
+                &[CLIENTS, &check, more],
+                "hunt --runs 1 --nemesis jam",
+            )
+            .exits_with(code)
+            .says(&["never met \"$(odd) <b>\""]);
+        }
+    }
+
+    #[test]
+    fn a_maelstrom_node_has_declared_faults_and_assertions() {
+        let Some(folder) = example("maelstrom") else {
+            return;
+        };
+        let at = folder.path();
+        let node = format!(
+            "echo 'Assertion output will be sent to: \"a\"\n'
+            (until test -e $TESTIMONY_DATA/struck; do sleep 0.1; done; {}) &
+            exec python3 alone.py",
+            asserting("always", false)
+        );
+        file(at, "node.sh", node);
+        file(
+            at,
+            "own.toml",
+            "nodes = 1\nsystem.faults.mark.inject = 'touch {data}/struck'",
+        );
+        typed(
+            at,
+            "run own.toml --lab maelstrom --nemesis mark --workload echo -- sh node.sh",
+        )
+        .exits_with(1)
+        .says(&["n1 failed the assertion"]);
+    }
+}
