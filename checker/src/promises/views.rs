@@ -61,9 +61,10 @@ pub(super) fn decide(
         replay: for_object!(attempt.model, B => replay::<B>(attempt.initial, all)?),
         rules,
         choices: ViewChoices::default(),
+        has_flaws: true,
     };
     for may_guess in [false, true] {
-        while search.sweep(&judged, may_guess)? {}
+        while search.has_flaws && search.sweep(&judged, may_guess)? {}
     }
     Ok(search.verify()?)
 }
@@ -104,6 +105,8 @@ struct ViewSearch<'a> {
     graph: ViewGraph<'a>,
     choices: ViewChoices,
     replay: ViewReplay,
+    /// Whether the last sweep met a wrong answer. If not, there is nothing left to guess.
+    has_flaws: bool,
 }
 
 impl ViewSearch<'_> {
@@ -111,6 +114,7 @@ impl ViewSearch<'_> {
     fn sweep(&mut self, judged: &[u32], may_guess: bool) -> Result<bool, Failure> {
         let mut open: Vec<u32> = judged.iter().rev().copied().collect();
         let mut has_changed = false;
+        self.has_flaws = false;
         while let Some(op) = open.pop() {
             self.graph.attempt.may_go_on()?;
             match self.repair(op, may_guess)? {
@@ -126,6 +130,7 @@ impl ViewSearch<'_> {
 
     fn repair(&mut self, op: u32, may_guess: bool) -> Result<ClauseStep, Failure> {
         let (clauses, shortcut) = self.flaws(op);
+        self.has_flaws |= !clauses.is_empty() || !shortcut.is_empty();
         let ventured = shortcut
             .into_iter()
             .take_while(|&edge| may_guess && self.choices.venture(&mut self.graph, edge, op));

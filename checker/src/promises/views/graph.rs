@@ -5,6 +5,9 @@ use std::collections::VecDeque;
 use crate::promises::attempt::Attempt;
 use crate::spec::partition::narrow;
 
+/// So many updates are looked at one by one, before a binary search.
+const NEAR: usize = 8;
+
 /// `from` comes before `to`.
 #[derive(Clone, Copy, PartialEq, Eq, Hash)]
 pub(super) struct ViewEdge {
@@ -36,7 +39,7 @@ pub(super) struct ViewGraph<'a> {
     update_places: Vec<Vec<u32>>,
     /// By node that is an update: its key, and its rank among that key's updates.
     ranks: Vec<Option<(u32, u32)>>,
-    /// By key: the rank that [`ViewGraph::rank_again`] gives out next.
+    /// By key: the rank that [`ViewGraph::reorder`] gives out next.
     next_ranks: Vec<u32>,
     /// The nodes that the last walk reached, its start first.
     reached: Vec<u32>,
@@ -89,8 +92,17 @@ impl<'a> ViewGraph<'a> {
         let Some(places) = self.update_places.get(key as usize) else {
             return &[];
         };
-        let before = |place: u32| places.partition_point(|&it| it < place);
-        &self.updates[key as usize][before(from.min(to))..before(to)]
+        let start = match self.ranks[self.order[from as usize] as usize] {
+            Some((its_key, rank)) if its_key == key => rank as usize,
+            _ => places.partition_point(|&it| it < from),
+        };
+        // Most stretches are short, or reach to the end.
+        let length = match places[start..].iter().take(NEAR).position(|&it| it >= to) {
+            Some(length) => length,
+            None if to == u32::MAX => places.len() - start,
+            None => places[start..].partition_point(|&it| it < to),
+        };
+        &self.updates[key as usize][start..][..length]
     }
 
     pub(super) fn has(&self, edge: ViewEdge) -> bool {
@@ -176,32 +188,27 @@ impl<'a> ViewGraph<'a> {
             let between = self.order[low..=high].iter();
             let (moved, rest): (Vec<u32>, Vec<u32>) =
                 between.partition(|&&it| self.has_reached(it));
-            for (place, node) in (low..).zip(moved.into_iter().chain(rest)) {
-                (self.order[place], self.places[node as usize]) = (node, narrow(place));
-            }
-            self.rank_again(low, high);
+            self.reorder(low, &moved, &rest);
             self.attempt.visit(high - low);
         }
         self.incoming[edge.to as usize].push((edge, ground));
     }
 
-    /// Sorts the updates of each key again, after the nodes between two places have moved.
-    fn rank_again(&mut self, low: usize, high: usize) {
-        let moved = &self.order[low..=high];
-        let rank_of = |node: &u32| self.ranks[*node as usize];
-        // They still have the same ranks among them, which follow each other.
-        for (key, rank) in moved.iter().filter_map(rank_of) {
-            self.next_ranks[key as usize] = rank;
+    /// Puts the nodes from a place on into a new order, and the updates of each key with them.
+    fn reorder(&mut self, low: usize, moved: &[u32], rest: &[u32]) {
+        // The updates of a key among them have ranks that follow each other, and share these anew.
+        for &node in self.order[low..][..moved.len() + rest.len()].iter().rev() {
+            if let Some((key, rank)) = self.ranks[node as usize] {
+                self.next_ranks[key as usize] = rank;
+            }
         }
-        for (key, rank) in moved.iter().filter_map(rank_of) {
-            self.next_ranks[key as usize] = rank.min(self.next_ranks[key as usize]);
-        }
-        for &node in moved {
+        for (place, &node) in (narrow(low)..).zip(moved.iter().chain(rest)) {
+            (self.order[place as usize], self.places[node as usize]) = (node, place);
             if let Some((key, rank)) = &mut self.ranks[node as usize] {
                 *rank = self.next_ranks[*key as usize];
                 self.next_ranks[*key as usize] += 1;
                 self.updates[*key as usize][*rank as usize] = node;
-                self.update_places[*key as usize][*rank as usize] = self.places[node as usize];
+                self.update_places[*key as usize][*rank as usize] = place;
             }
         }
     }
