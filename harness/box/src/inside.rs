@@ -17,6 +17,15 @@ pub fn is_inside() -> bool {
     *IS_INSIDE
 }
 
+/// Makes this thread's latest reading of the monotonic clock the zero of the times of
+/// [points](crate::Point). Only the first call counts, and outside the box none does.
+pub fn start_clock() {
+    #[cfg(all(target_os = "linux", target_arch = "x86_64"))]
+    if is_inside() {
+        crate::kernel::setup::start_clock();
+    }
+}
+
 /// Lets the time of day of a process and its descendants jump, and then drift by parts per million.
 /// Zeros set it right. The monotonic clock is the same for all processes. Returns how many
 /// processes that were.
@@ -129,7 +138,11 @@ fn ask(request: &Request) -> io::Result<usize> {
     return crate::kernel::setup::ask_the_supervisor(&request);
     #[cfg(not(all(target_os = "linux", target_arch = "x86_64")))]
     {
-        let _ = (request, crate::terms::REQUEST_CALL);
+        let _ = (
+            request,
+            crate::terms::REQUEST_CALL,
+            crate::terms::CLOCK_CALL,
+        );
         Err(io::ErrorKind::Unsupported.into())
     }
 }

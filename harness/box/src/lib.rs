@@ -5,7 +5,7 @@
 //! wait, and leaves the rest to the kernel. Code between two calls of a thread is not interleaved.
 //!
 //! [`run`] carries an [`Order`] out and returns an [`Account`]. It starts a program that must call
-//! [`supervise`]. Programs in the box can use [`inside`].
+//! [`supervise`]. Programs in the box can use [`inside`]. [`run_to`] stops a run for a debugger.
 //!
 //! The box needs Linux on x86-64; elsewhere it refuses every order.
 
@@ -42,5 +42,7 @@ mod supervisor;
 #[cfg(all(target_os = "linux", target_arch = "x86_64"))]
 mod waiting;
 
-pub use outside::{Caller, run, supervise};
+pub use outside::stopped::Stopped;
+pub use outside::{Caller, run, run_to, supervise};
+pub use terms::landmarks::{Act, Breakpoint, Landmark, Point, Standstill, StoppedProcess};
 pub use terms::{Account, Ending, Order, Project, paths};

@@ -132,6 +132,12 @@ impl Network {
             .filter(|it| !self.sockets[*it].is_udp)
     }
 
+    /// The own address of a TCP connection, and that of its peer.
+    pub(crate) fn ends(&self, descriptor: &Descriptor) -> Option<[SocketAddr; 2]> {
+        let socket = &self.sockets[self.tcp(descriptor)?];
+        Some([socket.local?, self.sockets[socket.peer?].local?])
+    }
+
     pub(crate) fn connect(
         &mut self,
         machine: &mut Machine,

@@ -4,12 +4,16 @@
 //! the command, and the end of that input ends the box at once, so that `kill -9` of the caller
 //! leaves nothing behind. The supervisor answers with one [`Note`] a line.
 
+pub(crate) mod stopped;
+
 use std::io::{self, BufRead, BufReader, Write};
 use std::os::unix::process::CommandExt;
-use std::process::{ChildStdin, ChildStdout, Command, Stdio};
+use std::process::{Child, ChildStdin, ChildStdout, Command, Stdio};
 use std::time::Duration;
 
+use crate::terms::landmarks::Breakpoint;
 use crate::terms::{Account, Note, Order};
+use stopped::Stopped;
 
 /// Follows a run from outside.
 pub trait Caller {
@@ -30,7 +34,32 @@ impl Caller for () {
 ///
 /// # Errors
 /// If this machine cannot run the box, in one line that says why, or if the caller ended it.
-pub fn run(mut supervisor: Command, order: &Order, caller: &mut dyn Caller) -> io::Result<Account> {
+pub fn run(supervisor: Command, order: &Order, caller: &mut dyn Caller) -> io::Result<Account> {
+    let (child, mut input, output) = start(supervisor, order)?;
+    let last = follow(&mut input, output, caller);
+    finish(child, input, last)
+}
+
+/// Carries the order out up to a breakpoint, and leaves the programs on the hosts stopped, so that
+/// a debugger can attach to them. The run cannot go on. `None` if it ends before the breakpoint.
+///
+/// # Errors
+/// As [`run`].
+pub fn run_to(
+    breakpoint: Breakpoint,
+    supervisor: Command,
+    mut order: Order,
+    caller: &mut dyn Caller,
+) -> io::Result<Option<Stopped>> {
+    (order.breakpoint, order.survey) = (Some(breakpoint), true);
+    let (child, mut input, output) = start(supervisor, &order)?;
+    match follow(&mut input, output, caller) {
+        Ok(Some(Note::Stopped(standstill))) => Stopped::new(child, input, standstill).map(Some),
+        last => finish(child, input, last).map(|_| None),
+    }
+}
+
+fn start(mut supervisor: Command, order: &Order) -> io::Result<(Child, ChildStdin, ChildStdout)> {
     let line = serde_json::to_string(order)?;
     // A group of its own: Ctrl-C in the terminal is for the caller, which passes it on.
     let supervisor = supervisor.process_group(0);
@@ -42,20 +71,34 @@ pub fn run(mut supervisor: Command, order: &Order, caller: &mut dyn Caller) -> i
     let (mut input, output) = pipes.ok_or_else(|| io::Error::other("the box has no pipes"))?;
     // A supervisor that refuses may do so before it reads.
     let _ = writeln!(input, "{line}");
-    let account = follow(input, output, caller);
-    let status = child.wait()?;
-    account?.ok_or_else(|| io::Error::other(format!("the box ended without a word ({status})")))
+    Ok((child, input, output))
 }
 
+fn finish(
+    mut child: Child,
+    input: ChildStdin,
+    last: io::Result<Option<Note>>,
+) -> io::Result<Account> {
+    drop(input);
+    let status = child.wait()?;
+    match last? {
+        Some(Note::Ended(account)) => Ok(account),
+        _ => Err(io::Error::other(format!(
+            "the box ended without a word ({status})"
+        ))),
+    }
+}
+
+/// Returns the supervisor's last note.
 fn follow(
-    mut input: ChildStdin,
+    input: &mut ChildStdin,
     output: ChildStdout,
     caller: &mut dyn Caller,
-) -> io::Result<Option<Account>> {
+) -> io::Result<Option<Note>> {
     let mut is_interrupted = false;
     for line in BufReader::new(output).lines() {
         match serde_json::from_str(&line?)? {
-            Note::Ended(account) => return Ok(Some(account)),
+            last @ (Note::Ended(_) | Note::Stopped(_)) => return Ok(Some(last)),
             Note::Refused(why) => return Err(io::Error::other(why)),
             Note::Elapsed(elapsed) => match caller.elapsed(elapsed) {
                 0 => {}

@@ -1,9 +1,11 @@
 //! The loop of the box: the thread that is due first takes a turn, until the command has ended.
 
 mod calls;
+mod handover;
 mod lag;
 mod requests;
 mod spinning;
+mod survey;
 mod turn;
 mod watchdog;
 
@@ -19,6 +21,7 @@ use crate::network::Network;
 use crate::sandbox;
 use crate::terms::{Ending, Note, Order};
 use crate::waiting::{self, timers};
+use survey::Survey;
 use watchdog::Watchdog;
 
 /// So many threads are named where all wait for ever.
@@ -29,6 +32,7 @@ struct Supervisor {
     machine: Machine,
     files: Files,
     network: Network,
+    survey: Survey,
     watchdog: Arc<Watchdog>,
 }
 
@@ -44,6 +48,7 @@ pub(crate) fn serve() -> io::Result<()> {
         machine: Machine::new(&order, clock, first)?,
         files: Files::new(&order),
         network: Network::new(&order)?,
+        survey: Survey::new(&order),
         watchdog: Watchdog::start(order.patience)?,
     };
     // A switch between threads that differ in this writes a control register, which takes a tenth
@@ -53,11 +58,21 @@ pub(crate) fn serve() -> io::Result<()> {
     setup::allow_counting_cycles(true)?;
     let ending = ending?;
     supervisor.watchdog.rest();
-    if ending != Ending::Interrupted {
+    if supervisor.survey.reached_by.is_some() {
+        Note::Stopped(supervisor.hand_over()?).send();
+        // The watchdog ends the box when the caller is done with it.
+        loop {
+            std::thread::park();
+        }
+    }
+    if ending != Ending::Interrupted && !order.survey {
         sandbox::mounts::put_away(&order)?;
     }
     let Machine { journal, clock, .. } = supervisor.machine;
-    Note::Ended(journal.close(ending, clock.elapsed())).send();
+    let Survey {
+        landmarks, point, ..
+    } = supervisor.survey;
+    Note::Ended(journal.close(ending, clock.elapsed(), landmarks, point.time)).send();
     Ok(())
 }
 
@@ -76,6 +91,9 @@ impl Supervisor {
         loop {
             if let Some(ending) = self.watchdog.ending() {
                 return Ok(ending);
+            }
+            if self.survey.reached_by.is_some() {
+                return Ok(Ending::Interrupted);
             }
             let (first, None) = self.machine.first else {
                 return Ok(Ending::Exited(self.machine.first.1.unwrap_or_default()));

@@ -1,5 +1,6 @@
 //! The order that the box is given, and the account that it returns.
 
+pub(crate) mod landmarks;
 pub(crate) mod requests;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -7,6 +8,8 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
+
+use landmarks::{Breakpoint, Landmark, Standstill};
 
 /// Where things are inside the box, wherever they are outside.
 pub mod paths {
@@ -29,6 +32,9 @@ pub(crate) const INSIDE: &str = "TESTIMONY_BOX";
 
 /// The system call by which a program makes a request of the supervisor. Linux has none near it.
 pub(crate) const REQUEST_CALL: i64 = 0x7e57;
+/// The call by which the command starts its clock. Unlike a request it takes no turn, so it changes
+/// no run.
+pub(crate) const CLOCK_CALL: i64 = 0x7e58;
 
 /// The specification of a run. Equal orders give equal runs, wherever their files and folders lie.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -58,6 +64,12 @@ pub struct Order {
     pub patience: Duration,
     /// Whether to write [`paths::TRACE`].
     pub trace: bool,
+    /// Whether answers and lines of logs are [landmarks](Account::landmarks) too. Such a run leaves
+    /// nothing of the folders that it keeps in memory.
+    #[serde(default)]
+    pub survey: bool,
+    #[serde(default)]
+    pub(crate) breakpoint: Option<Breakpoint>,
 }
 
 impl Order {
@@ -76,6 +88,8 @@ impl Order {
             shown: Vec::new(),
             patience: Duration::from_secs(60),
             trace: false,
+            survey: false,
+            breakpoint: None,
         }
     }
 }
@@ -113,6 +127,12 @@ pub struct Account {
     /// The programs, libraries and other files from outside that were opened, by their paths
     /// inside. Some of those in the project may exist only in the box.
     pub files: BTreeSet<PathBuf>,
+    /// The exits of the programs on the hosts, and what a [survey](Order::survey) adds.
+    #[serde(default)]
+    pub landmarks: Vec<Landmark>,
+    /// The time of the run's last [point](crate::Point).
+    #[serde(default)]
+    pub length: Duration,
 }
 
 /// How a run in the box ended. It may gain variants.
@@ -140,6 +160,7 @@ pub(crate) enum Note {
     /// So much virtual time has passed.
     Elapsed(Duration),
     Ended(Account),
+    Stopped(Standstill),
     /// This machine cannot run the box, or the supervisor failed.
     Refused(String),
 }

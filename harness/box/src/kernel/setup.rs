@@ -10,7 +10,7 @@ use rustix::io::{Errno, Result};
 
 use super::tracee::Tracee;
 use super::{WORD_BYTES, checked, int, register, size};
-use crate::terms::REQUEST_CALL;
+use crate::terms::{CLOCK_CALL, REQUEST_CALL};
 
 /// `_NSIG` of the kernel.
 const LAST_SIGNAL: i32 = 64;
@@ -138,4 +138,10 @@ pub(crate) fn ask_the_supervisor(request: &[u8]) -> io::Result<usize> {
     // SAFETY: the supervisor only reads these bytes. Outside the box the kernel knows no such call.
     let answer = unsafe { libc::syscall(REQUEST_CALL, request.as_ptr(), request.len()) };
     Ok(size(register(checked(answer)?)))
+}
+
+/// In the box: tells the supervisor that the command's clock starts.
+pub(crate) fn start_clock() {
+    // SAFETY: the call has no arguments.
+    unsafe { libc::syscall(CLOCK_CALL) };
 }

@@ -92,6 +92,22 @@ impl Tracee {
         self.tell(libc::PTRACE_SINGLESTEP, 0, 0)
     }
 
+    /// Stops tracing it. It does not receive the signal that it stopped for.
+    pub(crate) fn detach(self) -> Result<()> {
+        self.tell(libc::PTRACE_DETACH, 0, 0)
+    }
+
+    /// Blocks every signal that can be blocked.
+    pub(crate) fn block_signals(self) -> Result<()> {
+        // With musl, this request does not have the type that `libc::ptrace` takes.
+        let (request, thread) = (i64::from(libc::PTRACE_SETSIGMASK), i64::from(self.0));
+        let (all, bytes) = (u64::MAX, size_of::<u64>());
+        // SAFETY: the kernel reads one set of signals, whose size is given.
+        let done =
+            unsafe { libc::syscall(libc::SYS_ptrace, request, thread, bytes, &raw const all) };
+        checked(done).map(drop)
+    }
+
     /// Overwrites eight bytes, also of code.
     pub(crate) fn poke(self, address: u64, word: u64) -> Result<()> {
         self.tell(libc::PTRACE_POKETEXT, address, word)

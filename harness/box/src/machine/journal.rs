@@ -11,6 +11,7 @@ use xxhash_rust::xxh64::{Xxh64, xxh64};
 use super::call::Call;
 use crate::clocks::START;
 use crate::kernel::names;
+use crate::terms::landmarks::Landmark;
 use crate::terms::{Account, Ending, paths};
 
 /// How much of what a call writes is shown in a trace.
@@ -109,6 +110,10 @@ impl Journal {
         });
     }
 
+    pub(crate) fn digest(&self) -> u64 {
+        self.digest.digest()
+    }
+
     pub(crate) fn differs(&mut self, difference: Difference) {
         self.differences.insert(difference);
     }
@@ -120,12 +125,20 @@ impl Journal {
         }
     }
 
-    pub(crate) fn close(self, ending: Ending, elapsed: Duration) -> Account {
+    pub(crate) fn close(
+        self,
+        ending: Ending,
+        elapsed: Duration,
+        landmarks: Vec<Landmark>,
+        length: Duration,
+    ) -> Account {
         let differences = self.differences.into_iter().map(Difference::sentence);
         Account {
             ending,
             digest: self.digest.digest(),
             elapsed,
+            landmarks,
+            length,
             calls: self.calls,
             unknown_calls: self.unknown_calls,
             differences: differences.map(str::to_owned).collect(),

@@ -12,7 +12,7 @@ use crate::kernel::names;
 use crate::machine::call::{Answer, Call, Reply};
 use crate::machine::descriptor::Descriptor;
 use crate::processes::{children, duplicates, inquiries, kills};
-use crate::terms::REQUEST_CALL;
+use crate::terms::{CLOCK_CALL, REQUEST_CALL};
 use crate::waiting::{futex, interceptions, locks, polls, signalfd, sleeps, streams, timers};
 
 /// The result of the kernel's `getpriority` for a nice value of 0.
@@ -57,7 +57,7 @@ const TIMELESS: &[i64] = &[
     SYS_sched_getparam, SYS_sched_get_priority_max, SYS_sched_get_priority_min,
     SYS_set_tid_address, SYS_statfs, SYS_fstatfs, SYS_getsockname, SYS_getpeername,
     SYS_setsockopt, SYS_getsockopt, SYS_execve, SYS_execveat, SYS_socket, SYS_dup,
-    SYS_rt_sigaction,
+    SYS_rt_sigaction, CLOCK_CALL,
 ];
 
 /// These change the names in a folder.
@@ -153,6 +153,8 @@ impl Supervisor {
             | SYS_getpeername | SYS_setsockopt | SYS_getsockopt | SYS_recvmmsg | SYS_sendmmsg
             | SYS_shutdown => {
                 let descriptor = machine.descriptor(call, call.int(0))?;
+                self.survey
+                    .note_call((machine, &self.network), call, &descriptor);
                 self.decide_on(call, descriptor)
             }
             _ => self.decide_the_rest(call),
@@ -229,6 +231,10 @@ impl Supervisor {
             SYS_sched_getparam => call.thread.write(call.args[1], &[0; 4]).and(Reply::DONE),
             SYS_getcpu => inquiries::getcpu(call),
             REQUEST_CALL => self.answer_request(call),
+            CLOCK_CALL => {
+                self.survey.start_clock(machine.clock.now());
+                Reply::DONE
+            }
             SYS_getpriority => Ok(Reply::Value(NICE_ZERO)),
             // As for a file that does not support it; Go and Rust then read and write.
             SYS_splice => Err(Errno::INVAL),

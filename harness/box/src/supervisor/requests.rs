@@ -32,7 +32,10 @@ impl Supervisor {
                 let process = Tracee(process.cast_signed());
                 return inquiries::skew(machine, process, jump_ms, drift_ppm);
             }
-            Request::MoveTo(host) => machine.thread(call.thread)?.host = host,
+            Request::MoveTo(host) => {
+                machine.thread(call.thread)?.host = host;
+                self.survey.note_logs(call.process);
+            }
             Request::SetLinks(links) => network.set_links(links),
             Request::Reset(links) => return Reply::count(network.reset(&links)),
             Request::Count(what, links) => return Reply::count(network.links.count(what, &links)),

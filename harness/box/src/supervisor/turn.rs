@@ -31,6 +31,9 @@ enum Next {
 
 impl Supervisor {
     pub(super) fn turn(&mut self, thread: Tracee) -> io::Result<()> {
+        if self.survey.stops_before(&self.machine, thread) {
+            return Ok(());
+        }
         let began = self.machine.clock.now();
         match self.try_turn(thread) {
             Ok(()) => {
@@ -125,9 +128,10 @@ impl Supervisor {
                     self.files.note_program(&mut self.machine, process, &path);
                     exec::prepare(&mut self.machine, process)?;
                 }
-                Stop::Gone(_) => return self.end(thread),
+                Stop::Gone(code) => return self.end(thread, code),
                 Stop::Signal(libc::SIGSEGV) if inquiries::count_cycles(&self.machine, thread)? => {}
                 Stop::Step | Stop::Notice | Stop::Signal(libc::SIGSTOP) => {}
+                Stop::Signal(_) if self.survey.stops_before(&self.machine, thread) => return Ok(()),
                 Stop::Signal(received) => signal = received,
             }
         }
@@ -250,10 +254,13 @@ impl Supervisor {
         Ok(())
     }
 
-    fn end(&mut self, thread: Tracee) -> Result<()> {
+    fn end(&mut self, thread: Tracee, code: i32) -> Result<()> {
         let it = self.machine.thread(thread)?;
-        let (process, address) = (it.process, it.exit_futex);
+        let (process, address, host) = (it.process, it.exit_futex, it.host);
         self.machine.bury();
+        if !self.machine.processes.contains_key(&process) {
+            self.survey.note_exit(host, code);
+        }
         futex::tell_of_exit(&mut self.machine, process, address);
         Ok(())
     }

@@ -103,6 +103,11 @@ pub(crate) fn outgoing(machine: &mut Machine, call: &Call) -> Result<(Vec<u8>, u
     Ok((bytes, buffers.iter().map(|buffer| buffer.1).sum()))
 }
 
+/// The first bytes of a write, which the run's digest does not get.
+pub(crate) fn peek(call: &Call) -> Result<Vec<u8>> {
+    gather(call, &buffers(call)?, 0)
+}
+
 /// `recvmmsg` and `sendmmsg` pass as many messages as they can without waiting, and at least one.
 pub(crate) fn messages(machine: &mut Machine, call: &mut Call, on: Rc<Descriptor>) -> Answer {
     let event = if call.number == libc::SYS_recvmmsg {

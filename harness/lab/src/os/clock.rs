@@ -12,9 +12,10 @@ pub(crate) struct Clock {
 impl Clock {
     /// The run starts now.
     pub(crate) fn start() -> Self {
-        Clock {
-            start: Instant::now(),
-        }
+        let start = Instant::now();
+        // A replay stops at the times of the history, so the box has to count as this clock does.
+        testimony_box::inside::start_clock();
+        Clock { start }
     }
 
     pub(crate) fn now(&self) -> Nanos {

@@ -1,0 +1,86 @@
+//! A box that stands at its breakpoint, as the machine around it sees it.
+
+use std::collections::BTreeMap;
+use std::path::PathBuf;
+use std::process::{Child, ChildStdin};
+use std::time::Duration;
+use std::{fs, io};
+
+use crate::terms::landmarks::Standstill;
+use crate::terms::paths;
+
+/// How often, and at which interval, the end of the box is looked for.
+const LOOKS: (u32, Duration) = (400, Duration::from_millis(5));
+
+/// A stopped run. Its processes end when this is dropped, or when this process dies.
+#[derive(Debug)]
+#[non_exhaustive]
+pub struct Stopped {
+    /// Where the run stands.
+    pub standstill: Standstill,
+    /// The order's folder as the programs see it, with the parts that are kept in memory.
+    pub folder: PathBuf,
+    supervisor: Child,
+    input: Option<ChildStdin>,
+}
+
+impl Stopped {
+    pub(super) fn new(
+        supervisor: Child,
+        input: ChildStdin,
+        standstill: Standstill,
+    ) -> io::Result<Self> {
+        let numbers = numbers_below(supervisor.id());
+        let outside = |inside: i32| {
+            let missing = || io::Error::other(format!("/proc lacks process {inside} of the box"));
+            numbers.get(&inside).copied().ok_or_else(missing)
+        };
+        let mut stopped = Stopped {
+            standstill,
+            folder: format!("/proc/{}/root{}", outside(1)?, paths::FOLDER).into(),
+            supervisor,
+            input: Some(input),
+        };
+        for it in &mut stopped.standstill.processes {
+            (it.process, it.thread) = (outside(it.process)?, outside(it.thread)?);
+        }
+        Ok(stopped)
+    }
+}
+
+impl Drop for Stopped {
+    fn drop(&mut self) {
+        self.input = None;
+        // A debugger that is still attached keeps its dead process, and so the box, from ending.
+        for _ in 0..LOOKS.0 {
+            if !matches!(self.supervisor.try_wait(), Ok(None)) {
+                return;
+            }
+            std::thread::park_timeout(LOOKS.1);
+        }
+        let _ = self.supervisor.kill();
+        let _ = self.supervisor.wait();
+    }
+}
+
+/// The number on this machine of each thread below a process, by its number in the box.
+fn numbers_below(ancestor: u32) -> BTreeMap<i32, i32> {
+    let (mut numbers, mut processes) = (BTreeMap::new(), vec![ancestor.to_string()]);
+    while let Some(process) = processes.pop() {
+        let threads = fs::read_dir(format!("/proc/{process}/task"));
+        for thread in threads.into_iter().flatten().flatten() {
+            let read = |name| {
+                let bytes = fs::read(thread.path().join(name)).unwrap_or_default();
+                String::from_utf8_lossy(&bytes).into_owned()
+            };
+            processes.extend(read("children").split_whitespace().map(str::to_owned));
+            let status = read("status");
+            let line = status.lines().find_map(|it| it.strip_prefix("NSpid:"));
+            let words = line.unwrap_or_default().split_whitespace();
+            if let [outside, .., inside] = Vec::from_iter(words.flat_map(str::parse::<i32>))[..] {
+                numbers.insert(inside, outside);
+            }
+        }
+    }
+    numbers
+}

@@ -1,0 +1,71 @@
+//! Hands the programs of a stopped run over to debuggers. A thread can have only one tracer, so the
+//! supervisor lets go of them, and has the kernel keep them stopped.
+
+use rustix::io::Result;
+
+use super::Supervisor;
+use crate::kernel::tracee::Tracee;
+use crate::machine::call::Cause;
+use crate::machine::thread::Thread;
+use crate::terms::landmarks::{Breakpoint, Standstill, StoppedProcess};
+use crate::terms::requests::Host;
+
+impl Supervisor {
+    /// The processes have the numbers of the box, which only the caller can translate.
+    pub(super) fn hand_over(&mut self) -> Result<Standstill> {
+        let (machine, survey) = (&self.machine, &mut self.survey);
+        let is_exact = matches!(survey.breakpoint, Some(Breakpoint::Point(_)));
+        let focus = survey.reached_by.filter(|_| is_exact);
+        let mut threads = Vec::from_iter(&machine.threads);
+        threads.retain(|(_, it)| it.host != Host::FIRST && it.process != machine.first.0);
+        threads.sort_by_key(|(number, it)| {
+            let serves = survey.servers.contains(&it.process);
+            (Some(**number) != focus, !serves, it.host)
+        });
+        let (mut processes, mut stopped) = (Vec::<StoppedProcess>::new(), Vec::new());
+        for (number, thread) in threads {
+            if processes.iter().all(|it| it.process != thread.process.0) {
+                processes.push(StoppedProcess {
+                    host: thread.host,
+                    process: thread.process.0,
+                    thread: number.0,
+                    command: number.proc("cmdline").replace('\0', " "),
+                });
+            }
+            if can_stop(thread) {
+                release(*number, stopped.contains(&thread.process))?;
+                stopped.push(thread.process);
+            }
+        }
+        Ok(Standstill {
+            point: survey.point,
+            landmarks: std::mem::take(&mut survey.landmarks),
+            processes,
+        })
+    }
+}
+
+/// The parent of a `vfork` would sleep where no signal stops it, and a debugger would hang.
+fn can_stop(thread: &Thread) -> bool {
+    let cause = thread.wait.as_ref().map(|it| &it.cause);
+    !matches!(cause, Some(Cause::Vfork(_)))
+}
+
+/// Detaches from a thread, which then stops before its next instruction.
+fn release(thread: Tracee, has_stopped_sibling: bool) -> Result<()> {
+    // The kernel would carry out the call that the thread stands before, and deliver its signals.
+    let mut registers = thread.call_registers()?;
+    registers.orig_rax = u64::MAX;
+    thread.set_call_registers(registers)?;
+    thread.block_signals()?;
+    // One signal stops the whole process. A second would stay pending, and surprise the debugger.
+    if !has_stopped_sibling {
+        thread.interrupt(libc::SIGSTOP)?;
+    }
+    thread.detach()?;
+    let is_moving = |state: String| !matches!(state.as_str(), "T" | "Z");
+    while thread.stat_field(3).is_some_and(is_moving) {
+        std::thread::yield_now();
+    }
+    Ok(())
+}

@@ -1,0 +1,161 @@
+//! Notes the landmarks of a run, and tells when the run has reached its breakpoint. It only reads,
+//! so a run is the same with and without a survey.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::net::SocketAddr;
+use std::time::Duration;
+
+use libc::{SYS_listen, SYS_read, SYS_readv, SYS_recvfrom, SYS_recvmsg};
+use libc::{SYS_sendfile, SYS_sendmsg, SYS_sendto, SYS_write, SYS_writev};
+use rustix::fs::FileType;
+
+use crate::kernel::page::READING_NANOS;
+use crate::kernel::tracee::Tracee;
+use crate::machine::Machine;
+use crate::machine::call::Call;
+use crate::machine::descriptor::{Descriptor, FileId};
+use crate::network::Network;
+use crate::terms::Order;
+use crate::terms::landmarks::{Act, Breakpoint, Landmark, Point};
+use crate::terms::requests::Host;
+use crate::waiting::streams;
+
+/// How much of a log's line is kept.
+const LINE_BYTES: usize = 4096;
+
+/// Where and on which host some bytes were sent.
+type Source = (Point, Host);
+
+#[derive(Default)]
+pub(super) struct Survey {
+    /// Whether answers and logs are noted. Exits cost nothing, and always are.
+    is_full: bool,
+    pub(super) breakpoint: Option<Breakpoint>,
+    /// The thread that has reached the breakpoint.
+    pub(super) reached_by: Option<Tracee>,
+    /// The reading of the clock from which the command counts its time.
+    origin: Option<u64>,
+    pub(super) point: Point,
+    pub(super) landmarks: Vec<Landmark>,
+    /// The processes that have listened for connections.
+    pub(super) servers: BTreeSet<Tracee>,
+    /// The logs of the hosts, each with its unfinished line.
+    logs: BTreeMap<FileId, Vec<u8>>,
+    /// The latest send from one address to another.
+    sent: BTreeMap<[SocketAddr; 2], Source>,
+    /// The send that each thread has read last, until the thread writes to a pipe.
+    received: BTreeMap<Tracee, Source>,
+    /// The sends that threads have passed on to each pipe, until the pipe is read.
+    piped: BTreeMap<FileId, Vec<Source>>,
+}
+
+impl Survey {
+    pub(super) fn new(order: &Order) -> Self {
+        Survey {
+            is_full: order.survey,
+            breakpoint: order.breakpoint,
+            ..Survey::default()
+        }
+    }
+
+    /// The command has just read the clock, which has advanced it to `now`.
+    pub(super) fn start_clock(&mut self, now: u64) {
+        self.origin.get_or_insert(now - READING_NANOS);
+    }
+
+    /// The thread is about to take a turn or a signal. Returns whether the run stops before that.
+    pub(super) fn stops_before(&mut self, machine: &Machine, thread: Tracee) -> bool {
+        let now = machine.clock.now();
+        self.point = Point {
+            time: Duration::from_nanos(now.saturating_sub(self.origin.unwrap_or(now))),
+            step: self.point.step + 1,
+            digest: machine.journal.digest(),
+        };
+        let stops = self.breakpoint.is_some_and(|it| match it {
+            Breakpoint::Time(time) => self.point.time >= time,
+            Breakpoint::Point(point) => self.point.step == point.step,
+        });
+        self.reached_by = stops.then_some(thread);
+        stops
+    }
+
+    /// A process has moved to a host, so its output is that host's log. A program whose input is a
+    /// pipe is a client that talks with the command.
+    pub(super) fn note_logs(&mut self, process: Tracee) {
+        let file = |number| rustix::fs::stat(format!("/proc/{}/fd/{number}", process.0)).ok();
+        if file(0).is_none_or(|it| FileType::from_raw_mode(it.st_mode) != FileType::Fifo) {
+            let logs = [1, 2].into_iter().filter_map(file);
+            self.logs
+                .extend(logs.map(|it| ((it.st_dev, it.st_ino), Vec::new())));
+        }
+    }
+
+    pub(super) fn note_exit(&mut self, host: Host, code: i32) {
+        if host != Host::FIRST {
+            self.note((self.point, host), Act::Exit(code));
+        }
+    }
+
+    /// A call on a descriptor is about to be tried.
+    pub(super) fn note_call(
+        &mut self,
+        (machine, network): (&Machine, &Network),
+        call: &Call,
+        on: &Descriptor,
+    ) {
+        if !self.is_full {
+            return;
+        }
+        let (is_command, ends) = (call.process == machine.first.0, network.ends(on));
+        match call.number {
+            SYS_listen => self.servers.extend([call.process]),
+            SYS_read | SYS_readv | SYS_recvfrom | SYS_recvmsg
+                if rustix::io::ioctl_fionread(on).is_ok_and(|bytes| bytes > 0) =>
+            {
+                let sent = ends.and_then(|[own, peer]| self.sent.get(&[peer, own]).copied());
+                let piped = self.piped.remove(&on.id()).unwrap_or_default();
+                for source in piped.into_iter().chain(sent) {
+                    match is_command {
+                        true => self.note(source, Act::Answer(self.point.time)),
+                        false => self.received.extend([(call.thread, source)]),
+                    }
+                }
+            }
+            SYS_write | SYS_writev | SYS_sendto | SYS_sendmsg | SYS_sendfile
+                if !is_command && call.progress == 0 =>
+            {
+                let host = machine.threads.get(&call.thread).map(|it| it.host);
+                let source = (self.point, host.unwrap_or_default());
+                if let Some(ends) = ends {
+                    self.sent.insert(ends, source);
+                } else if self.logs.contains_key(&on.id()) {
+                    self.note_lines(source, call, on.id());
+                } else if on.kind() == FileType::Fifo {
+                    let received = self.received.remove(&call.thread);
+                    self.piped.entry(on.id()).or_default().extend(received);
+                }
+            }
+            _ => {}
+        }
+    }
+
+    fn note_lines(&mut self, source: Source, call: &Call, log: FileId) {
+        let mut line = self.logs.remove(&log).unwrap_or_default();
+        for byte in streams::peek(call).unwrap_or_default() {
+            if byte == b'\n' {
+                self.note(
+                    source,
+                    Act::Log(String::from_utf8_lossy(&line).into_owned()),
+                );
+                line.clear();
+            } else if line.len() < LINE_BYTES {
+                line.push(byte);
+            }
+        }
+        self.logs.insert(log, line);
+    }
+
+    fn note(&mut self, (point, host): Source, act: Act) {
+        self.landmarks.push(Landmark { point, host, act });
+    }
+}
