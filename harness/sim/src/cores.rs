@@ -67,6 +67,8 @@ pub(super) trait Cores {
     fn view(&self, place: usize) -> Option<View>;
     /// See [`Replica::state`].
     fn state(&self, place: usize) -> Option<(u64, Ref<'_, Store>)>;
+    /// What its disk holds, if that can be shown.
+    fn disk(&self, place: usize) -> Option<String>;
 }
 
 /// A message of any protocol. It knows its cluster, since `Any` would refuse protocols whose
@@ -86,6 +88,8 @@ struct Inside<R: Replica> {
     audit: Option<R::Audit>,
     /// Of the present step; kept for its memory.
     outputs: Vec<replica::Output<R>>,
+    /// A [`Replica`] does not promise that its disk can be written down.
+    show_disk: fn(&R::Disk) -> Option<String>,
 }
 
 struct Member<R: Replica> {
@@ -111,7 +115,13 @@ impl<R: Replica<Machine = Store>> TypedCores<R> {
             members: (0..nodes).map(member).collect(),
             audit: audits.then(R::Audit::default),
             outputs: Vec::new(),
+            show_disk: |_| None,
         }))
+    }
+
+    pub(super) fn showing_disks(mut self, show: fn(&R::Disk) -> Option<String>) -> Self {
+        self.0.get_mut().show_disk = show;
+        self
     }
 
     fn take<'a>(&'a self, input: replica::Input<R>, steps: &mut Steps<'a>) {
@@ -119,6 +129,7 @@ impl<R: Replica<Machine = Store>> TypedCores<R> {
             members,
             audit,
             outputs,
+            ..
         } = &mut *self.0.borrow_mut();
         let Member {
             core: Some(core),
@@ -223,6 +234,11 @@ impl<R: Replica<Machine = Store>> Cores for TypedCores<R> {
             Some(store)
         });
         Some((applied, store.ok()?))
+    }
+
+    fn disk(&self, place: usize) -> Option<String> {
+        let inside = self.0.borrow();
+        (inside.show_disk)(&inside.members[place].disk)
     }
 }
 

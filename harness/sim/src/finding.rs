@@ -1,5 +1,7 @@
 //! The options and the results of a simulated run.
 
+pub(crate) mod standstill;
+
 use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};

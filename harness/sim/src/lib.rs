@@ -21,6 +21,7 @@ use testimony_consensus::Replica;
 use testimony_consensus::machine::store::Store;
 use testimony_engine::{Plan, RunSpec};
 
+pub use finding::standstill::{Breakpoint, Standstill, StoppedReplica};
 pub use finding::{
     Costs, Finding, Latency, MessageTraffic, MessageTraffic as Traffic, SimError, SimOptions,
     SimRun, Simulated,
@@ -29,7 +30,7 @@ pub use finding::{
 pub use cores::panics::keep_panics_quiet;
 #[doc(hidden)]
 pub use network::{Passage, SimNetwork};
-pub use simulator::Simulator;
+pub use simulator::{Simulator, run_to};
 
 /// Carries a plan out in virtual time. Never sleeps.
 ///

@@ -8,6 +8,7 @@ use testimony_consensus::replica::Servable;
 use testimony_engine::RunSpec;
 
 use crate::cores::{Cores, TypedCores};
+use crate::finding::standstill::{Breakpoint, Standstill};
 use crate::finding::{SimError, SimOptions, SimRun};
 use crate::world::World;
 
@@ -34,6 +35,29 @@ impl Simulator {
     /// If there is no such protocol or bug, a node refuses its settings, or none ever leads.
     pub fn run(self, plan: &RunSpec, options: SimOptions) -> Result<SimRun, SimError> {
         self.0(plan, options)
+    }
+}
+
+/// Runs the bundled protocol that a plan names up to a breakpoint. `None` if the run ends first.
+///
+/// # Errors
+/// As [`Simulator::run`].
+pub fn run_to(breakpoint: Breakpoint, plan: &RunSpec) -> Result<Option<Standstill>, SimError> {
+    let cores = protocols::with(&plan.target, Inspected(plan));
+    let cores = cores.ok_or_else(|| SimError::UnknownTarget(plan.target.clone()))?;
+    let bug = plan.bug.as_deref().map(bug).transpose()?;
+    World::new(plan, &*cores, bug, SimOptions::default())?.run_to(breakpoint)
+}
+
+/// Makes cores that show their disks.
+struct Inspected<'a>(&'a RunSpec);
+
+impl Task for Inspected<'_> {
+    type Outcome = Box<dyn Cores>;
+
+    fn carry_out<R: Servable>(self) -> Self::Outcome {
+        let cores = TypedCores::<R>::new(self.0.nodes, self.0.keys().sim.audit);
+        Box::new(cores.showing_disks(|disk| serde_json::to_string(disk).ok()))
     }
 }
 

@@ -6,6 +6,7 @@ mod ambush;
 pub(super) mod clients;
 pub(super) mod faults;
 pub(super) mod nodes;
+mod stopping;
 
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
@@ -22,6 +23,7 @@ use testimony_engine::{
 
 use super::client::{Client, Heard, Rules};
 use super::cores::{Cores, Letter};
+use super::finding::standstill::{Breakpoint, Standstill};
 use super::finding::{
     Costs, Finding, MessageTraffic as KindOfTraffic, SimError, SimOptions, SimRun, Simulated,
 };
@@ -77,6 +79,8 @@ pub(super) struct World<'a> {
     until_breach: bool,
     /// After so many events the run is ended and judged.
     events_max: Option<u64>,
+    breakpoint: Option<Breakpoint>,
+    standstill: Option<Standstill>,
 }
 
 /// Something that happens at its time.
@@ -169,6 +173,8 @@ impl<'a> World<'a> {
             finished: false,
             until_breach: options.until_breach,
             events_max: plan.keys().sim.events,
+            breakpoint: None,
+            standstill: None,
         };
         for node in 0..world.nodes.len() {
             world.start(node)?;
@@ -179,10 +185,19 @@ impl<'a> World<'a> {
 
     /// From the first tick to the conductor's `Finish`.
     pub(super) fn perform(mut self) -> Result<SimRun, SimError> {
+        self.run()?;
+        self.compare_states();
+        self.close()
+    }
+
+    fn run(&mut self) -> Result<(), SimError> {
         while !self.is_over() {
             let Some((at, event)) = self.agenda.take() else {
                 break;
             };
+            if self.stops_before(at) {
+                break;
+            }
             self.now = at;
             self.costs.events += 1;
             if let Some(most) = self.events_max.filter(|most| self.costs.events > *most) {
@@ -202,8 +217,7 @@ impl<'a> World<'a> {
                 return Err(SimError::NotServing(START_WITHIN));
             }
         }
-        self.compare_states();
-        self.close()
+        Ok(())
     }
 
     fn is_over(&self) -> bool {

@@ -299,6 +299,7 @@ impl<'a> World<'a> {
     }
 
     fn reply(&mut self, place: usize, ticket: u64, reply: Reply) {
+        self.before_answer(place, ticket);
         if matches!(reply, Reply::Applied(_) | Reply::Answer(_)) {
             self.report(place, || NodeEvent::Answer);
         }
@@ -326,6 +327,7 @@ impl<'a> World<'a> {
     }
 
     fn note(&mut self, place: usize, note: &Note) {
+        self.before_log(place, || log_line(note));
         self.report(place, || NodeEvent::Log(log_line(note)));
         match note {
             Note::Leads(_) => self.costs.leaders += 1,

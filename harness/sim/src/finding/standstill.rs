@@ -1,0 +1,44 @@
+//! Where a simulated run can stop, and what its replicas hold there.
+
+use testimony_consensus::replica::View;
+use testimony_engine::{Nanos, NodeName, ProcessId};
+
+/// Where a simulated run is to stop.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Breakpoint {
+    /// Before the first event at this time or later.
+    Time(Nanos),
+    /// Before the last answer leaves that a node sends to this process between these two times.
+    Answer(ProcessId, [Nanos; 2]),
+    /// Where this node, or any, first logs a line with this text.
+    Log(Option<NodeName>, String),
+}
+
+/// A simulated run at its breakpoint.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct Standstill {
+    /// The virtual time.
+    pub time: Nanos,
+    /// The node that answers or logs.
+    pub node: Option<NodeName>,
+    /// The replicas, in the order of the plan.
+    pub replicas: Vec<StoppedReplica>,
+}
+
+/// The state of one replica.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct StoppedReplica {
+    /// Its node.
+    pub node: NodeName,
+    /// Whether a fault has paused it.
+    pub is_paused: bool,
+    /// Its role and progress; `None` while it is down.
+    pub view: Option<View>,
+    /// Its state machine as JSON, if it is up and its protocol shows one.
+    pub store: Option<String>,
+    /// What it has saved, as JSON.
+    pub disk: Option<String>,
+}

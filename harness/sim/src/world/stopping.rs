@@ -1,0 +1,70 @@
+//! Runs a world up to its breakpoint, and copies the state of its replicas there.
+
+use testimony_consensus::machine::StateMachine;
+use testimony_engine::Nanos;
+
+use super::{Asker, World};
+use crate::finding::SimError;
+use crate::finding::standstill::{Breakpoint, Standstill, StoppedReplica};
+
+impl World<'_> {
+    /// `None` if the run ends without reaching the breakpoint.
+    pub(crate) fn run_to(mut self, breakpoint: Breakpoint) -> Result<Option<Standstill>, SimError> {
+        self.breakpoint = Some(breakpoint);
+        self.run()?;
+        // The findings of the run's end come after its last event.
+        self.stops_before(Nanos(self.now.0 + 1));
+        Ok(self.standstill)
+    }
+
+    /// Whether the run stops before an event at this time.
+    pub(super) fn stops_before(&mut self, next: Nanos) -> bool {
+        match self.breakpoint {
+            None => false,
+            Some(Breakpoint::Time(time)) if next >= time => {
+                self.copy_states(time, None);
+                true
+            }
+            // A client that is sent on to the leader gets several answers, and the last one counts.
+            Some(Breakpoint::Answer(_, [_, returned])) => next > returned,
+            Some(_) => self.standstill.is_some(),
+        }
+    }
+
+    pub(super) fn before_answer(&mut self, place: usize, ticket: u64) {
+        if let Some(Breakpoint::Answer(process, [called, _])) = self.breakpoint
+            && let Ok(ticket) = usize::try_from(ticket)
+            && self.askers.get(ticket) == Some(&Asker::Process(process))
+            && self.now >= called
+        {
+            self.copy_states(self.now, Some(place));
+        }
+    }
+
+    pub(super) fn before_log(&mut self, place: usize, line: impl FnOnce() -> String) {
+        if let (Some(Breakpoint::Log(node, text)), None) = (&self.breakpoint, &self.standstill)
+            && node.as_ref().is_none_or(|it| *it == self.names[place])
+            && line().contains(text)
+        {
+            self.copy_states(self.now, Some(place));
+        }
+    }
+
+    fn copy_states(&mut self, time: Nanos, place: Option<usize>) {
+        let replica = |place: usize| {
+            let snapshot = self.cores.state(place).map(|(_, store)| store.snapshot());
+            StoppedReplica {
+                node: self.names[place].clone(),
+                is_paused: self.nodes[place].paused,
+                view: self.cores.view(place),
+                store: snapshot.map(|it| String::from_utf8_lossy(&it).into_owned()),
+                disk: self.cores.disk(place),
+            }
+        };
+        self.standstill = Some(Standstill {
+            time,
+            node: place.map(|it| self.names[it].clone()),
+            replicas: (0..self.nodes.len()).map(replica).collect(),
+        });
+    }
+}
