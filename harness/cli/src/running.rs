@@ -9,5 +9,7 @@ pub(crate) mod scenario_file;
 pub(crate) mod secrets;
 pub(crate) mod simulation;
 #[cfg(feature = "cli")]
+pub(crate) mod stopping;
+#[cfg(feature = "cli")]
 pub(crate) mod virtual_lab;
 pub(crate) mod warnings;

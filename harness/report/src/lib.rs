@@ -22,6 +22,7 @@ pub use findings::property::verdict_name;
 pub use findings::report::{Detail, Report, Timings};
 pub use findings::run::RunFacts;
 pub use findings::run::logs::{LogFile, LogLine};
+pub use findings::run::stops::NumberedOperation;
 pub use findings::stopped_early::StoppedEarly;
 pub use findings::understanding::Tally;
 pub use findings::{order, outcome, stopped_early, understanding};

@@ -1,6 +1,10 @@
 //! One run in the virtual lab: the lab runs in the box, and is judged outside of it.
 
+mod backtrace;
+mod breakpoints;
+pub(crate) mod debugger;
 mod dependencies;
+pub(crate) mod stopped_run;
 mod surroundings;
 mod watcher;
 
@@ -74,7 +78,7 @@ impl VirtualRun {
         repeats_findings: bool,
         judge: impl FnOnce(RunEnd) -> Result<JudgedRun, Failure>,
     ) -> Result<JudgedRun, Failure> {
-        let account = self.enter(folder, true)?;
+        let account = self.enter(folder, &self.order(folder)?, true)?;
         let mut fingerprint =
             dependencies::fingerprint(&account, &self.surroundings, &self.secrets);
         if let Some(recorded) = &self.recorded {
@@ -83,6 +87,9 @@ impl VirtualRun {
         self.write_plan(folder, &fingerprint);
         let error = take_error(folder);
         let run_end = secrets::redact(run_end(folder, &account, &error), &self.secrets)?;
+        if repeats_findings && !self.was_interrupted() {
+            self.add_backtrace(folder, &account);
+        }
         let mut judged = judge(run_end)?;
         if judged.outcome == RunOutcome::Violation && !self.was_interrupted() {
             if repeats_findings {
@@ -114,7 +121,7 @@ impl VirtualRun {
         console::progress("a finding: running it again, to see whether it is repeatable");
         let second = RunFolder::make_at(&folder.file(SECOND), &self.plan).ok()?;
         let account = self
-            .enter(&second, false)
+            .enter(&second, &self.order(&second).ok()?, false)
             .inspect_err(|it| console::tell(&it.to_string()));
         let history = |folder: &RunFolder| fs::read(folder.file("history.jsonl")).ok();
         let is_same = account
@@ -140,7 +147,7 @@ impl VirtualRun {
         plan
     }
 
-    fn enter(&self, folder: &RunFolder, is_first: bool) -> Result<Account, Failure> {
+    fn order(&self, folder: &RunFolder) -> Result<Order, Failure> {
         let virtual_lab = self.plan.virtual_lab();
         let mut order = order(&["--quiet", HARNESS], folder.path())?;
         (order.seed, order.interleaving) = (self.plan.seed, virtual_lab.interleaving);
@@ -157,9 +164,13 @@ impl VirtualRun {
         order.patience = order
             .patience
             .max(self.plan.keys().findings.patience.unwrap_or_default());
+        Ok(order)
+    }
+
+    fn enter(&self, folder: &RunFolder, order: &Order, is_first: bool) -> Result<Account, Failure> {
         let mut watcher = Watcher::of(&self.plan, folder.path(), &self.secrets);
         watcher.warnings.take_if(|_| !is_first);
-        let account = testimony_box::run(supervisor()?, &order, &mut watcher);
+        let account = testimony_box::run(supervisor()?, order, &mut watcher);
         watcher.tell_warnings();
         secrets::remove_from(folder.path(), &self.secrets);
         self.interrupted

@@ -2,6 +2,7 @@
 
 pub(crate) mod finding;
 pub(crate) mod logs;
+pub(crate) mod stops;
 
 use std::collections::BTreeSet;
 

@@ -56,6 +56,9 @@ impl Report<'_> {
             counts(&mut out, self, run);
         }
         let _ = writeln!(out, "**Again:**\n\n{}", block("sh", &self.command));
+        if let Some(stop) = self.stop_command() {
+            let _ = writeln!(out, "**Debug:**\n\n{}", block("sh", &stop));
+        }
         let _ = writeln!(out, "Recording: {}", code(&self.name));
         out
     }

@@ -15,6 +15,7 @@ use super::values::parse_seeds;
 use crate::campaign::schedule::shard::{Shard, parse_shard};
 use crate::files::runs::Storage;
 use crate::running::planning::Overrides;
+use crate::running::stopping::When;
 use crate::shell::limits::Limits;
 
 /// Names the faults that `all` leaves out, as the table of faults has them.
@@ -255,6 +256,15 @@ pub(crate) struct ReplayArguments {
     /// B.
     #[arg(long, value_name = "A..B", value_parser = parse_seeds, conflicts_with = "until_violation")]
     pub(crate) interleavings: Option<std::ops::Range<u64>>,
+    /// Stop a virtual or simulated run to look inside: at `finding`, a time such as 1.5s, op:N or
+    /// injection:N as the report numbers them, or the first line with log:TEXT or NODE:TEXT.
+    #[arg(long, value_name = "WHEN")]
+    #[arg(conflicts_with_all = ["until_violation", "interleavings", "require_recovery", "open"])]
+    pub(crate) stop_at: Option<When>,
+    /// Run this shell command for each stopped node, and then end. gdb and py-spy are given the
+    /// process; other commands can use {pid}, {node} and {data}.
+    #[arg(long, value_name = "CMD", requires = "stop_at")]
+    pub(crate) exec: Option<String>,
     /// Report a violation unless the cluster recovers within this time after the last heal.
     #[arg(long, value_name = "DURATION", value_parser = humantime::parse_duration)]
     #[arg(help_heading = heading::PROPERTY)]

@@ -23,7 +23,9 @@ pub(crate) fn is_elsewhere(command: &Command) -> bool {
             written.ok().and_then(|(draft, _)| draft.lab)
         }
         Command::Run(arguments) if !arguments.dry_run => lab_of(arguments),
-        Command::Replay(arguments) if arguments.interleavings.is_none() => {
+        Command::Replay(arguments)
+            if arguments.interleavings.is_none() && arguments.stop_at.is_none() =>
+        {
             let folder = RunFolder::open(&arguments.run).ok();
             folder.and_then(|folder| Some(folder.plan().ok()?.into_plan().lab))
         }

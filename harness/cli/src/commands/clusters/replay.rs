@@ -1,14 +1,19 @@
 //! `testimony replay`: the same plan again. On real processes that fixes the plan, not the
 //! interleaving, so a violation may take several tries. In the virtual lab it fixes both.
 
+mod stopped_nodes;
+mod stopped_replicas;
+
+use anyhow::anyhow;
 use testimony_engine::{Draft, LabKind, RunSpec};
 use testimony_report::{RunOutcome, counted};
 
 use crate::commands::args::ReplayArguments;
 use crate::commands::terminal;
 use crate::files::run_folder::RunFolder;
-use crate::files::runs::Runs;
+use crate::files::runs::{Hold, Runs};
 use crate::running::runner::Runner;
+use crate::running::stopping::When;
 use crate::running::{planning, scenario_file};
 use crate::shell::failure::Failure;
 
@@ -20,6 +25,9 @@ pub(crate) fn run(arguments: &ReplayArguments) -> Result<RunOutcome, Failure> {
         plan = for_the_virtual_lab(&earlier)?;
     }
     let plan = planning::overridden(plan, &arguments.overrides)?;
+    if let Some(when) = &arguments.stop_at {
+        return stop(when, plan, &earlier, arguments).map(|()| RunOutcome::Pass);
+    }
     let tries = arguments.interleavings.clone();
     let tries = tries.unwrap_or(0..arguments.until_violation.into());
     let mut runner = Runner {
@@ -50,6 +58,29 @@ pub(crate) fn run(arguments: &ReplayArguments) -> Result<RunOutcome, Failure> {
         counted(runs, "run")
     ));
     Ok(outcome)
+}
+
+fn stop(
+    when: &When,
+    plan: RunSpec,
+    earlier: &RunFolder,
+    arguments: &ReplayArguments,
+) -> Result<(), Failure> {
+    if !plan.lab_kind().row().repeatable {
+        let why = anyhow!(
+            "--stop-at needs a run that repeats, and the {} lab runs in real time",
+            plan.lab
+        );
+        let hint = "look for the finding in the virtual lab with --interleavings 0..200, and stop \
+                    that run";
+        return Err(Failure::usage_with_hint(why, Some(hint)));
+    }
+    when.check(&plan)?;
+    let _hold = Hold::on(earlier.path());
+    match plan.lab_kind().is_simulated() {
+        true => stopped_replicas::show(when, &plan, earlier, arguments),
+        false => stopped_nodes::show(when, plan, earlier, arguments),
+    }
 }
 
 fn for_the_virtual_lab(earlier: &RunFolder) -> Result<RunSpec, Failure> {

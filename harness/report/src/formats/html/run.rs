@@ -34,6 +34,10 @@ pub(super) fn sections(report: &Report<'_>, run: &RunFacts<'_>) -> Markup {
         @if outcome == RunOutcome::Violation { (tested) }
         (section("Run it again", &html! {
             (command(&report.command))
+            @if let Some(stop) = report.stop_command() {
+                p.note { "To stop it at the finding, and look inside with a debugger:" }
+                (command(&stop))
+            }
             p.note { "The recording is in " code { (report.name) } "." }
             @if run.recap.is_empty() { (overview::logs(run)) }
         }))

@@ -64,6 +64,7 @@ pub(super) fn where_to_look(page: &mut Screen, report: &Report<'_>, run: &RunFac
     let recheck = format!("testimony check {folder}/history.jsonl");
     let rows = [
         ("pin down", run.search.clone()),
+        ("debug", report.stop_command()),
         ("logs", has_logs.then(|| format!("{folder}/nodes"))),
         ("folder", Some(folder.clone())),
         ("report", run.page.clone()),

@@ -58,6 +58,7 @@ More: testimony manual histories, properties or transactions";
 pub(crate) const REPLAY: &str = "Examples:
   testimony replay runs/latest --until-violation 5
   testimony replay runs/latest --interleavings 0..200
+  testimony replay runs/latest --stop-at finding
 
 More: testimony manual fixing or virtual";
 

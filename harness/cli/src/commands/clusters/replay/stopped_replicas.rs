@@ -1,0 +1,115 @@
+//! `replay --stop-at` in the simulator: prints the state of each replica.
+
+use std::fs;
+
+use anyhow::anyhow;
+use testimony_engine::finding::FindingKind;
+use testimony_engine::{Nanos, ProcessId, RunSpec};
+use testimony_sim::{Breakpoint, Simulator, Standstill, StoppedReplica};
+
+use crate::commands::args::ReplayArguments;
+use crate::commands::terminal;
+use crate::files::run_folder::RunFolder;
+use crate::running::simulation;
+use crate::running::stopping::{self, Occasion, When};
+use crate::shell::console;
+use crate::shell::failure::Failure;
+
+/// A disk holds a whole log, which would fill the screen.
+const DISK_BYTES: usize = 600;
+
+pub(super) fn show(
+    when: &When,
+    plan: &RunSpec,
+    earlier: &RunFolder,
+    arguments: &ReplayArguments,
+) -> Result<(), Failure> {
+    if arguments.exec.is_some() {
+        let why = anyhow!("--exec needs processes, and the simulator starts none");
+        let hint = "without --exec, the state of each replica is printed";
+        return Err(Failure::usage_with_hint(why, Some(hint)));
+    }
+    let (_place, folder) = stopping::scratch(plan)?;
+    let end = simulation::perform(Simulator::BUNDLED, plan, &folder)?;
+    let is_same = |name| fs::read(folder.file(name)).ok() == fs::read(earlier.file(name)).ok();
+    console::tell(match is_same("history.jsonl") && is_same("status.jsonl") {
+        true => "the same run as recorded, byte for byte",
+        false => {
+            "warning: this is not the recorded run: its files or Testimony have changed\n\
+             --stop-at takes its finding and its numbers from this replay"
+        }
+    });
+    let length = end.costs.as_ref().map_or(Nanos::ZERO, |it| it.length);
+    let (standstill, words) = stop(
+        when.find(&folder, Ok(end), &arguments.limits)?,
+        plan,
+        length,
+    )?;
+    terminal::answer(&stopping::headline(standstill.time, &words))?;
+    standstill.replicas.iter().try_for_each(print)
+}
+
+/// The run at the occasion, and what happens there in words.
+fn stop(
+    occasion: Occasion,
+    plan: &RunSpec,
+    length: Nanos,
+) -> Result<(Standstill, String), Failure> {
+    let run_to = |breakpoint| {
+        testimony_sim::run_to(breakpoint, plan).map_err(|error| Failure::Broken(error.into()))
+    };
+    let at = |time| run_to(Breakpoint::Time(time))?.ok_or_else(|| stopping::beyond(time, length));
+    Ok(match occasion {
+        Occasion::Time(time, words) => (at(time)?, words),
+        Occasion::Answer(answer) => {
+            let span = [Nanos(answer.operation.called), answer.returned];
+            match run_to(Breakpoint::Answer(
+                ProcessId(answer.operation.process),
+                span,
+            ))? {
+                Some(standstill) => (standstill, answer.before_sending()),
+                None => (at(answer.returned)?, answer.at_return()),
+            }
+        }
+        Occasion::Log(node, text) => {
+            let found = run_to(Breakpoint::Log(node.clone(), text.clone()))?;
+            let found = found.ok_or_else(|| stopping::never_logged(node.as_ref(), &text))?;
+            let node = found.node.as_ref().map_or("a node", |it| it.as_str());
+            let words = format!("before {node} logs {text:?}");
+            (found, words)
+        }
+        // A crash takes its state with it. Any other finding shows in the state after its event.
+        Occasion::Found(it) if it.kind == FindingKind::Crash => {
+            (at(it.time)?, format!("before the crash: {}", it.text))
+        }
+        Occasion::Found(it) => (at(Nanos(it.time.0 + 1))?, stopping::at_finding(&it)),
+    })
+}
+
+fn print(replica: &StoppedReplica) -> Result<(), Failure> {
+    let state = match replica.view {
+        None => " is down",
+        Some(_) if replica.is_paused => " is paused",
+        Some(_) => "",
+    };
+    let view = replica.view.and_then(|it| serde_json::to_string(&it).ok());
+    // Without a store, as in a register, the disk is all that shows the values.
+    let has_store = replica.store.is_some() || replica.view.is_none();
+    let long_disk = replica
+        .disk
+        .as_ref()
+        .filter(|it| has_store && it.len() > DISK_BYTES);
+    let size = long_disk.map(|it| format!("{} bytes, which --verbose shows", it.len()));
+    let disk = size.or_else(|| replica.disk.clone());
+    let rows = [("view", &view), ("store", &replica.store), ("disk", &disk)];
+    let rows = rows
+        .iter()
+        .filter_map(|(word, it)| Some(format!("  {word:<6} {}\n", it.as_ref()?)));
+    terminal::answer(&format!(
+        "\n{}{state}\n{}",
+        replica.node,
+        String::from_iter(rows)
+    ))?;
+    long_disk.inspect(|it| console::detail(it));
+    Ok(())
+}

@@ -1,0 +1,230 @@
+//! Reads the value of `--stop-at`, and finds in a run's recording what it names.
+
+use std::fs::Permissions;
+use std::os::unix::fs::PermissionsExt;
+use std::str::FromStr;
+
+use anyhow::anyhow;
+use tempfile::TempDir;
+use testimony_engine::finding::{Finding, FindingKind};
+use testimony_engine::{Nanos, NodeName, RunSpec, span};
+use testimony_history::{Event, Kind};
+use testimony_report::{NumberedOperation, Report, counted};
+
+use crate::files::run_folder::{RunEnd, RunFolder};
+use crate::judge::judged_run::JudgedRun;
+use crate::shell::failure::Failure;
+use crate::shell::limits::Limits;
+
+const FORMS: &str = "write `finding`, a time such as 1.5s, op:N, injection:N, or a part of a \
+                     logged line as log:TEXT or n1:TEXT";
+/// The lab records the answers that it has read at once within so many nanoseconds.
+const BATCH: u64 = 50_000;
+
+/// A moment, as a person names it.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum When {
+    Finding,
+    Time(Nanos),
+    Operation(usize),
+    Injection(u64),
+    Log(Option<NodeName>, String),
+}
+
+/// A moment, as the recording knows it. Each lab finds its exact place.
+pub(crate) enum Occasion {
+    /// With what happens then, in words.
+    Time(Nanos, String),
+    Answer(RecordedAnswer),
+    Log(Option<NodeName>, String),
+    Found(Finding),
+}
+
+pub(crate) struct RecordedAnswer {
+    pub(crate) operation: NumberedOperation,
+    pub(crate) returned: Nanos,
+    /// When the other answers of its node returned that came right after it.
+    pub(crate) followers: Vec<Nanos>,
+}
+
+impl FromStr for When {
+    type Err = &'static str;
+
+    fn from_str(text: &str) -> Result<Self, Self::Err> {
+        let is_node = |it: &str| {
+            it.strip_prefix('n')
+                .is_some_and(|it| it.parse::<u32>().is_ok())
+        };
+        let when = match text.split_once(':').map(|it| (it.0, it.1.trim())) {
+            None if text == "finding" => Some(When::Finding),
+            None => span::parse(text).ok().map(|it| When::Time(it.into())),
+            Some((_, "")) => None,
+            Some(("op", number)) => {
+                let number = number.trim_start_matches(['#', 'T']);
+                number.parse().ok().map(When::Operation)
+            }
+            Some(("injection", number)) => number.parse().ok().map(When::Injection),
+            Some(("log", part)) => Some(When::Log(None, part.to_owned())),
+            Some((node, part)) => is_node(node).then(|| When::Log(Some(node.into()), part.into())),
+        };
+        when.ok_or(FORMS)
+    }
+}
+
+impl When {
+    /// Refuses what no run of the plan can have.
+    pub(crate) fn check(&self, plan: &RunSpec) -> Result<(), Failure> {
+        match self {
+            When::Log(Some(node), _) if !plan.node_names().contains(node) => {
+                let nodes = counted(plan.nodes.into(), "node");
+                Err(refusal(&format!("the run has {nodes}, and no {node}")))
+            }
+            _ => Ok(()),
+        }
+    }
+
+    /// Looks the moment up in a run that is over. A time or a line needs no verdict, so it can
+    /// also stop a run that broke off.
+    pub(crate) fn find(
+        &self,
+        folder: &RunFolder,
+        end: Result<RunEnd, Failure>,
+        limits: &Limits,
+    ) -> Result<Occasion, Failure> {
+        let artifacts = || folder.artifacts_with(Some(end?));
+        let judge = |artifacts| JudgedRun::of_artifacts(folder.clone(), artifacts, limits);
+        match self {
+            When::Time(time) => Ok(Occasion::Time(*time, "as asked".to_owned())),
+            When::Log(node, text) => Ok(Occasion::Log(node.clone(), text.clone())),
+            When::Finding => finding(&judge(artifacts()?)?.report()),
+            When::Operation(number) => operation(&judge(artifacts()?)?.report(), *number),
+            When::Injection(number) => {
+                let all = artifacts()?.injections;
+                let Some(it) = all.iter().find(|it| it.injection == *number) else {
+                    let made = counted(all.len() as u64, "injection");
+                    let why = format!("the run made {made}, and none has the number {number}");
+                    return Err(refusal(&why));
+                };
+                let words = format!("before injection {number} ({})", it.name());
+                Ok(Occasion::Time(it.requested_at, words))
+            }
+        }
+    }
+}
+
+impl RecordedAnswer {
+    pub(crate) fn before_sending(&self) -> String {
+        let node = self.operation.node.as_deref().unwrap_or("the node");
+        format!("before {node} answers {}", named(&self.operation))
+    }
+
+    /// The words for a stop at its return, where the lab has not seen the answer leave.
+    pub(crate) fn at_return(&self) -> String {
+        let operation = named(&self.operation);
+        format!("at the return of {operation}, since no node was seen to send its answer")
+    }
+}
+
+/// The wrong answer, unless a node has crashed or panicked before it.
+fn finding(report: &Report<'_>) -> Result<Occasion, Failure> {
+    let wrong = report
+        .numbered_operations()
+        .into_iter()
+        .find(|it| it.is_wrong);
+    let Some(wrong) = wrong else {
+        let why = "the replay has no finding; name a time, an injection or a line of a log";
+        return Ok(Occasion::Found(
+            report.finding().ok_or_else(|| refusal(why))?.clone(),
+        ));
+    };
+    let crash = report.run.iter().flat_map(|it| &it.findings).find(|it| {
+        let is_crash = matches!(it.kind, FindingKind::Crash | FindingKind::Panic);
+        is_crash && it.is_violation() && Some(it.time.0) < wrong.returned
+    });
+    Ok(crash.map_or_else(|| answer(report, wrong), |it| Occasion::Found(it.clone())))
+}
+
+fn operation(report: &Report<'_>, number: usize) -> Result<Occasion, Failure> {
+    let all = report.numbered_operations();
+    let numbered = counted(all.len() as u64, "operation");
+    let why = format!("the report numbers {numbered}, and none has the number {number}");
+    let found = all.into_iter().find(|it| it.number == number);
+    Ok(answer(report, found.ok_or_else(|| refusal(&why))?))
+}
+
+fn answer(report: &Report<'_>, operation: NumberedOperation) -> Occasion {
+    let Some(returned) = operation.returned else {
+        let words = format!("at the call of {}, which got no answer", named(&operation));
+        return Occasion::Time(Nanos(operation.called), words);
+    };
+    let events = &report.recording.events;
+    let later = events[events.partition_point(|it| it.time <= Some(returned))..].iter();
+    let soon = later.take_while(|it| it.time < Some(returned + BATCH));
+    let is_of_its_node = |it: &&Event| {
+        let is_other = it.node.is_some() && it.node.as_deref() != operation.node.as_deref();
+        matches!(it.kind, Kind::Ok | Kind::Fail) && !is_other
+    };
+    let followers = soon
+        .filter(is_of_its_node)
+        .filter_map(|it| it.time.map(Nanos));
+    Occasion::Answer(RecordedAnswer {
+        followers: followers.collect(),
+        returned: Nanos(returned),
+        operation,
+    })
+}
+
+fn named(it: &NumberedOperation) -> String {
+    format!("operation {} (p{}: {})", it.number, it.process, it.label)
+}
+
+/// The first line of a stopped replay's answer.
+pub(crate) fn headline(time: Nanos, words: &str) -> String {
+    let seconds = std::time::Duration::from(time).as_secs_f64();
+    format!("STOPPED  at {seconds:.6} s, {words}\n")
+}
+
+pub(crate) fn at_finding(finding: &Finding) -> String {
+    format!("where the lab finds: {}", finding.text)
+}
+
+pub(crate) fn beyond(time: Nanos, length: Nanos) -> Failure {
+    refusal(&format!("{time} is beyond the run, which ends at {length}"))
+}
+
+pub(crate) fn never_logged(node: Option<&NodeName>, text: &str) -> Failure {
+    let node = node.map_or("any node", NodeName::as_str);
+    refusal(&format!("no line in the log of {node} has {text:?}"))
+}
+
+fn refusal(why: &str) -> Failure {
+    Failure::usage(anyhow!("--stop-at: {why}"))
+}
+
+/// A private folder for a run that is not kept. It lasts as long as the first of the two.
+pub(crate) fn scratch(plan: &RunSpec) -> Result<(TempDir, RunFolder), Failure> {
+    let place = tempfile::Builder::new()
+        .prefix("testimony-replay-")
+        .permissions(Permissions::from_mode(0o700))
+        .tempdir()?;
+    let folder = RunFolder::make_at(&place.path().join("run"), plan)?;
+    Ok((place, folder))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_moment_is_read_as_the_report_writes_it_and_nonsense_is_refused() {
+        assert_eq!("1.5 s".parse(), Ok(When::Time(Nanos(1_500_000_000))));
+        assert_eq!("op:T2".parse(), Ok(When::Operation(2)));
+        assert_eq!(
+            "n2:a: b".parse(),
+            Ok(When::Log(Some("n2".into()), "a: b".into()))
+        );
+        for text in ["", "3", "-1s", "99999999999h", "op:-1", "log: ", "é:x", ":"] {
+            assert_eq!(text.parse::<When>(), Err(FORMS), "{text}");
+        }
+    }
+}

@@ -1,0 +1,79 @@
+//! Adds the backtrace of the dying thread to a crash. gdb takes it in a replay that stops before
+//! the death, so the run stays the same and no core is written.
+
+use std::time::Duration;
+use std::{env, io, thread};
+
+use anyhow::anyhow;
+use testimony_box::{Account, Breakpoint, Point};
+use testimony_engine::finding::Finding;
+
+use super::{VirtualRun, breakpoints, debugger};
+use crate::files::run_folder::RunFolder;
+use crate::shell::console;
+use crate::shell::failure::Failure;
+
+/// Arguments may hold secrets. Nobody has asked for this gdb, so it runs no scripts and downloads
+/// no symbols.
+const GDB: &str = "gdb -batch -nx -iex 'set auto-load off' -iex 'set debuginfod enabled off' \
+                   -iex 'set print frame-arguments presence' -iex 'set print address off' \
+                   -ex 'backtrace 32' 2>/dev/null";
+/// The symbols of a large program take long to read.
+const LIMIT: Duration = Duration::from_secs(60);
+
+impl VirtualRun {
+    /// Extends the evidence of the run's first crash, if it has one and gdb is installed.
+    pub(super) fn add_backtrace(&self, folder: &RunFolder, account: &Account) {
+        let mut findings = folder.findings().unwrap_or_default();
+        let mut violations = findings.iter_mut().filter(|it| it.is_violation());
+        let crash =
+            violations.find_map(|it| Some((breakpoints::death(it, &account.landmarks)?, it)));
+        let Some((death, crash)) = crash.filter(|_| account.preempted.is_empty() && has_gdb())
+        else {
+            return;
+        };
+        console::progress("a crash: running it again, to take its backtrace");
+        match self.frames_at(death.point, account) {
+            Ok(frames) => {
+                let node = breakpoints::node_on(death.host);
+                crash
+                    .lines
+                    .push(format!("backtrace of {node}, from gdb in a replay:"));
+                crash.lines.extend(frames);
+                console::survive(folder.replace(Finding::FILE, &Finding::to_lines(&findings)));
+            }
+            Err(Failure::Broken(error) | Failure::Usage { error, .. }) => {
+                console::tell(&format!("warning: the crash has no backtrace: {error:#}"));
+            }
+        }
+    }
+
+    fn frames_at(&self, point: Point, account: &Account) -> Result<Vec<String>, Failure> {
+        let run = self.run_to(Breakpoint::Point(point), account)?;
+        let Some((_, process)) = run.processes().next().filter(|_| run.is_same) else {
+            return Err(Failure::Broken(anyhow!("its replay was another run")));
+        };
+        let (reader, writer) = io::pipe()?;
+        let output = thread::Builder::new().spawn(|| io::read_to_string(reader))?;
+        let gdb = debugger::aimed(GDB, process.process, process.thread);
+        debugger::run(&gdb, writer.into(), LIMIT)?;
+        let output = output.join().ok().transpose()?.unwrap_or_default();
+        // The files of a run are the same in every replay, and the numbers of processes are not.
+        let output = output.replace(&format!("/proc/{}/root", process.thread), "");
+        // gdb also prints the innermost frame when it selects the thread.
+        let backtrace = &output[output.rfind("\n#0 ").unwrap_or(0)..];
+        let frames = backtrace.lines().filter(|it| it.starts_with('#'));
+        let frames = Vec::from_iter(frames.map(|it| self.secrets.redact(it).into_owned()));
+        if frames.is_empty() {
+            let why = "gdb printed none; replay with --stop-at finding --exec 'gdb -batch -ex bt' \
+                       to see why";
+            return Err(Failure::Broken(anyhow!(why)));
+        }
+        Ok(frames)
+    }
+}
+
+fn has_gdb() -> bool {
+    let path = env::var_os("PATH").unwrap_or_default();
+    env::split_paths(&path).any(|folder| folder.join("gdb").is_file())
+}

@@ -1,0 +1,117 @@
+//! Points a debugger at a stopped process, and runs it so that it cannot outlive this program.
+
+use std::os::unix::process::CommandExt;
+use std::process::{Command, ExitStatus, Stdio};
+use std::time::Duration;
+use std::{fs, io};
+
+use crate::shell::interrupts;
+use crate::shell::stopwatch::Stopwatch;
+
+/// Kills its process group when its input ends, as it does at `kill -9` of this program.
+const GUARD: &str = "trap '' HUP INT TERM TTIN TTOU; read line; kill -9 0";
+/// These end a command of the shell.
+const SEPARATORS: [char; 4] = [';', '|', '&', '\n'];
+const LOOK_EVERY: Duration = Duration::from_millis(10);
+
+/// Gives a shell command that begins with gdb or py-spy the options that attach it to the process.
+pub(crate) fn aimed(command: &str, process: i32, thread: i32) -> String {
+    let (program, rest) = first_word(command);
+    let aimed = match program.rsplit('/').next() {
+        Some("gdb" | "rust-gdb") => format!("{program} {}{rest}", gdb_options(process, thread)),
+        Some("py-spy") => {
+            let (action, rest) = first_word(rest);
+            let typed = rest.split(SEPARATORS).next().unwrap_or_default();
+            // py-spy fails to suspend a process that is stopped already.
+            let options = [
+                ("--nonblocking", " --nonblocking"),
+                ("{pid}", " --pid {pid}"),
+            ];
+            let missing = options.into_iter().filter(|it| !typed.contains(it.0));
+            format!(
+                "{program} {action}{}{rest}",
+                String::from_iter(missing.map(|it| it.1))
+            )
+        }
+        _ => command.to_owned(),
+    };
+    aimed.replace("{pid}", &process.to_string())
+}
+
+/// The program and its libraries have the paths of the box, whose mounts gdb enters only as root.
+fn gdb_options(process: i32, thread: i32) -> String {
+    let symbols = format!("-iex 'set sysroot /proc/{thread}/root' -se /proc/{thread}/exe");
+    // gdb numbers the threads in this order. It refuses a process whose first thread has ended.
+    let threads = fs::read_dir(format!("/proc/{process}/task"))
+        .into_iter()
+        .flatten();
+    let place = threads
+        .flatten()
+        .position(|it| it.file_name() == *thread.to_string());
+    match place.filter(|_| fs::read_link(format!("/proc/{process}/exe")).is_ok()) {
+        Some(place @ 1..) => format!("{symbols} -p {process} -ex 'thread {}'", place + 1),
+        _ => format!("{symbols} -p {thread}"),
+    }
+}
+
+fn first_word(text: &str) -> (&str, &str) {
+    let text = text.trim_start();
+    let end = text.find(|it: char| it.is_whitespace() || SEPARATORS.contains(&it));
+    text.split_at(end.unwrap_or(text.len()))
+}
+
+/// Runs a shell command without input, and then kills all that it has started. `None` if an
+/// interrupt or the time limit ended it.
+pub(crate) fn run(command: &str, output: Stdio, limit: Duration) -> io::Result<Option<ExitStatus>> {
+    let mut guard = shell(GUARD)
+        .process_group(0)
+        .stdin(Stdio::piped())
+        .spawn()?;
+    let mut child = shell(command)
+        .process_group(guard.id().cast_signed())
+        .stdin(Stdio::null())
+        .stdout(output)
+        .spawn()?;
+    let (stopwatch, mut status) = (Stopwatch::start(), None);
+    while status.is_none() && interrupts::count() == 0 && !stopwatch.left_of(limit).is_zero() {
+        std::thread::park_timeout(LOOK_EVERY);
+        status = child.try_wait()?;
+    }
+    // Waiting closes the guard's input.
+    guard.wait()?;
+    child.kill()?;
+    child.wait()?;
+    Ok(status)
+}
+
+fn shell(script: &str) -> Command {
+    #[expect(
+        clippy::disallowed_methods,
+        reason = "a debugger is a program of the user's"
+    )]
+    let mut shell = Command::new("/bin/sh");
+    shell.args(["-c", "--", script]);
+    shell
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn py_spy_gets_each_option_once_and_another_program_only_what_it_asks_for() {
+        for (typed, run) in [
+            (
+                "py-spy dump; ps {pid}",
+                "py-spy dump --nonblocking --pid 7; ps 7",
+            ),
+            (
+                "bin/py-spy dump -p {pid}",
+                "bin/py-spy dump --nonblocking -p 7",
+            ),
+            ("gdbus {pid} '{x}'", "gdbus 7 '{x}'"),
+        ] {
+            assert_eq!(aimed(typed, 7, 8), run);
+        }
+    }
+}

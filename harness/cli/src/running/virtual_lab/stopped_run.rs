@@ -1,0 +1,131 @@
+//! Replays a run up to a moment, and keeps its nodes stopped there.
+//!
+//! A recording knows when an answer arrived, but not when it left, and it has only the digest of
+//! its whole run. So a first replay goes to the end and notes its landmarks, and a second stops.
+
+use std::path::PathBuf;
+
+use anyhow::{Context, anyhow};
+use tempfile::TempDir;
+use testimony_box::{Account, Breakpoint, Stopped, StoppedProcess};
+use testimony_engine::NodeName;
+
+use super::breakpoints::{self, node_on};
+use super::watcher::Watcher;
+use super::{VirtualRun, dependencies, run_end, supervisor, take_error};
+use crate::running::secrets;
+use crate::running::stopping::{self, When};
+use crate::shell::failure::Failure;
+use crate::shell::limits::Limits;
+use crate::shell::{console, interrupts};
+
+/// The nodes of a stopped run. They end when this is dropped.
+pub(crate) struct StoppedRun {
+    stopped: Stopped,
+    /// Whether the run so far equals the one in which its breakpoint was found.
+    pub(super) is_same: bool,
+    _folder: TempDir,
+}
+
+impl VirtualRun {
+    /// The run at this moment, and a line that says where it stands.
+    pub(crate) fn stop_at(
+        &self,
+        when: &When,
+        limits: &Limits,
+    ) -> Result<(StoppedRun, String), Failure> {
+        console::progress("replaying the whole run, to find the moment");
+        let (place, folder) = stopping::scratch(&self.plan)?;
+        let mut order = self.order(&folder)?;
+        order.survey = true;
+        let account = self.enter(&folder, &order, true)?;
+        self.check_interrupts()?;
+        self.compare_with_recorded(&account);
+        // The folder is gone when a person reads the error.
+        let error = take_error(&folder).replace(&format!(" in {} ", folder.path().display()), " ");
+        let end = run_end(&folder, &account, &error);
+        let occasion = when.find(&folder, secrets::redact(end, &self.secrets), limits)?;
+        let (breakpoint, words) = breakpoints::find(occasion, &account)?;
+        drop(place);
+        console::progress("replaying it up to that moment");
+        let run = self.run_to(breakpoint, &account)?;
+        if !run.is_same {
+            console::tell(
+                "warning: this is not the recorded run: its two replays differ, so the nodes may \
+                 stand at another moment",
+            );
+        }
+        let time = match breakpoint {
+            Breakpoint::Time(time) => time,
+            _ => run.stopped.standstill.point.time,
+        };
+        Ok((run, stopping::headline(time.into(), &words)))
+    }
+
+    /// Repeats the run of this account up to one of its breakpoints.
+    pub(super) fn run_to(
+        &self,
+        breakpoint: Breakpoint,
+        account: &Account,
+    ) -> Result<StoppedRun, Failure> {
+        let (place, folder) = stopping::scratch(&self.plan)?;
+        let mut watcher = Watcher::of(&self.plan, folder.path(), &self.secrets);
+        watcher.warnings = None;
+        let order = self.order(&folder)?;
+        let stopped = testimony_box::run_to(breakpoint, supervisor()?, order, &mut watcher);
+        self.check_interrupts()?;
+        let why = "the run is not repeatable: its second replay ended before the moment; \
+                   `testimony manual virtual` says how to find the cause";
+        let stopped = stopped?.context(why).map_err(Failure::usage)?;
+        let is_same = match breakpoint {
+            Breakpoint::Point(point) => stopped.standstill.point == point,
+            _ => account.landmarks.starts_with(&stopped.standstill.landmarks),
+        };
+        Ok(StoppedRun {
+            stopped,
+            is_same,
+            _folder: place,
+        })
+    }
+
+    fn check_interrupts(&self) -> Result<(), Failure> {
+        if interrupts::count() == 0 {
+            return Ok(());
+        }
+        self.interrupted.set(true);
+        Err(Failure::Broken(anyhow!(
+            "the replay was interrupted before it reached the moment"
+        )))
+    }
+
+    fn compare_with_recorded(&self, account: &Account) {
+        let replayed = dependencies::fingerprint(account, &self.surroundings, &self.secrets);
+        match &self.recorded {
+            Some(recorded) => console::tell(&dependencies::compare(recorded, &replayed)),
+            None => console::tell(
+                "warning: this is not the recorded run: its plan was changed, or has no digest",
+            ),
+        }
+        if self
+            .recorded
+            .as_ref()
+            .is_none_or(|it| it.digest != replayed.digest)
+        {
+            console::tell("--stop-at takes its finding and its numbers from this replay");
+        }
+    }
+}
+
+impl StoppedRun {
+    /// The processes of the nodes. The one that answers, logs or dies comes first, and a server
+    /// comes before the script that started it.
+    pub(crate) fn processes(&self) -> impl Iterator<Item = (NodeName, &StoppedProcess)> {
+        let all = self.stopped.standstill.processes.iter();
+        all.map(|it| (node_on(it.host), it))
+    }
+
+    /// The data stay in the memory of the box, since they may hold secrets.
+    pub(crate) fn data(&self, node: &NodeName) -> PathBuf {
+        self.stopped.folder.join(format!("nodes/{node}/data"))
+    }
+}

@@ -1,0 +1,77 @@
+//! What a report offers to a replay that stops: its operations by their numbers, and the command.
+
+use testimony_history::{Function, Outcome};
+
+use crate::findings::outcome::RunOutcome;
+use crate::findings::report::Report;
+use crate::scene::Shown;
+
+/// Characters of a value in a label.
+const VALUE_MAX: usize = 40;
+
+/// A row of the counterexample's table.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct NumberedOperation {
+    /// Its number in the table, from 1.
+    pub number: usize,
+    /// The calling process.
+    pub process: u64,
+    /// The call and its answer, in words.
+    pub label: String,
+    /// The node that answered, or else the one that was asked.
+    pub node: Option<String>,
+    /// When it was called, in nanoseconds.
+    pub called: u64,
+    /// When it returned; `None` if its outcome is unknown.
+    pub returned: Option<u64>,
+    /// Whether its answer is the one that the headline blames, or else the last of those that
+    /// contradict each other.
+    pub is_wrong: bool,
+}
+
+impl Report<'_> {
+    /// The operations of the counterexample that have times, as every format numbers them.
+    pub fn numbered_operations(&self) -> Vec<NumberedOperation> {
+        let Some((scene, found)) = self.scene().zip(self.counterexample()) else {
+            return Vec::new();
+        };
+        let mut accusations = found.explanation.accusations.iter();
+        let blamed = accusations.find(|it| it.headline == found.explanation.headline);
+        let returned = |it: &Shown| it.to.filter(|_| it.outcome != Outcome::Unknown);
+        let answered = scene.operations.iter().filter(|it| returned(it).is_some());
+        let wrong = answered.max_by_key(|it| {
+            let is_blamed = blamed.is_some_and(|blamed| blamed.operation == it.invocation.index);
+            // A slow write may return after the read that contradicts it, and tells no value.
+            let is_blind = matches!(
+                it.call.f,
+                Function::Write | Function::Append | Function::Enqueue
+            );
+            (is_blamed, it.marked, !is_blind, it.to)
+        });
+        let numbered = |it: &Shown| {
+            let node = it.node.as_deref().and_then(|it| it.rsplit(" → ").next());
+            Some(NumberedOperation {
+                number: it.number,
+                process: it.process,
+                label: it.label(VALUE_MAX),
+                node: node.map(str::to_owned),
+                called: it.from?,
+                returned: returned(it),
+                is_wrong: wrong.is_some_and(|wrong| wrong.number == it.number),
+            })
+        };
+        scene.operations.iter().filter_map(numbered).collect()
+    }
+
+    /// The command that stops a virtual run at its finding, unless the run is known not to repeat.
+    pub(crate) fn stop_command(&self) -> Option<String> {
+        let ran = self.run.as_ref()?.spec.virtual_lab().ran.as_ref()?;
+        let may_repeat = ran.preempted.is_empty() && ran.repeated != Some(false);
+        let is_replay = self.command.starts_with("testimony replay ");
+        // The command of a finding that was run only once searches other interleavings too.
+        let replay = self.command.replace(" --interleavings 0..200", "");
+        (may_repeat && is_replay && self.outcome() == RunOutcome::Violation)
+            .then(|| replay + " --stop-at finding")
+    }
+}
