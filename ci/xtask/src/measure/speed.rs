@@ -19,66 +19,55 @@ use crate::toolbox;
 use clients::Generated;
 
 const PAGE: &str = "docs/results/benchmarks.md";
-const HEAD: &str = "| history | operations | verdict | time | CPU | memory | goal |\n\
-                    |---|--:|---|--:|--:|--:|---|";
+const HEAD: &str = "| history | operations | verdict | time | CPU | memory |\n\
+                    |---|--:|---|--:|--:|--:|";
 
 /// A history is checked so often, unless its runs have taken [`ENOUGH`]. The fastest one counts.
 const RUNS: usize = 3;
 const ENOUGH: Duration = Duration::from_secs(5);
 
-/// The name of a history, what makes it, and its sizes with their goals.
-type Series = (
-    &'static str,
-    fn(usize) -> Generated,
-    &'static [(usize, &'static str)],
-);
+/// The name of a history, what makes it, and its sizes.
+type Series = (&'static str, fn(usize) -> Generated, &'static [usize]);
 
-const ONE_PASS: &[(usize, &str)] = &[(1_000_000, "2 s, 300 MB")];
-const VIEWS: &[(usize, &str)] = &[(100_000, "2 s"), (1_000_000, "15 times as long")];
-
-const GROWTH: &[(usize, &str)] = &[(100_000, "3 s"), (1_000_000, "15 times as long")];
-const LEAN: &[(usize, &str)] = &[(1_000_000, "600 MB")];
+const MILLION: &[usize] = &[1_000_000];
+const GROWTH: &[usize] = &[100_000, 1_000_000];
 
 const SERIES: &[Series] = &[
-    ("eventual", stores::growing_set, ONE_PASS),
-    ("streams", stores::streams, ONE_PASS),
-    ("watches", stores::watches, ONE_PASS),
+    ("eventual", stores::growing_set, MILLION),
+    ("streams", stores::streams, MILLION),
+    ("watches", stores::watches, MILLION),
     ("watches, listed", serial::listed_keys, GROWTH),
     ("watches, ranges", serial::watched_ranges, GROWTH),
-    ("leases", serial::leases, LEAN),
-    ("queues", serial::swapping_queue, LEAN),
-    ("causal", stores::replicas, VIEWS),
+    ("leases", serial::leases, MILLION),
+    ("queues", serial::swapping_queue, MILLION),
+    ("causal", stores::replicas, GROWTH),
     (
         "causal, violated",
         |size| stores::with_stale_read(stores::replicas(size)),
-        &[(100_000, "")],
+        &[100_000],
     ),
     (
         "causal, 10,000 keys",
         stores::lagging_log_of_many_keys,
         GROWTH,
     ),
-    ("sequential", stores::lagging_log, VIEWS),
+    ("sequential", stores::lagging_log, GROWTH),
     (
         "sequential, violated",
         |size| stores::with_stale_read(stores::lagging_log(size)),
-        &[(100_000, "")],
+        &[100_000],
     ),
-    (
-        "1,000 registers",
-        stores::many_registers,
-        &[(100_000, "2 s")],
-    ),
+    ("1,000 registers", stores::many_registers, &[100_000]),
     (
         "1,000 registers, by process",
         |size| stores::many_registers(size).by_process(),
-        &[(100_000, "")],
+        &[100_000],
     ),
-    ("50 processes", stores::busy_registers, &[(10_000, "10 s")]),
+    ("50 processes", stores::busy_registers, &[10_000]),
     (
         "50 processes, by process",
         |size| stores::busy_registers(size).by_process(),
-        &[(10_000, "")],
+        &[10_000],
     ),
     (
         "20 rows, predicates",
@@ -90,10 +79,10 @@ const SERIES: &[Series] = &[
         |size| tables::with_queries(1_000, size),
         GROWTH,
     ),
-    ("rows, first values", tables::with_first_values, LEAN),
-    ("rows, excerpt", tables::excerpt, LEAN),
-    ("rows, deletes", tables::with_deletes, LEAN),
-    ("appends", stores::text, &[(1_000, "10 ms")]),
+    ("rows, first values", tables::with_first_values, MILLION),
+    ("rows, excerpt", tables::excerpt, MILLION),
+    ("rows, deletes", tables::with_deletes, MILLION),
+    ("appends", stores::text, &[1_000]),
 ];
 
 /// One run of the program.
@@ -112,7 +101,7 @@ pub(crate) fn write(program: &Path, only: Option<&str>) -> Result<()> {
     fs::create_dir_all(&folder).with_context(|| folder.display().to_string())?;
     let (file, mut rows) = (folder.join("history.jsonl"), Vec::new());
     for &(name, generate, sizes) in SERIES {
-        for &(size, goal) in sizes {
+        for &size in sizes {
             let start = format!("| {name} | {} |", with_commas(size));
             if only.is_some_and(|word| !start.contains(word)) {
                 continue;
@@ -130,7 +119,7 @@ pub(crate) fn write(program: &Path, only: Option<&str>) -> Result<()> {
                 ),
             };
             let row = format!(
-                "{start} {verdict} | {:.3} s | {:.2} s | {} MB | {goal} |",
+                "{start} {verdict} | {:.3} s | {:.2} s | {} MB |",
                 run.time.as_secs_f64(),
                 run.cpu,
                 run.peak.div_ceil(1_000_000)
