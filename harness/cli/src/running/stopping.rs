@@ -125,7 +125,8 @@ impl RecordedAnswer {
     }
 }
 
-/// The wrong answer, unless a node has crashed or panicked before it.
+/// The wrong answer, unless the report begins with a crash or a failed invariant. The answer has a
+/// number, and these have no other name.
 fn finding(report: &Report<'_>) -> Result<Occasion, Failure> {
     let wrong = report
         .numbered_operations()
@@ -139,7 +140,8 @@ fn finding(report: &Report<'_>) -> Result<Occasion, Failure> {
     };
     let crash = report.run.iter().flat_map(|it| &it.findings).find(|it| {
         let is_crash = matches!(it.kind, FindingKind::Crash | FindingKind::Panic);
-        is_crash && it.is_violation() && Some(it.time.0) < wrong.returned
+        let is_invariant = matches!(it.kind, FindingKind::Assertion | FindingKind::Log);
+        (is_crash || is_invariant) && it.is_violation()
     });
     Ok(crash.map_or_else(|| answer(report, wrong), |it| Occasion::Found(it.clone())))
 }

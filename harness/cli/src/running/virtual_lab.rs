@@ -85,11 +85,12 @@ impl VirtualRun {
             console::tell(&dependencies::compare(recorded, &fingerprint));
         }
         self.write_plan(folder, &fingerprint);
-        let error = take_error(folder);
-        let run_end = secrets::redact(run_end(folder, &account, &error), &self.secrets)?;
+        let mut error = take_error(folder);
         if repeats_findings && !self.was_interrupted() {
             self.add_backtrace(folder, &account);
+            self.add_backtrace_at_start(&mut error, &account);
         }
+        let run_end = secrets::redact(run_end(folder, &account, &error), &self.secrets)?;
         let mut judged = judge(run_end)?;
         if judged.outcome == RunOutcome::Violation && !self.was_interrupted() {
             if repeats_findings {

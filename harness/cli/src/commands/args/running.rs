@@ -247,7 +247,7 @@ impl PropertyArgs {
 
 #[derive(Debug, Args)]
 pub(crate) struct ReplayArguments {
-    /// A run's folder.
+    /// A run's folder, or its pack.
     pub(crate) run: PathBuf,
     /// Repeat until a violation is found, at most this many times.
     #[arg(long, value_name = "N", default_value_t = 1, value_parser = clap::value_parser!(u32).range(1..))]

@@ -25,25 +25,44 @@ impl VirtualRun {
     /// Extends the evidence of the run's first crash, if it has one and gdb is installed.
     pub(super) fn add_backtrace(&self, folder: &RunFolder, account: &Account) {
         let mut findings = folder.findings().unwrap_or_default();
-        let mut violations = findings.iter_mut().filter(|it| it.is_violation());
-        let crash =
-            violations.find_map(|it| Some((breakpoints::death(it, &account.landmarks)?, it)));
-        let Some((death, crash)) = crash.filter(|_| account.preempted.is_empty() && has_gdb())
-        else {
-            return;
+        let is_crash = |it: &&mut Finding| {
+            it.is_violation() && breakpoints::death(it, &account.landmarks).is_some()
         };
+        if let Some(crash) = findings.iter_mut().find(is_crash)
+            && let Some(lines) = self.backtrace(crash, account)
+        {
+            crash.lines.extend(lines);
+            console::survive(folder.replace(Finding::FILE, &Finding::to_lines(&findings)));
+        }
+    }
+
+    /// Extends the `error` of a run that broke off, if a signal has ended a node before it served. A
+    /// server that exits at its start usually says why.
+    pub(super) fn add_backtrace_at_start(&self, error: &mut String, account: &Account) {
+        let crash = breakpoints::crash_at_start(error, &account.landmarks)
+            .filter(|_| error.contains("by itself with signal"));
+        let lines = crash.and_then(|it| self.backtrace(&it, account));
+        error.extend(lines.iter().flatten().map(|line| format!("\n    | {line}")));
+    }
+
+    fn backtrace(&self, crash: &Finding, account: &Account) -> Option<Vec<String>> {
+        let death = breakpoints::death(crash, &account.landmarks)
+            .filter(|_| account.preempted.is_empty() && has_gdb())?;
         console::progress("a crash: running it again, to take its backtrace");
         match self.frames_at(death.point, account) {
             Ok(frames) => {
                 let node = breakpoints::node_on(death.host);
-                crash
-                    .lines
-                    .push(format!("backtrace of {node}, from gdb in a replay:"));
-                crash.lines.extend(frames);
-                console::survive(folder.replace(Finding::FILE, &Finding::to_lines(&findings)));
+                Some(
+                    [
+                        vec![format!("backtrace of {node}, from gdb in a replay:")],
+                        frames,
+                    ]
+                    .concat(),
+                )
             }
             Err(Failure::Broken(error) | Failure::Usage { error, .. }) => {
                 console::tell(&format!("warning: the crash has no backtrace: {error:#}"));
+                None
             }
         }
     }

@@ -39,12 +39,31 @@ pub(super) fn find(occasion: Occasion, account: &Account) -> Result<(Breakpoint,
                 )
             });
             // A node whose panic has ended only one thread has no exit.
-            let has_panic = matches!(finding.kind, FindingKind::Crash | FindingKind::Panic);
-            let panic = finding.lines.first().filter(|_| has_panic);
-            dies.or_else(|| lines(&finding.nodes, panic?, all).next())
+            let is_logged = matches!(
+                finding.kind,
+                FindingKind::Crash | FindingKind::Panic | FindingKind::Log
+            );
+            let line = finding.lines.first().filter(|_| is_logged);
+            dies.or_else(|| lines(&finding.nodes, line?, all).next())
                 .unwrap_or_else(|| (at(finding.time), stopping::at_finding(&finding)))
         }
     })
+}
+
+/// The crash of a run that broke off with this `error` because a node died before it served. Such a
+/// run has no findings.
+pub(super) fn crash_at_start(error: &str, all: &[Landmark]) -> Option<Finding> {
+    let has_died = |it: &&Landmark| {
+        matches!(it.act, Act::Exit(_))
+            && error.contains(&format!("{} ended by itself", node_on(it.host)))
+    };
+    let exit = all.iter().rfind(has_died)?;
+    Some(Finding::new(
+        FindingKind::Crash,
+        exit.point.time.into(),
+        vec![node_on(exit.host)],
+        error.to_owned(),
+    ))
 }
 
 /// The exit that a crash reports.

@@ -14,7 +14,7 @@ use super::breakpoints::{self, node_on};
 use super::watcher::Watcher;
 use super::{VirtualRun, dependencies, run_end, supervisor, take_error};
 use crate::running::secrets;
-use crate::running::stopping::{self, When};
+use crate::running::stopping::{self, Occasion, When};
 use crate::shell::failure::Failure;
 use crate::shell::limits::Limits;
 use crate::shell::{console, interrupts};
@@ -44,7 +44,10 @@ impl VirtualRun {
         // The folder is gone when a person reads the error.
         let error = take_error(&folder).replace(&format!(" in {} ", folder.path().display()), " ");
         let end = run_end(&folder, &account, &error);
-        let occasion = when.find(&folder, secrets::redact(end, &self.secrets), limits)?;
+        let occasion = match breakpoints::crash_at_start(&error, &account.landmarks) {
+            Some(crash) if *when == When::Finding => Occasion::Found(crash),
+            _ => when.find(&folder, secrets::redact(end, &self.secrets), limits)?,
+        };
         let (breakpoint, words) = breakpoints::find(occasion, &account)?;
         drop(place);
         console::progress("replaying it up to that moment");

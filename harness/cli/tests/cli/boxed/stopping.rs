@@ -210,3 +210,21 @@ fn the_simulator_prints_its_replicas_and_one_of_them_holds_the_stale_value() {
         .exits_with(0)
         .complains(&["not the recorded run"]);
 }
+
+#[test]
+fn a_crash_before_the_cluster_serves_has_a_backtrace_and_can_be_stopped_at() {
+    let Some(folder) = project() else { return };
+    let here = folder.path();
+    file(
+        here,
+        "cache.c",
+        "int main(void) { return *(volatile int *)0; }",
+    );
+    tool(here, "cc", "-g cache.c -o cache");
+    typed(here, "run")
+        .exits_with(4)
+        .complains(&["main () at cache.c:1"]);
+    stop(here, "finding", "true")
+        .exits_with(0)
+        .says(&["before n1 dies"]);
+}
