@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"io"
+	"os"
 	"reflect"
 	"sync"
 	"time"
@@ -45,7 +46,12 @@ type event map[string]any
 // NewRecorder starts a history of a model, such as "kv" or "queue".
 func NewRecorder(model string) *Recorder {
 	r := &Recorder{model: model, start: time.Now()}
-	r.err = json.NewEncoder(&r.lines).Encode(event{"testimony": 1, "model": model})
+	header := event{"testimony": 1, "model": model}
+	if os.Getenv("TESTIMONY_HISTORY") != "" {
+		// A run places the operations of its workload program among its faults by this time.
+		header["started"] = r.start.Format(time.RFC3339Nano)
+	}
+	r.err = json.NewEncoder(&r.lines).Encode(header)
 	return r
 }
 

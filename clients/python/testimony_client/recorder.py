@@ -8,6 +8,7 @@ import threading
 import time
 from collections.abc import Iterator
 from contextlib import AbstractContextManager, contextmanager
+from datetime import datetime, timezone
 from pathlib import Path
 from types import TracebackType
 
@@ -26,7 +27,11 @@ class Recorder:
         self.model = model
         self.completed = 0
         """The number of operations that were reported with `ok`."""
-        self._lines = [_line({"testimony": 1, "model": model, "initial": plain(initial)})]
+        header = {"testimony": 1, "model": model, "initial": plain(initial)}
+        if "TESTIMONY_HISTORY" in os.environ:
+            # A run places the operations of its workload program among its faults by this time.
+            header["started"] = datetime.now(timezone.utc).isoformat()
+        self._lines = [_line(header)]
         self._lock = threading.Lock()
         self._pid = os.getpid()
         self._start = time.monotonic_ns()

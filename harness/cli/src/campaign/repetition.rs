@@ -9,6 +9,7 @@ use std::path::Path;
 use std::time::Duration;
 
 use anyhow::anyhow;
+use testimony_engine::finding::FindingKind;
 use testimony_engine::{RunSpec, Shortcoming};
 use testimony_report::{RunOutcome, counted};
 use testimony_sim::Simulator;
@@ -133,7 +134,8 @@ impl Repetition<'_> {
             };
             let mut results = Results::new(Subject::here(Method::Run, spec, None), &sweep.seeds);
             let mut failure = None;
-            let swept = sweep.run(&mut results, &make, &mut |results, run| {
+            let swept = sweep.run(&mut results, &make, &mut |results, mut run| {
+                self.require_sdk(&mut run);
                 results.add(&run);
                 if jobs == 1 {
                     console::progress(&format!("run {}: {}", repeated.made + 1, run.in_brief()));
@@ -149,6 +151,18 @@ impl Repetition<'_> {
         match repeated.is_hopeless() && repeated.red.is_none() && !repeated.is_interrupted {
             true => Err(Failure::Broken(anyhow!("{}", repeated.remarks().trim()))),
             false => Ok(repeated),
+        }
+    }
+
+    /// A build without the SDK passes every run, and has not fixed a failed assertion.
+    fn require_sdk(&self, run: &mut RunResult) {
+        let is_assertion = self
+            .finding
+            .is_some_and(|it| it.starts_with(FindingKind::Assertion.name()));
+        if is_assertion && run.outcome == RunOutcome::Pass && !run.coverage.has_sdk {
+            let why = "no program wrote to its file for assertions: build with the SDK, and initialise it";
+            run.outcome = RunOutcome::Broken;
+            run.cause = Some((run.outcome.name().to_owned(), why.to_owned()));
         }
     }
 

@@ -86,11 +86,7 @@ impl JudgedRun {
         }
         let (plan, faults) = (&artifacts.plan, &artifacts.injections);
         run_facts::compare(plan, end, file);
-        let coverage = OwnCoverage::of(
-            plan,
-            faults,
-            json_in(&folder, Assertions::FILE).unwrap_or_default(),
-        );
+        let coverage = OwnCoverage::of(plan, faults, json_in(&folder, Assertions::FILE));
         // A fault fails on a node that has crashed, and is not to blame for that.
         if !end.findings.iter().any(Finding::is_violation) {
             end.deaths.extend(coverage.faults_in_vain(plan, faults));
@@ -190,6 +186,7 @@ impl JudgedRun {
         if let Some(traffic) = &self.traffic {
             run.costs = Some(traffic.per_operation(it.run_end.summary.invoked()));
         }
+        run.untried_faults = self.coverage.untried.iter().cloned().collect();
         run.assertions = Some(&self.coverage.assertions);
         run.rule_effects = it.rule_effects.as_deref();
         report.run = Some(run);

@@ -1,6 +1,6 @@
 //! Which of the user's own assertions and faults some runs have exercised.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 use testimony_engine::finding::own::Assertions;
@@ -13,6 +13,10 @@ pub(crate) struct OwnCoverage {
     pub(crate) assertions: Assertions,
     /// Whether a hunt has to meet them all.
     requires_assertions: bool,
+    /// Whether an SDK has written anything.
+    pub(crate) has_sdk: bool,
+    /// The declared faults that were never tried.
+    pub(crate) untried: BTreeSet<String>,
     /// How often each declared fault that was tried has taken effect.
     pub(crate) faults: BTreeMap<String, u64>,
 }
@@ -21,7 +25,7 @@ impl OwnCoverage {
     pub(super) fn of(
         plan: &RunSpec,
         injections: &[InjectionRecord],
-        assertions: Assertions,
+        assertions: Option<Assertions>,
     ) -> Self {
         let (declared, mut faults) = (plan.declared_faults(), BTreeMap::new());
         for record in injections {
@@ -29,8 +33,11 @@ impl OwnCoverage {
                 *faults.entry(name.to_owned()).or_default() += u64::from(record.verified);
             }
         }
+        let names = declared.iter().map(|it| it.0.clone());
         OwnCoverage {
-            assertions,
+            untried: names.filter(|it| !faults.contains_key(it)).collect(),
+            has_sdk: assertions.is_some(),
+            assertions: assertions.unwrap_or_default(),
             requires_assertions: plan.keys().findings.require_assertions,
             faults,
         }
@@ -47,6 +54,9 @@ impl OwnCoverage {
             let sum = self.faults.entry(name.clone()).or_default();
             *sum = sum.saturating_add(*count);
         }
+        self.has_sdk |= other.has_sdk;
+        self.untried.extend(other.untried.iter().cloned());
+        self.untried.retain(|it| !self.faults.contains_key(it));
     }
 
     fn futile_faults(&self) -> impl Iterator<Item = &String> {

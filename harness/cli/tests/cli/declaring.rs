@@ -178,6 +178,10 @@ mod slow {
         with(folder.path(), &lines, &format!("{run} --set MISTAKE=rots"))
             .exits_with(1)
             .says(&["crashed", "rotten"]);
+        let narrower = lines[1].replace("exits = true", "exits = true, exit_log = 'goodbye'");
+        with(folder.path(), &[lines[0], &narrower, lines[2]], run)
+            .exits_with(1)
+            .says(&["crashed"]);
     }
 
     #[test]
@@ -214,6 +218,10 @@ mod slow {
         with(at, &lines, &format!("{RUN} --set MISTAKE=stale"))
             .exits_with(1)
             .says(&["jam (injection", "two runs gave the same bytes"]);
+        let late = "system.workload.command = '/usr/bin/python3 workload.py late'";
+        with(at, &[late, lines[1]], RUN)
+            .exits_with(4)
+            .says(&["No operation completed while faults"]);
         with(at, &lines[..1], RUN)
             .exits_with(4)
             .says(&["which nothing judges"]);
@@ -233,11 +241,13 @@ mod slow {
                 4,
                 "check program could not be started",
             ),
-            ("sleep 1", repeat, 4, "no assertion was met"),
+            ("sleep 1", repeat, 4, "No line in workload/output matches"),
             ("echo fine", "", 4, "before half of the time"),
             ("exit 1", "", 4, "add the code to `finding_codes`"),
+            ("exit 10", "", 4, "may never have worked"),
+            ("echo fine; sleep 4", "", 4, "since the faults began"),
             (
-                "exit 1",
+                "echo fine; exit 1",
                 "system.workload.finding_codes = [1]",
                 1,
                 "failed its workload",
@@ -248,7 +258,6 @@ mod slow {
                 4,
                 "still ran 1s after",
             ),
-            (&asserting("always", true), repeat, 0, "1 of 1 were met"),
             (
                 &asserting("always", false),
                 repeat,
@@ -266,6 +275,35 @@ mod slow {
             .exits_with(code)
             .says(&[said]);
         }
+    }
+
+    #[test]
+    fn a_program_that_writes_no_assertions_has_neither_tested_nor_fixed_anything() {
+        let Some(folder) = workplace() else { return };
+        let (at, workload) = (
+            folder.path(),
+            "system.workload.command = 'sleep 3; sh asserts.sh'",
+        );
+        file(at, "asserts.sh", asserting("always", true));
+        with(at, &[workload], RUN)
+            .exits_with(0)
+            .says(&["1 of 1 were met"]);
+        file(at, "asserts.sh", "");
+        with(at, &[workload], RUN)
+            .exits_with(4)
+            .says(&["no assertion was met"]);
+        file(at, "asserts.sh", asserting("always", false));
+        with(
+            at,
+            &[CLIENTS, "system.check.command = 'sh asserts.sh'"],
+            RUN,
+        )
+        .exits_with(1);
+        typed(at, "confirm runs/latest").exits_with(1);
+        file(at, "asserts.sh", "");
+        typed(at, "confirm runs/latest --fixed")
+            .exits_with(4)
+            .complains(&["build with the SDK"]);
     }
 
     #[test]

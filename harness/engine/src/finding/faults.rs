@@ -102,14 +102,24 @@ impl Faults {
 
     /// Whether a declared fault explains an exit. It explains a further one only if that has the
     /// same cause: a node that cannot start after the fault has crashed.
-    pub(super) fn explains_exit(&mut self, node: &NodeName, cause: &str, since: Nanos) -> bool {
+    pub(super) fn explains_exit(
+        &mut self,
+        node: &NodeName,
+        (cause, lines): (&str, &[String]),
+        since: Nanos,
+    ) -> bool {
         let Some((action, first)) = self.exiting.get(node) else {
             return false;
         };
         // A fault without a heal stays armed until it has ended its node.
         let is_armed =
             (action.is_instant() && first.is_none()) || self.since(since).any(|it| it == action);
-        let first = self.exiting.get_mut(node).filter(|_| is_armed);
+        let text = self
+            .declared
+            .of(action)
+            .and_then(|it| it.1.exit_log.as_ref());
+        let is_logged = text.is_none_or(|text| lines.iter().any(|line| line.contains(text)));
+        let first = self.exiting.get_mut(node).filter(|_| is_armed && is_logged);
         first.is_some_and(|(_, first)| first.get_or_insert_with(|| cause.to_owned()) == cause)
     }
 

@@ -125,7 +125,9 @@ impl Monitor {
         };
         let earlier = self.ended.iter().rfind(|it| it.node == *node);
         let is_retry = earlier.is_some_and(|it| it.time >= since && is_explained(it));
-        let is_declared = self.faults.explains_exit(node, &ended.cause(), since);
+        let is_declared = self
+            .faults
+            .explains_exit(node, (&ended.cause(), &ended.lines), since);
         ended.excuse = ended.excuse_in(&Circumstances {
             is_declared,
             rules: &self.rules,

@@ -1,6 +1,7 @@
 //! A regular expression that a scenario gives for lines of output.
 
 use std::fmt;
+use std::sync::LazyLock;
 
 use regex_lite::Regex;
 use serde::de::Error;
@@ -11,9 +12,14 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer};
 pub struct Pattern(Regex);
 
 impl Pattern {
-    /// Whether a part of the line matches.
+    /// Whether a part of the line matches, as a terminal shows it.
     pub fn is_in(&self, line: &str) -> bool {
-        self.0.is_match(line)
+        static COLOUR: LazyLock<Regex> =
+            LazyLock::new(|| Regex::new(r"\x1b\[[0-9;]*m").expect("a regular expression"));
+        match line.contains('\x1b') {
+            true => self.0.is_match(&COLOUR.replace_all(line, "")),
+            false => self.0.is_match(line),
+        }
     }
 }
 

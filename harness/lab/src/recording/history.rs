@@ -93,7 +93,10 @@ impl Drop for Recording {
     clippy::disallowed_methods,
     reason = "the one place where the lab reads the calendar"
 )]
+pub(crate) fn calendar() -> chrono::DateTime<chrono::Utc> {
+    std::time::SystemTime::now().into()
+}
+
 fn started() -> String {
-    let started = chrono::DateTime::<chrono::Utc>::from(std::time::SystemTime::now());
-    started.to_rfc3339_opts(chrono::SecondsFormat::Millis, true)
+    calendar().to_rfc3339_opts(chrono::SecondsFormat::Millis, true)
 }

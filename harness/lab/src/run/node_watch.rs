@@ -28,6 +28,8 @@ pub(super) struct NodeWatch {
     pub(super) assertions: AssertionWatch,
     /// The nodes that have to agree on fields of their status.
     agreeing: Vec<NodeName>,
+    /// The nodes whose last line is searched for patterns even if it has no end.
+    searched: Vec<NodeName>,
     /// Whether time is virtual, so that the load of the machine cannot matter.
     is_virtual: bool,
     sees_processes: bool,
@@ -59,6 +61,11 @@ impl NodeWatch {
             logs,
             assertions: AssertionWatch::new(plan, folder),
             agreeing: agreeing.cloned().collect(),
+            searched: nodes
+                .iter()
+                .filter(|_| !rules.log.is_empty())
+                .cloned()
+                .collect(),
             is_virtual: plan.lab_kind().row().repeatable,
             sees_processes: nodes.iter().all(|node| lab.processes(node).is_some()),
             window: (Nanos::ZERO, BTreeMap::new()),
@@ -179,6 +186,9 @@ impl NodeWatch {
     /// Writes the last findings. What nodes log while the lab stops them does not count.
     pub(super) fn finish(&mut self, now: Nanos, conductor: &mut Conductor) -> Result<(), LabError> {
         self.read_logs(now, conductor, None);
+        for node in std::mem::take(&mut self.searched) {
+            self.read_logs(now, conductor, Some(&node));
+        }
         if self.is_settling {
             conductor.monitor().leave_unsettled(now);
         }

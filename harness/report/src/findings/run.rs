@@ -70,6 +70,8 @@ pub struct RunFacts<'a> {
     pub search: Option<String>,
     /// The assertions that the run's programs have declared or reached.
     pub assertions: Option<&'a Assertions>,
+    /// The declared faults that the run has not tried.
+    pub untried_faults: Vec<String>,
 }
 
 impl Report<'_> {
@@ -180,6 +182,7 @@ impl<'a> RunFacts<'a> {
             page: None,
             search: None,
             assertions: None,
+            untried_faults: Vec::new(),
         }
     }
 

@@ -4,7 +4,7 @@
 use serde::Serialize;
 use testimony_checker::promises::losses::{Losses, Updates};
 use testimony_engine::workload::steps::only_reads;
-use testimony_engine::{Action, InjectionRecord, Stretch};
+use testimony_engine::{Action, FaultKind, InjectionRecord, Stretch};
 use testimony_history::{Call, Event, Function, Kind, Process};
 
 use crate::findings::outcome::RunOutcome;
@@ -94,6 +94,9 @@ impl Coverage {
             {
                 it.lines.push(("excused", excused(run, losses)));
             }
+            let untried = phrase::printable(&run.untried_faults.join(", "));
+            it.lines
+                .extend((!untried.is_empty()).then_some(("not tried", untried)));
             let no_failover = it.leaders.as_ref().and_then(Leaders::warning);
             it.warnings.extend(no_failover);
             it.warnings.extend(losses.and_then(maybe_lost));
@@ -128,8 +131,10 @@ impl Leaders {
         let faults = run.injections.iter().filter(|fault| fault.verified);
         let on_leader = faults.clone().filter(|fault| {
             let leader = reign_at(&reigns, span(fault).0);
-            // An action such as a compaction is not meant to depose a leader.
-            !fault.action.is_instant()
+            // A failpoint or a compaction is not meant to depose a leader. An external cluster has no
+            // other faults than declared ones.
+            let is_external = run.plan.external.is_some() && !fault.action.is_instant();
+            (fault.kind != FaultKind::Command || is_external)
                 && stopped(&fault.action).len() * 2 <= nodes as usize
                 && nodes > 1
                 && leader.is_some_and(|it| hits(fault, it.node.as_str(), nodes))

@@ -3,6 +3,8 @@
 mod process;
 mod program;
 
+use std::path::Path;
+
 use anyhow::anyhow;
 use testimony_checker::own::OwnModel;
 use testimony_checker::{Budget, Judgement, Reason};
@@ -11,6 +13,7 @@ use testimony_history::{Model, Recording};
 use super::{Check, as_recorded};
 use crate::files::history_file::HistoryFile;
 use crate::files::reading::Beginning;
+use crate::files::run_folder::RunFolder;
 use crate::judge::judged::Judged;
 use crate::shell::failure::Failure;
 use crate::shell::limits::Limits;
@@ -27,7 +30,19 @@ impl CustomModel {
     pub(super) fn start(file: &mut HistoryFile) -> Result<Self, Failure> {
         let refuse = |why| Failure::usage(anyhow!("{}: {why}", file.name));
         let Some(command) = file.model_program.clone() else {
-            return Err(refuse("the model `own` needs --model-program COMMAND"));
+            let plan = Path::new(&file.name)
+                .parent()
+                .and_then(|it| RunFolder::open(it).ok()?.plan().ok());
+            let named = plan
+                .as_ref()
+                .and_then(|it| it.model_program())
+                .map(testimony_engine::quoted);
+            let hint = named.map(|it| format!("if you trust the run's plan: --model-program {it}"));
+            let why = anyhow!(
+                "{}: the model `own` needs --model-program COMMAND",
+                file.name
+            );
+            return Err(Failure::usage_with_hint(why, hint.as_deref()));
         };
         if file.beginning == Beginning::Any {
             return Err(refuse("a model program needs a known initial state"));

@@ -292,6 +292,12 @@ fn coverage_rows(coverage: &OwnCoverage) -> Vec<(&'static str, String)> {
     } = coverage;
     let faults = Vec::from_iter(faults.iter().map(|(name, count)| format!("{count} {name}")));
     let mut rows = Vec::from_iter((!faults.is_empty()).then(|| ("your faults", faults.join(", "))));
+    rows.extend(
+        coverage
+            .untried
+            .iter()
+            .map(|it| ("never tried", it.clone())),
+    );
     rows.extend((!assertions.is_empty()).then(|| ("assertions", assertions.to_string())));
     let mut unmet = assertions.unmet();
     if unmet.len() > UNMET_SHOWN {

@@ -3,6 +3,7 @@
 import json
 import os
 import socket
+import sys
 import time
 from contextlib import suppress
 
@@ -17,8 +18,9 @@ def ask(path):
         return json.loads(connection.makefile().read().splitlines()[-1])
 
 
+time.sleep(4 if "late" in sys.argv else 0)
 history, number = Recorder("register"), 0
-while not os.path.exists(os.environ["TESTIMONY_STOP"]):
+while number < 30 or not os.path.exists(os.environ["TESTIMONY_STOP"]):
     number += 1
     with suppress(OSError), history.call("write", value=number) as call:
         ask(f"/write/{number}")

@@ -3,7 +3,7 @@
 mod assertions;
 
 use super::exits::Exit;
-use super::output::shortened;
+use super::output::{shortened, without_numbers};
 use super::record::{Finding, FindingKind};
 use crate::scenario::own_test::TestProgram;
 use crate::units::nanos::Nanos;
@@ -12,6 +12,21 @@ pub use assertions::{Assertions, is_banner};
 
 /// How many letters of a line of evidence are shown. The run's folder has all of them.
 const EVIDENCE_MAX: usize = 500;
+
+/// The first words of the last line tell one failure from another, so that shrinking does not swap
+/// them. The rest of that line often lists values.
+fn cause(exit: Exit, last_lines: &[String]) -> String {
+    let line = without_numbers(&shortened(
+        last_lines.last().map_or("", String::as_str),
+        EVIDENCE_MAX,
+    ));
+    let words = line
+        .split(|it: char| !it.is_alphabetic())
+        .filter(|it| !it.is_empty());
+    words
+        .take(2)
+        .fold(exit.to_string(), |cause, word| cause + " " + word)
+}
 
 /// The finding for a workload program or a check that has ended, unless it has succeeded.
 pub fn of_exit(
@@ -26,7 +41,7 @@ pub fn of_exit(
         Some(0) => return None,
         Some(code) if codes.iter().any(|it| i32::from(*it) == code) => {
             let text = format!("The {name} program reported a finding with {exit}.");
-            Finding::new(kind, time, Vec::new(), text).because(&exit.to_string())
+            Finding::new(kind, time, Vec::new(), text).because(&cause(exit, last_lines))
         }
         Some(126 | 127) => {
             let text = format!(

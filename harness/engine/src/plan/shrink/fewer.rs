@@ -4,12 +4,17 @@ use std::collections::BTreeSet;
 
 use crate::cluster::node::NodeName;
 use crate::fault::Selector;
-use crate::plan::{Plan, PlannedCall};
+use crate::plan::{Plan, PlannedCall, RunSpec};
 
 /// The plan without its `number`-th node. The later nodes move up, faults leave it out, and its
 /// clients call its neighbour.
 pub(super) fn without_node(plan: &Plan, number: u32) -> Option<Plan> {
     let nodes = plan.nodes.checked_sub(1).filter(|nodes| *nodes > 0)?;
+    // The user's program may count on its nodes, and would fail for that reason without one.
+    let spec = RunSpec::of(plan);
+    if spec.workload_program().is_some() || spec.keys().own_test.check.is_some() {
+        return None;
+    }
     let renamed = |name: &NodeName| {
         let place = plan.node_names().iter().position(|known| known == name)?;
         let place = u32::try_from(place).ok()? + 1;

@@ -52,6 +52,8 @@ pub struct DeclaredFault {
     /// Whether it may end its node, which the lab then restarts.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub exits: bool,
+    /// A text in the last lines of that exit. Any other exit is a crash.
+    pub(crate) exit_log: Option<String>,
     /// Applies the fault.
     pub inject: FaultStep,
     /// Succeeds once the fault has taken effect.
@@ -136,6 +138,10 @@ impl DeclaredFault {
                 "add `verify`, which succeeds while the fault is in effect, or `exits = true`"
             } else if self.heal.is_none() && self.verify_heal.is_some() {
                 "`verify_heal` needs `heal`"
+            } else if self.exit_log.is_some() && !self.exits {
+                "`exit_log` needs `exits = true`"
+            } else if self.exits && matches!(&self.inject, FaultStep::Request(it) if it.to_leader) {
+                r#"`exits` is about the fault's node: write `node = "leader"` in place of `to_leader`"#
             } else if self.requests().any(|it| !it.path.source().starts_with('/')) {
                 "a `path` begins with a slash"
             } else if self.requests().any(|it| !it.method.iter().all(is_method)) {
@@ -155,6 +161,7 @@ impl From<&UserFault> for DeclaredFault {
             built_in: None,
             node: fault.node,
             exits: false,
+            exit_log: None,
             inject: step(&fault.inject),
             verify: Some(step(&fault.verify)),
             heal: Some(step(&fault.heal)),

@@ -71,6 +71,9 @@ impl TestProgram {
     }
 
     pub(crate) fn problem(&self) -> Option<&'static str> {
+        if self.command.last().is_some_and(|it| it.trim().is_empty()) {
+            return Some("`command` is empty, or ends with an empty word");
+        }
         if self
             .finding_codes()
             .iter()

@@ -25,6 +25,8 @@ pub(in crate::run) struct AssertionWatch {
     pub(in crate::run) seen: Assertions,
     secrets: Secrets,
     summary: PathBuf,
+    /// Whether any program has written a line, as an SDK does when it starts.
+    has_sdk: bool,
 }
 
 /// A node or another program, with the files of its latest starts.
@@ -83,6 +85,7 @@ impl AssertionWatch {
         AssertionWatch {
             writers,
             seen: Assertions::default(),
+            has_sdk: false,
             secrets: secrets_of(plan).unwrap_or_default(),
             summary: folder.file(Assertions::FILE),
         }
@@ -102,6 +105,7 @@ impl AssertionWatch {
             let mut report =
                 |findings: Vec<Finding>| findings.into_iter().for_each(|it| monitor.report(it));
             let text = text.map_err(|why| report(unread(why))).unwrap_or_default();
+            self.has_sdk |= !text.is_empty();
             for line in self.secrets.redact(&text).lines() {
                 report(
                     self.seen
@@ -117,7 +121,7 @@ impl AssertionWatch {
         self.writers
             .iter()
             .for_each(|it| assertion_files::remove_empty(&it.output));
-        if self.seen.is_empty() {
+        if !self.has_sdk {
             return Ok(());
         }
         let text = serde_json::to_vec_pretty(&self.seen).expect("assertions are words");

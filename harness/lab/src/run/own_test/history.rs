@@ -5,11 +5,13 @@ use std::io::{self, BufWriter, Write};
 use std::ops::Range;
 use std::path::Path;
 
+use chrono::DateTime;
 use testimony_engine::Nanos;
 use testimony_history::{Event, Format, ReadOptions, Recording, read, write};
 
 use super::context::TestContext;
 use super::program::HISTORY;
+use crate::recording::history::calendar;
 
 /// The largest history of a program, in MiB: about two million operations.
 const HISTORY_MAX: u64 = 512;
@@ -22,9 +24,10 @@ fn parse(bytes: &[u8]) -> Result<Recording, String> {
     read(bytes, &options).map_err(|error| error.to_string())
 }
 
-/// Reads the history of a program that ran during `life`, and puts it on the clock of the run.
+/// Reads the history of a program that ran during `life`, which ends now, and puts it on the clock
+/// of the run.
 pub(super) fn of_program(context: &TestContext, life: Range<Nanos>) -> Result<Recording, String> {
-    let path = context.folder.file(HISTORY);
+    let (path, today) = (context.folder.file(HISTORY), calendar());
     let status = path.metadata().ok().filter(fs::Metadata::is_file);
     if status
         .ok_or("the program has not written $TESTIMONY_HISTORY")?
@@ -45,12 +48,19 @@ pub(super) fn of_program(context: &TestContext, life: Range<Nanos>) -> Result<Re
             "its model is {other}, and that of [system.workload] is {model}"
         ));
     }
-    // Our recorders count from their creation, which is soon after the program's start.
+    // Our recorders say when their clock began. Any other is taken to begin with its program.
+    let started = recording
+        .header
+        .started
+        .as_deref()
+        .and_then(|it| DateTime::parse_from_rfc3339(it).ok());
+    let age = started.and_then(|it| today.signed_duration_since(it).to_std().ok());
+    let start = age.map_or(life.start, |it| life.start.max(life.end - it));
     let first = recording.events.first().and_then(|it| it.time);
     let zero = first.filter(|it| *it > life.end.0).unwrap_or_default();
     for event in &mut recording.events {
         let time = event.time.ok_or("an event has no `time`")?;
-        event.time = Some(time.saturating_sub(zero).saturating_add(life.start.0));
+        event.time = Some(time.saturating_sub(zero).saturating_add(start.0));
     }
     Ok(recording)
 }

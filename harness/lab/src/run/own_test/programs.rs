@@ -14,7 +14,7 @@ use tokio::task::JoinSet;
 use super::context::TestContext;
 use super::history;
 use super::program::{HISTORY, STOP};
-use crate::lab::death::last_lines;
+use crate::lab::death::{last_lines, tail_within};
 use crate::lab::error::LabError;
 use crate::os::process::Exit;
 
@@ -27,6 +27,8 @@ pub(in crate::run) struct TestPrograms {
     faults: Option<Range<Nanos>>,
     recorded: Option<Recording>,
     completed_lines: u64,
+    /// How much the workload program had written before the faults.
+    early_bytes: u64,
 }
 
 struct RunningProgram {
@@ -53,6 +55,7 @@ impl TestPrograms {
             faults: None,
             recorded: None,
             completed_lines: 0,
+            early_bytes: 0,
         }
     }
 
@@ -148,6 +151,13 @@ impl TestPrograms {
     ) {
         *self.context.leader() = status.leader().cloned();
         if conductor.phase() == Phase::Faults {
+            if self.faults.is_none() && self.context.plan.fault_kinds().next().is_some() {
+                self.early_bytes = self
+                    .context
+                    .output(FindingKind::Workload)
+                    .metadata()
+                    .map_or(0, |it| it.len());
+            }
             self.faults.get_or_insert(now..now).end = now;
         }
         let Some(running) = &mut self.running else {
@@ -207,7 +217,28 @@ impl TestPrograms {
                 format!("The {} program {why}.", kind.name()),
             )),
         };
-        finding.into_iter().for_each(|it| monitor.report(it));
+        let Some(mut finding) = finding else { return };
+        if finding.is_violation()
+            && kind == FindingKind::Workload
+            && self.completed_after(0) == Some(0)
+        {
+            let why = "No line of its output matches `completed`, so it may never have worked.";
+            finding = finding.excused(Severity::Broken, why);
+        }
+        monitor.report(finding);
+    }
+
+    /// How many lines after so many bytes of the output match `completed`, if the scenario has that.
+    fn completed_after(&self, bytes: u64) -> Option<u64> {
+        let pattern = self.context.plan.workload_program()?.completed.as_ref()?;
+        let output = tail_within(&self.context.output(FindingKind::Workload), bytes, u64::MAX);
+        Some(
+            output
+                .unwrap_or_default()
+                .lines()
+                .filter(|it| pattern.is_in(it))
+                .count() as u64,
+        )
     }
 
     /// Kills a program that still runs.
@@ -230,16 +261,8 @@ impl TestPrograms {
         monitor: &mut Monitor,
     ) {
         let context = &self.context;
-        let Some((workload, start)) = context.plan.workload_program().zip(self.started_at) else {
-            return;
-        };
-        if let Some(pattern) = &workload.completed {
-            let output = fs::read(context.output(FindingKind::Workload)).unwrap_or_default();
-            self.completed_lines = String::from_utf8_lossy(&output)
-                .lines()
-                .filter(|it| pattern.is_in(it))
-                .count() as u64;
-        }
+        let Some(start) = self.started_at else { return };
+        self.completed_lines = self.completed_after(0).unwrap_or(0);
         let problem = if context.plan.has_history() {
             match history::of_program(context, start..now) {
                 Ok(recording) => return self.recorded = Some(recording),
@@ -248,6 +271,8 @@ impl TestPrograms {
         } else if context.folder.file(HISTORY).exists() {
             "The workload program has recorded a history, which nothing judges: add `model` or \
              `model_program` to [system.workload]."
+        } else if self.completed_after(self.early_bytes) == Some(0) {
+            "No line in workload/output matches `completed`, or none since the faults began."
         } else if self.completed_lines == 0 && assertions.met() == 0 {
             "No operation completed and no assertion was met: let the workload program record a \
              history, or set `completed` in [system.workload] to a pattern for the lines that it \
