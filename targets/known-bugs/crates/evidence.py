@@ -2,10 +2,11 @@
 """Decides whether the red run in the current folder shows a bug: `evidence.py BUG`."""
 
 import json
+import math
 import re
 import sys
 from collections import Counter
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from datetime import datetime
 from pathlib import Path
 from typing import Any
@@ -27,12 +28,17 @@ def log(node: str) -> str:
     return Path("nodes", node, "stderr").read_text()
 
 
+def timed_log(node: str) -> list[tuple[float, str]]:
+    """The node's lines, each with its time on the clock of the history."""
+    started = datetime.fromisoformat(records("history.jsonl")[0]["started"]).timestamp()
+    lines = re.findall(r"^(\d+\.\d+) (.*)", log(node), re.MULTILINE)
+    return [((float(time) - started) * 1e9, text) for time, text in lines]
+
+
 def log_before(finding: Record, node: str) -> str:
     """What the node logged in the last five seconds before a finding."""
-    started = datetime.fromisoformat(records("history.jsonl")[0]["started"]).timestamp()
-    end = started + finding["time"] / 1e9
-    lines = re.findall(r"^(\d+\.\d+) (.*)", log(node), re.MULTILINE)
-    return "\n".join(text for time, text in lines if end - 5 <= float(time) <= end)
+    end = finding["time"]
+    return "\n".join(text for time, text in timed_log(node) if end - 5e9 <= time <= end)
 
 
 def findings(*causes: str) -> list[Record]:
@@ -133,12 +139,62 @@ def behind_a_purged_log() -> bool:
     return False
 
 
+def transfers(node: str) -> list[tuple[float, float]]:
+    """From when to when the node was handing its leadership over."""
+    lines = timed_log(node)
+    ending = re.compile("vote is changing|ignore transfer Leader|startup begin")
+    return [
+        (start, next((time for time, later in lines[at:] if ending.search(later)), math.inf))
+        for at, (start, text) in enumerate(lines)
+        if "trigger_transfer_leader: to" in text
+    ]
+
+
+def reads_in_transfers() -> Iterator[tuple[Record, Record]]:
+    """The calls and answers of the reads that a node served within one of its transfers."""
+    spans = {node: transfers(node) for node in nodes()}
+    calls: dict[int, Record] = {}
+    for event in records("history.jsonl")[1:]:
+        if event.get("type") == "invoke":
+            calls[event["process"]] = event
+        elif (event.get("type"), event.get("f")) == ("ok", "read"):
+            call = calls[event["process"]]
+            own = spans[event["node"]]
+            if any(start < call["time"] <= event["time"] < end for start, end in own):
+                yield call, event
+
+
+def transfer_keeps_reading() -> bool:
+    """Such a read is in the counterexample, or such reads went on until the end of a stall."""
+    reads = list(reads_in_transfers())
+    shown = {(it["process"], it["time"]) for it in records("counterexample.jsonl")[1:]}
+    return any((answer["process"], answer["time"]) in shown for _, answer in reads) or any(
+        finding["time"] - 2e9 <= call["time"] <= finding["time"]
+        for finding in findings("no progress", "no recovery")
+        for call, _ in reads
+    )
+
+
+def membership_outlives_snapshot() -> bool:
+    """A node's membership is from an entry that an installed snapshot covers, and does not have."""
+    kept = r"(n\d+) has /membership = .*? from T\d+-N\d+\.(\d+)"
+    installed = r"Done install complete snapshot.*last_log:\S+\.(\d+),.*log_id:\S+\.(\d+),"
+    return any(
+        int(membership) < int(entry) <= int(last)
+        for finding in findings("divergence: status")
+        for node, entry in re.findall(kept, finding["text"])
+        for last, membership in re.findall(installed, log(node))
+    )
+
+
 BUGS: dict[str, Callable[[], bool]] = {
     "async-raft-143": read_without_any_peer,
     "async-raft-6d53aa12": same_conflict_for_ever,
     "async-raft-a48a3282": newer_log_refused,
     "openraft-2080": leader_without_quorum_blocks,
     "openraft-1828": behind_a_purged_log,
+    "openraft-1747": transfer_keeps_reading,
+    "openraft-1808": membership_outlives_snapshot,
 }
 
 if __name__ == "__main__":

@@ -39,6 +39,11 @@ pub trait Replica: Sized + Sync + 'static {
 
     fn status(&self) -> Status;
 
+    /// The configuration in effect, if [`Status::voters`] does not tell every two apart.
+    fn membership(&self) -> Option<String> {
+        None
+    }
+
     /// The position up to which the node's own state is applied, and the digest of that state.
     fn digest(&self) -> (u64, u64);
 
@@ -80,7 +85,14 @@ pub fn run<R: Replica>() {
 
 async fn answer_client(replica: &impl Replica, path: String, body: String) -> (u16, String) {
     let answer = match Vec::from_iter(path.split('/').skip(1))[..] {
-        ["status"] => return (200, encode(&replica.status())),
+        ["status"] => {
+            // The keys are sorted, so `voters` stays last, where the scenarios' `grep` expects it.
+            let mut body = json!(replica.status());
+            if let Some(membership) = replica.membership() {
+                body["membership"] = membership.into();
+            }
+            return (200, encode(&body));
+        }
         ["digest"] => {
             let (applied, digest) = replica.digest();
             let body = json!({ "applied": applied, "digest": format!("{digest:016x}") });

@@ -92,6 +92,14 @@ impl Replica for Server {
         }
     }
 
+    /// A joint configuration that removes a node has the same voters as the one before it.
+    fn membership(&self) -> Option<String> {
+        let stored = (self.raft.metrics().borrow_watched().membership_config).clone();
+        let entry = stored.log_id().as_ref()?;
+        let voters = stored.membership().get_joint_config();
+        Some(format!("{voters:?} from {entry}"))
+    }
+
     fn digest(&self) -> (u64, u64) {
         let state = self.machine.state();
         (state.applied.map_or(0, |it| it.index), state.store.digest())
