@@ -65,7 +65,7 @@ pub use target::{
     NodeSpec, Program, Target,
 };
 pub use units::nanos::Nanos;
-pub use units::pattern::Pattern;
+pub use units::pattern::LinePattern;
 pub use units::shell::quoted;
 pub use units::span::SpanRange;
 pub use workload::{Mix, WorkloadKind, WorkloadParams};

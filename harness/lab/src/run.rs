@@ -7,7 +7,6 @@ mod logs;
 mod node_watch;
 mod observer;
 mod options;
-mod output_sizes;
 pub(crate) mod own_test;
 mod processes;
 mod progress;

@@ -5,7 +5,7 @@ use std::time::Duration;
 use serde::de::Error;
 use serde::{Deserialize, Deserializer, Serialize};
 
-use crate::units::pattern::Pattern;
+use crate::units::pattern::LinePattern;
 use crate::units::span;
 
 /// The rules that define a finding. By default every kind does, except a panic that the node
@@ -39,7 +39,7 @@ pub struct FindingRules {
     pub require_assertions: bool,
     /// A line of a node's log that matches one of these is a finding.
     #[serde(skip_serializing_if = "Vec::is_empty")]
-    pub log: Vec<Pattern>,
+    pub log: Vec<LinePattern>,
     /// JSON pointers to the fields of the status on which the nodes must agree at the end.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub agree: Vec<String>,

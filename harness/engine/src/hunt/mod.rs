@@ -294,7 +294,7 @@ impl Hunt {
             chains::add_declared(&mut chains, &self.repertoire, nodes, chance);
             chains::add_rests(&mut chains, self.failover(), time, chance);
         }
-        // The lab does not see the answers that a workload program gets, so triggers may never fire.
+        // The lab does not see a workload program's calls, so triggers may never fire.
         let strikes_alone = style != Style::Wide && self.usual.workload_program().is_none();
         draft.nemesis = match strikes_alone && !chains.is_empty() {
             true => Some(self.repertoire.beside_strikes(nodes, self.failover())),

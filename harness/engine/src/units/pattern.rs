@@ -9,9 +9,9 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 /// A regular expression that may match anywhere in a line.
 #[derive(Clone, Debug)]
-pub struct Pattern(Regex);
+pub struct LinePattern(Regex);
 
-impl Pattern {
+impl LinePattern {
     /// Whether a part of the line matches, as a terminal shows it.
     pub fn is_in(&self, line: &str) -> bool {
         static COLOUR: LazyLock<Regex> =
@@ -23,30 +23,30 @@ impl Pattern {
     }
 }
 
-impl PartialEq for Pattern {
+impl PartialEq for LinePattern {
     fn eq(&self, other: &Self) -> bool {
         self.0.as_str() == other.0.as_str()
     }
 }
 
-impl Eq for Pattern {}
+impl Eq for LinePattern {}
 
-impl fmt::Display for Pattern {
+impl fmt::Display for LinePattern {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         self.0.fmt(f)
     }
 }
 
-impl Serialize for Pattern {
+impl Serialize for LinePattern {
     fn serialize<S: Serializer>(&self, to: S) -> Result<S::Ok, S::Error> {
         to.collect_str(self)
     }
 }
 
-impl<'de> Deserialize<'de> for Pattern {
+impl<'de> Deserialize<'de> for LinePattern {
     fn deserialize<D: Deserializer<'de>>(from: D) -> Result<Self, D::Error> {
         let problem = match Regex::new(&String::deserialize(from)?) {
-            Ok(regex) if !regex.is_match("") => return Ok(Pattern(regex)),
+            Ok(regex) if !regex.is_match("") => return Ok(LinePattern(regex)),
             Ok(_) => "this pattern matches even an empty line: make it narrower".to_owned(),
             Err(error) => format!("this is no regular expression: {error}"),
         };

@@ -1,5 +1,7 @@
 //! Asks every node ten times a second what it takes itself for.
 
+mod output_sizes;
+
 use std::collections::BTreeMap;
 use std::fs::File;
 use std::io::Write;
@@ -12,10 +14,10 @@ use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tokio::time::{MissedTickBehavior, interval, timeout};
 
-use super::output_sizes::OutputWatch;
 use crate::lab::Lab;
 use crate::lab::error::LabError;
 use crate::recording::folder::Folder;
+use output_sizes::OutputWatch;
 
 /// How often each node is asked, and a sample is taken.
 pub(crate) const INTERVAL: Duration = Duration::from_millis(100);

@@ -148,7 +148,7 @@ pub(super) fn of(summary: &RunSummary, plan: Option<&Plan>) -> Vec<Shortcoming> 
     found.extend(misread(summary));
     found.extend(match plan.and_then(|it| Some((it, it.script.as_ref()?))) {
         Some((plan, script)) => listed_operations(summary, plan, script),
-        // Assertions may be all that such a run has, so the lab judges whether it has tested enough.
+        // Assertions may be all that such a run has, so the lab judges whether that is enough.
         None if plan.is_some_and(|it| summary.mix.is_empty() && !RunSpec::of(it).has_history()) => {
             Vec::new()
         }

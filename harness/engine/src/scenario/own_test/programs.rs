@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use testimony_history::Model;
 
 use crate::scenario::access::{ClientProgram, command};
-use crate::units::pattern::Pattern;
+use crate::units::pattern::LinePattern;
 use crate::units::span;
 use crate::workload::{DeclaredOperation, WorkloadKind};
 
@@ -42,7 +42,7 @@ pub struct OwnWorkload {
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub repeat: bool,
     /// Each line of the program's output that matches counts as a completed operation.
-    pub completed: Option<Pattern>,
+    pub completed: Option<LinePattern>,
     /// The bundled model of the history that the program records.
     model: Option<String>,
     /// The shell command of the user's own model.

@@ -75,7 +75,7 @@ impl Running {
             let ended = tokio::time::timeout(SIZE_INTERVAL, self.0.ended()).await;
             if fs::metadata(output).is_ok_and(|it| it.len() > mebibytes << 20) {
                 drop(self);
-                // A fault's command may flood again at each injection, which must not fill the disk.
+                // A command may flood again at each injection, which must not fill the disk.
                 let _ = fs::File::options()
                     .write(true)
                     .open(output)

@@ -5,8 +5,8 @@ use std::io::Write;
 
 use testimony_engine::{Nanos, NodeName, OutputSizes};
 
-use super::logs::OutputFile;
 use crate::recording::folder::Folder;
+use crate::run::logs::OutputFile;
 
 /// The file of sizes, and each node's output files with their last sizes. Quotes are a courtesy, so
 /// no error here ends a run.
