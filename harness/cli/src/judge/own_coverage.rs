@@ -66,6 +66,10 @@ impl OwnCoverage {
     /// A sentence for each declared fault that keeps its run from passing. A single try under
     /// another fault shows nothing, since that may have cut the node off.
     pub(super) fn faults_in_vain(&self, plan: &RunSpec, all: &[InjectionRecord]) -> Vec<String> {
+        // Under the chains of a hunt every try may fail, so only the whole hunt can tell.
+        if plan.keys().triggers.iter().any(|it| it.episode.is_some()) {
+            return Vec::new();
+        }
         let declared = plan.declared_faults();
         let sentence = |name: &String| {
             let mut tries = all

@@ -52,9 +52,16 @@ impl DeclaredFaults {
         Some((name, fault, node))
     }
 
-    /// Whether one of two actions may end a node whose life the other decides too. An exit could
-    /// then not be told from a kill.
+    /// Whether two actions could not be verified apart: they are the same declared fault, or one
+    /// may end a node whose life the other decides too.
     pub(crate) fn fight(&self, one: &Action, other: &Action) -> bool {
+        if self
+            .of(one)
+            .zip(self.of(other))
+            .is_some_and(|(a, b)| a.0 == b.0)
+        {
+            return true;
+        }
         let [a, b] =
             [one, other].map(|action| self.of(action).filter(|it| it.1.exits).map(|it| it.2));
         a.is_some_and(|it| a == b || other.lives().contains(it))

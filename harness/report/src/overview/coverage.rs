@@ -131,8 +131,8 @@ impl Leaders {
         let faults = run.injections.iter().filter(|fault| fault.verified);
         let on_leader = faults.clone().filter(|fault| {
             let leader = reign_at(&reigns, span(fault).0);
-            // A failpoint or a compaction is not meant to depose a leader. An external cluster has no
-            // other faults than declared ones.
+            // A failpoint or a compaction is not meant to depose a leader. An external cluster has
+            // no other faults than declared ones.
             let is_external = run.plan.external.is_some() && !fault.action.is_instant();
             (fault.kind != FaultKind::Command || is_external)
                 && stopped(&fault.action).len() * 2 <= nodes as usize

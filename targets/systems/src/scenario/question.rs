@@ -92,6 +92,16 @@ pub(crate) fn plain(value: &Value) -> String {
     }
 }
 
+/// The start of an answer's text, safe to print on a terminal.
+pub(crate) fn excerpt(text: &str) -> String {
+    let mut letters = text
+        .chars()
+        .map(|it| if it.is_control() { ' ' } else { it });
+    let mut start: String = letters.by_ref().take(200).collect();
+    start.extend(letters.next().map(|_| '…'));
+    start
+}
+
 /// A system that keeps text answers a number as text. What is written is either a whole number or a
 /// text that is none, so this mixes nothing up.
 pub(crate) fn value(json: &Json) -> Value {

@@ -36,8 +36,8 @@ impl VirtualRun {
         }
     }
 
-    /// Extends the `error` of a run that broke off, if a signal has ended a node before it served. A
-    /// server that exits at its start usually says why.
+    /// Extends the `error` of a run that broke off, if a signal has ended a node before it served.
+    /// A server that exits at its start usually says why.
     pub(super) fn add_backtrace_at_start(&self, error: &mut String, account: &Account) {
         let crash = breakpoints::crash_at_start(error, &account.landmarks)
             .filter(|_| error.contains("by itself with signal"));

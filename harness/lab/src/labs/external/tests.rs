@@ -93,7 +93,7 @@ async fn a_fault_that_verify_does_not_confirm_did_not_take_effect() {
     let fault = fault("true", "true", "false");
     let place = elsewhere(&folder, fault, Duration::from_millis(500));
     let error = place.inject(1, &action()).await.unwrap_err();
-    assert!(error.contains("500 ms to verify the fault"), "{error}");
+    assert!(error.contains("475 ms to verify the fault"), "{error}");
     // Parts of it may have been done, so it is healed all the same.
     assert_eq!(place.heal(1).await, Ok(None));
 }

@@ -166,13 +166,21 @@ impl DeclaredInjection {
         }
     }
 
-    /// A little less than the run's limit, whose message could not name the failing step.
+    /// A little less than the run's limit, whose message could not name the failing step. That
+    /// limit allows for a restart. A transfer to a cut-off node must not hold the schedule so long.
     fn patience(&self) -> Duration {
-        self.limit - self.limit / 20
+        match self.fault.built_in {
+            Some(BuiltIn::TransferLeader) => self.limit / 2,
+            _ => self.limit - self.limit / 20,
+        }
     }
 
     fn give_up(&self, what: &str) -> Seen {
-        Err(format!("{}: {}", too_late(what, self.limit), self.trouble))
+        Err(format!(
+            "{}: {}",
+            too_late(what, self.patience()),
+            self.trouble
+        ))
     }
 }
 

@@ -228,7 +228,7 @@ impl TestPrograms {
         monitor.report(finding);
     }
 
-    /// How many lines after so many bytes of the output match `completed`, if the scenario has that.
+    /// How many lines after so many bytes of the output match `completed`, if that is set.
     fn completed_after(&self, bytes: u64) -> Option<u64> {
         let pattern = self.context.plan.workload_program()?.completed.as_ref()?;
         let output = tail_within(&self.context.output(FindingKind::Workload), bytes, u64::MAX);

@@ -11,7 +11,7 @@ use testimony_engine::scenario::secrets::percent_encoded;
 use super::connection::{TOO_LONG, cause, hear};
 use super::request::{as_json, variable};
 use crate::scenario::layout::Variables;
-use crate::scenario::program::protocol::excerpt;
+use crate::scenario::question::excerpt;
 
 /// Sends the request to the node at `url`. The lab bounds its time.
 pub(crate) async fn send(

@@ -8,7 +8,7 @@ use testimony_engine::{NodeStatus, ProcessId, Role, RunSpec, WorkloadKind};
 use testimony_history::{Answer, Call, Function};
 
 use crate::scenario::address::Address;
-use crate::scenario::question::{self, Question};
+use crate::scenario::question::{self, Question, excerpt};
 
 const VERSION: u32 = 1;
 
@@ -169,16 +169,6 @@ fn status(told: &Json) -> Result<NodeStatus, &'static str> {
         term: told["term"].as_u64(),
         ..NodeStatus::default()
     })
-}
-
-/// The start of a text from the program, safe to print on a terminal.
-pub(crate) fn excerpt(text: &str) -> String {
-    let mut letters = text
-        .chars()
-        .map(|it| if it.is_control() { ' ' } else { it });
-    let mut start: String = letters.by_ref().take(200).collect();
-    start.extend(letters.next().map(|_| '…'));
-    start
 }
 
 #[cfg(test)]

@@ -14,10 +14,10 @@ use testimony_history::Call;
 use tokio::sync::oneshot;
 use tokio::time::{Instant, sleep, timeout};
 
-use super::protocol::{self, Asked, Line, Outcome, excerpt};
+use super::protocol::{self, Asked, Line, Outcome};
 use crate::scenario::address::{Address, PAUSE};
 use crate::scenario::http::replica::state;
-use crate::scenario::question::Question;
+use crate::scenario::question::{Question, excerpt};
 
 /// How long a program may take to answer `init`; `go run` compiles it first.
 const START_PATIENCE: Duration = Duration::from_secs(30);
