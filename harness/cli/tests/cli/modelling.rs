@@ -58,6 +58,21 @@ fn a_program_judges_each_key_and_its_counterexample_is_small_and_stands_alone() 
 }
 
 #[test]
+fn false_is_an_answer_like_any_other() {
+    let folder = tempfile::tempdir().unwrap();
+    let history = history(u32::MAX).replace("\"value\":0}", "\"result\":false}");
+    file(folder.path(), "history", history);
+    let refuses_first = TICKETS.replace("[[$state,", "[[$(echo $state | sed s/^0/false/),");
+    for (program, code) in [(TICKETS, 1), (&refuses_first, 0)] {
+        testimony(
+            folder.path(),
+            &["check", "history", "--model-program", program],
+        )
+        .exits_with(code);
+    }
+}
+
+#[test]
 fn a_program_that_breaks_the_protocol_gives_no_verdict() {
     let folder = tempfile::tempdir().unwrap();
     file(folder.path(), "right", history(u32::MAX));

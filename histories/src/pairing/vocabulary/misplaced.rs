@@ -60,6 +60,8 @@ pub(crate) fn misplaced(
 fn denial(model: Model, invocation: &Invocation<'_>, event: &Event) -> Option<Complaint> {
     let call = invocation.call;
     let is_passed_over = match model.tells(&call.f, call.value.is_some()) {
+        // A model of the user's own judges every answer.
+        _ if model == Model::Own => false,
         // A `remove` that found nothing has happened all the same.
         Tells::Nothing => call.f != Function::Remove,
         Tells::Comparison => event.swapped == Some(true),
