@@ -5,7 +5,7 @@ use std::time::Duration;
 use std::{env, io, thread};
 
 use anyhow::anyhow;
-use testimony_box::{Account, Breakpoint, Point};
+use testimony_box::{Account, Act, Breakpoint, Point};
 use testimony_engine::finding::Finding;
 
 use super::{VirtualRun, breakpoints, debugger};
@@ -39,8 +39,11 @@ impl VirtualRun {
     /// Extends the `error` of a run that broke off, if a signal has ended a node before it served.
     /// A server that exits at its start usually says why.
     pub(super) fn add_backtrace_at_start(&self, error: &mut String, account: &Account) {
-        let crash = breakpoints::crash_at_start(error, &account.landmarks)
-            .filter(|_| error.contains("by itself with signal"));
+        let is_by_signal = |crash: &Finding| {
+            breakpoints::death(crash, &account.landmarks)
+                .is_some_and(|it| matches!(it.act, Act::Exit(129..=192)))
+        };
+        let crash = breakpoints::crash_at_start(error, &account.landmarks).filter(is_by_signal);
         let lines = crash.and_then(|it| self.backtrace(&it, account));
         error.extend(lines.iter().flatten().map(|line| format!("\n    | {line}")));
     }
