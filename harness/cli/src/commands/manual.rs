@@ -240,7 +240,8 @@ mod tests {
     /// The words of a line from `testimony` on, as a shell would pass them.
     fn command_in(line: &str) -> Option<Vec<&str>> {
         let mut words = Vec::new();
-        for (index, piece) in line.split('"').enumerate() {
+        let quote = line.chars().find(|it| ['"', '\''].contains(it));
+        for (index, piece) in line.split(quote.unwrap_or('"')).enumerate() {
             match index % 2 {
                 0 => words.extend(piece.split_whitespace()),
                 _ => words.push(piece),
