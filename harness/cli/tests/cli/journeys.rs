@@ -244,7 +244,7 @@ fn reservations(cause: &str, assertion: &str) {
         };
         shell(
             at,
-            "cp -r \"$1\"/lib/*/site-packages/antithesis .",
+            "cp -r \"$1\"/lib/*/site-packages/antithesis* .",
             &packages,
         );
         change(
