@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::action::Action;
 use super::{Fault, FaultKind, Selector};
 use crate::cluster::node::NodeName;
+use crate::labs::LabKind;
 use crate::scenario::own_test::{BuiltIn, DeclaredFault, OwnTest};
 use crate::scenario::{Aim, External};
 
@@ -74,6 +75,15 @@ impl DeclaredFaults {
 
     pub(crate) fn kinds(&self) -> BTreeSet<FaultKind> {
         self.0.values().map(DeclaredFault::kind).collect()
+    }
+
+    /// Whether `lab` injects a kind by one of these faults, or else by itself. A target may offer
+    /// every kind, whatever its scenario declares.
+    pub(crate) fn can_inject(&self, kind: FaultKind, lab: &str) -> bool {
+        match self.kinds().contains(&kind) {
+            true => kind.is_possible_in(lab),
+            false => kind != FaultKind::Command && LabKind::of(lab).can(kind.needs()),
+        }
     }
 
     /// The faults of the kind `command`, each with the node that it aims at: the `chosen` ones, or

@@ -42,14 +42,16 @@ impl Repertoire {
         let named = scenario.nemesis.clone().unwrap_or_default();
         let nemesis = profile.overlay(&named);
         let offered = target.faults.union(&target.beyond).copied();
-        let supported = BTreeSet::from_iter(offered.filter(|it| it.is_possible_in(&usual.lab)));
+        let declared = scenario.declared_faults();
+        let supported =
+            BTreeSet::from_iter(offered.filter(|it| declared.can_inject(*it, &usual.lab)));
         let mut chosen = nemesis.kinds.unwrap_or_else(|| target.faults.clone());
         if named.kinds.is_none() && chosen.contains(&FaultKind::KillAll) {
             chosen.insert(FaultKind::PowerLoss);
         }
         chosen.retain(|it| supported.contains(it) && nemesis.weights.get(it) != Some(&0));
         Repertoire {
-            declared: &scenario.declared_faults().kinds() & &chosen,
+            declared: &declared.kinds() & &chosen,
             commands: scenario.chosen_faults(),
             chosen,
             supported,

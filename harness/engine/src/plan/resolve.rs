@@ -160,10 +160,11 @@ impl RunSpec {
             .weights
             .keys()
             .filter(|kind| draft.kinds.is_none() && FaultKind::on_request().any(|it| it == **kind));
+        let declared = self.declared_faults();
         let possible = kinds
             .iter()
             .chain(added)
-            .filter(|kind| kind.is_possible_in(&self.lab));
+            .filter(|kind| declared.can_inject(**kind, &self.lab));
         let mut params = NemesisParams::of(possible.copied());
         for (kind, weight) in &mut params.weights {
             let declared = self
@@ -182,7 +183,7 @@ impl RunSpec {
             .swarm
             .unwrap_or(draft.kinds.is_none() && draft.weights.is_empty());
         params.durations.clone_from(&draft.durations);
-        params.commands = self.declared_faults().commands(commands);
+        params.commands = declared.commands(commands);
         check_percent(params.overlap)?;
         Ok(params)
     }
@@ -190,8 +191,9 @@ impl RunSpec {
     /// Whether the target can be put under a kind of fault in the plan's lab.
     fn supports(&self, target: &TargetInfo, kind: FaultKind) -> Result<(), PlanError> {
         let offered = target.faults.union(&target.beyond);
+        let declared = self.declared_faults();
         let possible: BTreeSet<FaultKind> = offered
-            .filter(|kind| kind.is_possible_in(&self.lab))
+            .filter(|kind| declared.can_inject(**kind, &self.lab))
             .copied()
             .collect();
         // Where a leader can be killed, so can a voter or the next leader.

@@ -30,7 +30,7 @@ fn definitions() -> String {
 fn by_lab() -> String {
     let mut rows: Vec<(String, Vec<String>)> = Vec::new();
     for kind in FaultKind::known() {
-        let cell = |lab: &LabKind| [" |", " ✓ |"][usize::from(lab.can(kind.needs()))];
+        let cell = |lab: &LabKind| [" |", " ✓ |"][usize::from(kind.is_possible_in(lab.name()))];
         let cells: String = LabKind::ALL.iter().map(cell).collect();
         match rows.iter_mut().find(|(known, _)| *known == cells) {
             Some((_, kinds)) => kinds.push(format!("`{kind}`")),
