@@ -261,13 +261,16 @@ fn end_early(summary: &mut RunSummary) {
     summary.interrupted = true;
     summary.left_out = Duration::from_secs(6);
     summary.injections_cut_off = 2;
-    let skipped = |injection| InjectionTrouble {
+    let skipped = |injection, kind| InjectionTrouble {
         injection,
-        kind: FaultKind::Halves,
+        kind,
         trouble: Trouble::Skipped,
         reason: "the run was ended early".to_owned(),
     };
-    summary.troubles = vec![skipped(8), skipped(9)];
+    summary.troubles = vec![
+        skipped(8, FaultKind::IsolateLeader),
+        skipped(9, FaultKind::Flapping),
+    ];
 }
 
 #[test]
@@ -277,7 +280,8 @@ fn an_interrupted_run_is_no_pass_and_not_said_to_be_untested() {
     let said = with_report(Some(&pass), broken, end_early, |r| text::run(r, false));
     insta::assert_snapshot!(said);
     let page = with_report(Some(&pass), broken, end_early, html::run);
-    let together = "Injections 8 (halves), 9 (halves) were skipped: the run was ended early.";
+    let together =
+        "Injections 8 (isolate-leader), 9 (flapping) were skipped: the run was ended early.";
     assert!(page.contains(together) && said.contains(together.trim_end_matches('.')));
 }
 
