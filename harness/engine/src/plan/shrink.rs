@@ -286,9 +286,16 @@ impl<'a> Shrinker<'a> {
         }
     }
 
+    /// A real program needs about a millisecond for a call. A fault that follows so soon cuts the
+    /// call off in most other interleavings, and those runs could neither confirm nor prove a fix.
+    fn gaps_to_try(&self) -> Vec<Duration> {
+        let skipped = usize::from(self.best.lab_kind().row().has_interleavings);
+        GAPS.map(Duration::from_millis)[skipped..].to_vec()
+    }
+
     /// Shortens all gaps together.
     fn gaps(&mut self) {
-        for gap in GAPS.map(Duration::from_millis) {
+        for gap in self.gaps_to_try() {
             if self.attempt("time", &timeline::with_gaps(&self.best, gap)) {
                 break;
             }
@@ -299,8 +306,8 @@ impl<'a> Shrinker<'a> {
     fn shorter(&mut self) {
         let millis = Duration::from_millis;
         for number in 0..timeline::marks(&self.best).len() {
-            for gap in GAPS {
-                if self.attempt("time", &timeline::with_gap(&self.best, number, millis(gap))) {
+            for gap in self.gaps_to_try() {
+                if self.attempt("time", &timeline::with_gap(&self.best, number, gap)) {
                     break;
                 }
             }
