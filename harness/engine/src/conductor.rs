@@ -153,6 +153,9 @@ impl Conductor {
     /// Handles `signal`, and returns the commands for the lab. A time before the last one counts as
     /// the last one. After [`Command::Finish`] nothing is asked for any more.
     pub fn step(&mut self, now: Nanos, signal: Signal) -> Vec<Command> {
+        if self.phase == Phase::Faults && self.injections.backlog().is_some() {
+            self.deadline = self.deadline + now.since(self.now);
+        }
         self.now = self.now.max(now);
         self.armed = self.armed.filter(|armed| *armed > self.now);
         if self.phase == Phase::Done {
@@ -319,6 +322,9 @@ impl Conductor {
             self.summary.completed_during_faults += 1;
         }
         let completed = matches!(ending, Ending::Ok(_));
+        if completed && self.injections.wants_events() && self.shows_service(&open.call) {
+            self.injections.note_update(self.now);
+        }
         match open.purpose {
             Purpose::Work => {
                 self.workload.observe(process, &open.call, ending);
@@ -446,6 +452,8 @@ impl Conductor {
         if !self.draws() {
             return;
         }
+        let own_rate = self.injections.backlog().and_then(|(it, _)| it.rate);
+        self.pace.set_rate(own_rate.unwrap_or(self.plan.rate));
         while self.pace.due() <= self.now
             && let Some(caller) = self.pick()
         {
@@ -463,6 +471,16 @@ impl Conductor {
             let due = turn.is_multiple_of(2) || self.calls.is_some();
             if due && !silent.is_empty() {
                 return self.processes.pick_for(&silent[turn / 2 % silent.len()]);
+            }
+        }
+        // Clients that wait for the node that is away would add nothing to its backlog.
+        if let Some((_, away)) = self.injections.backlog() {
+            let leader = self
+                .status
+                .as_ref()
+                .and_then(|it| it.leader_among(|node| node != away));
+            if let Some(node) = leader.or(self.nodes.iter().find(|node| *node != away)) {
+                return self.processes.pick_for(node);
             }
         }
         self.processes.pick()

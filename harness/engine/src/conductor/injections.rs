@@ -1,5 +1,6 @@
 //! The life of every planned injection: waiting, asked for, in effect, being healed, over.
 
+mod backlog;
 mod lag;
 mod restarts;
 mod strikes;
@@ -42,6 +43,7 @@ struct Injection {
     excused_heals: u32,
     /// Present if a trigger made it up, and the plan does not list it.
     struck: Option<Struck>,
+    backlog: Option<backlog::Growing>,
 }
 
 impl Injection {
@@ -55,6 +57,7 @@ impl Injection {
             heals: 0,
             excused_heals: 0,
             struck: None,
+            backlog: None,
         }
     }
 }
@@ -371,6 +374,7 @@ impl Injections {
             if action.fights(other)
                 || self.declared.fight(&action, other)
                 || takes_turns(self.list[index].planned.kind, kind)
+                || self.strikes_a_second_member(index, id)
             {
                 return Err(Obstacle::Fights { id, kind });
             }

@@ -33,6 +33,11 @@ impl Pace {
         }
     }
 
+    /// The rate applies from the next pause on.
+    pub(super) fn set_rate(&mut self, rate: u32) {
+        self.rate = rate.max(1);
+    }
+
     /// When the next operation may start.
     pub(super) fn due(&self) -> Nanos {
         self.due

@@ -11,7 +11,7 @@ use std::time::Duration;
 use super::event::NodeEvent;
 use super::log::RareCounts;
 use super::rarity::Rarity;
-use super::{EventPattern, Strike, Trigger};
+use super::{Backlog, Calm, EventPattern, Strike, Trigger};
 use crate::chance::Chance;
 use crate::cluster::node::NodeName;
 use crate::cluster::status::{ClusterStatus, NodeStatus};
@@ -39,6 +39,8 @@ pub(crate) struct Decision {
     pub(crate) max_down: Option<u32>,
     /// The node whose connections are reset once the cut is in effect.
     pub(crate) resets: Option<usize>,
+    /// The backlog that ends it, and the node that is to miss that.
+    pub(crate) until: Option<(Backlog, usize)>,
 }
 
 /// The triggers of a plan, and what they have seen.
@@ -59,6 +61,9 @@ pub(crate) struct ArmedTriggers {
     /// The last status in which each node told a role.
     told: Vec<NodeStatus>,
     leader: Option<usize>,
+    /// The size of each node's latest message, and the nodes that it went to.
+    latest_sends: Vec<(usize, Vec<usize>)>,
+    pub(crate) calm: Calm,
     declared: DeclaredFaults,
 }
 
@@ -105,6 +110,8 @@ impl ArmedTriggers {
             awaitable: Vec::new(),
             told: vec![NodeStatus::default(); nodes.len()],
             leader: None,
+            latest_sends: vec![(0, Vec::new()); nodes.len()],
+            calm: Calm::default(),
             declared: DeclaredFaults::default(),
             nodes,
         }
@@ -125,6 +132,7 @@ impl ArmedTriggers {
 
     /// Takes a status in, and returns the changes of role and term that it shows.
     pub(crate) fn changes_in(&mut self, status: &ClusterStatus) -> Vec<(usize, NodeEvent)> {
+        self.calm.note_status(status);
         let leader = status.leader();
         self.leader = self.nodes.iter().position(|name| Some(name) == leader);
         let mut changes = Vec::new();
@@ -155,6 +163,7 @@ impl ArmedTriggers {
         if node >= self.nodes.len() {
             return Vec::new();
         }
+        self.note_send(node, event);
         let mut decisions = Vec::from_iter(self.due(now, node, event));
         let rarity = self.rarity.as_mut();
         let rare = rarity.and_then(|rarity| rarity.count(now, node, event, self.episodes));
@@ -163,7 +172,7 @@ impl ArmedTriggers {
             let Armed { trigger, left, .. } = &self.triggers[index];
             let weight = match &trigger.on {
                 _ if *left == Some(0) => 0,
-                EventPattern::Calm(needed) if calm < *needed => 0,
+                EventPattern::Calm(needed) if calm < *needed || !self.calm.has(trigger.awaits) => 0,
                 EventPattern::Calm(_) if self.leader == Some(node) => 100,
                 EventPattern::Calm(_) => FOLLOWER_WEIGHT,
                 _ if self.episode_end.is_some_and(|end| end < now) => 0,
@@ -189,6 +198,20 @@ impl ArmedTriggers {
 
     pub(crate) fn coverage(&self) -> BTreeMap<String, RareCounts> {
         self.rarity.iter().flat_map(Rarity::coverage).collect()
+    }
+
+    /// Sends of one size in a row, each to another node, are taken for one message.
+    fn note_send(&mut self, node: usize, event: &NodeEvent) {
+        if let NodeEvent::Send { to, bytes, .. } = *event
+            && to < self.nodes.len()
+            && to != node
+        {
+            let (size, receivers) = &mut self.latest_sends[node];
+            if std::mem::replace(size, bytes) != bytes || receivers.contains(&to) {
+                receivers.clear();
+            }
+            receivers.push(to);
+        }
     }
 
     /// The deferred strike that has waited for this event.
@@ -268,7 +291,13 @@ impl ArmedTriggers {
         let count = self.nodes.len();
         let any_other = (victim + 1 + chance.index(count - 1)) % count;
         let peer = receiver.filter(|_| !hits_receiver && chance.percent(50));
-        let aim = (victim, peer.unwrap_or(any_other));
+        let group = [&[node], &self.latest_sends[node].1[..]].concat();
+        // A trigger draws nothing for a key that it lacks, so that stored plans keep their runs.
+        let hits_group = trigger.group > 0
+            && chance.percent(trigger.group)
+            && strike.can_hit(group.len(), count);
+        let victims = if hits_group { group } else { vec![victim] };
+        let aim = (&victims[..], peer.unwrap_or(any_other));
         let duration = span(chance, trigger.duration);
         let node_for = |aim| match (aim, self.leader) {
             (Aim::Any, _) => Selector::Node(self.nodes[victim].clone()),
@@ -294,13 +323,13 @@ impl ArmedTriggers {
             }
         };
         let duration = duration * u32::from(!fault.is_instant());
-        // A trigger that never resets draws nothing for it, so that stored plans keep their runs.
         let is_cut = matches!(fault, Fault::Partition { .. } | Fault::OneWay { .. });
         let resets = is_cut && trigger.resets > 0 && chance.percent(trigger.resets);
         Decision {
             kind: strike.kind(),
             fault,
             resets: resets.then_some(victim),
+            until: trigger.until.map(|backlog| (backlog, victim)),
             after: span(chance, trigger.after),
             duration,
             moves: chance.percent(trigger.moves),

@@ -15,6 +15,9 @@ pub struct StrikeLog {
     pub injections: Vec<PlannedInjection>,
     /// The kinds of events that were rare, by their descriptions.
     pub rare: BTreeMap<String, RareCounts>,
+    /// The most updates that a node missed under a strike with `until`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub backlog: Option<u64>,
 }
 
 /// How often one kind of event came while it was rare, and how often a trigger chose it.

@@ -5,6 +5,7 @@
 //! ordinary injection. Nothing here knows a protocol or a type of message.
 
 mod armed;
+mod calm;
 mod event;
 mod form;
 mod log;
@@ -21,6 +22,8 @@ use crate::fault::FaultKind;
 use crate::units::span::{self, SpanRange};
 
 pub(crate) use armed::{ArmedTriggers, Decision};
+pub use calm::Awaited;
+pub(crate) use calm::Calm;
 pub use event::NodeEvent;
 pub use form::Form;
 pub use log::{RareCounts, StrikeLog};
@@ -71,8 +74,30 @@ pub struct Trigger {
     /// A strike is left out if more nodes than this would be dead or paused.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub max_down: Option<u32>,
+    /// How many of a hundred strikes also hit the nodes that got the node's latest message.
+    #[serde(default, skip_serializing_if = "is_never")]
+    pub group: u32,
+    /// How far the cluster has to recover before this [`EventPattern::Calm`] strikes again.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub awaits: Option<Awaited>,
+    /// A strike ends once its node has missed so much. Its `duration` is then only a limit.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub until: Option<Backlog>,
     /// The events that it waits for.
     pub on: EventPattern,
+}
+
+/// The updates that a node has to miss. Meanwhile the clients call the other nodes, no trigger
+/// strikes, and the time does not count towards the run's.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+#[non_exhaustive]
+pub struct Backlog {
+    /// How many.
+    pub updates: u64,
+    /// The operations in a second meanwhile, if not the plan's.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub rate: Option<u32>,
 }
 
 /// The events that a trigger waits for.
@@ -115,6 +140,9 @@ impl Trigger {
             moves: 0,
             resets: 0,
             max_down: None,
+            group: 0,
+            awaits: None,
+            until: None,
             on,
         }
     }
@@ -131,7 +159,14 @@ impl Trigger {
             let needed = strike.kind().nodes_min();
             return Some(format!("`{strike}` needs at least {needed} nodes"));
         }
-        let percentages = [self.percent, self.peer, self.defer, self.moves, self.resets];
+        let percentages = [
+            self.percent,
+            self.peer,
+            self.defer,
+            self.moves,
+            self.resets,
+            self.group,
+        ];
         let problem = match &self.on {
             _ if self.strike.is_empty() => "name at least one strike",
             _ if percentages.iter().any(|it| *it > 100) => "a percentage is 0 to 100",
@@ -139,12 +174,22 @@ impl Trigger {
                 "it would never strike: `percent`, `times` and `max_down` are at least 1"
             }
             _ if self.duration.min.is_zero() => "give a duration above zero, for example 1s",
+            _ if self
+                .until
+                .is_some_and(|it| it.updates == 0 || it.rate == Some(0)) =>
+            {
+                "the `updates` and the `rate` of `until` are at least 1"
+            }
+            _ if self.until.is_some() && self.times.is_none() => {
+                "each strike with `until` makes the run longer, so limit them with `times`"
+            }
             EventPattern::Log(text) if text.is_empty() => "give the text to look for in the log",
             EventPattern::Rare(failover) if failover.is_zero() => {
                 "`rare` is the time that the cluster takes to replace a leader, for example 250ms"
             }
             EventPattern::Calm(_) => return None,
             _ if self.episode.is_some() => "only a trigger on `calm` opens an `episode`",
+            _ if self.awaits.is_some() => "only a trigger on `calm` has `awaits`",
             _ => return None,
         };
         Some(problem.to_owned())

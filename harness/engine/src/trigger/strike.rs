@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use crate::chance::Chance;
 use crate::cluster::node::NodeName;
-use crate::fault::{Fault, FaultKind, Selector};
+use crate::fault::{Fault, FaultKind, Flaws, Selector};
 
 /// The fault that a trigger injects at the node of its event. Later releases may add strikes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -41,10 +41,16 @@ pub enum Strike {
     Transfer,
     /// Asks the node for a snapshot.
     Snapshot,
+    /// Removes the node from the members.
+    Remove,
+    /// Replaces the node by an empty one.
+    Replace,
+    /// Duplicates its messages, and delays some until after the strike has ended.
+    Duplicate,
 }
 
 /// Each strike with its name, and the kind that its injections are counted as.
-const STRIKES: [(Strike, &str, FaultKind); 15] = [
+const STRIKES: [(Strike, &str, FaultKind); 18] = [
     (Strike::Kill, "kill", FaultKind::KillOne),
     (Strike::KillAll, "kill-all", FaultKind::KillAll),
     (Strike::PowerLoss, "power-loss", FaultKind::PowerLossOne),
@@ -68,10 +74,15 @@ const STRIKES: [(Strike, &str, FaultKind); 15] = [
         FaultKind::TransferLeader,
     ),
     (Strike::Snapshot, "snapshot-now", FaultKind::SnapshotNow),
+    (Strike::Remove, "membership", FaultKind::Membership),
+    (Strike::Replace, "replace-node", FaultKind::ReplaceNode),
+    (Strike::Duplicate, "duplicate", FaultKind::LossyLinks),
 ];
 
 /// A delayed message arrives after up to so many times the duration of its strike.
-const DELAY_FACTOR_MAX: u64 = 4;
+const DELAY_FACTOR_MAX: u32 = 4;
+/// Of a hundred duplicated messages so many are late. Most often one copy is thus on time.
+const LATE_COPIES: u32 = 30;
 
 impl Strike {
     /// The kind that its injections are counted as. A run can have the strike if it can have this
@@ -84,18 +95,29 @@ impl Strike {
         STRIKES.iter().find(|row| row.1 == word).map(|row| row.0)
     }
 
-    /// The fault that hits `nodes[victim]`. A strike at one link takes that to `nodes[peer]`.
-    /// `None` if the fault depends on the leader or on the scenario.
+    /// Whether it can hit so many of the `nodes` together. A cut needs another side.
+    pub(super) fn can_hit(self, victims: usize, nodes: usize) -> bool {
+        match self {
+            Strike::Kill | Strike::PowerLoss | Strike::Pause => true,
+            Strike::Isolate | Strike::Mute | Strike::Deafen => victims < nodes,
+            _ => victims == 1,
+        }
+    }
+
+    /// The fault that hits the nodes at the places `victims`. A strike at one link takes that to
+    /// `nodes[peer]`. `None` if the fault depends on the leader or on the scenario.
     pub(super) fn fault(
         self,
         nodes: &[NodeName],
-        (victim, peer): (usize, usize),
+        (victims, peer): (&[usize], usize),
         duration: Duration,
         chance: &mut Chance,
     ) -> Option<Fault> {
         let all = || Vec::from_iter(nodes.iter().cloned().map(Selector::Node));
         let mut others = all();
-        let (peer, victim) = (vec![others[peer].clone()], vec![others.remove(victim)]);
+        let peer = vec![others[peer].clone()];
+        let victim = Vec::from_iter(victims.iter().map(|place| others[*place].clone()));
+        others.retain(|node| !victim.contains(node));
         let partition = |one, other| Fault::Partition {
             groups: vec![one, other],
         };
@@ -121,7 +143,7 @@ impl Strike {
                 partition([victim, others].concat(), majority)
             }
             Strike::Delay => {
-                let factor = u32::try_from(chance.log_uniform(1, DELAY_FACTOR_MAX)).unwrap_or(1);
+                let factor = chance.log_uniform_u32(1, DELAY_FACTOR_MAX);
                 Fault::Slow {
                     nodes: victim,
                     delay: duration.saturating_mul(factor),
@@ -130,6 +152,21 @@ impl Strike {
             }
             Strike::Snapshot => Fault::Snapshot {
                 node: victim[0].clone(),
+            },
+            Strike::Remove => Fault::Remove {
+                node: victim[0].clone(),
+            },
+            Strike::Replace => Fault::Replace {
+                node: victim[0].clone(),
+            },
+            Strike::Duplicate => Fault::Lossy {
+                nodes: victim,
+                flaws: Flaws {
+                    lost: 0,
+                    doubled: 100,
+                    late: LATE_COPIES,
+                    lateness: duration.saturating_mul(DELAY_FACTOR_MAX),
+                },
             },
             Strike::Command | Strike::Transfer => return None,
         })
@@ -180,7 +217,7 @@ mod tests {
             assert_eq!(strike as usize, place);
             for count in kind.nodes_min()..=7 {
                 let nodes = Vec::from_iter((1..=count).map(NodeName::numbered));
-                let aim = (nodes.len() - 1, 0);
+                let aim = (&[nodes.len() - 1][..], 0);
                 let fault = strike.fault(&nodes, aim, Duration::from_secs(1), &mut chance);
                 let Some(fault) = fault else {
                     assert!(matches!(strike, Strike::Command | Strike::Transfer));

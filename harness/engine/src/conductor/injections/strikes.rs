@@ -6,6 +6,7 @@
 
 use std::time::Duration;
 
+use super::backlog::Growing;
 use super::{Injection, Injections, Obstacle, State};
 use crate::cluster::status::{ClusterStatus, Role};
 use crate::conductor::signal::Command;
@@ -13,7 +14,7 @@ use crate::fault::action::Action;
 use crate::fault::{Fault, FaultKind, PlannedInjection, Selector, Turn};
 use crate::plan::RunSpec;
 use crate::recording::summary::{InjectionTrouble, Trouble};
-use crate::trigger::{ArmedTriggers, Decision, NodeEvent, StrikeLog};
+use crate::trigger::{ArmedTriggers, Calm, Decision, NodeEvent, StrikeLog};
 use crate::units::nanos::Nanos;
 
 /// The shortest span. A simulated strike comes at least this long after its event, so that a plan
@@ -28,7 +29,9 @@ const ARMED_EARLY: Duration = Duration::from_millis(100);
 /// The triggers of a run, and the strikes that are over.
 #[derive(Clone, Debug)]
 pub(super) struct Strikes {
-    triggers: ArmedTriggers,
+    pub(super) triggers: ArmedTriggers,
+    /// The most updates that a node has missed under a strike with `until`.
+    pub(super) backlog: Option<u64>,
     /// The highest number that an injection has.
     last_id: u64,
     /// When the time of faults began.
@@ -57,6 +60,7 @@ impl Strikes {
             opened_at: Nanos::ZERO,
             busy_at: Nanos::ZERO,
             over: Vec::new(),
+            backlog: None,
         }
     }
 
@@ -91,7 +95,7 @@ impl Injections {
         if !self.wants_events() {
             return false;
         }
-        if self.upcoming.is_none() {
+        if self.upcoming.is_none() || self.backlog().is_some() {
             self.strikes.triggers.learn(now, node, event);
             return false;
         }
@@ -149,7 +153,11 @@ impl Injections {
         let mut injections = over.clone();
         injections.sort_by_key(|injection| (injection.at, injection.id));
         let rare = triggers.coverage();
-        (!triggers.is_empty()).then_some(StrikeLog { injections, rare })
+        (!triggers.is_empty()).then_some(StrikeLog {
+            injections,
+            rare,
+            backlog: self.strikes.backlog,
+        })
     }
 
     /// Counts each trigger that never fired as a skipped injection: what it was written for was not
@@ -212,6 +220,22 @@ impl Injections {
         None
     }
 
+    /// Whether an injection and the one with the number `other` both remove a member, and one is a
+    /// strike. Systems promise only one such change at a time, and so a schedule draws only one.
+    pub(super) fn strikes_a_second_member(&self, index: usize, other: u64) -> bool {
+        let removes = |it: &Injection| {
+            matches!(
+                it.planned.fault,
+                Fault::Remove { .. } | Fault::Replace { .. }
+            )
+        };
+        let one = &self.list[index];
+        let is_second = |it: &Injection| {
+            it.planned.id == other && removes(it) && one.struck.or(it.struck).is_some()
+        };
+        removes(one) && self.list.iter().any(is_second)
+    }
+
     /// Ends the strike that keeps a planned injection from beginning, if it is a strike.
     pub(super) fn make_way(&mut self, obstacle: &Obstacle, now: Nanos) {
         if let Obstacle::Fights { id, .. } = obstacle
@@ -240,6 +264,7 @@ impl Injections {
                 moves: false,
                 max_down: None,
                 resets: None,
+                until: None,
             };
             self.schedule_strike(reset, now);
         }
@@ -258,6 +283,7 @@ impl Injections {
         let is_under_way = |it: &Injection| it.struck.is_some() && it.state != State::Over;
         if self.list.iter().any(is_under_way) {
             self.strikes.busy_at = now;
+            self.strikes.triggers.calm = Calm::default();
         }
     }
 
@@ -281,6 +307,7 @@ impl Injections {
         };
         self.list.push(Injection {
             struck: Some(struck),
+            backlog: decision.until.map(Growing::new),
             ..Injection::waiting(planned, now + after)
         });
     }
@@ -299,7 +326,7 @@ impl Injections {
 
 impl Injection {
     /// Shortens a strike that has begun, so that it ends as soon as it can.
-    fn end_early(&mut self, now: Nanos) {
+    pub(super) fn end_early(&mut self, now: Nanos) {
         let lasts = self.action.as_ref().is_some_and(|it| !it.is_instant());
         let Some(struck) = self.struck.as_mut().filter(|_| lasts) else {
             return;

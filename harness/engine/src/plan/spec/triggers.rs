@@ -29,15 +29,25 @@ impl RunSpec {
     pub fn pinned(&self, log: &StrikeLog) -> RunSpec {
         let mut spec = self.clone();
         spec.change_keys(|keys| keys.triggers.clear());
+        if log.backlog.is_some() {
+            // The time of the longest strike did not count towards that of the run.
+            spec.plan.time += log
+                .injections
+                .iter()
+                .map(|it| it.duration)
+                .max()
+                .unwrap_or_default();
+        }
+        let time = spec.plan.time;
         let within_time = |strike: &PlannedInjection| PlannedInjection {
-            duration: strike.duration.min(self.time - strike.at),
+            duration: strike.duration.min(time - strike.at),
             ..strike.clone()
         };
         // An ambush that has struck is in the log under its own number.
         spec.plan
             .injections
             .retain(|it| log.injections.iter().all(|strike| strike.id != it.id));
-        let strikes = log.injections.iter().filter(|it| it.at < self.time);
+        let strikes = log.injections.iter().filter(|it| it.at < time);
         spec.plan.injections.extend(strikes.map(within_time));
         spec.plan.injections.sort_by_key(|injection| injection.at);
         spec

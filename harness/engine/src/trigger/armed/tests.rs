@@ -152,3 +152,50 @@ fn a_chain_ends_with_its_episode() {
     strikes(7, second);
     assert_eq!(strikes(8, NOT_CALM), 1);
 }
+
+#[test]
+fn a_strike_at_a_group_hits_the_receivers_of_the_latest_message() {
+    let trigger = Trigger {
+        group: 100,
+        ..kill_on(EventPattern::Answer)
+    };
+    let mut triggers = armed(&[trigger], 1);
+    for (to, bytes) in [(1, 10), (2, 10), (2, 90)] {
+        triggers.decide(
+            Nanos::ZERO,
+            0,
+            &NodeEvent::Send {
+                to,
+                bytes,
+                form: None,
+            },
+            NOT_CALM,
+        );
+    }
+    let decisions = triggers.decide(Nanos::ZERO, 0, &NodeEvent::Answer, NOT_CALM);
+    let nodes = vec!["n1".into(), "n3".into()];
+    assert_eq!(decisions[0].fault, Fault::Kill { nodes });
+}
+
+#[test]
+fn calm_lasts_until_an_update_has_reached_every_node() {
+    let trigger = Trigger {
+        awaits: Some(crate::trigger::Awaited::CatchUp),
+        ..kill_on(EventPattern::Calm(Duration::ZERO))
+    };
+    let mut triggers = armed(&[trigger], 1);
+    let strikes_at = |triggers: &mut ArmedTriggers, positions: [u64; 3]| {
+        let mut status = status([(Role::Leader, 1), (Role::Follower, 1), (Role::Follower, 1)]);
+        for (node, position) in status.nodes.values_mut().zip(positions) {
+            node.applied = Some(position);
+        }
+        triggers.changes_in(&status);
+        !triggers
+            .decide(Nanos::ZERO, 0, &NodeEvent::Answer, NOT_CALM)
+            .is_empty()
+    };
+    assert!(!strikes_at(&mut triggers, [5, 5, 5]));
+    triggers.calm.note_update();
+    assert!(!strikes_at(&mut triggers, [6, 6, 5]));
+    assert!(strikes_at(&mut triggers, [9, 8, 6]));
+}

@@ -1,0 +1,54 @@
+//! Strikes that last until their node has missed a number of updates; see [`Backlog`].
+
+use super::{Injection, Injections, State};
+use crate::cluster::node::NodeName;
+use crate::trigger::Backlog;
+use crate::units::nanos::Nanos;
+
+/// A backlog that a strike builds up.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Growing {
+    goal: Backlog,
+    /// The place of the node that was struck.
+    node: usize,
+    updates: u64,
+}
+
+impl Growing {
+    pub(super) fn new((goal, node): (Backlog, usize)) -> Self {
+        Growing {
+            goal,
+            node,
+            updates: 0,
+        }
+    }
+}
+
+impl Injections {
+    /// The backlog that is being built up, and the node that misses it.
+    pub(in crate::conductor) fn backlog(&self) -> Option<(Backlog, &NodeName)> {
+        let growing = self.list.iter().find_map(Injection::growing_backlog)?;
+        Some((growing.goal, &self.nodes[growing.node]))
+    }
+
+    /// Counts a completed update, and ends the strikes that have waited for it.
+    pub(in crate::conductor) fn note_update(&mut self, now: Nanos) {
+        self.strikes.triggers.calm.note_update();
+        for injection in &mut self.list {
+            if let (State::Active(_), Some(growing)) = (&injection.state, &mut injection.backlog) {
+                growing.updates += 1;
+                self.strikes.backlog = self.strikes.backlog.max(Some(growing.updates));
+                if growing.updates >= growing.goal.updates {
+                    injection.end_early(now);
+                }
+            }
+        }
+    }
+}
+
+impl Injection {
+    fn growing_backlog(&self) -> Option<Growing> {
+        self.backlog
+            .filter(|_| matches!(self.state, State::Asked(_) | State::Active(_)))
+    }
+}
