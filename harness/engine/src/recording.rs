@@ -5,6 +5,7 @@ pub mod journal;
 pub(crate) mod output;
 pub mod power;
 pub mod record;
+pub(crate) mod served;
 pub mod story;
 pub(crate) mod stretch;
 pub mod summary;

@@ -6,6 +6,7 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 use testimony_consensus::replica::StartError;
+use testimony_engine::hunt::Served;
 use testimony_engine::trigger::StrikeLog;
 use testimony_engine::{Nanos, RunSummary, Site, finding};
 use thiserror::Error;
@@ -29,6 +30,8 @@ pub struct SimRun {
     pub findings: Vec<finding::Finding>,
     /// The log of its triggers, if the plan has any.
     pub strikes: Option<StrikeLog>,
+    /// For how much of it the cluster served.
+    pub served: Served,
 }
 
 /// A simulated run that came to its end.

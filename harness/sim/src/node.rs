@@ -1,10 +1,11 @@
 //! One simulated node: what waits for its core and for its disk.
 
-use std::collections::{BTreeSet, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
 
+use rand::Rng;
 use testimony_consensus::replica::{Breach, Setup};
-use testimony_engine::{Nanos, NodeName};
+use testimony_engine::{Chance, Nanos, NodeName};
 
 use super::cores::{Input, Letter, Output};
 use super::interrupted::Interrupted;
@@ -91,6 +92,28 @@ impl Node<'_> {
         self.take_unsaved()
     }
 
+    /// Orders the inputs as a process finds them after SIGCONT: its timer has fired once, and it
+    /// reads one connection after the other, in any order. Each request has a connection.
+    pub(super) fn shuffle_inbox(&mut self, chance: &mut Chance<impl Rng>) {
+        let mut has_ticked = false;
+        self.inbox.retain(|input| {
+            !matches!(input, Input::Tick) || !std::mem::replace(&mut has_ticked, true)
+        });
+        let mut ranks = BTreeMap::new();
+        self.inbox.make_contiguous().sort_by_cached_key(|input| {
+            let connection = match input {
+                Input::Tick => return None,
+                Input::Message { from, .. } => (Some(*from), 0),
+                Input::Request { ticket, .. } => (None, *ticket),
+            };
+            Some(
+                *ranks
+                    .entry(connection)
+                    .or_insert_with(|| chance.below(u64::MAX)),
+            )
+        });
+    }
+
     /// How many records wait for the disk; from now on none does.
     pub(super) fn take_unsaved(&mut self) -> usize {
         std::mem::take(&mut self.writing) + std::mem::take(&mut self.unsynced)
@@ -133,7 +156,35 @@ impl NodeClock {
 
 #[cfg(test)]
 mod tests {
+    use testimony_consensus::NodeId;
+
     use super::*;
+    use crate::translation::Request;
+
+    #[test]
+    fn a_node_that_resumes_gets_one_tick_and_then_its_requests_in_any_order() {
+        let order = |seed| {
+            let mut node = Node::new("n1".into(), Setup::new(NodeId(1), [NodeId(1)].into()));
+            for ticket in [1, 2] {
+                node.inbox.extend([
+                    Input::Request {
+                        ticket,
+                        request: Request::Snapshot,
+                    },
+                    Input::Tick,
+                ]);
+            }
+            node.shuffle_inbox(&mut Chance::new(seed, "test"));
+            Vec::from_iter(node.inbox.iter().map(|input| match input {
+                Input::Request { ticket, .. } => *ticket,
+                _ => 0,
+            }))
+        };
+        assert_eq!(
+            BTreeSet::from_iter((0..20).map(order)),
+            [vec![0, 1, 2], vec![0, 2, 1]].into()
+        );
+    }
 
     #[test]
     fn a_clock_that_runs_fast_gains_on_the_true_one() {

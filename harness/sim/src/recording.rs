@@ -18,7 +18,7 @@ pub(super) struct SimRecording {
     pub(super) recorder: Arc<Recorder<Vec<u8>>>,
     pub(super) journal: Journal<Vec<u8>>,
     status: Vec<u8>,
-    story: Option<Vec<u8>>,
+    pub(super) story: Option<Vec<u8>>,
 }
 
 /// The bytes of all files.

@@ -26,7 +26,7 @@ impl Simulator {
 
     /// Runs this protocol, whichever target a plan names.
     pub fn of<R: Replica<Machine = Store>>() -> Self {
-        Simulator(run_replica::<R>)
+        Simulator(|plan, options| run_replica::<R>(plan, options, false))
     }
 
     /// Carries a plan out in virtual time.
@@ -76,21 +76,36 @@ impl Task for Simulation<'_> {
     type Outcome = Result<SimRun, SimError>;
 
     fn carry_out<R: Servable>(self) -> Self::Outcome {
-        run_replica::<R>(self.plan, self.options)
+        run_replica::<R>(
+            self.plan,
+            self.options,
+            protocols::catches_up(&self.plan.target),
+        )
     }
 }
 
 fn run_replica<R: Replica<Machine = Store>>(
     plan: &RunSpec,
     options: SimOptions,
+    catches_up: bool,
 ) -> Result<SimRun, SimError> {
     let audits = plan.keys().sim.audit;
-    perform(plan, &TypedCores::<R>::new(plan.nodes, audits), options)
+    perform(
+        plan,
+        &TypedCores::<R>::new(plan.nodes, audits),
+        options,
+        catches_up,
+    )
 }
 
-fn perform(plan: &RunSpec, cores: &dyn Cores, options: SimOptions) -> Result<SimRun, SimError> {
+fn perform(
+    plan: &RunSpec,
+    cores: &dyn Cores,
+    options: SimOptions,
+    catches_up: bool,
+) -> Result<SimRun, SimError> {
     let bug = plan.bug.as_deref().map(bug).transpose()?;
-    World::new(plan, cores, bug, options)?.perform()
+    World::new(plan, cores, bug, options)?.perform(catches_up)
 }
 
 /// An unknown bug would be planted nowhere, and the run would pass.

@@ -3,6 +3,7 @@
 pub(super) mod admin;
 pub(super) mod agenda;
 mod ambush;
+mod catching_up;
 pub(super) mod clients;
 pub(super) mod faults;
 pub(super) mod nodes;
@@ -15,11 +16,13 @@ use testimony_consensus::NodeId;
 use testimony_consensus::bug::Bug;
 use testimony_consensus::replica::{Breach, Role, Setup, View};
 use testimony_engine::finding::{self, FindingKind, Stream};
+use testimony_engine::hunt::Served;
 use testimony_engine::trigger::NodeEvent;
 use testimony_engine::{
     Chance, ClusterStatus, Command, Conductor, Happening, Moments, Nanos, NodeName, NodeStatus,
     Plan, ProcessId, Recovery, RunSpec, Signal, Site, StatusSample,
 };
+use testimony_history::Ending;
 
 use super::client::{Client, Heard, Rules};
 use super::cores::{Cores, Letter};
@@ -73,6 +76,8 @@ pub(super) struct World<'a> {
     pub(super) homes: Vec<usize>,
     /// Whether nodes answer before their disks have it.
     pub(super) hasty: bool,
+    shuffles_after_pause: bool,
+    served: Served,
     looks: u64,
     started: bool,
     finished: bool,
@@ -168,6 +173,8 @@ impl<'a> World<'a> {
             homes: homes(plan),
             client_clocks: Moments::new(plan.seed, "client clocks"),
             hasty: matches!(bug, Some(Bug::AckBeforeFsync | Bug::WriteWithoutSync)),
+            shuffles_after_pause: plan.keys().sim.shuffle_after_pause,
+            served: Served::default(),
             looks: 0,
             started: false,
             finished: false,
@@ -183,10 +190,14 @@ impl<'a> World<'a> {
         Ok(world)
     }
 
-    /// From the first tick to the conductor's `Finish`.
-    pub(super) fn perform(mut self) -> Result<SimRun, SimError> {
+    /// From the first tick to the conductor's `Finish`. A protocol that `catches_up` promises that
+    /// its replicas then become equal.
+    pub(super) fn perform(mut self, catches_up: bool) -> Result<SimRun, SimError> {
         self.run()?;
         self.compare_states();
+        if catches_up {
+            self.catch_up();
+        }
         self.close()
     }
 
@@ -256,6 +267,13 @@ impl<'a> World<'a> {
     fn settle(&mut self) {
         while let Some(signal) = self.signals.pop_front() {
             self.recording.now(self.now);
+            if let Signal::Replied {
+                ending: Ending::Ok(_),
+                ..
+            } = signal
+            {
+                self.served.completed(self.now);
+            }
             for command in self.conductor.step(self.now, signal) {
                 self.carry_out(command);
             }
@@ -268,7 +286,10 @@ impl<'a> World<'a> {
                 process,
                 node,
                 call,
-            } => self.invoke(process, &node, call),
+            } => {
+                self.served.invoked(self.now);
+                self.invoke(process, &node, call);
+            }
             Command::Retire { process } => drop(self.clients.remove(&process)),
             Command::WakeAt(point) => self.agenda.put(point.max(self.now), Event::Wake),
             Command::Inject {
@@ -468,6 +489,7 @@ impl<'a> World<'a> {
             simulated,
             findings,
             strikes,
+            served: self.served,
         })
     }
 

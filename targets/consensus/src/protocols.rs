@@ -47,6 +47,11 @@ pub fn try_start(name: &str, setup: &Setup) -> Option<Result<bool, StartError>> 
     with(name, Trial(setup))
 }
 
+/// Whether the replicas of the protocol of that name become equal without any further call.
+pub fn catches_up(name: &str) -> bool {
+    matches!(name, "raft" | "multi-paxos")
+}
+
 struct Trial<'a>(&'a Setup);
 
 impl Task for Trial<'_> {

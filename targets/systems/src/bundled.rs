@@ -33,7 +33,7 @@ use settings::BundledSettings;
 
 pub(crate) use protocols::tikv_raft::NAME as TIKV_RAFT;
 pub use protocols::{openraft, raft};
-pub use settings::setting_choices;
+pub use settings::{promises, setting_choices};
 
 /// A cluster of one of the bundled protocols.
 #[derive(Debug)]
@@ -166,7 +166,9 @@ impl Target for BundledTarget {
 
     fn convergence(&self, _node: &NodeName) -> Option<Convergence> {
         match self.info.name.as_str() {
-            "raft" | "multi-paxos" => Some(Convergence::Eventually),
+            name if testimony_consensus::protocols::catches_up(name) => {
+                Some(Convergence::Eventually)
+            }
             // A node of these may learn of a decision only with the next call.
             "paxos" | "two-phase-commit" | openraft::NAME | TIKV_RAFT => {
                 Some(Convergence::AtEqualPositions)

@@ -36,6 +36,10 @@ impl DiskRule {
 pub struct DiskRules(BTreeSet<DiskRule>);
 
 impl DiskRules {
+    pub(crate) fn posix() -> Self {
+        DiskRules(DiskRule::ALL.into())
+    }
+
     /// Whether the disk follows this rule.
     pub fn has(&self, rule: DiskRule) -> bool {
         self.0.contains(&rule)

@@ -1,19 +1,19 @@
-//! Draws the triggers of one seed: one that opens episodes, and two that strike within them.
+//! Draws the triggers of one seed: one that opens episodes, and those that strike within them.
 //!
-//! Restarts and cuts are separate triggers. A bug of persistence needs a restart at one event and a
-//! cut at another, and a single list of strikes rarely gives both. Times are in thousandths of the
-//! time that the cluster takes to replace a leader.
+//! Restarts, cuts and requests are separate triggers. A bug of persistence needs a restart at one
+//! event and a cut at another, and a single list of strikes rarely gives both. Times are in
+//! thousandths of the time that the cluster takes to replace a leader.
 
 use std::time::Duration;
 
-use super::Style;
-use super::repertoire::Repertoire;
+use super::recipe::{Moment, Opening};
+use super::run::Run;
 use crate::chance::Chance;
-use crate::trigger::{EventPattern, Strike, Trigger};
+use crate::trigger::{Awaited, Backlog, EventPattern, Strike, Trigger};
 use crate::units::span::SpanRange;
 
 /// Each strike besides kills, with the weights that a seed may give it.
-const CUTS: [(Strike, &[usize]); 8] = [
+const CUTS: [(Strike, &[usize]); 9] = [
     (Strike::Isolate, &[4]),
     (Strike::Pause, &[0, 2]),
     (Strike::Mute, &[0, 2]),
@@ -22,165 +22,189 @@ const CUTS: [(Strike, &[usize]); 8] = [
     (Strike::CutOneWay, &[0, 0, 0, 1]),
     (Strike::Split, &[0, 2]),
     (Strike::Delay, &[0, 2, 4]),
+    (Strike::Duplicate, &[0, 0, 2]),
 ];
+/// The operations in a second while a backlog grows, unless the scenario has a rate.
+const BACKLOG_RATE: u32 = 2_000;
+/// A slow system gets no longer than this to build a backlog.
+const BACKLOG_TIME: SpanRange = SpanRange::millis(30_000, 30_000);
 
-/// The triggers of a run that strikes at rare events; none if it can have no strike at all.
-pub(super) fn draw(
-    repertoire: &Repertoire,
-    nodes: u32,
-    style: Style,
-    failover: Duration,
-    chance: &mut Chance,
-) -> Vec<Trigger> {
-    let allows = |strike: &Strike| repertoire.allows(*strike, nodes);
-    let (cuts, kills) = (cuts(allows, chance), kills(allows, chance));
-    let Some(opening) = [&cuts, &kills].into_iter().find(|it| !it.is_empty()) else {
-        return Vec::new();
-    };
-    let span = |thousandths| scaled(failover, thousandths);
-    let range = |min, max| range(failover, min, max);
-    let opening = Trigger {
-        percent: 25,
-        duration: range(1_000, 4_000),
-        max_down: repertoire.max_down(),
-        ..Trigger::new(
-            EventPattern::Calm(span(chance.log_uniform(100, 1_200))),
-            opening.clone(),
-        )
-    };
-    let chained = Trigger {
-        times: Some(chance.log_uniform_u32(12, 192)),
-        max_down: repertoire.max_down(),
-        ..Trigger::new(EventPattern::Rare(failover), Vec::new())
-    };
-    let (down, cut) = (chance.log_uniform(80, 600), chance.log_uniform(800, 3_000));
-    let restart = Trigger {
-        strike: kills,
-        percent: chance.one_of(match style {
-            Style::Sharp => &[10, 20],
-            _ => &[0, 10, 10, 20],
-        }),
-        duration: range(down, 4 * down),
-        ..chained.clone()
-    };
-    let moving_cut = Trigger {
-        strike: cuts,
-        percent: chance.log_uniform_u32(12, 40),
-        after: range(0, chance.one_of(&[0, 8, 64])),
-        duration: range(cut, 4 * cut),
-        peer: chance.one_of(&[0, 25, 50]),
-        defer: chance.one_of(&[0, 30, 60]),
-        moves: chance.one_of(&[70, 100]),
-        resets: match repertoire.may_reset(nodes) {
-            true => chance.one_of(&[0, 50, 100, 100]),
-            false => 0,
-        },
-        ..chained
-    };
-    let mut triggers = vec![opening, restart, moving_cut];
-    triggers.retain(|trigger| !trigger.strike.is_empty() && trigger.percent > 0);
-    triggers
-}
-
-/// The triggers of a run in which no leader lasts. The repertoire must allow an isolation.
-///
-/// A node is cut off right after it has answered or synced, and the cut before that ends. The cut
-/// thus moves on until it hits the node without which the cluster cannot serve, and again when
-/// another one begins to serve. Rare events alone seldom give three such leaders in a row, because
-/// most of their strikes hit candidates and voters, and so prevent the next election.
-pub(super) fn deposing(
-    repertoire: &Repertoire,
-    nodes: u32,
-    failover: Duration,
-    chance: &mut Chance,
-) -> Vec<Trigger> {
-    let mut cuts = cuts(|strike| repertoire.allows(*strike, nodes), chance);
-    cuts.retain(|it| matches!(it, Strike::Isolate | Strike::Pause | Strike::Mute));
-    let resets = chance.one_of(&[50, 100]) * u32::from(repertoire.may_reset(nodes));
-    let trigger = |on, percent| Trigger {
-        percent,
-        duration: range(failover, 2_000, 4_000),
-        resets,
-        max_down: repertoire.max_down(),
-        ..Trigger::new(on, cuts.clone())
-    };
-    let times = Some(chance.log_uniform_u32(24, 96));
-    let moving = |on, percent| Trigger {
-        times,
-        moves: 100,
-        ..trigger(on, percent)
-    };
-    let mut triggers = vec![
-        trigger(EventPattern::Calm(failover), 25),
-        moving(EventPattern::Answer, chance.one_of(&[25, 50, 100])),
-    ];
-    let at_syncs = moving(EventPattern::Sync, chance.one_of(&[5, 15]));
-    triggers.extend(repertoire.sees_syncs.then_some(at_syncs));
-    triggers
-}
-
-/// Lets the faults that the scenario declares open about half of the episodes, and strike within
-/// them at rare events.
-pub(super) fn add_declared(
-    triggers: &mut Vec<Trigger>,
-    repertoire: &Repertoire,
-    nodes: u32,
-    chance: &mut Chance,
-) {
-    let strikes = repertoire.declared_strikes(nodes);
-    let Some(opening) = triggers.first_mut().filter(|_| !strikes.is_empty()) else {
-        return;
-    };
-    opening
-        .strike
-        .extend(strikes.repeat(opening.strike.len().div_ceil(strikes.len())));
-    opening.faults.clone_from(&repertoire.commands);
-    let opening = opening.clone();
-    if let Some(rare) = triggers
-        .iter()
-        .find(|it| matches!(it.on, EventPattern::Rare(_)))
-    {
-        triggers.push(Trigger {
-            strike: strikes,
-            percent: chance.one_of(&[5, 15]),
-            times: rare.times,
-            on: rare.on.clone(),
-            ..opening
-        });
+impl Run<'_> {
+    /// The triggers of the run; none if it can have no strike at all.
+    pub(super) fn chains(&self) -> Vec<Trigger> {
+        let chance = &mut self.chance("hunt chains");
+        let allows = |strike: &Strike| self.allows(*strike);
+        let (mut cuts, kills) = (cuts(allows, chance), kills(allows, chance));
+        if self.recipe.moment == Moment::Service {
+            cuts.retain(|it| matches!(it, Strike::Isolate | Strike::Pause | Strike::Mute));
+        }
+        let requests = self.requests(chance);
+        let usual = if cuts.is_empty() { &kills } else { &cuts };
+        let opening = match self.recipe.opening {
+            Opening::Backlog => self.backlog(),
+            // A request that an operator makes during a failover is as likely to go wrong.
+            Opening::Request if chance.percent(50) => self.opening(requests.clone(), chance),
+            _ => self.opening(evenly(usual, &requests), chance),
+        };
+        if opening.strike.is_empty() {
+            return Vec::new();
+        }
+        let mut triggers = vec![opening];
+        match self.recipe.moment {
+            Moment::Rare => triggers.extend(self.at_rare_events([kills, cuts, requests], chance)),
+            Moment::Service => triggers.extend(self.at_service(&cuts, chance)),
+            Moment::Never => {}
+        }
+        triggers.retain(|trigger| !trigger.strike.is_empty() && trigger.percent > 0);
+        triggers
     }
-}
 
-/// Gives real servers time to serve between the episodes of a run that lasts for `time`.
-///
-/// They do many rare things while they restart, so each kill provokes the next. An endless episode
-/// keeps the cluster down for the whole run, and the clients see nothing that could be wrong.
-pub(super) fn add_rests(
-    triggers: &mut [Trigger],
-    failover: Duration,
-    time: Duration,
-    chance: &mut Chance,
-) {
-    let mut span = |min, max| scaled(failover, chance.log_uniform(min, max)).min(time / 4);
-    for trigger in triggers {
-        if let EventPattern::Calm(calm) = &mut trigger.on {
-            *calm = span(1_500, 4_000);
-            trigger.episode = Some(span(5_000, 16_000));
+    /// The strike that keeps a node away while a backlog grows. A dead node costs no time.
+    pub(super) fn absence(&self) -> Option<Strike> {
+        [Strike::Kill, Strike::Isolate, Strike::Pause]
+            .into_iter()
+            .find(|it| self.nodes >= 3 && self.allows(*it))
+    }
+
+    /// The faults that a scenario declares are what its author cares about, so every run has them.
+    fn requests(&self, chance: &mut Chance) -> Vec<Strike> {
+        let repertoire = &self.hunt.repertoire;
+        if self.recipe.opening != Opening::Request {
+            return repertoire.declared_strikes(self.nodes);
+        }
+        let mut requests = repertoire.requests(self.nodes);
+        chance.shuffle(&mut requests);
+        requests.truncate(1 + chance.index(requests.len()));
+        requests
+    }
+
+    fn trigger(&self, on: EventPattern, strike: Vec<Strike>) -> Trigger {
+        let repertoire = &self.hunt.repertoire;
+        Trigger {
+            faults: match strike.contains(&Strike::Command) {
+                true => repertoire.commands.clone(),
+                false => Vec::new(),
+            },
+            duration: self.range(1_000, 4_000),
+            max_down: repertoire.max_down(),
+            ..Trigger::new(on, strike)
         }
     }
-}
 
-/// So many thousandths of a failover, in whole milliseconds.
-pub(super) fn scaled(failover: Duration, thousandths: u64) -> Duration {
-    let millis = (failover.as_millis() * u128::from(thousandths)).div_ceil(1_000);
-    Duration::from_millis(u64::try_from(millis).unwrap_or(u64::MAX))
-}
-
-/// A range in thousandths of a failover.
-pub(super) fn range(failover: Duration, min: u64, max: u64) -> SpanRange {
-    SpanRange {
-        min: scaled(failover, min),
-        max: scaled(failover, max),
+    /// Real servers do many rare things while they restart, so each kill provokes the next. An
+    /// endless episode would keep them down, and the clients would see nothing that could be wrong.
+    fn opening(&self, strike: Vec<Strike>, chance: &mut Chance) -> Trigger {
+        let mut span = |min, max, most: Duration| self.span(chance.log_uniform(min, max)).min(most);
+        let (calm, episode) = match self.hunt.is_simulated() {
+            true => (
+                span(100, 1_200, self.time / 8),
+                self.recipe
+                    .catches_up
+                    .then(|| span(1_000, 16_000, self.time)),
+            ),
+            false => (
+                span(1_000, 3_000, self.time / 8),
+                Some(span(4_000, 16_000, self.time / 4)),
+            ),
+        };
+        let awaits = match self.recipe.catches_up {
+            true => Some(Awaited::CatchUp),
+            false => episode.map(|_| Awaited::Update),
+        };
+        Trigger {
+            percent: 25,
+            episode,
+            awaits: awaits.filter(|_| self.hunt.load.is_drawn),
+            ..self.trigger(EventPattern::Calm(calm), strike)
+        }
     }
+
+    fn backlog(&self) -> Trigger {
+        Trigger {
+            times: Some(1),
+            duration: BACKLOG_TIME,
+            until: Some(Backlog {
+                updates: self.hunt.keys.backlog(),
+                rate: self.hunt.scenario.rate.is_none().then_some(BACKLOG_RATE),
+            }),
+            ..self.trigger(
+                EventPattern::Calm(self.time / 8),
+                Vec::from_iter(self.absence()),
+            )
+        }
+    }
+
+    fn at_rare_events(
+        &self,
+        [kills, cuts, requests]: [Vec<Strike>; 3],
+        chance: &mut Chance,
+    ) -> [Trigger; 3] {
+        let times = Some(chance.log_uniform_u32(12, 192));
+        let chained = |strike| Trigger {
+            times,
+            ..self.trigger(EventPattern::Rare(self.hunt.failover()), strike)
+        };
+        let (down, cut) = (chance.log_uniform(80, 600), chance.log_uniform(800, 3_000));
+        let restart = Trigger {
+            percent: chance
+                .one_of(&[0, 10, 10, 10, 20, 20])
+                .max(10 * u32::from(cuts.is_empty())),
+            duration: self.range(down, 4 * down),
+            // Only a system that survives the death of all nodes may lose several at once.
+            group: chance.one_of(&[0, 0, 30])
+                * u32::from(self.hunt.repertoire.max_down().is_none()),
+            ..chained(kills)
+        };
+        let moving_cut = Trigger {
+            percent: chance.log_uniform_u32(12, 40),
+            after: self.range(0, chance.one_of(&[0, 8, 64])),
+            duration: self.range(cut, 4 * cut),
+            peer: chance.one_of(&[0, 25, 50]),
+            defer: chance.one_of(&[0, 30, 60]),
+            moves: chance.one_of(&[70, 100]),
+            resets: self.resets(&[0, 50, 100, 100], chance),
+            group: chance.one_of(&[0, 0, 30]) * u32::from(self.allows(Strike::Split)),
+            ..chained(cuts)
+        };
+        let request = Trigger {
+            percent: chance.one_of(&[5, 15]),
+            peer: 50,
+            ..chained(requests)
+        };
+        [restart, moving_cut, request]
+    }
+
+    /// A node is cut off right after it has answered or synced, and the cut before that ends. The
+    /// cut thus moves on until it hits the node without which the cluster cannot serve, and again
+    /// when another one begins to serve. Rare events alone seldom give three such leaders in a row,
+    /// because most of their strikes hit candidates and voters, and so prevent the next election.
+    fn at_service(&self, cuts: &[Strike], chance: &mut Chance) -> Vec<Trigger> {
+        let (times, resets) = (
+            Some(chance.log_uniform_u32(24, 96)),
+            self.resets(&[50, 100], chance),
+        );
+        let moving = |on, percent| Trigger {
+            percent,
+            duration: self.range(2_000, 4_000),
+            times,
+            resets,
+            moves: 100,
+            ..self.trigger(on, cuts.to_vec())
+        };
+        let mut triggers = vec![moving(EventPattern::Answer, chance.one_of(&[25, 50, 100]))];
+        let at_syncs = moving(EventPattern::Sync, chance.one_of(&[5, 15]));
+        triggers.extend(self.hunt.repertoire.sees_syncs.then_some(at_syncs));
+        triggers
+    }
+
+    fn resets(&self, percentages: &[u32], chance: &mut Chance) -> u32 {
+        chance.one_of(percentages) * u32::from(self.hunt.repertoire.may_reset(self.nodes))
+    }
+}
+
+/// Both lists in one, from which either is drawn about as often as the other.
+fn evenly(one: &[Strike], other: &[Strike]) -> Vec<Strike> {
+    [one, &other.repeat((one.len() / other.len().max(1)).max(1))].concat()
 }
 
 fn cuts(allows: impl Fn(&Strike) -> bool, chance: &mut Chance) -> Vec<Strike> {

@@ -56,3 +56,9 @@ pub fn failover_in(injections: &[InjectionRecord], samples: &[StatusSample]) -> 
     let millis = u64::try_from(mean.as_millis()).ok()?;
     Some(Duration::from_millis(millis).max(FAILOVER_MIN))
 }
+
+/// So many thousandths of a failover, in whole milliseconds.
+pub(super) fn scaled(failover: Duration, thousandths: u64) -> Duration {
+    let millis = (failover.as_millis() * u128::from(thousandths)).div_ceil(1_000);
+    Duration::from_millis(u64::try_from(millis).unwrap_or(u64::MAX))
+}

@@ -2,14 +2,16 @@
 
 use testimony_history::Function;
 
-use super::Style;
+use super::recipe::{Calls, Opening, Recipe};
 use crate::chance::Chance;
 use crate::plan::draft::{Draft, WorkloadDraft};
-use crate::plan::{Plan, TargetInfo};
+use crate::plan::{Plan, RunSpec, TargetInfo};
 use crate::workload::{Mix, WorkloadKind, WorkloadParams};
 
 /// Fewer operations in a second would leave a run with too few to mean anything.
 const RATE_MIN: u32 = 10;
+/// A brief run needs a rate that allows for so many operations, since most may fail.
+const OPERATIONS_MIN: u32 = 300;
 
 /// The parts of a scenario's load that a hunt may vary.
 #[derive(Clone, Debug)]
@@ -22,10 +24,12 @@ pub(super) struct Load {
     others: Vec<WorkloadKind>,
     /// Whether the target has watches, and no other workload was chosen for it.
     may_watch: bool,
+    /// Whether the conductor draws the calls, so that a trigger can wait for updates.
+    pub(super) is_drawn: bool,
 }
 
 impl Load {
-    pub(super) fn new(scenario: &Draft, target: &TargetInfo, usual: &Plan) -> Self {
+    pub(super) fn new(scenario: &Draft, target: &TargetInfo, usual: &RunSpec) -> Self {
         let profile = target.profile_of(usual.mode.as_deref());
         let named = scenario.workload.clone().unwrap_or_default();
         // A scenario's workload settings and promises may hold for that workload only.
@@ -44,6 +48,7 @@ impl Load {
         Load {
             usual: usual.workload.clone(),
             usual_rate: usual.rate,
+            is_drawn: scenario.script.is_none() && usual.workload_program().is_none(),
             has_fixed_clients: profile.clients.is_some() || scenario.script.is_some(),
             has_fixed_keys: named.keys.or(profile.workload.keys).is_some(),
             others: others.filter(is_taken).collect(),
@@ -57,10 +62,36 @@ impl Load {
         self.others.contains(&kind) || (kind == WorkloadKind::Watch && self.may_watch)
     }
 
+    /// These calls if the target takes them, and else its usual operations.
+    pub(super) fn nearest(&self, calls: Calls) -> Calls {
+        match calls {
+            Calls::Watches if self.may_watch => calls,
+            Calls::Watches | Calls::Transactions | Calls::Other if self.kinds(calls).is_empty() => {
+                Calls::Mixed
+            }
+            _ => calls,
+        }
+    }
+
     /// Fills the gaps of the draft.
-    pub(super) fn draw(&self, draft: &mut Draft, style: Style, chance: &mut Chance) {
+    pub(super) fn draw(&self, draft: &mut Draft, recipe: Recipe, chance: &mut Chance) {
+        match recipe.calls {
+            Calls::Usual => {}
+            Calls::Watches => {
+                draft.workload.get_or_insert_default().name = Some(WorkloadKind::Watch)
+            }
+            _ => {
+                self.draw_pace(draft, chance);
+                self.draw_workload(draft.workload.get_or_insert_default(), recipe, chance);
+            }
+        }
+    }
+
+    fn draw_pace(&self, draft: &mut Draft, chance: &mut Chance) {
+        let seconds = draft.time.and_then(|it| u32::try_from(it.as_secs()).ok());
+        let needed = OPERATIONS_MIN / seconds.unwrap_or(u32::MAX).max(1);
         let most = self.usual_rate - self.usual_rate / 5;
-        let least = (self.usual_rate / 20).max(RATE_MIN).min(most);
+        let least = (self.usual_rate / 20).max(RATE_MIN).max(needed).min(most);
         draft
             .rate
             .get_or_insert(chance.log_uniform_u32(least, most));
@@ -69,9 +100,12 @@ impl Load {
         draft.clients = draft
             .clients
             .or((!self.has_fixed_clients).then_some(clients));
-        let workload = draft.workload.get_or_insert_default();
-        let other = self.other_kind(style, chance);
-        let is_focused = matches!(style, Style::Sharp | Style::Staged | Style::Deposing);
+    }
+
+    fn draw_workload(&self, workload: &mut WorkloadDraft, recipe: Recipe, chance: &mut Chance) {
+        let kinds = self.kinds(recipe.calls);
+        let other = kinds.get(chance.index(kinds.len())).copied();
+        let is_focused = recipe.calls == Calls::Appends;
         workload.name = other.or(workload.name);
         let kind = other.unwrap_or(self.usual.name);
         let mut mix = other.map_or(self.usual.mix, WorkloadKind::default_mix);
@@ -79,7 +113,7 @@ impl Load {
             let keys = chance.log_uniform_u32(1, 8);
             workload.keys = workload.keys.or((!self.has_fixed_keys).then_some(keys));
             // A write hides the loss of the write before it, and an append does not.
-            if mix.append > 0 && (is_focused || chance.percent(33)) {
+            if mix.append > 0 && is_focused {
                 let Mix { read, append, .. } = mix;
                 mix = Mix {
                     read,
@@ -90,6 +124,7 @@ impl Load {
         }
         if kind.watch() == Function::Read {
             let reads = match is_focused {
+                _ if recipe.opening == Opening::Backlog => 10,
                 true => chance.one_of(&[30, 60]),
                 false => chance.one_of(&[30, 60, 80]),
             };
@@ -100,16 +135,19 @@ impl Load {
         workload.mix.get_or_insert(mix);
     }
 
-    /// Transactions run through other code than single operations do, so they get a share of their
-    /// own.
-    fn other_kind(&self, style: Style, chance: &mut Chance) -> Option<WorkloadKind> {
-        let fits: fn(&WorkloadKind) -> bool = match (style, chance.below(6)) {
-            (Style::Sharp, 0) => |kind| *kind == WorkloadKind::Txn,
-            (Style::Wide, 0 | 1) => |kind| kind.is_transactional(),
-            (Style::Wide, 2) => |kind| !kind.is_transactional(),
-            _ => return None,
+    /// The workloads besides the usual one that make these calls. One that is listed twice is twice
+    /// as likely.
+    fn kinds(&self, calls: Calls) -> Vec<WorkloadKind> {
+        let weight = |kind: &WorkloadKind| match calls {
+            // It shows more anomalies than all other transactions do.
+            Calls::Transactions if *kind == WorkloadKind::Txn => 3,
+            Calls::Transactions => usize::from(kind.is_transactional()),
+            Calls::Other => usize::from(!kind.is_transactional()),
+            _ => 0,
         };
-        let fitting = Vec::from_iter(self.others.iter().copied().filter(fits));
-        fitting.get(chance.index(fitting.len())).copied()
+        self.others
+            .iter()
+            .flat_map(|kind| vec![*kind; weight(kind)])
+            .collect()
     }
 }

@@ -1,86 +1,37 @@
 //! Draws the runs of a search that knows no bug.
 //!
-//! Each seed fills what the scenario leaves open: the size of the cluster, settings, workload,
-//! kinds of faults, and chains of strikes or stages of long cuts. What the scenario says stays as
-//! it is.
+//! A seed is dealt a `recipe` of a few independent choices, and `run` fills what the scenario leaves
+//! open accordingly. What the scenario says stays as it is.
 
 mod chains;
 mod failover;
+mod first_runs;
 mod load;
+mod recipe;
 mod repertoire;
+mod run;
+mod schedule;
+mod settings;
 mod stages;
+mod style;
 
-use std::fmt;
 use std::time::Duration;
 
-use crate::chance::Chance;
+use crate::fault::FaultKind;
 use crate::plan::draft::{Draft, NemesisDraft};
-use crate::plan::{Choices, HuntKeys, Plan, PlanError, RunProfile, RunSpec, TargetInfo, Until};
-use crate::trigger::Strike;
-use crate::workload::WorkloadKind;
+use crate::plan::{Choices, HuntKeys, Plan, PlanError, RunProfile, RunSpec, TargetInfo};
+use crate::units::pattern::LinePattern;
 use load::Load;
 use repertoire::Repertoire;
-use stages::Director;
+use run::Run;
 
+pub use crate::recording::served::Served;
 pub use failover::failover_in;
+pub use settings::Promises;
+pub use style::Style;
 
 /// The time to replace a leader that is assumed where none can be measured.
 const USUAL_FAILOVER: Duration = Duration::from_millis(250);
-/// A run with strikes lasts so many failovers, within the two bounds. In shorter runs a node that
-/// is silently wrong rarely gets to lead.
-const FAILOVERS_IN_A_RUN: u32 = 100;
-/// A staged run has room for about six stages.
-const FAILOVERS_IN_STAGES: u32 = 50;
-const TIME_MIN: Duration = Duration::from_secs(30);
-const TIME_MAX: Duration = Duration::from_secs(180);
-const CALM_TIME: Duration = Duration::from_secs(3);
-/// How many of a hundred seeds draw a setting that has declared choices.
-const SETTING_DRAWN: u32 = 67;
-/// How many of a hundred staged runs end without updates.
-const ENDS_QUIETLY: u32 = 67;
-
-/// The kind of run that a seed makes. No one kind finds every bug.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-#[non_exhaustive]
-pub enum Style {
-    /// Strikes alone, on three nodes, with updates that stay visible.
-    Sharp,
-    /// Strikes beside a few kinds of planned faults, with any size and workload.
-    Wide,
-    /// The plan that `testimony run` makes of the seed.
-    Usual,
-    /// Long cuts around the leader, each with a second fault in it.
-    Staged,
-    /// The workload `watch`, under frequent compactions and a few other kinds of faults.
-    Watching,
-    /// Each new leader is cut off as soon as it serves.
-    Deposing,
-}
-
-impl Style {
-    /// The style of a seed in a simulation: of four in a row, two are sharp, one is wide and one is
-    /// usual. [`Hunt::style`] knows every lab.
-    pub fn of(seed: u64) -> Style {
-        match seed % 4 {
-            1 => Style::Wide,
-            3 => Style::Usual,
-            _ => Style::Sharp,
-        }
-    }
-}
-
-impl fmt::Display for Style {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(match self {
-            Style::Sharp => "sharp",
-            Style::Wide => "wide",
-            Style::Usual => "usual",
-            Style::Staged => "staged",
-            Style::Watching => "watching",
-            Style::Deposing => "deposing",
-        })
-    }
-}
 
 /// A scenario, and all that can be drawn for it.
 #[derive(Clone, Debug)]
@@ -94,9 +45,14 @@ pub struct Hunt {
     keys: HuntKeys,
     load: Load,
     repertoire: Repertoire,
+    promises: Promises,
 }
 
 impl Hunt {
+    /// On real servers, the seeds from each multiple of this on make short runs of every kind, and
+    /// then longer ones.
+    pub const ROUND: u64 = recipe::ROUND;
+
     /// A hunt for the bugs of `target`. The target declares `choices` for its settings, and the
     /// scenario's `[hunt]` may declare more.
     ///
@@ -134,6 +90,7 @@ impl Hunt {
             target,
             usual,
             keys,
+            promises: Promises::default(),
         };
         for name in hunt.keys.variables.keys() {
             hunt.usual.clone().set_variable(name, "")?;
@@ -186,73 +143,25 @@ impl Hunt {
         self.keys.failover = Some(failover);
     }
 
-    /// The runs that measure the time to replace a leader, each more patient than the one before.
-    /// There are none if the scenario gives that time, or if no fault can depose a leader.
-    pub fn first_runs(&self, seed: u64) -> Vec<Draft> {
-        match self.keys.failover.is_none() && !self.target.leaderless {
-            true => self.deposing_runs(seed),
-            false => Vec::new(),
-        }
+    /// The patterns of the causes that the scenario knows already, and asks to look past.
+    pub fn known_causes(&self) -> &[LinePattern] {
+        &self.keys.known
     }
 
-    /// A brief run of real servers at the full rate and without faults, which some bugs need none
-    /// of. A simulation makes so many runs that their warm-ups do the same.
-    pub fn first_run_without_faults(&self, seed: u64) -> Option<Draft> {
-        let is_open = self.scenario.injections.is_none() && self.scenario.script.is_none();
-        let mut draft = Draft {
-            seed: Some(seed),
-            nodes: Some(self.few_nodes),
-            time: Some(self.usual.time.min(CALM_TIME)),
-            nemesis: Some(NemesisDraft::only([])),
-            ..self.scenario.clone()
-        };
-        let changed =
-            draft.change_keys(|keys| (keys.triggers, keys.updates_until) = (vec![], None));
-        let is_due = is_open && changed.is_ok() && !self.usual.lab_kind().is_simulated();
-        is_due.then_some(draft)
+    /// The kinds of faults that its runs may have.
+    pub fn fault_kinds(&self) -> Vec<FaultKind> {
+        self.repertoire
+            .kinds(self.sizes().into_iter().max().unwrap_or(1))
     }
 
-    /// A brief run of transactions, if real servers get them only from some seeds. They run through
-    /// other code than single operations do, and a short hunt might never draw them.
-    pub fn first_run_of_transactions(&self, seed: u64) -> Option<Draft> {
-        let is_due = self.load.may_draw(WorkloadKind::Txn) && !self.usual.lab_kind().is_simulated();
-        let mut draft = self.deposing_runs(seed).into_iter().find(|_| is_due)?;
-        draft.workload.get_or_insert_default().name = Some(WorkloadKind::Txn);
-        draft.rate = self.scenario.rate;
-        Some(draft)
-    }
-
-    fn deposing_runs(&self, seed: u64) -> Vec<Draft> {
-        let fault = self.repertoire.deposing(self.few_nodes);
-        let mut scenario = Draft {
-            seed: Some(seed),
-            nodes: Some(self.few_nodes),
-            ..self.scenario.clone()
-        };
-        // `new` has read the same keys.
-        let _ = scenario.change_keys(|keys| keys.triggers.clear());
-        fault.map_or_else(Vec::new, |fault| {
-            failover::runs(&scenario, &self.usual, &fault)
-        })
-    }
-
-    /// The kind of run that a seed makes. On real programs, one seed in four is staged instead of
-    /// wide or usual. A simulation makes so many runs that its wide ones come upon such faults.
-    /// Of the four sharp seeds in eight, one deposes leaders instead and one tests watches, if the
-    /// programs have those.
+    /// The style that is nearest to the run of a seed.
     pub fn style(&self, seed: u64) -> Style {
-        match seed % 8 {
-            _ if self.usual.lab_kind().is_simulated() => Style::of(seed),
-            3 | 5 if self.staged(seed).is_ok_and(|it| it.is_some()) => Style::Staged,
-            2 if self.load.may_draw(WorkloadKind::Watch) => Style::Watching,
-            6 if self.may_depose() => Style::Deposing,
-            _ => Style::of(seed),
-        }
+        Style::nearest(Run::new(self, seed).recipe)
     }
 
-    fn may_depose(&self) -> bool {
-        let nodes = self.few_nodes;
-        nodes >= 3 && !self.target.leaderless && self.repertoire.allows(Strike::Isolate, nodes)
+    /// What the run of a seed does, in a few words.
+    pub fn describe(&self, seed: u64) -> String {
+        Run::new(self, seed).recipe.to_string()
     }
 
     /// The run of a seed.
@@ -260,115 +169,23 @@ impl Hunt {
     /// # Errors
     /// If the scenario's settings hold a table that cannot be read.
     pub fn draft(&self, seed: u64) -> Result<Draft, PlanError> {
-        let mut draft = Draft {
-            seed: Some(seed),
-            ..self.scenario.clone()
-        };
-        let style = match self.style(seed) {
-            Style::Usual => return Ok(draft),
-            Style::Staged => return Ok(self.staged(seed)?.unwrap_or(draft)),
-            style => style,
-        };
-        let chance = &mut Chance::new(seed, "hunt");
-        let nodes = match self.keys.nodes[..] {
-            _ if style == Style::Deposing => self.few_nodes,
-            [] if style == Style::Wide && chance.percent(33) => self.usual.nodes,
-            [] => self.few_nodes,
-            ref declared => chance.one_of(declared),
-        };
-        draft.nodes = Some(nodes);
-        let time = self.failover().saturating_mul(FAILOVERS_IN_A_RUN);
-        let time = *draft.time.get_or_insert(time.clamp(TIME_MIN, TIME_MAX));
-        self.choose_settings(&mut draft, SETTING_DRAWN, seed)?;
-        if style == Style::Watching {
-            draft.workload.get_or_insert_default().name = Some(WorkloadKind::Watch);
-            draft.nemesis = self.repertoire.compactions(nodes, self.failover(), chance);
-            return Ok(draft);
-        }
-        self.load.draw(&mut draft, style, chance);
-        let mut chains = match style {
-            Style::Deposing => chains::deposing(&self.repertoire, nodes, self.failover(), chance),
-            _ => chains::draw(&self.repertoire, nodes, style, self.failover(), chance),
-        };
-        if !self.usual.lab_kind().is_simulated() {
-            chains::add_declared(&mut chains, &self.repertoire, nodes, chance);
-            chains::add_rests(&mut chains, self.failover(), time, chance);
-        }
-        // The lab does not see a workload program's calls, so triggers may never fire.
-        let strikes_alone = style != Style::Wide && self.usual.workload_program().is_none();
-        draft.nemesis = match strikes_alone && !chains.is_empty() {
-            true => Some(self.repertoire.beside_strikes(nodes, self.failover())),
-            false => self.repertoire.nemesis(nodes, self.failover(), chance),
-        };
-        draft.change_keys(|keys| keys.triggers.extend(chains))?;
-        Ok(draft)
+        Run::new(self, seed).draft()
     }
 
-    /// The staged run of a seed, unless the scenario leaves no room for one.
-    fn staged(&self, seed: u64) -> Result<Option<Draft>, PlanError> {
-        let chance = &mut Chance::new(seed, "hunt stages");
-        let mut sizes = match self.keys.nodes[..] {
-            [] => vec![self.few_nodes, self.usual.nodes],
+    /// The sizes to draw from. One that is listed twice is twice as likely.
+    fn sizes(&self) -> Vec<u32> {
+        match self.keys.nodes[..] {
+            [] => vec![
+                self.few_nodes,
+                self.few_nodes,
+                self.few_nodes,
+                self.usual.nodes,
+            ],
             ref declared => declared.to_vec(),
-        };
-        sizes.retain(|nodes| *nodes >= 3);
-        if sizes.is_empty() || self.scenario.injections.is_some() {
-            return Ok(None);
         }
-        let director = Director {
-            repertoire: &self.repertoire,
-            nodes: chance.one_of(&sizes),
-            is_leaderless: self.target.leaderless,
-            failover: self.failover(),
-        };
-        let mut draft = Draft {
-            seed: Some(seed),
-            nodes: Some(director.nodes),
-            ..self.scenario.clone()
-        };
-        self.choose_settings(&mut draft, SETTING_DRAWN, seed)?;
-        self.load.draw(&mut draft, Style::Staged, chance);
-        let room = self.failover().saturating_mul(FAILOVERS_IN_STAGES);
-        let usual = &self.usual;
-        let may_be_quiet = usual.can_only_read() && usual.keys().updates_until.is_none();
-        let ends_quietly = chance.percent(ENDS_QUIETLY) && may_be_quiet;
-        let mut stages = director.draw(
-            draft.time.unwrap_or(room.min(TIME_MAX)),
-            ends_quietly,
-            chance,
-        );
-        if stages.injections.is_empty() {
-            return Ok(None);
-        }
-        self.usual.name_nodes_of(&mut stages.injections);
-        draft.time.get_or_insert(stages.end);
-        draft.change_keys(|keys| {
-            keys.updates_until = keys.updates_until.or(stages.updates_until);
-            // A stall shows only if its faults stay, and they cost no time while updates complete.
-            if keys.require_progress.is_some() {
-                let until = &mut keys.tempo.get_or_insert_default().until;
-                for injection in &stages.injections {
-                    until.entry(injection.kind).or_insert(Until::Progress);
-                }
-            }
-        })?;
-        (draft.nemesis, draft.injections) = (None, Some(stages.injections));
-        Ok(Some(draft))
     }
 
-    /// Draws each declared setting and variable with a chance of so many `percent`.
-    fn choose_settings(&self, draft: &mut Draft, percent: u32, seed: u64) -> Result<(), PlanError> {
-        let chance = &mut Chance::new(seed, "hunt settings");
-        for (name, choices) in &self.keys.settings {
-            if chance.percent(percent) {
-                draft.settings.insert(name.clone(), choices.draw(chance));
-            }
-        }
-        for (name, choices) in &self.keys.variables {
-            if chance.percent(percent) {
-                draft.change_keys(|keys| keys.set(name, &choices.draw(chance)))?;
-            }
-        }
-        Ok(())
+    fn is_simulated(&self) -> bool {
+        self.usual.lab_kind().is_simulated()
     }
 }

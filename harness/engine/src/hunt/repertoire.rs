@@ -2,20 +2,12 @@
 //! the scenario allows. A strike beyond them would accuse a correct system.
 
 use std::collections::BTreeSet;
-use std::time::Duration;
 
-use super::chains::{range, scaled};
-use crate::chance::Chance;
 use crate::fault::{Fault, FaultKind, Selector};
 use crate::labs::Capability;
-use crate::plan::draft::{Draft, NemesisDraft};
+use crate::plan::draft::Draft;
 use crate::plan::{Plan, TargetInfo};
 use crate::trigger::Strike;
-use crate::units::span::SpanRange;
-
-/// The weight of compactions under watches, for each kind of fault in the run. It is several times
-/// the usual weight of a kind.
-const COMPACTION_WEIGHT: u32 = 10;
 
 /// The kinds of faults of a hunt.
 #[derive(Clone, Debug)]
@@ -24,8 +16,6 @@ pub(super) struct Repertoire {
     chosen: BTreeSet<FaultKind>,
     /// The kinds that a plan may have.
     supported: BTreeSet<FaultKind>,
-    /// The scenario's nemesis settings.
-    nemesis: Option<NemesisDraft>,
     /// Whether a late message can arrive behind newer ones. On a TCP connection it cannot.
     reorders: bool,
     /// Whether a trigger can wait for a sync in this lab.
@@ -55,7 +45,6 @@ impl Repertoire {
             commands: scenario.chosen_faults(),
             chosen,
             supported,
-            nemesis: scenario.nemesis.clone(),
             reorders: usual.lab_kind().is_simulated(),
             sees_syncs: usual.lab_kind().can(Capability::Disks),
         }
@@ -72,7 +61,7 @@ impl Repertoire {
             Strike::PowerLoss | Strike::PowerLossAll => &[PowerLoss],
             Strike::Pause => &[PauseLeader],
             Strike::Isolate => &[IsolateLeader, Flapping],
-            Strike::Delay if !self.reorders => return false,
+            Strike::Delay | Strike::Duplicate if !self.reorders => return false,
             _ => &[],
         };
         let kind = strike.kind();
@@ -83,9 +72,28 @@ impl Repertoire {
         is_chosen && self.supported.contains(&kind) && kind.nodes_min() <= nodes
     }
 
+    /// The chosen kinds that a cluster of this size can have.
+    pub(super) fn kinds(&self, nodes: u32) -> Vec<FaultKind> {
+        Vec::from_iter(
+            self.chosen
+                .iter()
+                .copied()
+                .filter(|kind| kind.nodes_min() <= nodes),
+        )
+    }
+
+    /// The strikes that an operator makes.
+    pub(super) fn requests(&self, nodes: u32) -> Vec<Strike> {
+        use Strike::{Command, Remove, Replace, Snapshot, Transfer};
+        let mut strikes = vec![Command, Transfer, Snapshot, Remove, Replace];
+        strikes.retain(|it| self.allows(*it, nodes));
+        strikes
+    }
+
+    /// Those of them that the scenario declares.
     pub(super) fn declared_strikes(&self, nodes: u32) -> Vec<Strike> {
-        let mut strikes = vec![Strike::Command, Strike::Transfer, Strike::Snapshot];
-        strikes.retain(|it| self.declared.contains(&it.kind()) && self.allows(*it, nodes));
+        let mut strikes = self.requests(nodes);
+        strikes.retain(|it| self.declared.contains(&it.kind()));
         strikes
     }
 
@@ -133,76 +141,5 @@ impl Repertoire {
             nodes > 1 && self.allows(*strike, nodes) && self.supported.contains(kind)
         })?;
         Some((kind, fault))
-    }
-
-    /// The planned faults of a sharp run, which has none unless it has a single node. That has no
-    /// elections and no messages to strike at. Its disk alone keeps its promises, and only a power
-    /// loss tests that.
-    pub(super) fn beside_strikes(&self, nodes: u32, failover: Duration) -> NemesisDraft {
-        if nodes > 1 || !self.chosen.contains(&FaultKind::PowerLoss) {
-            return NemesisDraft::only([]);
-        }
-        let named = self.nemesis.clone().unwrap_or_default();
-        NemesisDraft {
-            duration: named.duration.or(Some(range(failover, 100, 500))),
-            gap: named.gap.or(Some(range(failover, 1_000, 3_000))),
-            ..NemesisDraft::only([FaultKind::PowerLoss])
-        }
-    }
-
-    /// Two to seven kinds at a tempo of their own, as far as the scenario leaves that open.
-    pub(super) fn nemesis(
-        &self,
-        nodes: u32,
-        failover: Duration,
-        chance: &mut Chance,
-    ) -> Option<NemesisDraft> {
-        let fitting = self.chosen.iter().filter(|kind| kind.nodes_min() <= nodes);
-        let mut kinds = Vec::from_iter(fitting.copied());
-        if kinds.is_empty() {
-            return self.nemesis.clone();
-        }
-        chance.shuffle(&mut kinds);
-        kinds.truncate(chance.log_uniform_u32(2, 7) as usize);
-        kinds.extend(self.declared_strikes(nodes).into_iter().map(Strike::kind));
-        let mut around = |min, max| {
-            let middle = chance.log_uniform(min, max);
-            SpanRange {
-                min: scaled(failover, middle / 2),
-                max: scaled(failover, middle * 2),
-            }
-        };
-        let (duration, gap) = (around(400, 6_000), around(40, 2_000));
-        let named = self.nemesis.clone().unwrap_or_default();
-        Some(NemesisDraft {
-            kinds: Some(kinds.into_iter().collect()),
-            duration: named.duration.or(Some(duration)),
-            gap: named.gap.or(Some(gap)),
-            overlap: named.overlap.or(Some(chance.one_of(&[0, 30, 60, 90]))),
-            ..named
-        })
-    }
-
-    /// The same with brief faults, of which most are compactions if the system has those. A watch
-    /// reads the history that they cut short, and each gives it only one edge to get wrong.
-    pub(super) fn compactions(
-        &self,
-        nodes: u32,
-        failover: Duration,
-        chance: &mut Chance,
-    ) -> Option<NemesisDraft> {
-        let mut drawn = self.nemesis(nodes, failover, chance)?;
-        let named = self.nemesis.clone().unwrap_or_default();
-        drawn.duration = named.duration.or(Some(range(failover, 500, 3_000)));
-        drawn.gap = named.gap.or(Some(range(failover, 250, 1_000)));
-        let compaction = FaultKind::SnapshotNow;
-        if let Some(kinds) = &mut drawn.kinds
-            && self.chosen.contains(&compaction)
-        {
-            kinds.insert(compaction);
-            let weight = COMPACTION_WEIGHT * u32::try_from(kinds.len()).unwrap_or(1);
-            drawn.weights.entry(compaction).or_insert(weight);
-        }
-        Some(drawn)
     }
 }

@@ -6,8 +6,7 @@
 
 use std::time::Duration;
 
-use super::chains::scaled;
-use super::repertoire::Repertoire;
+use super::run::Run;
 use crate::chance::Chance;
 use crate::cluster::node::NodeName;
 use crate::fault::{Fault, PlannedInjection, Selector};
@@ -42,6 +41,8 @@ const CUTS: [(Cut, u64, Strike); 5] = [
     (Cut::FollowersBehind, 2, Strike::Split),
 ];
 
+const REQUESTS: [Strike; 2] = [Strike::Transfer, Strike::Remove];
+
 /// A second fault during a cut.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Second {
@@ -51,6 +52,8 @@ enum Second {
     Relay,
     /// The leader or all nodes restart quickly.
     Restart,
+    /// An operator asks for something just after the cut has begun, before the cluster has noticed.
+    Request,
     Nothing,
 }
 
@@ -60,30 +63,20 @@ pub(super) struct Stages {
     pub(super) injections: Vec<PlannedInjection>,
     /// When the clients stop updating, if they do.
     pub(super) updates_until: Option<Duration>,
-    /// When the last stage is over.
-    pub(super) end: Duration,
 }
 
-/// The inputs for drawing the stages of one run.
-pub(super) struct Director<'a> {
-    pub(super) repertoire: &'a Repertoire,
-    pub(super) nodes: u32,
-    pub(super) is_leaderless: bool,
-    pub(super) failover: Duration,
-}
-
-impl Director<'_> {
-    /// The stages that fit into `time`. There are none if the run can have no cut.
-    pub(super) fn draw(&self, time: Duration, ends_quietly: bool, chance: &mut Chance) -> Stages {
+impl Run<'_> {
+    /// The stages that fit into the run. There are none if it can have no cut.
+    pub(super) fn stages(&self, ends_quietly: bool) -> Stages {
+        let chance = &mut self.chance("hunt stages");
         let (mut stages, mut at) = (Stages::default(), 0);
-        let fits = |start: u64| self.span(start + STAGE_MAX) <= time;
-        while fits(at) {
+        let fits = |start: u64| self.span(start + STAGE_MAX) <= self.time;
+        while self.nodes >= 3 && fits(at) {
             let is_quiet = ends_quietly && !fits(at + STAGE_MAX);
             let Some(cut) = self.cut(is_quiet, chance) else {
                 break;
             };
             at = self.stage(&mut stages, (at, cut), is_quiet, chance);
-            stages.end = self.span(at);
             at += chance.between(500, 2_000);
             if is_quiet {
                 break;
@@ -121,6 +114,10 @@ impl Director<'_> {
             (Second::BareMajority, 6 * u64::from(spare > 0)),
             (Second::Relay, 4),
             (Second::Restart, 2),
+            (
+                Second::Request,
+                3 * u64::from(REQUESTS.iter().any(|it| self.allows(*it))),
+            ),
             (Second::Nothing, 1),
         ]);
         let second = second.filter(|_| !is_quiet).unwrap_or(Second::Restart);
@@ -146,6 +143,10 @@ impl Director<'_> {
                 )
             }
             Second::Restart => (turn + 3_000, self.restart(&cast, turn, chance)),
+            Second::Request => (
+                turn + 2_000,
+                self.request(&cast, start + 2 * MOMENT, turn + 3_000, chance),
+            ),
             Second::Nothing => (turn + 2_000, None),
         };
         let cut = (strike, cut.fault(&cast), start + MOMENT, cut_end);
@@ -166,17 +167,17 @@ impl Director<'_> {
     /// The leader, or a node in its place, and then the others in a drawn order.
     fn cast(&self, chance: &mut Chance) -> Vec<Selector> {
         let mut cast = Vec::from_iter((0..self.nodes).map(|place| match place {
-            _ if self.is_leaderless => Selector::Node(NodeName::numbered(place + 1)),
+            _ if self.hunt.target.leaderless => Selector::Node(NodeName::numbered(place + 1)),
             0 => Selector::Leader,
             _ => Selector::Follower(place),
         }));
-        chance.shuffle(&mut cast[usize::from(!self.is_leaderless)..]);
+        chance.shuffle(&mut cast[usize::from(!self.hunt.target.leaderless)..]);
         cast
     }
 
     /// Pauses or kills as many of the nodes as the system claims to survive.
     fn down(&self, nodes: &[Selector], from: u64, to: u64, chance: &mut Chance) -> Option<Step> {
-        let most = self.repertoire.max_down().unwrap_or(u32::MAX) as usize;
+        let most = self.hunt.repertoire.max_down().unwrap_or(u32::MAX) as usize;
         let nodes = Vec::from_iter(nodes.iter().take(most).cloned());
         let strike = self.one_of(&[Strike::Pause, Strike::Kill], chance)?;
         let fault = match strike {
@@ -197,17 +198,18 @@ impl Director<'_> {
         Some((strike, Fault::Kill { nodes }, at, back))
     }
 
+    /// It is about the last node, which every cut parts from the leader.
+    fn request(&self, cast: &[Selector], from: u64, to: u64, chance: &mut Chance) -> Option<Step> {
+        let (strike, node) = (self.one_of(&REQUESTS, chance)?, cast.last()?.clone());
+        Some(match strike {
+            Strike::Transfer => (strike, Fault::Transfer { to: node }, from, from),
+            _ => (strike, Fault::Remove { node }, from, to),
+        })
+    }
+
     fn one_of(&self, strikes: &[Strike], chance: &mut Chance) -> Option<Strike> {
         let allowed = strikes.iter().filter(|it| self.allows(**it));
         chance.weighted(&Vec::from_iter(allowed.map(|it| (*it, 1))))
-    }
-
-    fn allows(&self, strike: Strike) -> bool {
-        self.nodes >= 3 && self.repertoire.allows(strike, self.nodes)
-    }
-
-    fn span(&self, thousandths: u64) -> Duration {
-        scaled(self.failover, thousandths)
     }
 }
 

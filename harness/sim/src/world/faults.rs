@@ -353,6 +353,9 @@ impl World<'_> {
 
     fn resume(&mut self, place: usize) {
         self.nodes[place].paused = false;
+        if self.shuffles_after_pause {
+            self.nodes[place].shuffle_inbox(&mut self.chance.at(place as u64, self.now));
+        }
         self.recording.tell(self.now, || Happening::Resumed {
             node: self.names[place].to_string(),
         });

@@ -85,7 +85,7 @@ impl<'a> World<'a> {
         }
         let next = self.now + node.clock.true_span(TICK);
         self.agenda.put(next, Event::Tick { node: place, life });
-        // A process that was stopped sees one late tick, not all that it missed.
+        // A process that was stopped sees one late tick for all that it missed in a row.
         let waits = node.paused && matches!(node.inbox.back(), Some(Input::Tick));
         if !waits {
             self.give(place, Input::Tick);

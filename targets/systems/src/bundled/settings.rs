@@ -6,6 +6,7 @@ use std::time::Duration;
 use testimony_consensus::NodeId;
 use testimony_consensus::protocols;
 use testimony_consensus::replica::{Setup, StartError};
+use testimony_engine::hunt::Promises;
 use testimony_engine::plan::Choices;
 use testimony_engine::{TargetInfo, span};
 
@@ -15,6 +16,7 @@ use crate::options::TargetOptions;
 /// The one setting that is the clients': how long one waits for an answer before it repeats the
 /// request elsewhere.
 const ATTEMPT_TIMEOUT: &str = "attempt-timeout";
+const LEASE_READS: &str = "lease-reads";
 
 /// The settings of the servers and their clients.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -36,12 +38,13 @@ pub(super) fn with(own: &[(&str, &str)]) -> BTreeMap<String, String> {
 /// The values that a hunt may give to the settings of a target. Those of third-party targets are
 /// not varied, and neither are the timeouts of protocols that others wrote.
 pub fn setting_choices(info: &TargetInfo) -> Choices {
-    let declared: [(&str, &[&str]); 5] = [
+    let declared: [(&str, &[&str]); 6] = [
         (ATTEMPT_TIMEOUT, &["60..400ms"]),
         ("snapshot-every", &["5..1000"]),
         ("batch", &["1..256"]),
         ("heartbeat", &["20..80"]),
         ("election", &["170-280", "200-250", "210-240"]),
+        (LEASE_READS, &["false", "true"]),
     ];
     let count = match info.name.as_str() {
         "raft" | "multi-paxos" => declared.len(),
@@ -55,6 +58,14 @@ pub fn setting_choices(info: &TargetInfo) -> Choices {
         Some((name.to_owned(), values.try_into().ok()?))
     });
     choices.collect()
+}
+
+/// What a target promises beyond its faults. All bundled protocols but openraft share one storage.
+pub fn promises(info: &TargetInfo) -> Promises {
+    let mut promises = Promises::default();
+    promises.survives_posix_disk = super::all().iter().any(|it| it.name == info.name);
+    promises.settings_that_need_clocks = vec![LEASE_READS.to_owned()];
+    promises
 }
 
 impl BundledSettings {

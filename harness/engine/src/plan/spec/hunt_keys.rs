@@ -6,7 +6,12 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 
 use crate::chance::Chance;
+use crate::units::pattern::LinePattern;
 use crate::units::span;
+
+/// etcd keeps 5,000 entries beyond a snapshot (`DefaultSnapshotCatchUpEntries` in its source), and
+/// openraft 1,000. A node that has missed more needs the snapshot.
+const USUAL_BACKLOG: u64 = 6_000;
 
 /// The values that a hunt may give to settings or variables, by their names.
 pub type Choices = BTreeMap<String, Values>;
@@ -21,10 +26,22 @@ pub(crate) struct HuntKeys {
     /// The sizes of cluster to draw from.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub(crate) nodes: Vec<u32>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    backlog: Option<u64>,
+    /// The findings that the hunt counts and looks past.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub(crate) known: Vec<LinePattern>,
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub(crate) settings: Choices,
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub(crate) variables: Choices,
+}
+
+impl HuntKeys {
+    /// How many updates a node misses in the runs that keep one away.
+    pub(crate) fn backlog(&self) -> u64 {
+        self.backlog.unwrap_or(USUAL_BACKLOG)
+    }
 }
 
 /// A plan's settings for the simulated lab.
@@ -37,6 +54,9 @@ pub struct SimKeys {
     /// After so many events the run is ended, and what was recorded until then is judged.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub events: Option<u64>,
+    /// Whether a node that resumes gets one tick, and then reads its connections in a drawn order.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub shuffle_after_pause: bool,
 }
 
 impl Default for SimKeys {
@@ -44,6 +64,7 @@ impl Default for SimKeys {
         SimKeys {
             audit: true,
             events: None,
+            shuffle_after_pause: false,
         }
     }
 }

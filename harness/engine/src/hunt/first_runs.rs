@@ -1,0 +1,61 @@
+//! The brief runs that come before the seeds of a hunt.
+
+use std::time::Duration;
+
+use super::{Hunt, failover};
+use crate::plan::draft::{Draft, NemesisDraft};
+use crate::workload::WorkloadKind;
+
+const CALM_TIME: Duration = Duration::from_secs(3);
+
+impl Hunt {
+    /// The runs that measure the time to replace a leader, each more patient than the one before.
+    /// There are none if the scenario gives that time, or if no fault can depose a leader.
+    pub fn first_runs(&self, seed: u64) -> Vec<Draft> {
+        match self.keys.failover.is_none() && !self.target.leaderless {
+            true => self.deposing_runs(seed),
+            false => Vec::new(),
+        }
+    }
+
+    /// A brief run of real servers at the full rate and without faults, which some bugs need none
+    /// of. A simulation makes so many runs that their warm-ups do the same.
+    pub fn first_run_without_faults(&self, seed: u64) -> Option<Draft> {
+        let is_open = self.scenario.injections.is_none() && self.scenario.script.is_none();
+        let mut draft = Draft {
+            seed: Some(seed),
+            nodes: Some(self.few_nodes),
+            time: Some(self.usual.time.min(CALM_TIME)),
+            nemesis: Some(NemesisDraft::only([])),
+            ..self.scenario.clone()
+        };
+        let changed =
+            draft.change_keys(|keys| (keys.triggers, keys.updates_until) = (vec![], None));
+        let is_due = is_open && changed.is_ok() && !self.usual.lab_kind().is_simulated();
+        is_due.then_some(draft)
+    }
+
+    /// A brief run of transactions, if real servers get them only from some seeds. It suits a hunt
+    /// that is too short for the twenty seeds among which they are certain.
+    pub fn first_run_of_transactions(&self, seed: u64) -> Option<Draft> {
+        let is_due = self.load.may_draw(WorkloadKind::Txn) && !self.usual.lab_kind().is_simulated();
+        let mut draft = self.deposing_runs(seed).into_iter().find(|_| is_due)?;
+        draft.workload.get_or_insert_default().name = Some(WorkloadKind::Txn);
+        draft.rate = self.scenario.rate;
+        Some(draft)
+    }
+
+    fn deposing_runs(&self, seed: u64) -> Vec<Draft> {
+        let fault = self.repertoire.deposing(self.few_nodes);
+        let mut scenario = Draft {
+            seed: Some(seed),
+            nodes: Some(self.few_nodes),
+            ..self.scenario.clone()
+        };
+        // `new` has read the same keys.
+        let _ = scenario.change_keys(|keys| keys.triggers.clear());
+        fault.map_or_else(Vec::new, |fault| {
+            failover::runs(&scenario, &self.usual, &fault)
+        })
+    }
+}

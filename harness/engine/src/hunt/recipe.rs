@@ -1,0 +1,191 @@
+//! The independent choices from which a run is drawn.
+//!
+//! Each choice is dealt from a deck of its own, which is shuffled anew for every [`DECK`] seeds. A
+//! short hunt thus tries every value of each choice, and a long one all their combinations.
+
+use std::fmt;
+
+use crate::chance::Chance;
+
+/// How many cards each deck has.
+const DECK: u64 = 20;
+/// The lengths of runs repeat after so many seeds. The first deck of each round has short runs.
+pub(super) const ROUND: u64 = 2 * DECK;
+/// So many runs of a deck share all kinds of faults between them.
+pub(super) const TOUR_PARTS: usize = 3;
+
+/// What disturbs a cluster that is calm.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Opening {
+    /// A strike, mostly a cut of the leader.
+    Cut,
+    /// An operator's request: a transfer, a change of the members, or a snapshot.
+    Request,
+    /// Planned faults of a few kinds, and cuts.
+    Schedule,
+    /// Long cuts around the leader, each with a second fault in it.
+    Stages,
+    /// One fault of each kind in this part of the repertoire.
+    Tour(usize),
+    /// A node is away until it has missed thousands of updates.
+    Backlog,
+    /// The faults of `testimony run`.
+    Usual,
+    Nothing,
+}
+
+/// The events at which further strikes follow the opening.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Moment {
+    Rare,
+    /// Answers and syncs, so that no leader lasts.
+    Service,
+    Never,
+}
+
+/// What the clients call.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Calls {
+    /// Reads and appends where the system has those, since an append hides no lost update.
+    Appends,
+    /// The usual operations in a drawn mix.
+    Mixed,
+    Transactions,
+    Watches,
+    /// Any other workload that the target takes.
+    Other,
+    /// The load of `testimony run`.
+    Usual,
+}
+
+/// How long the faults go on.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Length {
+    Short,
+    Medium,
+    Long,
+}
+
+/// The values of a choice, each with its number of cards for real servers and for a simulation.
+type Deck<T> = &'static [(T, [usize; 2])];
+
+/// A simulation makes so many runs that its schedules come upon every kind of fault, and its
+/// warm-ups are runs without faults.
+const OPENINGS: Deck<Opening> = &[
+    (Opening::Cut, [5, 7]),
+    (Opening::Request, [2, 5]),
+    (Opening::Schedule, [2, 4]),
+    (Opening::Stages, [5, 2]),
+    (Opening::Tour(0), [1, 0]),
+    (Opening::Tour(1), [1, 0]),
+    (Opening::Tour(2), [1, 0]),
+    (Opening::Backlog, [1, 1]),
+    (Opening::Usual, [1, 1]),
+    (Opening::Nothing, [1, 0]),
+];
+const MOMENTS: Deck<Moment> = &[
+    (Moment::Rare, [13, 15]),
+    (Moment::Service, [5, 3]),
+    (Moment::Never, [2, 2]),
+];
+const CALLS: Deck<Calls> = &[
+    (Calls::Appends, [9, 10]),
+    (Calls::Mixed, [4, 5]),
+    (Calls::Transactions, [3, 3]),
+    (Calls::Watches, [3, 1]),
+    (Calls::Other, [1, 1]),
+];
+const CATCHES_UP: Deck<bool> = &[(true, [10, 7]), (false, [10, 13])];
+
+/// The choices of one run. It displays as a few words for a list of runs.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) struct Recipe {
+    pub(super) opening: Opening,
+    pub(super) moment: Moment,
+    pub(super) calls: Calls,
+    pub(super) length: Length,
+    /// Whether every node has to catch up between two episodes.
+    pub(super) catches_up: bool,
+}
+
+impl Recipe {
+    pub(super) fn of(seed: u64, is_simulated: bool) -> Self {
+        let column = usize::from(is_simulated);
+        Recipe {
+            opening: deal(OPENINGS, column, seed, "hunt openings"),
+            moment: deal(MOMENTS, column, seed, "hunt moments"),
+            calls: deal(CALLS, column, seed, "hunt calls"),
+            catches_up: deal(CATCHES_UP, column, seed, "hunt calm"),
+            length: match seed % ROUND {
+                _ if is_simulated => Length::Long,
+                ..DECK => Length::Short,
+                DECK..32 => Length::Medium,
+                _ => Length::Long,
+            },
+        }
+    }
+
+    /// The same without the choices that would defeat its opening.
+    pub(super) fn reconciled(mut self) -> Self {
+        match self.opening {
+            Opening::Cut | Opening::Request | Opening::Schedule => {}
+            // Strikes would end the states that stages build, and keep a tour's faults waiting.
+            Opening::Stages | Opening::Tour(_) => self.moment = Moment::Never,
+            Opening::Backlog => (self.moment, self.calls) = (Moment::Rare, Calls::Mixed),
+            Opening::Usual | Opening::Nothing => {
+                (self.moment, self.calls) = (Moment::Never, Calls::Usual)
+            }
+        }
+        self
+    }
+}
+
+fn deal<T: Copy>(deck: Deck<T>, column: usize, seed: u64, name: &str) -> T {
+    let mut cards = Vec::from_iter(
+        deck.iter()
+            .flat_map(|(value, counts)| vec![*value; counts[column]]),
+    );
+    Chance::new(seed / DECK, name).shuffle(&mut cards);
+    cards[(seed % DECK) as usize]
+}
+
+impl fmt::Display for Recipe {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self.opening {
+            Opening::Cut => "cuts",
+            Opening::Request => "requests",
+            Opening::Schedule => "planned faults",
+            Opening::Stages => "long cuts",
+            Opening::Tour(_) => "faults in turn",
+            Opening::Backlog => "a backlog",
+            Opening::Usual => "usual faults",
+            Opening::Nothing => "no faults",
+        })?;
+        f.write_str(match self.moment {
+            Moment::Rare => ", strikes at rare events",
+            Moment::Service => ", strikes at answers",
+            Moment::Never => "",
+        })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn is_dealt_whole<T: Copy + PartialEq>(deck: Deck<T>) -> bool {
+        (0..2).all(|column| {
+            let dealt =
+                Vec::from_iter((DECK..2 * DECK).map(|seed| deal(deck, column, seed, "test")));
+            deck.iter().all(|(value, counts)| {
+                dealt.iter().filter(|it| *it == value).count() == counts[column]
+            })
+        })
+    }
+
+    #[test]
+    fn the_seeds_of_a_deck_get_each_of_its_cards() {
+        assert!(is_dealt_whole(OPENINGS) && is_dealt_whole(MOMENTS));
+        assert!(is_dealt_whole(CALLS) && is_dealt_whole(CATCHES_UP));
+    }
+}

@@ -1,0 +1,202 @@
+//! Fits the recipe of a seed to the scenario, and puts its run together.
+
+use std::time::Duration;
+
+use super::recipe::{Calls, Length, Moment, Opening, Recipe};
+use super::schedule::end_of;
+use super::{Hunt, failover};
+use crate::chance::Chance;
+use crate::plan::draft::{Draft, NemesisDraft};
+use crate::plan::{PlanError, Until};
+use crate::trigger::Strike;
+use crate::units::span::SpanRange;
+
+/// How many of a hundred staged runs end without updates.
+const ENDS_QUIETLY: u32 = 67;
+const SHORT_WARM_UP: Duration = Duration::from_secs(1);
+
+/// The inputs for drawing the parts of one run.
+pub(super) struct Run<'a> {
+    pub(super) hunt: &'a Hunt,
+    pub(super) seed: u64,
+    pub(super) recipe: Recipe,
+    pub(super) nodes: u32,
+    /// The time for its faults.
+    pub(super) time: Duration,
+}
+
+impl<'a> Run<'a> {
+    /// A choice for which the scenario leaves no room gives way to the most common one.
+    pub(super) fn new(hunt: &'a Hunt, seed: u64) -> Self {
+        let recipe = Recipe::of(seed, hunt.is_simulated());
+        let time = hunt
+            .scenario
+            .time
+            .unwrap_or(time(recipe.length, hunt.failover()));
+        let nodes = nodes(hunt, recipe.opening, &mut Chance::new(seed, "hunt nodes"));
+        let mut run = Run {
+            hunt,
+            seed,
+            recipe,
+            nodes,
+            time,
+        };
+        if !run.has_room_for(recipe.opening) {
+            run.recipe.opening = match recipe.opening {
+                Opening::Stages | Opening::Tour(_) => Opening::Schedule,
+                _ => Opening::Cut,
+            };
+        }
+        let may_depose = nodes >= 3 && !hunt.target.leaderless && run.allows(Strike::Isolate);
+        if recipe.moment == Moment::Service && !may_depose {
+            run.recipe.moment = Moment::Rare;
+        }
+        run.recipe.calls = hunt.load.nearest(recipe.calls);
+        run.recipe = run.recipe.reconciled();
+        run
+    }
+
+    fn has_room_for(&self, opening: Opening) -> bool {
+        let Hunt {
+            scenario,
+            repertoire,
+            load,
+            keys,
+            ..
+        } = self.hunt;
+        let may_list = scenario.injections.is_none();
+        match opening {
+            Opening::Cut | Opening::Schedule | Opening::Usual => true,
+            Opening::Request => !repertoire.requests(self.nodes).is_empty(),
+            Opening::Stages => may_list && !self.stages(false).injections.is_empty(),
+            Opening::Tour(part) => {
+                let tour = if may_list {
+                    self.tour(part)
+                } else {
+                    Vec::new()
+                };
+                !tour.is_empty() && scenario.time.is_none_or(|time| end_of(&tour) < time)
+            }
+            // A backlog makes a run longer than the time that a scenario may have set.
+            Opening::Backlog => {
+                let is_open = may_list && load.is_drawn && scenario.time.is_none();
+                is_open && keys.backlog() > 0 && self.absence().is_some()
+            }
+            Opening::Nothing => may_list && scenario.nemesis.is_none(),
+        }
+    }
+
+    pub(super) fn draft(&self) -> Result<Draft, PlanError> {
+        let (hunt, recipe) = (self.hunt, self.recipe);
+        let mut draft = Draft {
+            seed: Some(self.seed),
+            ..hunt.scenario.clone()
+        };
+        // The times of listed faults and calls were written for the usual run.
+        if draft.injections.is_none() && draft.script.is_none() {
+            draft.time = Some(self.time);
+            draft.warm_up = draft
+                .warm_up
+                .or((recipe.length == Length::Short).then_some(SHORT_WARM_UP));
+        }
+        if recipe.opening == Opening::Usual {
+            return Ok(draft);
+        }
+        draft.nodes = Some(self.nodes);
+        hunt.load
+            .draw(&mut draft, recipe, &mut self.chance("hunt load"));
+        match recipe.opening {
+            Opening::Nothing => draft.nemesis = Some(NemesisDraft::only([])),
+            Opening::Stages => self.add_stages(&mut draft)?,
+            Opening::Tour(part) => {
+                let tour = self.tour(part);
+                let needed =
+                    (end_of(&tour) + hunt.failover()).max(time(Length::Short, hunt.failover()));
+                draft.time = hunt.scenario.time.or(Some(needed));
+                (draft.nemesis, draft.injections) = (None, Some(tour));
+            }
+            _ => {
+                let chains = self.chains();
+                draft.nemesis = self.nemesis(!chains.is_empty());
+                draft.change_keys(|keys| keys.triggers.extend(chains))?;
+            }
+        }
+        self.draw_settings(&mut draft)?;
+        Ok(draft)
+    }
+
+    fn add_stages(&self, draft: &mut Draft) -> Result<(), PlanError> {
+        let usual = &self.hunt.usual;
+        let has_reads =
+            usual.can_only_read() && matches!(self.recipe.calls, Calls::Appends | Calls::Mixed);
+        let may_be_quiet = has_reads && usual.keys().updates_until.is_none();
+        let mut stages = self.stages(may_be_quiet && self.chance("hunt end").percent(ENDS_QUIETLY));
+        usual.name_nodes_of(&mut stages.injections);
+        draft.time = self
+            .hunt
+            .scenario
+            .time
+            .or(Some(end_of(&stages.injections) + self.hunt.failover()));
+        draft.change_keys(|keys| {
+            keys.updates_until = keys.updates_until.or(stages.updates_until);
+            // A stall shows only if its faults stay, and they cost no time while updates complete.
+            if keys.require_progress.is_some() && !self.hunt.is_simulated() {
+                let until = &mut keys.tempo.get_or_insert_default().until;
+                for injection in &stages.injections {
+                    until.entry(injection.kind).or_insert(Until::Progress);
+                }
+            }
+        })?;
+        (draft.nemesis, draft.injections) = (None, Some(stages.injections));
+        Ok(())
+    }
+
+    pub(super) fn chance(&self, name: &str) -> Chance {
+        Chance::new(self.seed, name)
+    }
+
+    pub(super) fn allows(&self, strike: Strike) -> bool {
+        self.hunt.repertoire.allows(strike, self.nodes)
+    }
+
+    /// So many thousandths of a failover.
+    pub(super) fn span(&self, thousandths: u64) -> Duration {
+        failover::scaled(self.hunt.failover(), thousandths)
+    }
+
+    pub(super) fn range(&self, min: u64, max: u64) -> SpanRange {
+        SpanRange {
+            min: self.span(min),
+            max: self.span(max),
+        }
+    }
+}
+
+fn nodes(hunt: &Hunt, opening: Opening, chance: &mut Chance) -> u32 {
+    let mut sizes = hunt.sizes();
+    let largest = sizes.iter().copied().max().unwrap_or(1);
+    match opening {
+        // Some kinds of faults need many nodes.
+        Opening::Tour(_) => return largest,
+        // The cuts of stages differ the more, the more nodes there are.
+        Opening::Stages | Opening::Backlog => {
+            sizes.retain(|nodes| *nodes >= largest.min(3));
+            sizes.dedup();
+        }
+        _ => {}
+    }
+    chance.one_of(&sizes)
+}
+
+/// A short run has room for one stage or two episodes. Only in a long one does a node that is
+/// silently wrong often get to lead.
+fn time(length: Length, failover: Duration) -> Duration {
+    let (failovers, least, most) = match length {
+        Length::Short => (12, 6, 60),
+        Length::Medium => (36, 15, 120),
+        Length::Long => (100, 30, 180),
+    };
+    failover
+        .saturating_mul(failovers)
+        .clamp(Duration::from_secs(least), Duration::from_secs(most))
+}

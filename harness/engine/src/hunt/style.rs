@@ -1,0 +1,56 @@
+//! The released names for the kinds of runs. Each names a region of the space of recipes.
+
+use std::fmt;
+
+use super::recipe::{Calls, Moment, Opening, Recipe};
+
+/// A rough description of the run that a seed makes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[non_exhaustive]
+pub enum Style {
+    /// Strikes alone.
+    Sharp,
+    /// Planned faults of a few kinds, with or without strikes.
+    Wide,
+    /// The load of `testimony run`, under its faults or under none.
+    Usual,
+    /// Long cuts around the leader, each with a second fault in it.
+    Staged,
+    /// The workload `watch`, under frequent compactions and a few other kinds of faults.
+    Watching,
+    /// Each new leader is cut off as soon as it serves.
+    Deposing,
+}
+
+impl Style {
+    /// The style of a seed in a simulation that leaves everything open.
+    /// [`Hunt::style`](super::Hunt::style) knows the lab and the scenario.
+    pub fn of(seed: u64) -> Style {
+        Style::nearest(Recipe::of(seed, true).reconciled())
+    }
+
+    pub(super) fn nearest(recipe: Recipe) -> Style {
+        match recipe.opening {
+            Opening::Usual | Opening::Nothing => Style::Usual,
+            Opening::Stages => Style::Staged,
+            Opening::Tour(_) => Style::Wide,
+            _ if recipe.calls == Calls::Watches => Style::Watching,
+            Opening::Schedule => Style::Wide,
+            _ if recipe.moment == Moment::Service => Style::Deposing,
+            _ => Style::Sharp,
+        }
+    }
+}
+
+impl fmt::Display for Style {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            Style::Sharp => "sharp",
+            Style::Wide => "wide",
+            Style::Usual => "usual",
+            Style::Staged => "staged",
+            Style::Watching => "watching",
+            Style::Deposing => "deposing",
+        })
+    }
+}
