@@ -9,5 +9,6 @@ pub(crate) mod interrupts;
 pub(crate) mod limits;
 pub(crate) mod memory;
 pub(crate) mod pool;
+pub(crate) mod processor;
 pub(crate) mod program;
 pub(crate) mod stopwatch;

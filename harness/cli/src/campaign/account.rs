@@ -31,6 +31,9 @@ pub(crate) struct Account {
     pub(crate) panics: BTreeMap<String, String>,
     #[serde(default, skip_serializing_if = "OwnCoverage::is_empty")]
     pub(crate) coverage: OwnCoverage,
+    /// How many runs had each of the causes that the scenario knows. They have not passed.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub(crate) known: BTreeMap<String, u64>,
 }
 
 /// The runs that did not pass for one reason.
@@ -80,6 +83,7 @@ impl Account {
             virtual_micros: 0,
             causes: Vec::new(),
             panics: BTreeMap::new(),
+            known: BTreeMap::new(),
             coverage: OwnCoverage::default(),
         }
     }

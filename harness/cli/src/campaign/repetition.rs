@@ -117,6 +117,7 @@ impl Repetition<'_> {
         // Runs that test nothing are made up for in a further round.
         while !repeated.is_over(goal) && (repeated.made == 0 || !is_late()) {
             let sweep = Sweep {
+                follows_load: false,
                 seeds: Seeds {
                     first: self.first + repeated.made,
                     count: repeated

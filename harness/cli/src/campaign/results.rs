@@ -1,6 +1,7 @@
 //! What one shard or a whole campaign came to, its outcome, and how it is said.
 
 mod file;
+mod known;
 
 use std::collections::BTreeMap;
 use std::fmt::Write;
@@ -66,7 +67,10 @@ impl Results {
         account.faults += run.summary.all_injections().verified;
         account.virtual_micros += run.virtual_micros;
         let Some(found) = self.found(run) else {
-            self.own().passed += 1;
+            match &run.known_cause {
+                Some(cause) => *self.own().known.entry(cause.clone()).or_default() += 1,
+                None => self.own().passed += 1,
+            }
             return None;
         };
         match run.outcome {
@@ -103,7 +107,12 @@ impl Results {
     pub(crate) fn gaps(&self) -> Vec<String> {
         let is_whole = self.is_whole || self.accounts.iter().all(|it| it.part.of == 1);
         match is_whole && self.subject.method == Method::Hunt {
-            true => self.coverage().gaps(),
+            true => self
+                .coverage()
+                .gaps()
+                .into_iter()
+                .chain(self.hidden_by_known())
+                .collect(),
             false => Vec::new(),
         }
     }
@@ -293,6 +302,7 @@ impl Results {
                 count => writeln!(text, "{count} runs, the smallest is {}", cause.smallest),
             };
         }
+        text.extend(self.known_in_words().map(|it| format!("known: {it}\n")));
         for assertion in self.coverage().assertions.unmet() {
             let _ = writeln!(text, "never met: {assertion}");
         }

@@ -5,7 +5,7 @@ use std::time::Duration;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use testimony_engine::finding::FindingKind;
-use testimony_engine::hunt::failover_in;
+use testimony_engine::hunt::{Served, failover_in};
 use testimony_engine::trigger::StrikeLog;
 use testimony_engine::{RunSpec, RunSummary};
 use testimony_report::{HarmKind, RunOutcome, counted};
@@ -30,6 +30,12 @@ pub(crate) struct RunResult {
     pub(crate) cause: Option<(String, String)>,
     /// See [`testimony_report::Report::signature`].
     pub(crate) signature: Option<String>,
+    /// See [`testimony_report::Report::violations`].
+    pub(crate) violations: Vec<String>,
+    /// The entry of `hunt.known` that explains them. The run then ends no sweep, as if it had
+    /// passed, and is counted apart.
+    pub(crate) known_cause: Option<String>,
+    pub(crate) served: Served,
     /// See [`testimony_report::Report::harm`]. A run in memory has none.
     pub(crate) harm: Option<HarmKind>,
     /// The cause and the text of each panic that is only a warning.
@@ -60,6 +66,9 @@ impl RunResult {
             outcome: RunOutcome::Broken,
             cause: Some((RunOutcome::Broken.name().to_owned(), why)),
             signature: None,
+            violations: Vec::new(),
+            known_cause: None,
+            served: Served::default(),
             harm: None,
             coverage: OwnCoverage::default(),
             panics: Vec::new(),
@@ -93,7 +102,9 @@ impl RunResult {
                 result.virtual_micros = u64::try_from(length).unwrap_or(u64::MAX);
                 result.summary = files.summary.clone();
                 result.strikes = run.strikes.take().unwrap_or_default();
+                result.served = run.served;
                 let assessed = simulation::judge(&plan, run, limits);
+                result.violations = assessed.violations;
                 (result.outcome, result.signature) = (assessed.outcome, assessed.signature);
                 result.cause = assessed.cause.map(|(kind, what)| (kind.to_owned(), what));
             }
@@ -119,6 +130,8 @@ impl RunResult {
             outcome: judged.outcome,
             cause: report.cause().map(|(kind, what)| (kind.to_owned(), what)),
             signature: report.signature(),
+            violations: report.violations(),
+            served: Served::of(&report.recording.events),
             summary: run.map(|it| it.summary.clone()).unwrap_or_default(),
             unlogged_strikes: if strikes.is_none() {
                 judged.strikes() as u64
@@ -140,7 +153,12 @@ impl RunResult {
     /// Its outcome with the reason, or else with what it did.
     pub(crate) fn in_brief(&self) -> String {
         if let Some((kind, what)) = &self.cause {
-            return format!("{kind}: {}", what.lines().next().unwrap_or_default());
+            let known = if self.known_cause.is_some() {
+                "known "
+            } else {
+                ""
+            };
+            return format!("{known}{kind}: {}", what.lines().next().unwrap_or_default());
         }
         format!(
             "pass; {}, {}, {}",

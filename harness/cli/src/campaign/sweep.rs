@@ -16,12 +16,15 @@ use crate::files::disk::write_to;
 use crate::shell::console::{Bar, TOLD_EVERY};
 use crate::shell::failure::Failure;
 use crate::shell::interrupts::{self, Second};
+use crate::shell::processor::Processor;
 use crate::shell::stopwatch::Stopwatch;
 use crate::shell::{console, pool};
 
 /// So many violations reach the shard's file at once. Later ones wait for a second or so.
 const SAVED_AT_ONCE: u64 = 100;
 const BAR_STEPS: u32 = 1_000;
+/// How often a job that waits for the processor looks again.
+const POLL: Duration = Duration::from_millis(100);
 
 /// Which runs to make, and how.
 pub(crate) struct Sweep<'a> {
@@ -31,6 +34,8 @@ pub(crate) struct Sweep<'a> {
     /// A run with this outcome or a worse one ends the sweep.
     pub(crate) stops_at: Option<RunOutcome>,
     pub(crate) jobs: usize,
+    /// Whether a run begins beside others only while the processor has room.
+    pub(crate) follows_load: bool,
     pub(crate) place: Place,
     /// Where a shard keeps its file.
     pub(crate) out: &'a Path,
@@ -70,6 +75,9 @@ struct Shared<'a, 'b> {
     swept: Swept,
     /// Whether the time ended the sweep.
     is_timed_out: bool,
+    /// How many runs are in progress.
+    running: usize,
+    processor: Processor,
     bar: Option<Bar>,
     /// When the sweep began, when a line is next due, and when the shard's file is, in seconds.
     begun_at: f64,
@@ -99,6 +107,8 @@ impl Sweep<'_> {
             count,
             swept: Swept::default(),
             is_timed_out: false,
+            running: 0,
+            processor: Processor::watch(),
             bar: (!is_alone).then(bar).flatten(),
             begun_at: now,
             line_due: if is_alone { f64::MAX } else { now + TOLD_EVERY },
@@ -138,7 +148,14 @@ impl Sweep<'_> {
 }
 
 fn work(shared: &Mutex<Shared<'_, '_>>, make: &Perform<'_>) {
-    let begin = || lock(shared).begin();
+    let begin = || loop {
+        let mut shared = lock(shared);
+        if shared.has_room() {
+            return shared.begin();
+        }
+        drop(shared);
+        std::thread::park_timeout(POLL);
+    };
     while let Some((ticket, id)) = begin() {
         let result = make(id);
         lock(shared).finish(ticket, result);
@@ -150,6 +167,10 @@ fn lock<'m, 'a, 'b>(shared: &'m Mutex<Shared<'a, 'b>>) -> MutexGuard<'m, Shared<
 }
 
 impl Shared<'_, '_> {
+    fn has_room(&mut self) -> bool {
+        !self.sweep.follows_load || self.running == 0 || self.processor.has_room()
+    }
+
     fn begin(&mut self) -> Option<(u64, RunId)> {
         self.hear_interrupts();
         let is_over = |time: Duration| self.sweep.watch.seconds() >= time.as_secs_f64();
@@ -158,7 +179,7 @@ impl Shared<'_, '_> {
             self.is_timed_out |= !self.schedule.is_closed();
             self.schedule.close();
         }
-        self.schedule.begin()
+        self.schedule.begin().inspect(|_| self.running += 1)
     }
 
     fn hear_interrupts(&mut self) {
@@ -175,6 +196,7 @@ impl Shared<'_, '_> {
     }
 
     fn finish(&mut self, ticket: u64, result: Result<RunResult, Failure>) {
+        self.running -= 1;
         let stops = |run: &RunResult| self.sweep.stops_at.is_some_and(|it| run.outcome >= it);
         let is_last = result.as_ref().map_or(true, stops);
         for result in self.schedule.finish(ticket, result, is_last) {

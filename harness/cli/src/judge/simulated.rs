@@ -21,6 +21,8 @@ pub(crate) struct Assessed {
     pub(crate) cause: Option<(&'static str, String)>,
     /// See [`testimony_report::Report::signature`].
     pub(crate) signature: Option<String>,
+    /// See [`testimony_report::Report::violations`].
+    pub(crate) violations: Vec<String>,
 }
 
 impl Assessed {
@@ -31,6 +33,7 @@ impl Assessed {
             outcome,
             cause,
             signature: None,
+            violations: Vec::new(),
         }
     }
 }
@@ -80,5 +83,6 @@ pub(crate) fn judge(
         outcome: report.outcome(),
         cause: report.cause(),
         signature: report.signature(),
+        violations: report.violations(),
     }
 }

@@ -1,14 +1,16 @@
 //! Measures the failover, and then runs the seeds of a hunt until it is decided or its time is up.
 
+mod first_runs;
+mod reach;
+mod remembered;
 mod runs;
 pub(crate) mod setup;
 mod tally;
 
-use std::sync::OnceLock;
 use std::time::Duration;
 
-use testimony_engine::hunt::Style;
-use testimony_engine::{Draft, span};
+use testimony_engine::hunt::Hunt;
+use testimony_engine::span;
 use testimony_report::RunOutcome;
 
 use crate::campaign::regressions::Regressions;
@@ -21,11 +23,10 @@ use crate::campaign::workers;
 use crate::campaign::workers::GRACE;
 use crate::files::run_folder::RunFolder;
 use crate::running::rendered::Rendered;
-use crate::shell::console::TOLD_EVERY;
 use crate::shell::failure::Failure;
 use crate::shell::interrupts::{self, Second};
 use crate::shell::stopwatch::Stopwatch;
-use crate::shell::{chance, console, pool};
+use crate::shell::{chance, console, limits};
 use runs::HuntRuns;
 use setup::{HuntOptions, HuntSetup};
 use tally::Tally;
@@ -33,9 +34,8 @@ use tally::Tally;
 /// So many causes get a recording and are shown in full.
 const CAUSES_KEPT: usize = 10;
 const USUAL_DURATION: Duration = Duration::from_secs(600);
-/// The runs that measure the failover have this seed, so that a seed gives the same plan wherever
-/// the hunt begins.
-const MEASURING_SEED: u64 = 0;
+/// Clusters in real time mostly wait, but each needs its memory.
+const REAL_TIME_JOBS_MAX: usize = 8;
 
 /// A hunt and what it has come to.
 pub(crate) struct Hunted<'a> {
@@ -88,11 +88,17 @@ pub(crate) fn run<'a>(setup: &mut HuntSetup<'a>) -> Result<Hunted<'a>, Failure> 
             return true;
         }
         let (seed, is_recorded) = (run.id.seed, run.rendered.is_some());
-        let style = match setup.options.method {
-            Method::Hunt => setup.hunt.style(seed),
-            _ => Style::Usual,
+        let line = match setup.options.method {
+            Method::Hunt => {
+                tally.reach.add(setup, &run);
+                format!(
+                    "seed {seed} ({}): {}",
+                    setup.hunt.describe(seed),
+                    run.in_brief()
+                )
+            }
+            _ => format!("seed {seed}: {}", run.in_brief()),
         };
-        let line = format!("seed {seed} ({style}): {}", run.in_brief());
         if tally.add(results, run) {
             // A hunt may take hours and be killed: what it has found by then is known.
             console::tell(&line);
@@ -115,7 +121,8 @@ impl<'a> Hunted<'a> {
     fn new(setup: &HuntSetup<'a>) -> Result<Self, Failure> {
         let options = setup.options;
         // Shards that each drew a seed would not be of one campaign.
-        let drawn = || options.shard.map_or_else(chance::seed, |_| 0);
+        let drawn = || options.shard.map_or_else(chance::seed, |_| 0) / Hunt::ROUND * Hunt::ROUND;
+        let follows_load = options.jobs.is_none() && setup.can_share_real_time();
         let usual_duration = options.runs.is_none().then_some(USUAL_DURATION);
         let sweep = Sweep {
             seeds: Seeds {
@@ -126,7 +133,11 @@ impl<'a> Hunted<'a> {
             },
             duration: options.duration.or(usual_duration),
             stops_at: (!options.keep_going).then_some(RunOutcome::Violation),
-            jobs: workers::jobs(options.jobs, setup.lab, true)?,
+            jobs: match follows_load {
+                true => (2 * limits::cores()).min(REAL_TIME_JOBS_MAX),
+                false => workers::jobs(options.jobs, setup.lab, true)?,
+            },
+            follows_load,
             place: if setup.lab.is_simulated() {
                 Place::Memory
             } else {
@@ -195,64 +206,6 @@ impl<'a> Hunted<'a> {
             self.tally.add(&mut self.results, red);
         }
         Ok(())
-    }
-
-    fn make_first_runs(
-        &mut self,
-        setup: &mut HuntSetup<'_>,
-        runs: &HuntRuns<'_>,
-    ) -> Result<(), Failure> {
-        let calm = setup.hunt.first_run_without_faults(MEASURING_SEED);
-        self.make_first_run(setup, runs, calm, "trying the full rate without faults")?;
-        for draft in setup.hunt.first_runs(MEASURING_SEED) {
-            let what = "measuring how long the cluster takes to replace its leader";
-            if let Some(failover) = self.make_first_run(setup, runs, Some(draft), what)? {
-                setup.hunt.set_failover(failover);
-                break;
-            }
-        }
-        let transactions = setup.hunt.first_run_of_transactions(MEASURING_SEED);
-        self.make_first_run(setup, runs, transactions, "trying transactions")
-            .map(drop)
-    }
-
-    /// Returns the failover that the run shows. It is counted only if it decides something, since
-    /// it has too few faults to be a test.
-    fn make_first_run(
-        &mut self,
-        setup: &HuntSetup<'_>,
-        runs: &HuntRuns<'_>,
-        draft: Option<Draft>,
-        what: &str,
-    ) -> Result<Option<Duration>, Failure> {
-        let is_open = !is_decided(setup.options, &self.results, &self.tally);
-        let Some(draft) = draft.filter(|_| is_open && !runs.is_too_late()) else {
-            return Ok(None);
-        };
-        console::progress(what);
-        let (seed, interleaving) = (MEASURING_SEED, None);
-        let (made, mut silence) = (OnceLock::new(), Stopwatch::start());
-        let work = || {
-            drop(made.set(runs.perform(setup, RunId { seed, interleaving }, draft.clone(), true)));
-        };
-        pool::side_by_side(1, &work, &mut || {
-            if silence.seconds() >= TOLD_EVERY {
-                silence = Stopwatch::start();
-                console::progress(&format!(
-                    "{:.0} s: still {what}",
-                    self.sweep.watch.seconds()
-                ));
-            }
-        });
-        let mut run = made.into_inner().expect("the job has set it")?;
-        mark_if_cut_short(&mut run, runs);
-        let (failover, is_cut_short) = (run.failover, std::mem::replace(&mut run.is_extra, true));
-        self.tally.pass_over(&mut self.results, &run);
-        let is_dead = !self.tally.has_answered && !is_cut_short;
-        if run.outcome == RunOutcome::Violation || run.is_interrupted || is_dead {
-            self.tally.add(&mut self.results, run);
-        }
-        Ok(failover)
     }
 }
 

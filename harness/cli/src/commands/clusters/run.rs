@@ -84,6 +84,7 @@ pub(crate) fn sweep(
     let mut results = Results::new(Subject::here(Method::Run, &usual, scenario), &seeds);
     let jobs = if seeds.planned() == Some(1) { 1 } else { jobs };
     let sweep = Sweep {
+        follows_load: false,
         jobs,
         seeds,
         duration: None,

@@ -41,6 +41,7 @@ pub(crate) fn run(arguments: &SimulateArguments) -> Result<RunOutcome, Failure> 
     // What is wrong with the plan is wrong with that of every seed: say it once, before the start.
     planning::warn_of_unused_keys(&plan(arguments.seeds.start)?, &draft);
     let sweep = Sweep {
+        follows_load: false,
         seeds: Seeds::of(&arguments.seeds, arguments.shard),
         duration: None,
         stops_at: (!arguments.keep_going).then_some(RunOutcome::Violation),

@@ -5,6 +5,7 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use testimony_engine::{Draft, FaultKind, RunSpec};
+use testimony_report::RunOutcome;
 
 use super::setup::{HuntOptions, HuntSetup};
 use crate::campaign::run_result::RunResult;
@@ -45,9 +46,27 @@ impl<'a> HuntRuns<'a> {
         effects.iter().filter(|it| !it.1).map(|it| *it.0).collect()
     }
 
+    /// Makes a run, and looks past its violations if the scenario knows all of them.
+    pub(super) fn perform(
+        &self,
+        setup: &HuntSetup<'_>,
+        id: RunId,
+        draft: Draft,
+        measures: bool,
+    ) -> Result<RunResult, Failure> {
+        let mut run = self.judged(setup, id, draft, measures)?;
+        let known = |words: &String| setup.hunt.known_causes().iter().find(|it| it.is_in(words));
+        if run.violations.iter().all(|it| known(it).is_some())
+            && let Some(cause) = run.violations.first().and_then(known)
+        {
+            (run.known_cause, run.outcome) = (Some(cause.to_string()), RunOutcome::Pass);
+        }
+        Ok(run)
+    }
+
     /// A simulated run is recorded only later, if it is kept. Only one that `measures` looks for
     /// its failover.
-    pub(super) fn perform(
+    fn judged(
         &self,
         setup: &HuntSetup<'_>,
         id: RunId,

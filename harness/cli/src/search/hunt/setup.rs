@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use testimony_engine::hunt::Hunt;
 use testimony_engine::plan::Choices;
-use testimony_engine::{Draft, LabKind, PlanError, RunSpec, TargetInfo};
+use testimony_engine::{Draft, LabKind, NodeSource, PlanError, RunSpec, TargetInfo};
 use testimony_sim::Simulator;
 
 use crate::campaign::schedule::shard::Shard;
@@ -105,6 +105,14 @@ impl<'a> HuntSetup<'a> {
         let file = file.map_or_else(String::new, |it| format!(" of {}", it.display()));
         let (name, lab) = (self.usual.system_name(), self.lab);
         console::progress(&format!("hunting {name}{file} in the {lab} lab"));
+    }
+
+    /// Whether its runs are in real time, and cannot meet if they go on at once. Outside of
+    /// namespaces, a user's servers may have fixed ports.
+    pub(super) fn can_share_real_time(&self) -> bool {
+        let lab = self.lab.row();
+        let is_apart = lab.has_addresses || self.usual.system.is_none();
+        !lab.repeatable && lab.nodes == NodeSource::Started && is_apart
     }
 
     /// The run of a seed.

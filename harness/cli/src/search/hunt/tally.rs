@@ -8,6 +8,7 @@ use testimony_engine::FaultKind;
 use testimony_engine::trigger::RareCounts;
 use testimony_report::{RunOutcome, counted};
 
+use super::reach::Reach;
 use crate::campaign::account::Cause;
 use crate::campaign::results::{Results, TROUBLED_SHARE};
 use crate::campaign::run_result::RunResult;
@@ -40,6 +41,8 @@ pub(crate) struct Tally {
     failovers: u64,
     workloads: BTreeMap<&'static str, u64>,
     rare_events: BTreeMap<String, RareCounts>,
+    #[serde(flatten)]
+    pub(super) reach: Reach,
     /// Whether the system has answered a call in any run, a measuring one included.
     #[serde(skip)]
     pub(crate) has_answered: bool,
@@ -65,6 +68,8 @@ struct TallyJson<'a> {
     violations: u64,
     undecided: u64,
     broken: u64,
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    known: BTreeMap<&'a str, u64>,
     operations: u64,
     #[serde(flatten)]
     tally: &'a Tally,
@@ -162,14 +167,15 @@ impl Tally {
                 shrunk: it.smallest.shrunk.as_deref(),
             }))
         };
-        let [passed, violations, undecided, broken] = counts(results);
+        let [passed, violations, undecided, broken, known] = counts(results);
         let json = TallyJson {
             outcome: results.outcome(),
             target: &results.subject.target,
             bug: results.subject.bug.as_deref(),
             lab: &results.subject.lab,
             seconds: results.seconds,
-            runs: passed + violations + undecided + broken,
+            runs: passed + violations + undecided + broken + known,
+            known: results.known(),
             passed,
             violations,
             undecided,
@@ -201,10 +207,21 @@ impl Tally {
     }
 
     fn rows(&self, results: &Results) -> Vec<(&str, String)> {
-        let mut rows = Vec::from_iter(causes(results, true).map(|it| ("finding", in_words(it))));
+        let finding = |it: &Cause| {
+            (
+                "finding",
+                in_words(it, self.reach.drawn_for(it.smallest.seed)),
+            )
+        };
+        let mut rows = Vec::from_iter(causes(results, true).map(finding));
+        rows.extend(results.known_in_words().map(|it| ("known", it)));
         rows.extend(results.panics().into_iter().map(|it| ("panic", it)));
-        let [passed, violations, undecided, broken] = counts(results);
-        let runs = passed + violations + undecided + broken;
+        let [passed, violations, undecided, broken, known] = counts(results);
+        let runs = passed + violations + undecided + broken + known;
+        let known = match known {
+            0 => String::new(),
+            _ => format!(", {known} with a known cause"),
+        };
         let parts = results.accounts.iter().map(|it| it.part);
         rows.extend(
             parts
@@ -215,7 +232,7 @@ impl Tally {
             "runs",
             format!(
                 "{runs}: {passed} passed, {violations} with a finding, {undecided} undecided, \
-                 {broken} broken"
+                 {broken} broken{known}"
             ),
         ));
         let (operations, workloads) = (results.sum(|it| it.operations), names(&self.workloads));
@@ -229,8 +246,9 @@ impl Tally {
         if !self.rare_events.is_empty() {
             rows.extend(self.rare_rows(violations));
         }
+        rows.extend(self.reach.rows(violations > 0));
         let troubles = causes(results, false).take(SHOWN);
-        rows.extend(troubles.map(|it| ("untested", in_words(it))));
+        rows.extend(troubles.map(|it| ("untested", in_words(it, None))));
         let reason = match results.outcome() {
             RunOutcome::Pass | RunOutcome::Violation => return rows,
             _ if self.is_interrupted => "the hunt was interrupted".to_owned(),
@@ -312,10 +330,18 @@ fn key(cause: &Cause) -> (String, String) {
     (cause.smallest.finding.clone(), cause.signature.clone())
 }
 
-/// How many runs passed, had a finding, were undecided and were broken.
-fn counts(results: &Results) -> [u64; 4] {
+/// How many runs passed, had a finding, were undecided, were broken, and had a known cause.
+fn counts(results: &Results) -> [u64; 5] {
     use RunOutcome::{Broken, Pass, Undecided, Violation};
-    [Pass, Violation, Undecided, Broken].map(|it| results.count(it))
+    let [passed, violations, undecided, broken] =
+        [Pass, Violation, Undecided, Broken].map(|it| results.count(it));
+    [
+        passed,
+        violations,
+        undecided,
+        broken,
+        results.known().values().sum(),
+    ]
 }
 
 /// The causes of violations, or all others, in the order in which they were found.
@@ -324,15 +350,19 @@ fn causes(results: &Results, are_violations: bool) -> impl Iterator<Item = &Caus
     all.filter(move |it| (it.outcome == RunOutcome::Violation) == are_violations)
 }
 
-fn in_words(cause: &Cause) -> String {
+fn in_words(cause: &Cause, settings: Option<&String>) -> String {
     let seeds = Vec::from_iter(cause.seeds.iter().map(u64::to_string));
     let noun = if seeds.len() == 1 { "seed" } else { "seeds" };
     let run = &cause.smallest;
     let (kind, what, seeds) = (&run.finding, run.brief(), some(&seeds, ", "));
     let mut words = format!("{kind}: {what} ({noun} {seeds})");
     let folder = Some(&run.folder).filter(|it| !it.is_empty());
-    for (label, folder) in [("recorded in", folder), ("shrunk in", run.shrunk.as_ref())] {
-        words.extend(folder.map(|it| format!("\n{:15}{label} {it}", "")));
+    for (label, more) in [
+        ("drawn with", settings),
+        ("recorded in", folder),
+        ("shrunk in", run.shrunk.as_ref()),
+    ] {
+        words.extend(more.map(|it| format!("\n{:15}{label} {it}", "")));
     }
     words
 }

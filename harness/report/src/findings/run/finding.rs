@@ -20,6 +20,15 @@ impl Report<'_> {
         }
     }
 
+    /// The violations that may each have a cause of their own, as `kind: what`: the run's
+    /// [cause](Self::cause), and its first finding. Later findings mostly follow from the first.
+    pub fn violations(&self) -> Vec<String> {
+        let cause = self.counterexample().and_then(|_| self.cause());
+        let first = self.finding().map(|it| (it.kind.word(), brief(it)));
+        let all = cause.into_iter().chain(first);
+        all.map(|(kind, what)| format!("{kind}: {what}")).collect()
+    }
+
     /// The first finding, if it is a failed assertion or a forbidden log line. That is the cause of
     /// a run whether or not a client has also got a wrong answer.
     pub(crate) fn failed_assertion(&self) -> Option<&Finding> {

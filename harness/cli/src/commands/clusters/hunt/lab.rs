@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use testimony_engine::{Draft, LabKind, NodeSource};
 use testimony_lab::netns;
 use testimony_sim::Simulator;
-use testimony_systems::bundled::setting_choices;
+use testimony_systems::bundled::{promises, setting_choices};
 use testimony_systems::targets;
 
 use crate::campaign::subject::Method;
@@ -86,7 +86,10 @@ impl<'a> LabChoice<'a> {
     fn setup(&self, draft: Draft) -> Result<HuntSetup<'a>, Failure> {
         let info = info(&draft)?;
         let choices = setting_choices(&info);
-        HuntSetup::new(self.options, self.scenario.clone(), draft, info, choices)
+        let promises = promises(&info);
+        let mut setup = HuntSetup::new(self.options, self.scenario.clone(), draft, info, choices)?;
+        setup.hunt.set_promises(promises);
+        Ok(setup)
     }
 }
 

@@ -1,0 +1,96 @@
+//! What the runs of a hunt never varied or reached, so that a pass does not claim it.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use serde::Serialize;
+use testimony_engine::FaultKind;
+use testimony_report::{RunOutcome, counted};
+
+use super::setup::HuntSetup;
+use crate::campaign::run_result::RunResult;
+
+#[derive(Default, Serialize)]
+pub(super) struct Reach {
+    /// For what share of the time the cluster served.
+    served_percent: Option<u128>,
+    /// The most updates that a node was kept away for.
+    backlog: u64,
+    /// The kinds of faults that the hunt may use, and that took effect in no run.
+    never_injected: BTreeSet<FaultKind>,
+    /// The settings that were the same in all runs, with their values.
+    never_varied: BTreeMap<String, String>,
+    /// The settings that differ from the scenario's, for the seed of each finding.
+    #[serde(skip)]
+    drawn: BTreeMap<u64, String>,
+    #[serde(skip)]
+    time: Duration,
+    #[serde(skip)]
+    outages: Duration,
+    #[serde(skip)]
+    has_run: bool,
+}
+
+impl Reach {
+    pub(super) fn add(&mut self, setup: &HuntSetup<'_>, run: &RunResult) {
+        // A run in which nothing was answered has not tested its settings.
+        let has_tested = run.summary.completed() > 0 || run.outcome != RunOutcome::Broken;
+        let Some(plan) = run.plan.as_ref().filter(|_| has_tested) else {
+            return;
+        };
+        let settings = setup.hunt.settings_in(plan);
+        if !std::mem::replace(&mut self.has_run, true) {
+            self.never_injected.extend(setup.hunt.fault_kinds());
+            self.never_varied.clone_from(&settings);
+        }
+        self.never_varied
+            .retain(|name, value| settings.get(name) == Some(value));
+        self.never_injected.retain(|kind| {
+            run.summary
+                .injections
+                .get(kind)
+                .is_none_or(|it| it.verified == 0)
+        });
+        self.backlog = self.backlog.max(run.strikes.backlog.unwrap_or(0));
+        self.time += run.served.length();
+        self.outages += run.served.outages();
+        let served = self.time.saturating_sub(self.outages);
+        self.served_percent = (100 * served.as_millis()).checked_div(self.time.as_millis());
+        if run.outcome == RunOutcome::Violation {
+            let usual = setup.hunt.settings_in(&setup.usual);
+            let drawn = settings
+                .iter()
+                .filter(|(name, value)| usual.get(*name) != Some(value));
+            let drawn = Vec::from_iter(drawn.map(|(name, value)| format!("{name} = {value}")));
+            self.drawn.insert(run.id.seed, drawn.join(", "));
+        }
+    }
+
+    /// The settings that the hunt has drawn for a finding, which may depend on them.
+    pub(super) fn drawn_for(&self, seed: u64) -> Option<&String> {
+        self.drawn.get(&seed).filter(|it| !it.is_empty())
+    }
+
+    /// A hunt that `has_found` something claims nothing about the rest.
+    pub(super) fn rows(&self, has_found: bool) -> Vec<(&'static str, String)> {
+        let mut rows = Vec::from_iter(
+            self.served_percent
+                .map(|it| ("served", format!("{it}% of the time"))),
+        );
+        if self.backlog > 0 {
+            rows.push((
+                "backlog",
+                format!("a node was away for {}", counted(self.backlog, "update")),
+            ));
+        }
+        let mut missing = Vec::from_iter(self.never_injected.iter().map(|it| it.name()));
+        missing.extend((self.backlog == 0).then_some("a backlog"));
+        let fixed = Vec::from_iter(self.never_varied.keys().map(String::as_str));
+        for (label, names) in [("never had", missing), ("never varied", fixed)] {
+            if self.has_run && !has_found && !names.is_empty() {
+                rows.push((label, names.join(", ")));
+            }
+        }
+        rows
+    }
+}

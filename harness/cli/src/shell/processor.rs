@@ -1,0 +1,74 @@
+//! Tells whether the machine's processor has room for one more run in real time.
+
+use super::stopwatch::Stopwatch;
+
+/// The load is measured over so many seconds, in which a run that has just begun shows its own.
+const WINDOW: f64 = 2.0;
+/// Servers that wait for a core miss their time-outs, so half of the processor stays idle.
+const IDLE_PERCENT_MIN: u64 = 50;
+
+/// The processor's load since some moment.
+pub(crate) struct Processor {
+    since: Stopwatch,
+    ticks: Option<Ticks>,
+}
+
+/// The time of all cores since the machine started.
+#[derive(Clone, Copy, Debug, PartialEq)]
+struct Ticks {
+    idle: u64,
+    all: u64,
+}
+
+impl Processor {
+    pub(crate) fn watch() -> Self {
+        let stat = std::fs::read_to_string("/proc/stat");
+        Processor {
+            since: Stopwatch::start(),
+            ticks: stat.ok().and_then(|it| Ticks::read(&it)),
+        }
+    }
+
+    /// It says yes at most once in a window, and never where the load is unknown.
+    pub(crate) fn has_room(&mut self) -> bool {
+        if self.since.seconds() < WINDOW {
+            return false;
+        }
+        let before = std::mem::replace(self, Processor::watch());
+        before
+            .ticks
+            .zip(self.ticks)
+            .is_some_and(|(before, now)| now.were_idle_since(before))
+    }
+}
+
+impl Ticks {
+    /// The first line has user, nice, system, idle, iowait, irq, softirq and steal; see proc(5).
+    fn read(stat: &str) -> Option<Self> {
+        let words = stat.lines().next()?.split_whitespace().skip(1).take(8);
+        let ticks = Vec::from_iter(words.map_while(|it| it.parse::<u64>().ok()));
+        Some(Ticks {
+            idle: *ticks.get(3)?,
+            all: ticks.iter().sum(),
+        })
+    }
+
+    fn were_idle_since(self, before: Ticks) -> bool {
+        100 * self.idle.saturating_sub(before.idle)
+            > IDLE_PERCENT_MIN * self.all.saturating_sub(before.all)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn there_is_room_only_while_most_of_the_processor_is_idle() {
+        let before = Ticks::read("cpu  10 0 10 900 0 0 0 0 0 0\ncpu0 1 2 3 4").unwrap();
+        let has_room = |stat| Ticks::read(stat).unwrap().were_idle_since(before);
+        assert!(has_room("cpu  30 0 20 970 0 0 0 0 0 0"));
+        assert!(!has_room("cpu  30 0 20 940 0 0 0 30 0 0"));
+        assert_eq!(Ticks::read("nonsense"), None);
+    }
+}
