@@ -82,11 +82,16 @@ pub(crate) fn output(program: &Path, arguments: &[&str]) -> Result<Answer> {
 }
 
 /// The same, and the processor time of the program and all that it waited for, in seconds.
-pub(crate) fn timed_output(program: &Path, arguments: &[&str]) -> Result<(Answer, f64)> {
+pub(crate) fn timed_output(
+    program: &Path,
+    arguments: &[&str],
+    environment: &[(&str, &str)],
+) -> Result<(Answer, f64)> {
     let script = r#""$0" "$@"; code=$?; times >&2; exit $code"#;
     let output = command("sh")
         .current_dir(root())
         .args(["-c", script])
+        .envs(environment.iter().copied())
         .arg(program)
         .args(arguments)
         .output()

@@ -2,9 +2,12 @@
 //! protocol, and writes the results into the documentation. That takes hours, so it goes on from
 //! what the tables already count.
 
+mod pace;
+mod unseen;
+
 use std::num::NonZeroUsize;
 use std::panic::resume_unwind;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::Mutex;
 use std::{fmt, iter, thread};
 
@@ -13,6 +16,7 @@ use clap::{Args, ValueEnum};
 use serde_json::Value;
 
 use super::campaigns::{targets, text};
+use super::known_bugs::KnownBugs;
 use super::region;
 use crate::toolbox;
 
@@ -35,12 +39,10 @@ const COUNTS: [(&str, &[&str]); 4] = [
 ];
 /// Only a power loss shows this bug on real servers. It stands for the hunts in real time.
 const NEEDS_POWER_LOSS: &str = "write-without-sync";
-/// Only watches show this bug, and a hunt draws them only on real servers.
-const NEEDS_WATCHES: &str = "watch-misses-removal";
 const REAL_TIME_LAB: &str = "netns";
 /// The starts of one bug are so many seeds apart, which no hunt uses up.
 const SEEDS_APART: u64 = 1_000_000;
-/// In so many runs of over 30 s each, real servers are up for an hour.
+/// In so many runs, real servers are up for over half an hour.
 const REAL_RUNS: u64 = 120;
 /// The limits of time are meant for so many free cores.
 const CORES: f64 = 2.0;
@@ -78,18 +80,22 @@ const REAL: Column = Column {
 /// What to measure.
 #[derive(Args)]
 pub(crate) struct Hunts {
-    /// Only these parts. All four take many hours on two cores.
+    /// Only these parts. All of them take many hours on two cores.
     #[arg(long, value_delimiter = ',')]
     part: Vec<Part>,
     /// Only these bugs.
     #[arg(long, value_delimiter = ',')]
     bug: Vec<String>,
-    /// Only the correct protocols with these names, or correct Raft in these labs.
+    /// Only the correct protocols with these names, or the real servers in these labs.
     #[arg(long, value_delimiter = ',')]
     only: Vec<String>,
     /// Seeds of each correct protocol.
-    #[arg(long, default_value_t = 10_000)]
+    #[arg(long, default_value_t = 2_000)]
     seeds: u64,
+    /// A list of bugs that were patched into the program which TESTIMONY names. Each line has a
+    /// value of `UNSEEN_BUG` and a target.
+    #[arg(long, value_name = "FILE", required_if_eq("part", "unseen"))]
+    unseen: Vec<PathBuf>,
     /// At most so many starts of each bug, those in the table included.
     #[arg(long)]
     starts: Option<u64>,
@@ -109,25 +115,47 @@ enum Part {
     Correct,
     /// Each bug of Raft on real servers: up to 3 starts of 10 minutes.
     Real,
-    /// Correct Raft on real servers, for an hour in each of two labs.
+    /// Correct Raft in two labs, and etcd, for half an hour each.
     RealCorrect,
+    /// The bugs that --unseen lists, for 30 s each.
+    Unseen,
+    /// A hunt of etcd for three minutes, and one of its runs.
+    Pace,
+    /// What `cargo xtask known-bugs` does.
+    Known,
 }
 
 /// A cell of a planted bug, or the row of a correct protocol. Each is measured on one core.
 enum Measurement {
     Bug(&'static Column, String),
     Correct(&'static str),
-    /// In this lab.
-    RealCorrect(&'static str),
+    /// A target and its lab.
+    RealCorrect((&'static str, &'static str)),
+    Unseen(PathBuf),
 }
 
 impl Hunts {
     /// Measures, and sets each cell as soon as it is known.
     pub(crate) fn write(&self) -> Result<()> {
         let program = toolbox::program()?;
-        let waiting = Mutex::new(self.measurements(&program)?.into_iter());
+        if self.has(Part::Pace) {
+            self.pace(&program)?;
+        }
+        self.measure_side_by_side(&program)?;
+        if self.has(Part::Known) {
+            KnownBugs::all(self.anew).run()?;
+        }
+        Ok(())
+    }
+
+    fn has(&self, part: Part) -> bool {
+        self.part.is_empty() || self.part.contains(&part)
+    }
+
+    fn measure_side_by_side(&self, program: &Path) -> Result<()> {
+        let waiting = Mutex::new(self.measurements(program)?.into_iter());
         let next = || waiting.lock().ok()?.next();
-        let work = || iter::from_fn(next).try_for_each(|it| self.measure(&program, &it));
+        let work = || iter::from_fn(next).try_for_each(|it| self.measure(program, &it));
         let jobs = self.jobs.map_or_else(thread::available_parallelism, Ok)?;
         thread::scope(|scope| {
             let workers = Vec::from_iter((0..jobs.get()).map(|_| scope.spawn(work)));
@@ -137,18 +165,27 @@ impl Hunts {
     }
 
     fn measurements(&self, program: &Path) -> Result<Vec<Measurement>> {
-        let is_chosen = |part: &&Part| self.part.is_empty() || self.part.contains(part);
         let is_named = |name: &&str| self.only.is_empty() || self.only.iter().any(|it| it == name);
         let named = |names: &'static [&'static str]| names.iter().copied().filter(is_named);
         let mut all = Vec::new();
-        for part in Part::value_variants().iter().filter(is_chosen) {
+        for part in Part::value_variants().iter().filter(|it| self.has(**it)) {
             match part {
                 Part::Simulated => all.extend(self.bugs(program, &SIMULATED)?),
                 Part::Real => all.extend(self.bugs(program, &REAL)?),
                 Part::Correct => all.extend(named(&CORRECT).map(Measurement::Correct)),
                 Part::RealCorrect => {
-                    all.extend(named(&[REAL_TIME_LAB, REAL.lab]).map(Measurement::RealCorrect));
+                    let servers = [
+                        ("raft", REAL_TIME_LAB),
+                        ("raft", REAL.lab),
+                        ("etcd", REAL_TIME_LAB),
+                    ];
+                    let chosen = servers
+                        .into_iter()
+                        .filter(|(target, lab)| is_named(target) || is_named(lab));
+                    all.extend(chosen.map(Measurement::RealCorrect));
                 }
+                Part::Unseen => all.extend(self.unseen.iter().cloned().map(Measurement::Unseen)),
+                Part::Pace | Part::Known => {}
             }
         }
         Ok(all)
@@ -172,9 +209,10 @@ impl Hunts {
             Measurement::Correct(target) => {
                 self.correct(program, (target, SIMULATED.lab), self.seeds, SIMULATED.runs)
             }
-            Measurement::RealCorrect(lab) => {
-                self.correct(program, ("raft", lab), REAL_RUNS, REAL.runs)
+            Measurement::RealCorrect(servers) => {
+                self.correct(program, *servers, REAL_RUNS, REAL.runs)
             }
+            Measurement::Unseen(list) => self.unseen(program, list),
         }
     }
 
@@ -216,7 +254,7 @@ impl Hunts {
                 &count,
                 "--keep-going",
             ];
-            let (hunt, _) = hunt(program, lab, &words)?;
+            let (hunt, _) = hunt(program, lab, &words, &[])?;
             for finding in hunt["findings"].as_array().into_iter().flatten() {
                 let (what, folder) = (text(finding, "what"), text(finding, "folder"));
                 toolbox::say(&format!("{target}: {what}: {folder}"));
@@ -249,10 +287,8 @@ impl Column {
         while seconds < self.limit {
             let seed = (seed + runs).to_string();
             let words = ["--bug", bug, "--seed", &seed, "--runs", &count];
-            let mut words = [&words[..], &["--no-audit"]].concat();
-            let needs_help = bug == NEEDS_WATCHES && lab == SIMULATED.lab;
-            words.extend(needs_help.then_some("--workload=watch"));
-            let (hunt, cpu_seconds) = hunt(program, lab, &words)?;
+            let (hunt, cpu_seconds) =
+                hunt(program, lab, &[&words[..], &["--no-audit"]].concat(), &[])?;
             seconds += match lab {
                 REAL_TIME_LAB => hunt["seconds"].as_f64().context("the hunt tells no time")?,
                 _ => cpu_seconds / CORES,
@@ -270,7 +306,12 @@ impl Column {
 }
 
 /// The sum of a hunt, and its processor time in seconds.
-fn hunt(program: &Path, lab: &str, words: &[&str]) -> Result<(Value, f64)> {
+fn hunt(
+    program: &Path,
+    lab: &str,
+    words: &[&str],
+    environment: &[(&str, &str)],
+) -> Result<(Value, f64)> {
     let out = toolbox::root()
         .join("target")
         .join("hunts")
@@ -278,7 +319,7 @@ fn hunt(program: &Path, lab: &str, words: &[&str]) -> Result<(Value, f64)> {
         .to_string();
     let fixed = ["hunt", "--json", "--no-shrink", "--lab", lab, "--out", &out];
     let words = [&fixed[..], &["--jobs", "1"], words].concat();
-    let (answer, cpu_seconds) = toolbox::timed_output(program, &words)?;
+    let (answer, cpu_seconds) = toolbox::timed_output(program, &words, environment)?;
     let sum = serde_json::from_str(&answer.stdout);
     let failed = || format!("`testimony {}` failed", words.join(" "));
     let sum: Value = sum.with_context(failed)?;

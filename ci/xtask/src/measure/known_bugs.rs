@@ -19,7 +19,7 @@ use score::{LIMIT, NEWEST_LIMIT, STARTS};
 use table::{Bug, System};
 
 /// What to hunt.
-#[derive(Args)]
+#[derive(Args, Default)]
 pub(crate) struct KnownBugs {
     /// Only these systems or bugs of targets/known-bugs/table.toml.
     names: Vec<String>,
@@ -56,6 +56,15 @@ enum Role {
 }
 
 impl KnownBugs {
+    /// Every hunt of the table, one after the other.
+    pub(super) fn all(again: bool) -> Self {
+        KnownBugs {
+            side_by_side: 1,
+            again,
+            ..KnownBugs::default()
+        }
+    }
+
     /// Makes the hunts that have no result yet. Returns false if a check did not find its bug.
     pub(crate) fn run(&self) -> Result<bool> {
         let systems = table::read()?;

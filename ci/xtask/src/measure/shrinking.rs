@@ -59,7 +59,7 @@ impl Shrinking {
         let mut words = Vec::from_iter(RUN.split(' '));
         words.extend(["--target", target, "--bug", bug]);
         words.extend(["--seeds", &seeds, "--out", &red]);
-        match toolbox::timed_output(program, &words)?.0.code {
+        match toolbox::timed_output(program, &words, &[])?.0.code {
             Some(1) => {}
             Some(0) => return Ok("not found".to_owned()),
             _ => anyhow::bail!("`testimony {}` has no verdict", words.join(" ")),
@@ -70,7 +70,7 @@ impl Shrinking {
         for turn in TURNS {
             let within = format!("{turn}s");
             let words = ["--within", &within, "--jobs", "1", "--out", &small];
-            toolbox::timed_output(program, &[&["shrink", &red], &words[..]].concat())?;
+            toolbox::timed_output(program, &[&["shrink", &red], &words[..]].concat(), &[])?;
             seconds += turn;
             // A turn that finds no smaller plan may record no run.
             after = injections(&format!("{small}/latest")).unwrap_or(after);

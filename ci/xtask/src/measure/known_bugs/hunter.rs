@@ -15,8 +15,8 @@ use super::score::LIMIT;
 use super::table::{Bug, System};
 use crate::toolbox;
 
-/// The starts of a version are so many seeds apart, which no hunt uses up.
-const SEEDS_APART: u64 = 1_000_000;
+/// A check is a test, and begins with the same seed every time.
+const CHECKED_SEED: u64 = 1_000_000;
 /// No run of a leg starts after so many seconds. An interrupted command loses one leg of each hunt.
 const LEG_SECONDS: f64 = 200.0;
 /// A hunt gives up if its first cluster does not start, which now and then happens to NATS.
@@ -56,7 +56,7 @@ impl<'a> Goal<'a> {
     }
 
     /// The first seed and the seconds of the next leg, unless the goal is reached.
-    fn next_leg(&self, results: &Results) -> Option<(u64, f64)> {
+    fn next_leg(&self, results: &Results) -> Option<(Option<u64>, f64)> {
         let hunt = results.hunt(self.version, self.start);
         let is_missing = |bug: &&Bug| hunt.found(&bug.name).is_none();
         let due = match self.sought.iter().any(is_missing) {
@@ -64,7 +64,7 @@ impl<'a> Goal<'a> {
             false => self.least,
         };
         let left = due - hunt.seconds();
-        let seed = self.start * SEEDS_APART + hunt.sum(|leg| leg.runs);
+        let seed = hunt.next_seed();
         (left > 0.0).then_some((seed, left.min(LEG_SECONDS).ceil()))
     }
 
@@ -77,6 +77,7 @@ impl<'a> Goal<'a> {
 /// What `testimony hunt --json` prints.
 #[derive(Deserialize)]
 struct HuntTally {
+    first_seed: u64,
     lab: String,
     seconds: f64,
     runs: u64,
@@ -133,16 +134,16 @@ impl Hunter {
         };
         let mut results = Results::default();
         while let Some((seed, seconds)) = goal.next_leg(&results) {
-            let leg = self.leg(&goal, seed, seconds);
+            let leg = self.leg(&goal, seed.or(Some(CHECKED_SEED)), seconds);
             results.legs.push(leg.with_context(|| goal.title())?);
         }
         Ok(results)
     }
 
-    fn leg(&self, goal: &Goal<'_>, seed: u64, seconds: f64) -> Result<Leg> {
+    fn leg(&self, goal: &Goal<'_>, seed: Option<u64>, seconds: f64) -> Result<Leg> {
         let home = home(&self.cache, goal.system, goal.version);
         self.install(goal, &home)?;
-        toolbox::say(&format!("{}: from seed {seed}", goal.title()));
+        toolbox::say(&format!("{}: hunting for {seconds} s", goal.title()));
         // It stays until the next leg, for a look at the runs that were broken.
         let out = home.join(format!("start-{}", goal.start));
         let mut attempts = 0;
@@ -166,6 +167,7 @@ impl Hunter {
         Ok(Leg {
             version: goal.version.to_owned(),
             start: goal.start,
+            seed: Some(tally.first_seed),
             lab: tally.lab,
             seconds: tally.seconds.ceil(),
             runs: tally.runs,
@@ -181,7 +183,7 @@ impl Hunter {
         goal: &Goal<'_>,
         home: &Path,
         out: &Path,
-        seed: u64,
+        seed: Option<u64>,
         time: f64,
     ) -> Result<HuntTally> {
         let (scenario, log) = (goal.system.scenario(), out.join("log"));
@@ -189,7 +191,8 @@ impl Hunter {
             .current_dir(scenario.parent().unwrap_or(home))
             .arg("hunt")
             .args(scenario.file_name())
-            .args(["--json", "--no-shrink", &format!("--seed={seed}")])
+            .args(["--json", "--no-shrink"])
+            .args(seed.map(|seed| format!("--seed={seed}")))
             .arg(format!("--for={time}s"))
             .args(goal.system.jobs.map(|jobs| format!("--jobs={jobs}")))
             .arg("--out")
@@ -358,11 +361,12 @@ mod tests {
         results.legs.push(Leg {
             version: "1.0".to_owned(),
             start: 2,
+            seed: Some(80),
             seconds: 570.0,
             runs: 7,
             ..Leg::default()
         });
-        assert_eq!(goal.next_leg(&results), Some((2_000_007, 30.0)));
+        assert_eq!(goal.next_leg(&results), Some((Some(87), 30.0)));
         results.legs[0].findings.push(Finding {
             bugs: vec!["this".to_owned()],
             ..Finding::default()

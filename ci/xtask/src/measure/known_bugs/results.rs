@@ -18,6 +18,9 @@ const FILE: &str = "results.jsonl";
 pub(super) struct Leg {
     pub(super) version: String,
     pub(super) start: u64,
+    /// Its first seed. Results of hunts that did not draw their seeds have none.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) seed: Option<u64>,
     pub(super) lab: String,
     pub(super) seconds: f64,
     pub(super) runs: u64,
@@ -106,6 +109,11 @@ impl Hunt<'_> {
 
     pub(super) fn sum(&self, count: fn(&Leg) -> u64) -> u64 {
         self.legs.iter().copied().map(count).sum()
+    }
+
+    /// The seed after those of its last leg. Without one, `testimony hunt` draws it.
+    pub(super) fn next_seed(&self) -> Option<u64> {
+        self.legs.last().and_then(|leg| Some(leg.seed? + leg.runs))
     }
 
     pub(super) fn lab(&self) -> &str {

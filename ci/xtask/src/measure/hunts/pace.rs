@@ -1,0 +1,56 @@
+//! Measures what a hunt of etcd does in three minutes, and what one of its runs costs.
+
+use std::path::Path;
+
+use anyhow::{Context, Result, ensure};
+use serde_json::Value;
+
+use super::{Hunts, set};
+use crate::toolbox;
+
+const COLUMN: &str = "etcd in the virtual lab";
+const HUNT: &str = "hunt --target etcd --for 3m";
+const RUN: &str = "run --target etcd --lab virtual --time 20s --seed 1";
+
+impl Hunts {
+    /// It needs all cores, so nothing else may run meanwhile.
+    pub(super) fn pace(&self, program: &Path) -> Result<()> {
+        for command in [HUNT, RUN] {
+            let row = format!("`{command}`");
+            if !self.known(&row, COLUMN)?.is_empty() {
+                continue;
+            }
+            // An empty folder remembers no failover.
+            let folder = tempfile::tempdir()?;
+            let out = format!("--out={}", folder.path().display());
+            let words = Vec::from_iter(command.split(' ').chain(["--json", &out]));
+            let (answer, cpu_seconds) = toolbox::timed_output(program, &words, &[])?;
+            ensure!(
+                answer.code == Some(0),
+                "{row} did not pass:\n{}",
+                answer.stdout
+            );
+            let cell = match command {
+                HUNT => in_words(&serde_json::from_str(&answer.stdout)?)
+                    .context("the hunt's JSON lacks a field")?,
+                _ => format!("{cpu_seconds:.1} s of processor time"),
+            };
+            set(&row, COLUMN, &cell)?;
+        }
+        Ok(())
+    }
+}
+
+fn in_words(hunt: &Value) -> Option<String> {
+    let (had, missed) = (
+        hunt["faults"].as_object()?.len(),
+        hunt["never_injected"].as_array()?.len(),
+    );
+    Some(format!(
+        "{} runs in {:.0} s, with {had} of {} kinds of faults and a backlog of {} updates",
+        hunt["runs"],
+        hunt["seconds"].as_f64()?,
+        had + missed,
+        hunt["backlog"]
+    ))
+}

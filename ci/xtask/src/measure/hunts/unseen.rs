@@ -1,0 +1,49 @@
+//! Measures how many bugs a hunt finds that played no part in its tuning.
+//!
+//! Such bugs stay out of the repository. `TESTIMONY` names a binary into which they were patched,
+//! and in which `UNSEEN_BUG` switches one on.
+
+use std::path::Path;
+
+use anyhow::{Context, Result};
+
+use super::{Hunts, Starts, hunt, set};
+use crate::toolbox;
+
+const COLUMN: &str = "found in 30 s of a core";
+const LIMIT: f64 = 30.0;
+const FIRST_SEED: u64 = 1_000;
+/// The time is looked at after so many runs.
+const BATCH: u64 = 40;
+
+impl Hunts {
+    /// Each line of the `list` has a value of `UNSEEN_BUG` and a target. The file names the row.
+    pub(super) fn unseen(&self, program: &Path, list: &Path) -> Result<()> {
+        let text = std::fs::read_to_string(list).with_context(|| list.display().to_string())?;
+        let row = list.file_stem().unwrap_or_default().to_string_lossy();
+        let mut starts = Starts::read(&self.known(&row, COLUMN)?);
+        for line in text.lines().skip(usize::try_from(starts.made)?) {
+            let words = line.split_once(' ');
+            let (bug, target) =
+                words.with_context(|| format!("`{line}` is not a bug and its target"))?;
+            starts.add(time_to_find(program, bug, target)?);
+            set(&row, COLUMN, &starts.to_string())?;
+        }
+        Ok(())
+    }
+}
+
+fn time_to_find(program: &Path, bug: &str, target: &str) -> Result<Option<f64>> {
+    let (mut seconds, mut seed) = (0.0, FIRST_SEED);
+    while seconds < LIMIT {
+        let seeds = format!("--seeds={seed}..{}", seed + BATCH);
+        let words = ["--no-audit", "--target", target, &seeds];
+        let (sum, cpu_seconds) = hunt(program, "sim", &words, &[("UNSEEN_BUG", bug)])?;
+        (seconds, seed) = (seconds + cpu_seconds, seed + BATCH);
+        if let Some(finding) = sum["findings"].get(0) {
+            toolbox::say(&format!("{bug}, {seconds:.1} s: {}", finding["what"]));
+            return Ok((seconds <= LIMIT).then_some(seconds));
+        }
+    }
+    Ok(None)
+}
