@@ -120,7 +120,7 @@ impl Comparison {
             keys => format!("; {} not checked", counted(keys as u64, "more key")),
         };
         told.explanation.sentences.push(format!(
-            "Also not linearizable: {} (`testimony explain --key` shows one{unchecked}).",
+            "Also not linearizable: {} (`testimony check --key` shows one{unchecked}).",
             listed(&others)
         ));
     }

@@ -113,7 +113,7 @@ pub(crate) fn check_model_program(folder: &RunFolder) -> Result<(), Failure> {
     }
     let [run, command] =
         [folder.path().display().to_string(), command].map(|it| testimony_engine::quoted(&it));
-    let hint = format!("if you trust it: testimony explain {run} --model-program {command}");
+    let hint = format!("if you trust it: testimony check {run} --model-program {command}");
     Err(Failure::usage_with_hint(
         anyhow!("{run} is judged by a model program that {USUAL} does not name"),
         Some(&hint),

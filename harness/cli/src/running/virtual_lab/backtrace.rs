@@ -5,7 +5,7 @@ use std::time::Duration;
 use std::{env, io, thread};
 
 use anyhow::anyhow;
-use testimony_box::{Account, Act, Breakpoint, Point};
+use testimony_box::{Account, Act, Breakpoint, Landmark, Point};
 use testimony_engine::finding::Finding;
 
 use super::{VirtualRun, breakpoints, debugger};
@@ -13,8 +13,8 @@ use crate::files::run_folder::RunFolder;
 use crate::shell::console;
 use crate::shell::failure::Failure;
 
-/// Arguments may hold secrets. Nobody has asked for this gdb, so it runs no scripts and downloads
-/// no symbols.
+/// Arguments may hold secrets. The user has not asked for this gdb, so it runs no scripts and
+/// downloads no symbols.
 const GDB: &str = "gdb -batch -nx -iex 'set auto-load off' -iex 'set debuginfod enabled off' \
                    -iex 'set print frame-arguments presence' -iex 'set print address off' \
                    -ex 'backtrace 32' 2>/dev/null";
@@ -25,11 +25,11 @@ impl VirtualRun {
     /// Extends the evidence of the run's first crash, if it has one and gdb is installed.
     pub(super) fn add_backtrace(&self, folder: &RunFolder, account: &Account) {
         let mut findings = folder.findings().unwrap_or_default();
-        let is_crash = |it: &&mut Finding| {
-            it.is_violation() && breakpoints::death(it, &account.landmarks).is_some()
-        };
-        if let Some(crash) = findings.iter_mut().find(is_crash)
-            && let Some(lines) = self.backtrace(crash, account)
+        let mut violations = findings.iter_mut().filter(|it| it.is_violation());
+        let first =
+            violations.find_map(|it| Some((breakpoints::death(it, &account.landmarks)?, it)));
+        if let Some((death, crash)) = first
+            && let Some(lines) = self.backtrace(death, account)
         {
             crash.lines.extend(lines);
             console::survive(folder.replace(Finding::FILE, &Finding::to_lines(&findings)));
@@ -39,18 +39,17 @@ impl VirtualRun {
     /// Extends the `error` of a run that broke off, if a signal has ended a node before it served.
     /// A server that exits at its start usually says why.
     pub(super) fn add_backtrace_at_start(&self, error: &mut String, account: &Account) {
-        let is_by_signal = |crash: &Finding| {
-            breakpoints::death(crash, &account.landmarks)
-                .is_some_and(|it| matches!(it.act, Act::Exit(129..=192)))
-        };
-        let crash = breakpoints::crash_at_start(error, &account.landmarks).filter(is_by_signal);
-        let lines = crash.and_then(|it| self.backtrace(&it, account));
+        let lines = breakpoints::crash_at_start(error, &account.landmarks)
+            .and_then(|crash| breakpoints::death(&crash, &account.landmarks))
+            .filter(|death| matches!(death.act, Act::Exit(129..=192)))
+            .and_then(|death| self.backtrace(death, account));
         error.extend(lines.iter().flatten().map(|line| format!("\n    | {line}")));
     }
 
-    fn backtrace(&self, crash: &Finding, account: &Account) -> Option<Vec<String>> {
-        let death = breakpoints::death(crash, &account.landmarks)
-            .filter(|_| account.preempted.is_empty() && has_gdb())?;
+    fn backtrace(&self, death: &Landmark, account: &Account) -> Option<Vec<String>> {
+        if !account.preempted.is_empty() || !has_gdb() {
+            return None;
+        }
         console::progress("a crash: running it again, to take its backtrace");
         match self.frames_at(death.point, account) {
             Ok(frames) => {
