@@ -22,6 +22,8 @@ fn a_hunt_of_a_correct_protocol_passes_and_says_what_it_covered() {
             "runs 8:",
             "strikes at events",
             "rare events",
+            "% of the time",
+            "never had",
         ]);
     assert!(!folder.path().join("runs").exists());
 }
@@ -72,6 +74,33 @@ fn a_hunt_that_keeps_going_groups_its_findings_and_varies_declared_settings() {
     let hunt = json(&typed(folder.path(), line).exits_with(1).stdout);
     let seeds = hunt["findings"][0]["seeds"].as_array().unwrap();
     assert!(hunt["runs"] == 4 && seeds.len() > 1, "{hunt}");
+}
+
+#[test]
+fn a_hunt_counts_a_known_cause_and_passes_only_if_other_runs_tested_something() {
+    let folder = tempfile::tempdir().unwrap();
+    let hunt = |known: &str, options: &str| {
+        let scenario =
+            "target = 'single'\nbug = 'crash-taken-for-damage'\ntime = '2s'\nrate = 30\nnodes = 3";
+        file(
+            folder.path(),
+            "scenario.toml",
+            format!("{scenario}\nhunt.known = ['{known}']"),
+        );
+        typed(
+            folder.path(),
+            &format!("hunt --seeds 0..12 --no-shrink {options}"),
+        )
+    };
+    hunt("^crash: ", "").exits_with(0).says(&[
+        "known `^crash: ` showed in",
+        "with a known cause",
+        "never varied nodes",
+    ]);
+    hunt("another bug", "").exits_with(1);
+    hunt("^crash: ", "--nemesis kill-all")
+        .exits_with(4)
+        .says(&["nothing else was tested"]);
 }
 
 #[test]

@@ -24,7 +24,10 @@ const CUTS: [(Strike, &[usize]); 9] = [
     (Strike::Delay, &[0, 2, 4]),
     (Strike::Duplicate, &[0, 0, 2]),
 ];
-/// The operations in a second while a backlog grows, unless the scenario has a rate.
+/// etcd keeps 5,000 entries beyond a snapshot (`DefaultSnapshotCatchUpEntries` in its source). Only
+/// a node that has missed more gets the snapshot.
+const USUAL_BACKLOG: u64 = 6_000;
+/// The operations in a second while a backlog grows.
 const BACKLOG_RATE: u32 = 2_000;
 /// A slow system gets no longer than this to build a backlog.
 const BACKLOG_TIME: SpanRange = SpanRange::millis(30_000, 30_000);
@@ -39,7 +42,11 @@ impl Run<'_> {
             cuts.retain(|it| matches!(it, Strike::Isolate | Strike::Pause | Strike::Mute));
         }
         let requests = self.requests(chance);
-        let usual = if cuts.is_empty() { &kills } else { &cuts };
+        let usual = if cuts.is_empty() || (chance.percent(20) && !kills.is_empty()) {
+            &kills
+        } else {
+            &cuts
+        };
         let opening = match self.recipe.opening {
             Opening::Backlog => self.backlog(),
             // A request that an operator makes during a failover is as likely to go wrong.
@@ -113,6 +120,8 @@ impl Run<'_> {
         };
         Trigger {
             percent: 25,
+            // A leader that stays in office has to bring its followers back by itself.
+            peer: chance.one_of(&[0, 0, 50, 100]),
             episode,
             awaits: awaits.filter(|_| self.hunt.load.is_drawn),
             ..self.trigger(EventPattern::Calm(calm), strike)
@@ -124,8 +133,8 @@ impl Run<'_> {
             times: Some(1),
             duration: BACKLOG_TIME,
             until: Some(Backlog {
-                updates: self.hunt.keys.backlog(),
-                rate: self.hunt.scenario.rate.is_none().then_some(BACKLOG_RATE),
+                updates: self.hunt.keys.backlog.unwrap_or(USUAL_BACKLOG),
+                rate: Some(BACKLOG_RATE),
             }),
             ..self.trigger(
                 EventPattern::Calm(self.time / 8),
@@ -139,7 +148,17 @@ impl Run<'_> {
         [kills, cuts, requests]: [Vec<Strike>; 3],
         chance: &mut Chance,
     ) -> [Trigger; 3] {
-        let times = Some(chance.log_uniform_u32(12, 192));
+        // A brief chain strikes at the first events after the opening, and leaves time for many
+        // openings. A long one reaches the states that only many faults in a row build.
+        let is_brief = chance.percent(if self.recipe.opening == Opening::Request {
+            60
+        } else {
+            15
+        });
+        let (times, haste) = match is_brief {
+            true => (Some(chance.log_uniform_u32(1, 3)), 2),
+            false => (Some(chance.log_uniform_u32(12, 192)), 1),
+        };
         let chained = |strike| Trigger {
             times,
             ..self.trigger(EventPattern::Rare(self.hunt.failover()), strike)
@@ -156,7 +175,7 @@ impl Run<'_> {
             ..chained(kills)
         };
         let moving_cut = Trigger {
-            percent: chance.log_uniform_u32(12, 40),
+            percent: haste * chance.log_uniform_u32(12, 40),
             after: self.range(0, chance.one_of(&[0, 8, 64])),
             duration: self.range(cut, 4 * cut),
             peer: chance.one_of(&[0, 25, 50]),

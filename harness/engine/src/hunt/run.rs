@@ -77,10 +77,11 @@ impl<'a> Run<'a> {
                 };
                 !tour.is_empty() && scenario.time.is_none_or(|time| end_of(&tour) < time)
             }
-            // A backlog makes a run longer than the time that a scenario may have set.
+            // A backlog has its own time and rate, so a scenario that sets those has to ask for it.
             Opening::Backlog => {
-                let is_open = may_list && load.is_drawn && scenario.time.is_none();
-                is_open && keys.backlog() > 0 && self.absence().is_some()
+                let is_open = scenario.time.is_none() && scenario.rate.is_none();
+                let is_wanted = keys.backlog.map_or(is_open, |updates| updates > 0);
+                is_wanted && may_list && load.is_drawn && self.absence().is_some()
             }
             Opening::Nothing => may_list && scenario.nemesis.is_none(),
         }

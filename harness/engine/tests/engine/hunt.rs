@@ -1,8 +1,8 @@
-//! The sizes that a hunt draws, and its staged runs.
+//! The runs that a hunt draws.
 
 use std::collections::BTreeSet;
 
-use testimony_engine::hunt::{Hunt, Style};
+use testimony_engine::hunt::{Hunt, Promises, Style};
 use testimony_engine::plan::Choices;
 use testimony_engine::trigger::{EventPattern, Strike, Trigger};
 use testimony_engine::{Draft, FaultKind, Plan, RunSpec, WorkloadKind};
@@ -35,7 +35,7 @@ fn sizes(scenario: &str, style: Style) -> Vec<u32> {
 
 #[test]
 fn declared_sizes_are_drawn_unless_the_size_is_fixed() {
-    assert_eq!(sizes("", Style::Sharp), [3]);
+    assert_eq!(sizes("", Style::Sharp), [3, 5]);
     assert_eq!(sizes("", Style::Staged), [3, 5]);
     assert_eq!(sizes("hunt.nodes = [1, 4]", Style::Sharp), [1, 4]);
     assert_eq!(sizes("hunt.nodes = [1, 4]", Style::Wide), [1, 4]);
@@ -108,7 +108,10 @@ fn watches_get_runs_of_their_own_with_only_the_faults_that_the_scenario_allows()
         let mut target = target();
         target.models.push(testimony_history::Model::Watch);
         let hunt = Hunt::new(Draft::from_toml(scenario).unwrap(), target, Choices::new()).unwrap();
-        let plans = (0..8).map(|seed| Plan::resolve(hunt.draft(seed).unwrap(), hunt.target()));
+        let seeds = (0..80).filter(|seed| hunt.style(*seed) == Style::Watching);
+        let plans = seeds
+            .rev()
+            .map(|seed| Plan::resolve(hunt.draft(seed).unwrap(), hunt.target()));
         let mut plans = plans.map(Result::unwrap);
         plans.find(|plan| plan.workload.name == WorkloadKind::Watch)
     };
@@ -125,8 +128,8 @@ fn watches_get_runs_of_their_own_with_only_the_faults_that_the_scenario_allows()
 
 #[test]
 fn leaders_are_deposed_at_their_answers_only_where_the_scenario_allows_an_isolation() {
-    let deposing = plans("nemesis = 'isolate-leader'", Style::Deposing, 16);
-    assert_eq!(deposing.len(), 2);
+    let deposing = plans("nemesis = 'isolate-leader'", Style::Deposing, 40);
+    assert!(deposing.len() >= 2);
     for plan in deposing {
         let triggers = RunSpec::of(&plan).keys().triggers.clone();
         let mut strikes = triggers.iter().flat_map(|it| &it.strike);
@@ -146,8 +149,10 @@ fn a_single_node_loses_power_in_every_sharp_run_if_it_has_to_survive_that() {
         target.labs = vec!["netns".into()];
         target.beyond.insert(FaultKind::PowerLoss);
         let hunt = Hunt::new(Draft::from_toml(scenario).unwrap(), target, Choices::new()).unwrap();
-        let sharp = (0..8).filter(|seed| hunt.style(*seed) == Style::Sharp);
-        let plans = sharp.map(|seed| Plan::resolve(hunt.draft(seed).unwrap(), hunt.target()));
+        let sharp = (0..).filter(|seed| hunt.style(*seed) == Style::Sharp);
+        let plans = sharp
+            .take(4)
+            .map(|seed| Plan::resolve(hunt.draft(seed).unwrap(), hunt.target()));
         let loses = |plan: &Plan| {
             plan.injections
                 .iter()
@@ -168,4 +173,60 @@ fn an_episode_on_real_servers_leaves_most_of_a_short_run_to_the_clients() {
         let episodes = spec.keys().triggers.iter().filter_map(|it| it.episode);
         assert_eq!(Vec::from_iter(episodes), [plan.time / 4]);
     }
+}
+
+fn plan(hunt: &Hunt, seed: u64) -> RunSpec {
+    RunSpec::of(&Plan::resolve(hunt.draft(seed).unwrap(), hunt.target()).unwrap())
+}
+
+#[test]
+fn a_round_begins_with_short_runs_that_have_every_kind_of_fault_and_none() {
+    let hunt = hunt("");
+    let first = Vec::from_iter((0..20).map(|seed| plan(&hunt, 7 * Hunt::ROUND + seed)));
+    let planned = BTreeSet::from_iter(first.iter().flat_map(|it| &it.injections).map(|it| it.kind));
+    assert!(
+        hunt.fault_kinds().iter().all(|kind| planned.contains(kind)),
+        "{planned:?}"
+    );
+    assert!(first.iter().any(|it| it.fault_kinds().next().is_none()));
+    assert!(first.iter().all(|it| it.time.as_secs() < 10));
+    assert!((20..Hunt::ROUND).any(|seed| plan(&hunt, seed).time.as_secs() >= 30));
+}
+
+#[test]
+fn a_scenario_with_its_own_rate_gets_a_backlog_only_if_it_asks() {
+    let backlogs = |scenario| {
+        let hunt = hunt(scenario);
+        let triggers = (0..20).flat_map(|seed| plan(&hunt, seed).keys().triggers.clone());
+        Vec::from_iter(triggers.filter_map(|it| Some(it.until?.updates)))
+    };
+    assert_eq!(backlogs(""), [6_000]);
+    assert_eq!(backlogs("rate = 20\nhunt.backlog = 70"), [70]);
+    assert!(backlogs("rate = 20").is_empty() && backlogs("hunt.backlog = 0").is_empty());
+}
+
+#[test]
+fn a_setting_that_needs_clocks_is_never_drawn_under_skewed_ones() {
+    let mut target = target();
+    target.labs = vec!["sim".into()];
+    target.faults = [FaultKind::ClockSkew, FaultKind::Halves].into();
+    target.settings.insert("leases".into(), "off".into());
+    let scenario = Draft::from_toml("hunt.settings.leases = ['on']").unwrap();
+    let (mut hunt, mut promises) = (
+        Hunt::new(scenario, target, Choices::new()).unwrap(),
+        Promises::default(),
+    );
+    promises.settings_that_need_clocks.push("leases".into());
+    hunt.set_promises(promises);
+    let plans = (0..40).map(|seed| plan(&hunt, seed));
+    let pairs = plans.map(|it| {
+        (
+            it.settings["leases"] == "on",
+            it.fault_kinds().any(|it| it == FaultKind::ClockSkew),
+        )
+    });
+    assert_eq!(
+        BTreeSet::from_iter(pairs),
+        [(false, false), (false, true), (true, false)].into()
+    );
 }

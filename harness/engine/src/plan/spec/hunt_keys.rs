@@ -9,10 +9,6 @@ use crate::chance::Chance;
 use crate::units::pattern::LinePattern;
 use crate::units::span;
 
-/// etcd keeps 5,000 entries beyond a snapshot (`DefaultSnapshotCatchUpEntries` in its source), and
-/// openraft 1,000. A node that has missed more needs the snapshot.
-const USUAL_BACKLOG: u64 = 6_000;
-
 /// The values that a hunt may give to settings or variables, by their names.
 pub type Choices = BTreeMap<String, Values>;
 
@@ -26,8 +22,9 @@ pub(crate) struct HuntKeys {
     /// The sizes of cluster to draw from.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub(crate) nodes: Vec<u32>,
+    /// How many updates a node misses in the runs that keep one away.
     #[serde(skip_serializing_if = "Option::is_none")]
-    backlog: Option<u64>,
+    pub(crate) backlog: Option<u64>,
     /// The findings that the hunt counts and looks past.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub(crate) known: Vec<LinePattern>,
@@ -35,13 +32,6 @@ pub(crate) struct HuntKeys {
     pub(crate) settings: Choices,
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub(crate) variables: Choices,
-}
-
-impl HuntKeys {
-    /// How many updates a node misses in the runs that keep one away.
-    pub(crate) fn backlog(&self) -> u64 {
-        self.backlog.unwrap_or(USUAL_BACKLOG)
-    }
 }
 
 /// A plan's settings for the simulated lab.

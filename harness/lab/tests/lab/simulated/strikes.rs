@@ -76,7 +76,7 @@ fn a_run_whose_only_trigger_never_fires_has_tested_nothing() {
 #[test]
 fn the_plan_that_lists_the_strikes_and_calls_of_a_run_gives_the_same_history() {
     let (hunt, mut strikes) = (hunt(None), 0);
-    for seed in (0..12).filter(|seed| Style::of(*seed) != Style::Usual) {
+    for seed in (0..12).filter(|seed| ![Style::Usual, Style::Staged].contains(&hunt.style(*seed))) {
         let plan = plan_of(&hunt, seed);
         let struck = sim::run(&plan, SimOptions::default()).unwrap();
         let log = struck.strikes.unwrap();
@@ -164,4 +164,43 @@ fn a_run_that_reaches_its_limit_of_events_keeps_its_history_and_is_broken() {
         run.deaths
     );
     assert!(!run.summary.finished && run.summary.completed() > 0);
+}
+
+#[test]
+fn a_node_stays_away_until_it_has_missed_its_backlog_and_then_gets_a_snapshot() {
+    let plan = scenario(
+        "nemesis = 'none'\n[[triggers]]\non = { calm = '3.5s' }\nstrike = 'kill'\ntimes = 1\n\
+         duration = '1m'\nuntil = { updates = 1200, rate = 1000 }",
+    );
+    let run = sim::run(&plan, SimOptions::default()).unwrap();
+    let log = run.strikes.unwrap();
+    assert_eq!((log.backlog, &run.findings[..]), (Some(1_200), &[][..]));
+    assert!(
+        (1..10).contains(&log.injections[0].duration.as_secs()),
+        "{log:?}"
+    );
+    assert_eq!(RunSpec::of(&plan).pinned(&log).injections, log.injections);
+    assert!(
+        run.simulated
+            .costs
+            .messages
+            .iter()
+            .any(|it| it.kind.contains("snapshot"))
+    );
+}
+
+#[test]
+fn a_replica_that_does_not_catch_up_after_the_run_has_diverged() {
+    // The third node is so far away that no entry reaches it within the patience.
+    let findings = |patience: &str| {
+        let plan = scenario(&format!(
+            "nemesis = 'none'\nclients = 2\nworkload.roam = 0\nfindings.patience = '{patience}'\n\
+             site_delays = {{ a-b = '0s', a-c = '30s', b-c = '30s' }}\n\
+             [script]\ncalls = [{{ at = '1s', client = 0, node = 'n1', f = 'write', key = 'k', value = 1 }}]"
+        ));
+        let run = sim::run(&plan, SimOptions::default()).unwrap();
+        Vec::from_iter(run.findings.into_iter().map(|it| it.cause))
+    };
+    assert_eq!(findings("10s"), ["divergence: no convergence"]);
+    assert!(findings("5m").is_empty());
 }
