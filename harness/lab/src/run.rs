@@ -8,6 +8,7 @@ mod node_watch;
 mod observer;
 mod options;
 pub(crate) mod own_test;
+mod padding;
 mod processes;
 mod progress;
 mod replicas;

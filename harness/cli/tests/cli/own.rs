@@ -5,6 +5,7 @@ mod clusters;
 mod damage;
 mod findings;
 mod keys;
+mod padding;
 mod quoting;
 mod slowness;
 #[cfg(feature = "slow-tests")]

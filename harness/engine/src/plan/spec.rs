@@ -1,5 +1,6 @@
 //! The typed form of a plan, which the harness works with.
 
+mod abilities;
 pub(super) mod compose;
 pub(super) mod hunt_keys;
 pub(super) mod keys;

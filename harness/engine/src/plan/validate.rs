@@ -45,6 +45,15 @@ impl RunSpec {
         let rate = "a run makes 1 to 1000000 operations a second";
         size("nodes", self.nodes, 1..=NODES_MAX, nodes)?;
         size("clients", self.clients, 1..=CLIENTS_MAX, clients)?;
+        if let Some(bytes) = self.keys.value_size {
+            // A compare-and-set carries two values, and the bundled servers take 128 KiB.
+            size(
+                "value_size",
+                bytes,
+                32..=60_000,
+                "a padded value has 32 to 60000 bytes",
+            )?;
+        }
         if let Some(share) = self.keys.require_availability
             && !(0.0..=1.0).contains(&share)
         {

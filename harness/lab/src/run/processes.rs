@@ -14,6 +14,7 @@ use tokio::sync::{RwLock, mpsc};
 use tokio::task::JoinSet;
 use tokio::time::timeout;
 
+use super::padding::Padding;
 use crate::lab::Lab;
 use crate::lab::error::LabError;
 use crate::lab::events::EventSink;
@@ -97,6 +98,7 @@ impl Processes {
                 signals: self.signals.clone(),
                 events: self.events.clone(),
                 overdue: self.overdue.clone(),
+                padding: Padding::of(&self.plan),
             };
             match self.client_threads.get(&self.plan.home(process)) {
                 Some(client_thread) => self
@@ -136,6 +138,7 @@ impl Processes {
 /// The state of the task that runs one process.
 struct Task {
     process: ProcessId,
+    padding: Option<Padding>,
     secrets: Arc<Secrets>,
     lab: Arc<dyn Lab>,
     options: ClientOptions,
@@ -165,6 +168,9 @@ impl Task {
         let process = self.process;
         // Made here, where the client is: it may open sockets at once.
         let mut client = self.lab.client(process, &self.options);
+        if let Some(padding) = self.padding {
+            client = padding.around(client);
+        }
         let limit = self.options.timeout + CLIENT_GRACE;
         while let Some((node, call)) = calls.recv().await {
             self.recorder.invoke(process.0, &call, Some(node.as_str()));

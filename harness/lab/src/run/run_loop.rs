@@ -25,6 +25,7 @@ use super::observer::{self, Observer};
 use super::options::{BuildLab, Ended, LabOptions};
 use super::own_test::context::TestContext;
 use super::own_test::programs::TestPrograms;
+use super::padding::PaddingTrial;
 use super::processes::Processes;
 use super::progress::{Progress, Tally};
 use crate::lab::death::Death;
@@ -60,6 +61,8 @@ pub(super) struct RunLoop {
     watch: NodeWatch,
     programs: Option<TestPrograms>,
     processes: Processes,
+    /// Present until the system has shown that it stores padded values.
+    trial: Option<PaddingTrial>,
     signals: mpsc::UnboundedReceiver<Signal>,
     death_notes: mpsc::UnboundedReceiver<Death>,
     breaks: mpsc::UnboundedReceiver<LabError>,
@@ -149,6 +152,7 @@ impl RunLoop {
             observer: Observer::create(&folder, &node_names, &lab)?,
             watch: NodeWatch::new(&lab, &folder, plan),
             processes: Processes::new(Arc::clone(&lab), plan, recorder, sender, sink)?,
+            trial: PaddingTrial::of(plan),
             node_names,
             folder,
             lab,
@@ -248,6 +252,8 @@ impl RunLoop {
             .any(|it| it.kind.is_own() && it.is_violation());
         performed.or_else(|error| match error {
             LabError::Write { .. } => Err(error),
+            // A server may assert that its values are numbers.
+            LabError::Form(_) if self.trial.is_some() => Err(error),
             _ if !has_failed => Err(error),
             _ => {
                 tracing::warn!("the run broke off after its finding: {error}");
@@ -266,6 +272,7 @@ impl RunLoop {
         self.attend(target.form(cluster), LabError::Form).await?;
         self.await_service().await?;
         self.attend(lab.set_up(), LabError::SetUp).await?;
+        self.try_padding().await?;
         self.conduct().await?;
         self.examine().await?;
         tokio::select! {
@@ -274,6 +281,16 @@ impl RunLoop {
             // After a second interrupt, no answer is waited for.
             () = async {}, if !self.conductor.summary().finished => Ok(()),
         }
+    }
+
+    async fn try_padding(&mut self) -> Result<(), LabError> {
+        let (Some(trial), lab) = (self.trial.take(), Arc::clone(&self.lab)) else {
+            return Ok(());
+        };
+        let tried = self
+            .attend(Box::pin(trial.run(&*lab)), LabError::Form)
+            .await;
+        tried.map_err(|error| self.trial.insert(trial).explain(error))
     }
 
     /// Waits for a step before the first call. A node's death is a better reason than the timeout

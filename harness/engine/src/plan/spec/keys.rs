@@ -46,6 +46,8 @@ pub struct ScenarioKeys {
     pub require_availability: Option<f64>,
     /// The most accesses to keys that a drawn transaction makes.
     pub max_txn_length: Option<u32>,
+    /// The bytes to which each written value is padded on its way to a real server.
+    pub value_size: Option<u32>,
     /// The rules by which the nodes' disks are stricter than ext4.
     #[serde(skip_serializing_if = "is_default")]
     pub disk: DiskRules,
@@ -86,6 +88,7 @@ impl ScenarioKeys {
         "require_progress",
         "require_availability",
         "max_txn_length",
+        "value_size",
         "disk",
         "updates_until",
         "findings",

@@ -16,6 +16,10 @@ impl RunSpec {
         let is_unprivileged = self.description().is_some_and(|it| it.unprivileged);
         let unused = [
             ("system.unprivileged", !has_programs && is_unprivileged),
+            (
+                "value_size",
+                keys.value_size.is_some() && !self.calls_servers(),
+            ),
             ("[sim]", !lab.is_simulated() && keys.sim != usual.sim),
             (
                 "[virtual]",
@@ -53,7 +57,11 @@ impl RunSpec {
                 workload.offsets > 0 && name != WorkloadKind::Log,
             ),
         ];
-        sentences(&unused, &format!("with the workload {}", name.name()))
+        let mut all = sentences(&unused, &format!("with the workload {}", name.name()));
+        let is_unpadded = self.keys.value_size.is_some() && !self.writes_plain_values();
+        let place = "without `write` or `cas` of a map or register, or with [system.check]";
+        all.extend(sentences(&[("value_size", is_unpadded)], place));
+        all
     }
 }
 

@@ -1,0 +1,44 @@
+//! `value_size` sends large values, shows their damage, and accuses no server that refuses them.
+
+use super::SCENARIO;
+use crate::example::{change, example};
+use crate::program::{Answer, text_of, typed};
+
+/// Runs the example's server, which stores this expression for the written value `v`.
+fn storing(expression: &str) -> Option<(Answer, String)> {
+    let folder = example("your-system")?;
+    let folder = folder.path();
+    let keys = "nodes = 1\nvalue_size = 5000\nwarm_up = '100ms'\nverify_timeout = '1s'";
+    change(folder, SCENARIO, "nodes = 3", keys);
+    let stored = format!("(lambda v: {expression})(body['value'])");
+    change(folder, "server.py", r#"body["value"]"#, &stored);
+    let answer = typed(
+        folder,
+        "run scenario.toml --nemesis none --time 1s --seed 1",
+    );
+    Some((answer, text_of(folder, "runs/latest/history.jsonl")))
+}
+
+#[test]
+fn the_server_gets_large_values_and_the_history_small_ones() {
+    if let Some((answer, history)) = storing("v if len(v) == 5000 else 0") {
+        answer.exits_with(0);
+        assert!(history.lines().all(|line| line.len() < 1_000));
+    }
+}
+
+#[test]
+fn a_damaged_padding_is_a_violation() {
+    if let Some((answer, _)) = storing("v[:4096] if len(self.values) > 1 else v") {
+        answer.exits_with(1).says(&["padding damaged at byte 4096"]);
+    }
+}
+
+#[test]
+fn a_server_that_stores_only_numbers_or_short_texts_is_not_accused() {
+    for expression in ["int(v)", "0", "v[:255]", "os.abort()"] {
+        if let Some((answer, _)) = storing(expression) {
+            answer.exits_with(4).complains(&["`value_size`"]);
+        }
+    }
+}

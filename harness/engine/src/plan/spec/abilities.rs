@@ -1,0 +1,32 @@
+//! Says which of the keys for real servers a plan's lab, system and workload can obey.
+
+use testimony_history::Model;
+
+use super::RunSpec;
+use crate::labs::NodeSource;
+
+impl RunSpec {
+    /// Whether `value_size` has an effect. A user's server may still refuse such values, which its
+    /// run finds out before the first call.
+    pub fn takes_large_values(&self) -> bool {
+        self.calls_servers() && self.writes_plain_values()
+    }
+
+    pub(super) fn calls_servers(&self) -> bool {
+        !matches!(
+            self.lab_kind().row().nodes,
+            NodeSource::Simulated | NodeSource::Stdio
+        )
+    }
+
+    /// The user's own workload or check would meet values that the history does not have.
+    pub(super) fn writes_plain_values(&self) -> bool {
+        let (mix, own) = (&self.workload.mix, &self.keys.own_test);
+        matches!(
+            self.model(),
+            Model::Kv | Model::Register | Model::CasRegister
+        ) && (mix.write > 0 || mix.cas > 0)
+            && own.workload.is_none()
+            && own.check.is_none()
+    }
+}

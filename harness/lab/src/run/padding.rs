@@ -1,0 +1,206 @@
+//! Pads values to a plan's `value_size` on their way to a server, and unpads them on the way back.
+//!
+//! The history keeps the small numbers. Only the exact text that was sent turns back into its
+//! number, so the checker sees a damaged value as one that no client wrote.
+
+use std::time::Duration;
+
+use testimony_engine::{BoxFuture, Client, ClientOptions, NodeName, ProcessId, RunSpec};
+use testimony_history::{Call, Ending, Function, Reply, Value};
+use tokio::time::{Instant, sleep};
+
+use crate::lab::Lab;
+use crate::lab::error::LabError;
+
+/// Begins every padded value, so that no server takes it for a number.
+const MARK: &str = "padded-";
+/// The number of the trial's process, key and value. No workload counts so far.
+const TRIAL: u32 = 999_999_999;
+const TRIAL_PAUSE: Duration = Duration::from_millis(100);
+
+/// The padding to so many bytes.
+#[derive(Clone, Copy)]
+pub(super) struct Padding(usize);
+
+impl Padding {
+    pub(super) fn of(plan: &RunSpec) -> Option<Self> {
+        let bytes = plan.keys().value_size.filter(|_| plan.takes_large_values());
+        bytes.map(|bytes| Padding(bytes as usize))
+    }
+
+    pub(super) fn around(self, inner: Box<dyn Client>) -> Box<dyn Client> {
+        Box::new(PaddingClient {
+            padding: self,
+            inner,
+        })
+    }
+
+    /// The letters depend on the number and do not repeat. So a mix of two values shows, and a
+    /// server cannot compress them away.
+    fn text(self, number: i64) -> String {
+        let (mut text, mut state) = (format!("{MARK}{number}-"), number.cast_unsigned());
+        while text.len() < self.0 {
+            // The multiplier of Knuth's MMIX.
+            state = state
+                .wrapping_mul(6_364_136_223_846_793_005)
+                .wrapping_add(1);
+            text.push(char::from(b'a' + state.to_be_bytes()[0] % 26));
+        }
+        text
+    }
+
+    fn pad(self, value: &Value) -> Value {
+        match value {
+            Value::Int(number) => Value::str(&self.text(*number)),
+            other => other.clone(),
+        }
+    }
+
+    fn unpad(self, value: &Value) -> Value {
+        let number_in = |text: &str| text.strip_prefix(MARK)?.rsplit_once('-')?.0.parse().ok();
+        match value {
+            Value::Int(number) => Value::str(&format!("{number} without padding")),
+            Value::Str(text) if let Some(number) = number_in(text) => {
+                let sent = self.text(number);
+                if **text == sent {
+                    return Value::Int(number);
+                }
+                let pairs = text.bytes().zip(sent.bytes());
+                let intact = pairs.take_while(|(got, sent)| got == sent).count();
+                Value::str(&format!(
+                    "{number} with its padding damaged at byte {intact}"
+                ))
+            }
+            other => other.clone(),
+        }
+    }
+}
+
+struct PaddingClient {
+    padding: Padding,
+    inner: Box<dyn Client>,
+}
+
+impl Client for PaddingClient {
+    fn invoke<'a>(&'a mut self, node: &'a NodeName, call: &'a Call) -> BoxFuture<'a, Reply> {
+        Box::pin(async move {
+            let (padding, mut call) = (self.padding, call.clone());
+            call.value = call.value.map(|value| match (&call.f, &value) {
+                (Function::Write, _) => padding.pad(&value),
+                (Function::Cas, Value::List(pair)) => {
+                    Value::list(pair.iter().map(|it| padding.pad(it)))
+                }
+                _ => value,
+            });
+            let mut reply = self.inner.invoke(node, &call).await;
+            if let Ending::Ok(answer) = &mut reply.ending {
+                for value in answer.value.iter_mut().chain(&mut answer.actual) {
+                    *value = padding.unpad(value);
+                }
+            }
+            reply
+        })
+    }
+}
+
+/// Writes one padded value to a user's system before the history begins, and reads it back. A
+/// server that stores only numbers or short texts has promised no more, and must not be accused.
+pub(super) struct PaddingTrial {
+    padding: Padding,
+    plan: RunSpec,
+}
+
+impl PaddingTrial {
+    pub(super) fn of(plan: &RunSpec) -> Option<Self> {
+        let padding = Padding::of(plan).filter(|_| plan.system.is_some())?;
+        Some(PaddingTrial {
+            padding,
+            plan: plan.clone(),
+        })
+    }
+
+    /// Tries each node in turn until `verify_timeout`, since a young cluster may refuse calls.
+    pub(super) async fn run(&self, lab: &dyn Lab) -> Result<(), String> {
+        let options = ClientOptions {
+            timeout: self.plan.call_timeout,
+            model: self.plan.model(),
+            apart: true,
+        };
+        let value = Value::Int(TRIAL.into());
+        let call = |f, value| Call {
+            f,
+            key: Some(Value::str(&format!("k{TRIAL}"))),
+            value,
+        };
+        let read = call(Function::Read, None);
+        let write = match self.plan.workload.mix.write {
+            0 => call(
+                Function::Cas,
+                Some(Value::list([Value::Null, value.clone()])),
+            ),
+            _ => call(Function::Write, Some(value.clone())),
+        };
+        // A process never calls again after an unknown outcome, so each call has its own.
+        let mut process = ProcessId(TRIAL.into());
+        let mut client = || {
+            process.0 += 1;
+            self.padding.around(lab.client(process, &options))
+        };
+        let deadline = Instant::now() + self.plan.verify_timeout;
+        for node in self.plan.node_names().iter().cycle() {
+            let written = client().invoke(node, &write).await.ending;
+            let problem = match (written, client().invoke(node, &read).await.ending) {
+                (_, Ending::Ok(answer)) if answer.value.as_ref() == Some(&value) => break,
+                (Ending::Fail(why) | Ending::Info(why), _) => {
+                    format!("the write ended with: {why}")
+                }
+                (_, Ending::Fail(why) | Ending::Info(why)) => format!("the read ended with: {why}"),
+                (_, Ending::Ok(answer)) => {
+                    format!("the read returned {}", answer.value.unwrap_or_default())
+                }
+            };
+            if Instant::now() > deadline {
+                return Err(format!("{problem:.300}"));
+            }
+            sleep(TRIAL_PAUSE).await;
+        }
+        Ok(())
+    }
+
+    /// The error for a trial that has failed, or that a node or the client has not survived.
+    pub(super) fn explain(&self, error: LabError) -> LabError {
+        match error {
+            LabError::Interrupted => error,
+            _ => LabError::Form(format!(
+                "the system does not store a text of {} bytes, so lower or remove `value_size`; \
+                 {error}",
+                self.padding.0
+            )),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_the_text_that_was_sent_turns_back_into_its_number() {
+        let padding = Padding(32);
+        for number in [0, 17, -3, i64::MIN] {
+            let (text, value) = (padding.text(number), Value::Int(number));
+            assert_eq!(text.len(), 32);
+            assert_eq!(padding.unpad(&padding.pad(&value)), value);
+            assert_ne!(padding.unpad(&value), value);
+            for at in 0..text.len() {
+                let (head, tail) = (&text[..at], &text[at + 1..]);
+                for damaged in [head, &format!("{head}\0{tail}"), &format!("{text}a")] {
+                    assert!(matches!(padding.unpad(&Value::str(damaged)), Value::Str(_)));
+                }
+            }
+        }
+        for other in [Value::Null, Value::str("1,2,")] {
+            assert_eq!(padding.unpad(&padding.pad(&other)), other);
+        }
+    }
+}
