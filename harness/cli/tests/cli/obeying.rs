@@ -26,6 +26,8 @@ const LABS: [(&str, &str); 7] = [
 const KEYS: &str = "
     clients_at = 'beside' | virtual netns
     disk = 'posix' | virtual netns
+    value_size = 100 | process virtual netns compose external
+    kill_children = false | process virtual netns
     site_delays = { a-b = '1ms', a-c = '2ms', b-c = '3ms' } | sim
     sim.audit = false | sim
     sim.events = 1000 | sim

@@ -5,6 +5,8 @@ mod clusters;
 mod damage;
 mod findings;
 mod keys;
+#[cfg(target_os = "linux")]
+mod orphans;
 mod padding;
 mod quoting;
 mod slowness;

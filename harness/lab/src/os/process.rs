@@ -14,6 +14,7 @@ pub(crate) mod starvation;
 mod system;
 
 pub(crate) use child::Child;
+pub(crate) use child::orphans::Orphans;
 pub use exec::{EXEC_SUBCOMMAND, Entrance};
 pub(crate) use exec::{has_become_its_program, path_of_host};
 pub(crate) use port::ReservedPort;

@@ -12,6 +12,11 @@ impl RunSpec {
         self.calls_servers() && self.writes_plain_values()
     }
 
+    /// Whether `kill_children = false` has an effect. A container ends with its main process.
+    pub fn can_spare_children(&self) -> bool {
+        self.lab_kind().row().nodes == NodeSource::Started
+    }
+
     pub(super) fn calls_servers(&self) -> bool {
         !matches!(
             self.lab_kind().row().nodes,

@@ -48,6 +48,8 @@ pub struct ScenarioKeys {
     pub max_txn_length: Option<u32>,
     /// The bytes to which each written value is padded on its way to a real server.
     pub value_size: Option<u32>,
+    /// Whether a kill also hits the processes that a server has started. It does by default.
+    pub kill_children: Option<bool>,
     /// The rules by which the nodes' disks are stricter than ext4.
     #[serde(skip_serializing_if = "is_default")]
     pub disk: DiskRules,
@@ -89,6 +91,7 @@ impl ScenarioKeys {
         "require_availability",
         "max_txn_length",
         "value_size",
+        "kill_children",
         "disk",
         "updates_until",
         "findings",

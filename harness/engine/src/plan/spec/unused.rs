@@ -20,6 +20,10 @@ impl RunSpec {
                 "value_size",
                 keys.value_size.is_some() && !self.calls_servers(),
             ),
+            (
+                "kill_children",
+                keys.kill_children == Some(false) && !self.can_spare_children(),
+            ),
             ("[sim]", !lab.is_simulated() && keys.sim != usual.sim),
             (
                 "[virtual]",

@@ -42,6 +42,7 @@ pub(crate) struct LocalCluster {
     pub(crate) target: Arc<dyn Target>,
     pub(crate) equipment: Equipment,
     pub(super) seed: u64,
+    pub(super) kills_children: bool,
     /// The clocks that are skewed, also those of nodes that are down at the moment.
     skews: Mutex<BTreeMap<NodeName, Skew>>,
     /// One lock for each node; see [`turn`](Self::turn).
@@ -88,6 +89,7 @@ impl LocalCluster {
             nodes,
             network,
             seed: plan.seed,
+            kills_children: plan.keys().kill_children.unwrap_or(true),
             skews: Mutex::default(),
             turns: names.into_iter().map(|it| (it, Arc::default())).collect(),
             target,

@@ -82,6 +82,16 @@ impl Nodes {
         Ok(())
     }
 
+    /// SIGKILL to the node's main processes alone. Returns how many of their children go on.
+    pub(crate) async fn kill_main(&self, name: &NodeName) -> io::Result<usize> {
+        self.node(name)?.kill_main().await
+    }
+
+    /// SIGKILL to those children; returns when they are gone.
+    pub(crate) async fn kill_orphans(&self, name: &NodeName) -> io::Result<()> {
+        self.node(name)?.end_orphans(Duration::ZERO).await
+    }
+
     /// SIGKILL, without waiting for the node to stand still: a thread in an unanswered sync never
     /// does. Blocks until its programs are reaped.
     pub(crate) fn strike(&self, name: &NodeName) {

@@ -1,5 +1,7 @@
 //! A running node process, which can be signalled safely and awaited.
 
+pub(super) mod orphans;
+
 use std::io;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
@@ -26,6 +28,8 @@ pub(crate) struct Child {
     end: ExitWatch,
     exit: Mutex<Option<Exit>>,
     expected_to_end: AtomicBool,
+    /// Whether its group outlives it. It is not reaped meanwhile, so the group keeps its number.
+    has_orphans: AtomicBool,
 }
 
 impl Child {
@@ -48,6 +52,7 @@ impl Child {
             end,
             exit,
             expected_to_end,
+            has_orphans: AtomicBool::new(false),
         })
     }
 
@@ -155,6 +160,13 @@ impl Child {
     /// without the runtime.
     fn exit(&self, wait: bool) -> io::Result<Option<Exit>> {
         let mut exit = self.exit.lock().unwrap_or_else(PoisonError::into_inner);
+        if exit.is_none() && self.has_orphans.load(Ordering::SeqCst) {
+            let (code, signal) = (None, Some(Signal::KILL.as_raw()));
+            return Ok(self
+                .handle
+                .has_ended(wait)?
+                .then_some(Exit { code, signal }));
+        }
         if exit.is_none() {
             *exit = self.guard.bury(self.pid, &self.handle, wait)?;
             // Its last words are read from the file as soon as its end is known.

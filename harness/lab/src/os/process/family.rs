@@ -67,9 +67,8 @@ pub(crate) async fn has_gone(process: u32) -> io::Result<()> {
 }
 
 /// Whether nothing but a name is left of a process, if that.
-#[cfg(test)]
 pub(crate) fn is_gone(process: u32) -> bool {
-    states(process).unwrap().is_empty()
+    states(process).is_ok_and(|states| states.is_empty())
 }
 
 /// One that has ended already has what was wanted.

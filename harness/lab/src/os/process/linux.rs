@@ -36,10 +36,20 @@ pub(super) struct Handle(Arc<OwnedFd>);
 impl Handle {
     /// The child must not have been reaped, so that its pid is still its own.
     pub(super) fn of(child: &Child) -> io::Result<Self> {
-        let pid = i32::try_from(child.id()).ok().and_then(Pid::from_raw);
+        Handle::of_process(child.id())
+    }
+
+    /// The same for any process. Only a child can be waited for.
+    pub(super) fn of_process(process: u32) -> io::Result<Self> {
+        let pid = i32::try_from(process).ok().and_then(Pid::from_raw);
         let impossible = || io::Error::other("the kernel returned an invalid process id");
         let opened = pidfd_open(pid.ok_or_else(impossible)?, PidfdFlags::empty())?;
         Ok(Handle(Arc::new(opened)))
+    }
+
+    /// SIGSTOP. Returns whether the process was still there, so that its number is its own.
+    pub(super) fn stop(&self) -> bool {
+        pidfd_send_signal(&self.0, Signal::STOP).is_ok()
     }
 
     /// A process that has ended already is not an error.

@@ -29,10 +29,20 @@ pub(super) struct Handle {
 impl Handle {
     /// The child must not have been reaped.
     pub(super) fn of(child: &Child) -> io::Result<Self> {
+        Handle::of_process(child.id())
+    }
+
+    /// The same for any process. Only a child can be waited for.
+    pub(super) fn of_process(number: u32) -> io::Result<Self> {
         Ok(Handle {
-            number: child.id(),
+            number,
             is_reaped: Mutex::new(false),
         })
+    }
+
+    /// SIGSTOP. Returns whether the process was still there.
+    pub(super) fn stop(&self) -> bool {
+        !family::is_gone(self.number) && self.signal(Signal::STOP).is_ok()
     }
 
     /// A process that has ended already is not an error.

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use futures_util::future::try_join_all;
 use testimony_engine::{BoxFuture, NodeName};
-use tokio::time::sleep;
+use tokio::time::{sleep, timeout};
 
 use crate::lab::injection::Injection;
 use crate::lab::verification::{Seen, all, at};
@@ -14,6 +14,8 @@ use crate::labs::local::cluster::LocalCluster;
 
 /// How often a node is asked whether it is back.
 const LOOK_INTERVAL: Duration = Duration::from_millis(20);
+/// A child that has only inherited the port lets a request for the status wait for ever.
+const ANSWER_WATCH: Duration = Duration::from_millis(200);
 
 /// The nodes that one injection affects.
 pub(super) struct NodeGroup {
@@ -25,7 +27,17 @@ pub(super) struct Kill(pub(super) NodeGroup);
 
 impl Injection for Kill {
     fn inject(&mut self) -> BoxFuture<'_, Seen> {
-        Box::pin(self.0.kill())
+        let NodeGroup { local, nodes } = &self.0;
+        if local.kills_children {
+            return Box::pin(self.0.kill());
+        }
+        Box::pin(async {
+            let notes = try_join_all(nodes.iter().map(|node| local.kill_main(node))).await?;
+            Ok(notes
+                .into_iter()
+                .flatten()
+                .reduce(|all, it| format!("{all}, {it}")))
+        })
     }
 
     fn heal(&mut self) -> BoxFuture<'_, Seen> {
@@ -123,6 +135,25 @@ impl LocalCluster {
     /// Verified when every process is reaped and the node's port refuses clients.
     pub(super) async fn kill(&self, node: &NodeName) -> Result<(), String> {
         self.nodes.kill(node).await.map_err(at(node))?;
+        self.verify_kill(node).await
+    }
+
+    /// Verified when the main processes have ended and the node does not answer. If it does, the
+    /// lab has hit a wrapper that it does not know, or the children are workers that serve.
+    async fn kill_main(&self, node: &NodeName) -> Seen {
+        let spared = self.nodes.kill_main(node).await.map_err(at(node))?;
+        let status = timeout(ANSWER_WATCH, self.status(node)).await;
+        if !status.ok().flatten().is_some_and(|it| it.alive) {
+            return Ok((spared > 0).then(|| format!("{spared} of {node}'s children went on")));
+        }
+        self.nodes.kill_orphans(node).await.map_err(at(node))?;
+        self.verify_kill(node).await?;
+        Ok(Some(format!(
+            "{node}'s children still served and were killed too"
+        )))
+    }
+
+    async fn verify_kill(&self, node: &NodeName) -> Result<(), String> {
         if self.refuses(node).await {
             return Ok(());
         }

@@ -10,10 +10,15 @@ use std::{fs, io};
 use futures_util::future::{join_all, try_join_all};
 use testimony_engine::scenario::secrets::Secrets;
 use testimony_engine::{NodeFile, NodeName, NodeSpec, Program, quoted};
+use tokio::time::Instant;
 
 use crate::lab::death::tail;
 use crate::namespaces::disks::Supervisor;
-use crate::os::process::{Child, Exit, Spawner, Start};
+use crate::os::process::{Child, Exit, Orphans, Spawner, Start};
+
+/// How long a restart waits for the children of a killed server. It then kills them, as a service
+/// manager does: one that holds a port or a lock would keep a correct server from starting.
+const ORPHAN_PATIENCE: Duration = Duration::from_secs(1);
 
 /// A node and the processes that it runs as, if it runs.
 #[derive(Debug)]
@@ -26,6 +31,7 @@ pub(super) struct LocalNode {
     /// Whether a fault has ever damaged its data.
     pub(super) damaged: AtomicBool,
     children: Mutex<Vec<Arc<Child>>>,
+    orphans: Mutex<Vec<Orphans>>,
     /// Whether it is expected to end by itself.
     may_end: Arc<AtomicBool>,
 }
@@ -52,6 +58,7 @@ impl LocalNode {
             prepared: AtomicBool::new(false),
             damaged: AtomicBool::new(false),
             children: Mutex::new(Vec::new()),
+            orphans: Mutex::default(),
             may_end: Arc::default(),
         }
     }
@@ -104,6 +111,7 @@ impl LocalNode {
     /// Starts its programs, after what comes before its first start. What a start that failed left
     /// running is killed when the node is started again, or destroyed.
     pub(super) async fn start(&self, spawner: &Spawner) -> io::Result<Vec<Arc<Child>>> {
+        self.end_orphans(ORPHAN_PATIENCE).await?;
         if !self.prepared.load(Ordering::Acquire) {
             self.prepare(spawner).await?;
             self.prepared.store(true, Ordering::Release);
@@ -129,6 +137,28 @@ impl LocalNode {
         Ok(exits)
     }
 
+    /// SIGKILL to the main process of each program. Returns how many of their children go on.
+    pub(super) async fn kill_main(&self) -> io::Result<usize> {
+        let children = self.living()?;
+        let orphans = try_join_all(children.iter().cloned().map(Orphans::by_killing)).await?;
+        self.forget(&children);
+        let count = orphans.iter().map(Orphans::count).sum();
+        self.orphans().extend(orphans);
+        Ok(count)
+    }
+
+    /// Returns when the children that a kill has spared are gone.
+    pub(super) async fn end_orphans(&self, patience: Duration) -> io::Result<()> {
+        let orphans = std::mem::take(&mut *self.orphans());
+        try_join_all(
+            orphans
+                .into_iter()
+                .map(|it| it.end(Instant::now() + patience)),
+        )
+        .await?;
+        Ok(())
+    }
+
     /// SIGSTOP to all; returns when they stand still.
     pub(super) async fn pause(&self) -> io::Result<()> {
         let children = self.living()?;
@@ -145,6 +175,7 @@ impl LocalNode {
 
     /// Asks all to end that have not, and kills those that do not. How each of these ended.
     pub(super) async fn stop(&self, patience: Duration) -> Vec<io::Result<Exit>> {
+        self.orphans().clear();
         let children = self.children().clone();
         let living = children.iter().filter(|child| !child.has_ended());
         let ends = living.map(|child| async move {
@@ -159,6 +190,7 @@ impl LocalNode {
 
     /// Kills and reaps all that is left, without the runtime.
     pub(super) fn destroy(&self) {
+        self.orphans().clear();
         let children = std::mem::take(&mut *self.children());
         children.iter().for_each(|child| child.destroy());
     }
@@ -243,6 +275,10 @@ impl LocalNode {
 
     fn children(&self) -> MutexGuard<'_, Vec<Arc<Child>>> {
         self.children.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    fn orphans(&self) -> MutexGuard<'_, Vec<Orphans>> {
+        self.orphans.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     fn command(&self, program: &Program) -> Start {

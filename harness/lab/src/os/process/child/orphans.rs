@@ -1,0 +1,111 @@
+//! Kills only the main process of a server, and keeps track of the children that it leaves.
+
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+use std::time::Duration;
+use std::{fs, io};
+
+use rustix::process::Signal;
+use tokio::time::{Instant, sleep};
+
+use super::Child;
+use crate::os::process::family::{self, EFFECT_DEADLINE};
+use crate::os::process::system::{Handle, children};
+
+/// The programs that start a server and wait for it.
+const WRAPPERS: [&str; 14] = [
+    "ash", "bash", "busybox", "dash", "go", "ksh", "make", "sh", "sudo", "time", "timeout", "tini",
+    "uv", "zsh",
+];
+const LOOK_INTERVAL: Duration = Duration::from_millis(10);
+
+/// The processes that have outlived their server. Dropping this kills them.
+#[derive(Debug)]
+pub(crate) struct Orphans {
+    leader: Arc<Child>,
+    members: Vec<(u32, Handle)>,
+}
+
+impl Orphans {
+    /// SIGKILL to the server that `leader` is or wraps, and to its wrappers.
+    pub(crate) async fn by_killing(leader: Arc<Child>) -> io::Result<Self> {
+        leader.expected_to_end.store(true, Ordering::SeqCst);
+        leader.has_orphans.store(true, Ordering::SeqCst);
+        let mut orphans = Orphans {
+            leader,
+            members: Vec::new(),
+        };
+        let leader = &orphans.leader;
+        let victims = stop_down_to_server(leader.pid)?;
+        for member in family::descendants(leader.pid) {
+            if let Ok(handle) = Handle::of_process(member) {
+                // It may lead a group of its own, as the children of PostgreSQL do.
+                leader.guard.watch(member);
+                orphans.members.push((member, handle));
+            }
+        }
+        // The leader dies last: the kernel sends SIGHUP to a group that loses its leader while a
+        // member is stopped.
+        for victim in victims[1..].iter().rev() {
+            family::signal(*victim, Signal::KILL)?;
+            family::has_gone(*victim).await?;
+        }
+        leader.end_by(Signal::KILL, EFFECT_DEADLINE).await?;
+        Ok(orphans)
+    }
+
+    /// How many still run.
+    pub(crate) fn count(&self) -> usize {
+        self.members
+            .iter()
+            .filter(|it| !family::is_gone(it.0))
+            .count()
+    }
+
+    /// Lets them work until the deadline, and kills the rest. Returns when they are gone.
+    pub(crate) async fn end(mut self, deadline: Instant) -> io::Result<()> {
+        while self.count() > 0 && Instant::now() < deadline {
+            sleep(LOOK_INTERVAL).await;
+        }
+        for member in self.kill() {
+            family::has_gone(member).await?;
+        }
+        Ok(())
+    }
+
+    fn kill(&mut self) -> Vec<u32> {
+        let mut killed = Vec::new();
+        for (member, handle) in self.members.drain(..) {
+            if handle.stop() {
+                for process in family::descendants(member).into_iter().chain([member]) {
+                    let _ = family::signal(process, Signal::KILL);
+                    killed.push(process);
+                }
+            }
+            self.leader.guard.forget(member);
+        }
+        self.leader.has_orphans.store(false, Ordering::SeqCst);
+        self.leader.destroy();
+        killed
+    }
+}
+
+impl Drop for Orphans {
+    fn drop(&mut self) {
+        self.kill();
+    }
+}
+
+/// Stops a process and all that it wraps, so that no script answers the death of its server.
+/// Returns them, parents first.
+fn stop_down_to_server(process: u32) -> io::Result<Vec<u32>> {
+    family::signal(process, Signal::STOP)?;
+    let mut stopped = vec![process];
+    let program = fs::read_link(format!("/proc/{process}/exe")).unwrap_or_default();
+    if WRAPPERS.iter().any(|name| program.ends_with(name)) {
+        for child in children(process).unwrap_or_default() {
+            stopped.extend(stop_down_to_server(child)?);
+        }
+    }
+    Ok(stopped)
+}
