@@ -3,8 +3,8 @@
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use testimony_engine::plan::ServerProgram;
 use testimony_engine::plan::isolation::ISOLATION;
+use testimony_engine::plan::{Choices, ServerProgram};
 use testimony_engine::{Plan, RunSpec, Target, TargetInfo};
 
 use crate::bundled::{self, BundledTarget, openraft};
@@ -13,22 +13,26 @@ use crate::options::TargetOptions;
 use crate::scenario;
 use crate::third_party::scaffold::demands::Demands;
 use crate::third_party::scaffold::installed;
+use crate::third_party::scaffold::server_options::HuntChoices;
 use crate::third_party::{etcd, nats, postgres, redis, zookeeper};
 
 /// One row for each third-party system, in the order of `testimony targets`.
 const SYSTEMS: &[System] = &[
     System {
         info: openraft::info,
+        choices: &[],
         server: None,
         build: |options, _, _| Ok(Arc::new(openraft::target(options)?)),
     },
     System {
         info: etcd::info,
+        choices: etcd::CHOICES,
         server: Some((etcd::find, installed::version)),
         build: |options, _, chosen| Ok(Arc::new(etcd::EtcdTarget::running(&options, chosen)?)),
     },
     System {
         info: nats::info,
+        choices: nats::CHOICES,
         server: Some((nats::find, installed::version)),
         build: |options, demands, chosen| {
             let target = nats::NatsTarget::running(&options, chosen)?;
@@ -37,11 +41,13 @@ const SYSTEMS: &[System] = &[
     },
     System {
         info: redis::info,
+        choices: redis::CHOICES,
         server: Some((redis::find, installed::version)),
         build: |options, _, chosen| Ok(Arc::new(redis::RedisTarget::running(&options, chosen)?)),
     },
     System {
         info: zookeeper::info,
+        choices: zookeeper::CHOICES,
         server: Some((zookeeper::find, zookeeper::version)),
         build: |options, _, chosen| {
             let target = zookeeper::ZooKeeperTarget::running(&options, chosen)?;
@@ -50,6 +56,7 @@ const SYSTEMS: &[System] = &[
     },
     System {
         info: postgres::info,
+        choices: postgres::CHOICES,
         server: Some((postgres::find, installed::version)),
         build: |options, demands, chosen| {
             let target = postgres::PostgresTarget::running(&options, chosen)?;
@@ -61,6 +68,7 @@ const SYSTEMS: &[System] = &[
 struct System {
     /// Describes the system, whether or not it is installed.
     info: fn() -> TargetInfo,
+    choices: HuntChoices,
     /// How its program is found, and asked for its version. Absent if this program contains it.
     server: Option<(Find, Version)>,
     /// The path is that of the chosen program.
@@ -77,6 +85,20 @@ pub fn targets() -> Vec<TargetInfo> {
     all.insert(1, scenario::about());
     all.extend(SYSTEMS.iter().map(|system| (system.info)()));
     all
+}
+
+/// The values that a hunt may give to the settings of any target.
+pub fn setting_choices(info: &TargetInfo) -> Choices {
+    let systems = SYSTEMS
+        .iter()
+        .filter(|system| (system.info)().name == info.name);
+    let declared = systems
+        .flat_map(|system| system.choices)
+        .filter_map(|(name, values)| {
+            let values = Vec::from_iter(values.iter().map(ToString::to_string));
+            Some(((*name).to_owned(), values.try_into().ok()?))
+        });
+    declared.chain(bundled::setting_choices(info)).collect()
 }
 
 /// Builds the target of a plan; `program` is the executable that contains the bundled servers.
@@ -173,6 +195,24 @@ pub fn unknown(name: &str) -> TargetError {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_plan_takes_options_and_the_choices_of_a_hunt_only_for_a_packaged_server() {
+        for system in SYSTEMS {
+            let info = (system.info)();
+            let text = "seed = 1\nsettings.'option.a' = 'b'";
+            let mut draft = testimony_engine::Draft::from_toml(text).unwrap();
+            for (name, values) in system.choices {
+                assert!(setting_choices(&info).contains_key(*name));
+                draft
+                    .settings
+                    .insert((*name).to_owned(), values[0].to_owned());
+            }
+            let plan = Plan::resolve(draft, &info);
+            assert_eq!(plan.is_ok(), system.server.is_some(), "{}", info.name);
+            assert!(!plan.is_ok_and(|it| it.settings.contains_key(TargetInfo::ANY_OPTION)));
+        }
+    }
 
     #[test]
     fn each_row_builds_the_system_that_it_describes() {

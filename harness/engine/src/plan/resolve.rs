@@ -338,8 +338,10 @@ fn settings(
     target: &TargetInfo,
 ) -> Result<BTreeMap<String, String>, PlanError> {
     let mut settings = target.settings.clone();
+    let takes_options = settings.remove(TargetInfo::ANY_OPTION).is_some();
     for (name, value) in profile.settings.iter().chain(&draft.settings) {
-        if !compat::is_hidden(name, draft.system.is_some()) {
+        let is_option = takes_options && name.starts_with("option.");
+        if !is_option && !compat::is_hidden(name, draft.system.is_some()) {
             known(target, "setting", name, target.settings.keys().cloned())?;
         }
         settings.insert(name.clone(), value.clone());

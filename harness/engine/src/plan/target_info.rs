@@ -42,6 +42,12 @@ pub struct TargetInfo {
     pub bugs: Vec<BugInfo>,
 }
 
+impl TargetInfo {
+    /// A target with this among its [`settings`](Self::settings) takes any name in place of `NAME`,
+    /// and passes the setting on to its server.
+    pub const ANY_OPTION: &str = "option.NAME";
+}
+
 /// A mistake that can be planted, and the run that shows it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct BugInfo {

@@ -35,8 +35,8 @@ pub(super) fn with(own: &[(&str, &str)]) -> BTreeMap<String, String> {
         .collect()
 }
 
-/// The values that a hunt may give to the settings of a target. Those of third-party targets are
-/// not varied, and neither are the timeouts of protocols that others wrote.
+/// The values that a hunt may give to the settings of a bundled target. The timeouts of protocols
+/// that others wrote are not varied.
 pub fn setting_choices(info: &TargetInfo) -> Choices {
     let declared: [(&str, &[&str]); 6] = [
         (ATTEMPT_TIMEOUT, &["60..400ms"]),

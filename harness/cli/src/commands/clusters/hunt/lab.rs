@@ -5,8 +5,8 @@ use std::path::PathBuf;
 use testimony_engine::{Draft, LabKind, NodeSource};
 use testimony_lab::netns;
 use testimony_sim::Simulator;
-use testimony_systems::bundled::{promises, setting_choices};
-use testimony_systems::targets;
+use testimony_systems::bundled::promises;
+use testimony_systems::{setting_choices, targets};
 
 use crate::campaign::subject::Method;
 use crate::commands::args::HuntArguments;
