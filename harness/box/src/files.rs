@@ -4,6 +4,7 @@
 //! other thread run, so it does not matter where a loader finds a library, or whether Python finds
 //! a module compiled.
 
+mod allocation;
 mod listing;
 mod procfs;
 mod status;
@@ -25,6 +26,7 @@ use crate::machine::call::{Answer, Call, Reply};
 use crate::sandbox::facts::FILES;
 use crate::sandbox::mounts::{OWN_FOLDERS, SPARE};
 use crate::terms::{Order, paths};
+pub(crate) use allocation::fallocate;
 use listing::Listings;
 use procfs::Content;
 use status::Inodes;

@@ -36,6 +36,10 @@ pub(crate) struct Machine {
     pub(crate) moment: u64,
     pub(crate) scheduler: Scheduler,
     pub(crate) journal: Journal,
+    /// See [`Order::lean`].
+    pub(crate) is_lean: bool,
+    /// Whether a disk has got a size, so that it can be full.
+    pub(crate) has_small_disks: bool,
     /// The process of the order's command, and its exit code once it has ended.
     pub(crate) first: (Tracee, Option<i32>),
     /// The threads in the order in which they are due. An entry may outlast its thread.
@@ -56,6 +60,8 @@ impl Machine {
             moment: START,
             scheduler: Scheduler::new(order.seed, order.interleaving),
             journal: Journal::new(order.trace)?,
+            is_lean: order.lean,
+            has_small_disks: false,
             first: (first, None),
             chance: Moments::new(order.seed, "random bytes"),
             agenda: BTreeSet::new(),

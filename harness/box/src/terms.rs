@@ -68,6 +68,9 @@ pub struct Order {
     /// nothing of the folders that it keeps in memory.
     #[serde(default)]
     pub survey: bool,
+    /// Whether the box saves the stops and the memory that test nothing. That gives another run.
+    #[serde(default)]
+    pub lean: bool,
     #[serde(default)]
     pub(crate) breakpoint: Option<Breakpoint>,
 }
@@ -89,6 +92,7 @@ impl Order {
             patience: Duration::from_secs(60),
             trace: false,
             survey: false,
+            lean: false,
             breakpoint: None,
         }
     }

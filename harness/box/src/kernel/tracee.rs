@@ -219,6 +219,10 @@ impl Tracee {
     }
 
     pub(crate) fn write(self, address: u64, bytes: &[u8]) -> Result<()> {
+        // Most polls have no event to write.
+        if bytes.is_empty() {
+            return Ok(());
+        }
         let [here, there] = spans(bytes.as_ptr().cast_mut(), address, bytes.len());
         // SAFETY: the kernel only reads `bytes`.
         let moved = unsafe { libc::process_vm_writev(self.0, &here, 1, &there, 1, 0) };

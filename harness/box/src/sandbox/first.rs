@@ -28,6 +28,21 @@ const LIMITS: [(Resource, u64); 3] = [
     (Resource::Core, 0),
 ];
 
+/// The words of `seccomp_data` in the poll that Go's scheduler makes whenever it is out of work:
+/// code at a low address asks for 128 events, with no timeout and no mask. Such a poll never
+/// blocks, interrupts no goroutine, and needs no translation, since Go only reads after a hang-up.
+#[expect(
+    clippy::cast_possible_truncation,
+    reason = "the call's number is small"
+)]
+const GO_POLL: [(usize, u32); 5] = [
+    (offset_of!(seccomp_data, nr), libc::SYS_epoll_pwait as u32),
+    (offset_of!(seccomp_data, instruction_pointer) + 4, 0),
+    (offset_of!(seccomp_data, args) + 2 * 8, 128),
+    (offset_of!(seccomp_data, args) + 3 * 8, 0),
+    (offset_of!(seccomp_data, args) + 4 * 8, 0),
+];
+
 /// The first process, stopped. Calls that are not among the `free` ones stop it again.
 pub(crate) fn start(order: &Order, free: &[i64]) -> io::Result<Tracee> {
     let (mut gate, mut opener) = io::pipe()?;
@@ -102,7 +117,7 @@ fn become_command(order: &Order, free: &[i64]) -> io::Error {
             .envs(&order.environment)
             .env(INSIDE, "1");
         forget_the_caller()?;
-        install_filter(&filter(free))?;
+        install_filter(&filter(free, order.lean))?;
         Ok(command)
     };
     prepare().map_or_else(|error| error, |mut command| command.exec())
@@ -110,7 +125,7 @@ fn become_command(order: &Order, free: &[i64]) -> io::Error {
 
 /// Lets the free calls pass and stops all others. Numbers of another architecture mean other calls,
 /// so 32-bit code ends its process with `SIGSYS`.
-fn filter(free: &[i64]) -> Vec<sock_filter> {
+fn filter(free: &[i64], is_lean: bool) -> Vec<sock_filter> {
     #[expect(clippy::cast_possible_truncation, reason = "opcodes have eight bits")]
     let instruction = |code: u32, k, jt, jf| sock_filter {
         code: code as u16,
@@ -139,7 +154,14 @@ fn filter(free: &[i64]) -> Vec<sock_filter> {
         load(offset_of!(seccomp_data, args)),
         compare(libc::SIGCHLD.cast_unsigned(), 1, 0),
         end(libc::SECCOMP_RET_ALLOW),
-        end(libc::SECCOMP_RET_TRACE),
     ]);
+    let stop = end(libc::SECCOMP_RET_TRACE);
+    if is_lean {
+        for (offset, word) in GO_POLL {
+            filter.extend([load(offset), compare(word, 1, 0), stop]);
+        }
+        filter.push(end(libc::SECCOMP_RET_ALLOW));
+    }
+    filter.push(stop);
     filter
 }

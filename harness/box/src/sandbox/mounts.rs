@@ -5,6 +5,7 @@ use std::os::unix::fs::symlink;
 use std::path::{Path, PathBuf};
 use std::{fs, io};
 
+use rustix::fs::{SeekFrom, seek};
 use rustix::io::Errno;
 use rustix::mount::{MountFlags, MountPropagationFlags, UnmountFlags};
 use rustix::mount::{
@@ -120,6 +121,23 @@ fn kept_in_memory(order: &Order) -> impl Iterator<Item = (PathBuf, PathBuf)> {
     order.in_memory.iter().map(places)
 }
 
+/// Leaves the holes out: a preallocated log consists of little else.
+fn copy_file(from: &Path, to: &Path) -> io::Result<()> {
+    let (from, mut to) = (fs::File::open(from)?, fs::File::create(to)?);
+    let (seen, mut end) = (from.metadata()?, 0);
+    to.set_permissions(seen.permissions())?;
+    loop {
+        let start = match seek(&from, SeekFrom::Data(end)) {
+            Err(Errno::NXIO) => return to.set_len(seen.len()),
+            start => start?,
+        };
+        end = seek(&from, SeekFrom::Hole(start))?;
+        seek(&from, SeekFrom::Start(start))?;
+        seek(&to, SeekFrom::Start(start))?;
+        io::copy(&mut io::Read::take(&from, end - start), &mut to)?;
+    }
+}
+
 fn copy(from: &Path, to: &Path) -> io::Result<()> {
     fs::create_dir_all(to)?;
     for entry in fs::read_dir(from)? {
@@ -128,7 +146,7 @@ fn copy(from: &Path, to: &Path) -> io::Result<()> {
         if kind.is_dir() {
             copy(&entry.path(), &to)?;
         } else if kind.is_file() {
-            fs::copy(entry.path(), to)?;
+            copy_file(&entry.path(), &to)?;
         }
     }
     Ok(())

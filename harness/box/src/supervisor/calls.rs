@@ -196,7 +196,8 @@ impl Supervisor {
                     network.prepare_send(machine, call, &on)?;
                 }
                 match writing {
-                    SYS_ftruncate | SYS_fallocate => Ok(Reply::Kernel),
+                    SYS_ftruncate => Ok(Reply::Kernel),
+                    SYS_fallocate => files::fallocate(machine, call, &on),
                     SYS_sendfile => streams::sendfile(machine, call, on),
                     SYS_sendmmsg => streams::messages(machine, call, on),
                     SYS_pwrite64 | SYS_pwritev | SYS_pwritev2 => streams::write(machine, call, on),

@@ -54,7 +54,10 @@ impl Supervisor {
                 folder,
                 bytes,
                 is_read_only,
-            } => mounts::remount(&folder, bytes, is_read_only)?,
+            } => {
+                machine.has_small_disks = true;
+                mounts::remount(&folder, bytes, is_read_only)?;
+            }
             Request::UsedBytes(folder) => return Reply::count(size(mounts::used_bytes(&folder)?)),
         }
         Reply::DONE

@@ -11,6 +11,8 @@ use crate::machine::signals::Signals;
 /// Any sleep may take longer than asked. Go's watchdog thread naps for 20 µs, which would be a
 /// third of all calls.
 const SLEEP_MIN: u64 = 500 * MICROSECOND;
+/// That nap, and its length in a lean run. Go itself lets it grow to 10 ms.
+const GO_NAP: (u64, u64) = (20 * MICROSECOND, 5_000 * MICROSECOND);
 
 /// `nanosleep` and `clock_nanosleep`.
 pub(crate) fn sleep(machine: &mut Machine, call: &mut Call) -> Answer {
@@ -27,6 +29,9 @@ pub(crate) fn sleep(machine: &mut Machine, call: &mut Call) -> Answer {
         let span = read_span(call.thread, span, 1)?;
         let asked = match is_absolute {
             true => day.instant(call.int(0), span, now),
+            false if machine.is_lean && call.number == libc::SYS_nanosleep && span == GO_NAP.0 => {
+                now + GO_NAP.1
+            }
             false => now.saturating_add(span),
         };
         Ok(asked.max(now + SLEEP_MIN))

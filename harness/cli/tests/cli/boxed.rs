@@ -1,5 +1,6 @@
 //! The virtual lab: one plan is one run, wherever it is typed. Skipped where the box cannot run.
 
+mod lean;
 mod stopping;
 mod supervising;
 

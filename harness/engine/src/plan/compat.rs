@@ -91,10 +91,10 @@ impl RunSpec {
 
     /// Keeps of `[virtual]` what has a meaning in the plan's lab. A plan for real processes keeps
     /// the variables that its programs need, for a later search in the virtual lab.
-    pub(super) fn fit_virtual_lab(mut self) -> RunSpec {
+    pub(super) fn fit_virtual_lab(mut self, is_new: bool) -> RunSpec {
         let (lab, inherit) = (self.lab_kind(), self.virtual_lab.inherit.clone());
         if lab.row().has_interleavings {
-            return self.with_virtual_lab(|_| ());
+            return self.with_virtual_lab(|it| it.lean = it.lean.or(is_new.then_some(true)));
         }
         self.virtual_lab = Virtual::default();
         self.plan.settings.remove(VIRTUAL);

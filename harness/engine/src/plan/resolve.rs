@@ -67,7 +67,8 @@ impl Plan {
             injections: Vec::new(),
             script: draft.script,
         };
-        let mut spec = RunSpec::try_from(plan)?.fit_virtual_lab();
+        // Every stored plan names its version.
+        let mut spec = RunSpec::try_from(plan)?.fit_virtual_lab(draft.version.is_none());
         spec.validate()?;
         spec.check_own()?;
         spec.check_own_test(target.leaderless)?;

@@ -24,6 +24,10 @@ pub struct Virtual {
     /// would make another run with it.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub assertions: bool,
+    /// Whether the box saves work that tests nothing. A new plan says so by default; one that was
+    /// stored without this keeps its run.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub lean: Option<bool>,
     /// The environment of the programs.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub environment: BTreeMap<String, String>,

@@ -1,0 +1,31 @@
+//! Only new plans run in a lean box, and their programs see the same files.
+
+use crate::example::{PYTHON, change, example};
+use crate::program::{has_lab, text_of, typed};
+
+const PREALLOCATE: &str = "wal = os.open(options.data + '/wal', os.O_CREAT | os.O_RDWR)
+    os.posix_fallocate(wal, 0, 1 << 20)
+    os.pwrite(wal, b'x', 9000)
+    os.posix_fallocate(wal, 0, 10)
+    assert os.pread(wal, 2 << 20, 0) == (bytes(9000) + b'x').ljust(1 << 20, bytes(1))
+    node = Node(options)";
+
+#[test]
+fn a_new_plan_is_lean_and_a_stored_one_stays_as_it_was() {
+    let Some(folder) = example("your-system").filter(|_| has_lab("virtual")) else {
+        return;
+    };
+    let (folder, plan) = (folder.path(), "runs/latest/plan.toml");
+    change(folder, "scenario.toml", "python3", PYTHON);
+    change(folder, "server.py", "node = Node(options)", PREALLOCATE);
+    typed(
+        folder,
+        "run scenario.toml --lab virtual --nodes 1 --time 1s --nemesis none --keep-data",
+    )
+    .exits_with(0);
+    let wal = text_of(folder, "runs/latest/nodes/n1/data/wal");
+    assert_eq!((wal.len(), wal.find('x')), (1 << 20, Some(9000)));
+    change(folder, plan, "lean = true\n", "");
+    typed(folder, &format!("run {plan}")).exits_with(0);
+    assert!(!text_of(folder, plan).contains("lean ="));
+}
