@@ -208,6 +208,12 @@ impl Conductor {
         self.injections.wants_events()
     }
 
+    /// Whether the lab has to keep holding a call that it has
+    /// [reported](crate::trigger::NodeEvent::Before). Any step may end that.
+    pub fn holds_call(&self, node: usize, id: u64) -> bool {
+        self.injections.holds_call(node, id)
+    }
+
     /// The log of the plan's triggers; `None` if it has none.
     pub fn strike_log(&self) -> Option<StrikeLog> {
         self.injections.strike_log()

@@ -210,6 +210,11 @@ pub enum Fault {
         /// The node.
         node: Selector,
     },
+    /// Fails the held call, or else the next sync; the heal restarts the nodes that exited.
+    FailCall {
+        /// The nodes.
+        nodes: Vec<Selector>,
+    },
 }
 
 /// A turn of events that an ambush waits for.
@@ -260,6 +265,7 @@ macro_rules! fields {
             | Fault::Skew { nodes, .. }
             | Fault::SlowDisk { nodes, .. }
             | Fault::FailDisk { nodes }
+            | Fault::FailCall { nodes }
             | Fault::Wipe { nodes }
             | Fault::PowerLoss { nodes, .. }
             | Fault::Lie { nodes }
@@ -356,6 +362,7 @@ impl Fault {
                 drift_ppm,
             },
             Fault::SlowDisk { delay, .. } => Action::SlowDisk { nodes, delay },
+            Fault::FailCall { .. } => Action::FailCall { nodes },
             Fault::FailDisk { .. } => Action::FailDisk { nodes },
             Fault::Wipe { .. } => Action::Wipe { nodes },
             Fault::Damage { how, .. } => Action::Damage { node, how },

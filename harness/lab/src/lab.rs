@@ -74,6 +74,15 @@ pub(crate) trait Lab: Send + Sync {
     /// From now on reports the nodes' sends and syncs, as far as this lab sees them.
     fn report_events(&self, _sink: &EventSink) {}
 
+    /// From now on holds and reports the calls that triggers on `before` wait for.
+    fn hold_calls(&self, _sink: &EventSink) {}
+
+    /// Lets a held call of the node at this place go on.
+    fn release_call(&self, _node: usize, _id: u64) {}
+
+    /// Lets all held calls go on, and holds no more.
+    fn stop_holding(&self) {}
+
     /// An observation that may explain why the cluster does not serve, or completes nothing.
     fn clue(&self) -> Option<&'static str> {
         None

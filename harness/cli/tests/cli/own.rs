@@ -4,6 +4,7 @@ mod clients;
 mod clusters;
 mod damage;
 mod findings;
+mod holding;
 mod keys;
 #[cfg(target_os = "linux")]
 mod orphans;

@@ -186,6 +186,11 @@ pub enum Action {
         /// The node.
         node: NodeName,
     },
+    /// The held call fails, or else the next sync. The heal restarts the nodes that exited.
+    FailCall {
+        /// The nodes.
+        nodes: BTreeSet<NodeName>,
+    },
 }
 
 /// The links or the nodes that an action affects.
@@ -228,6 +233,7 @@ impl Action {
             | Action::Skew { nodes, .. }
             | Action::SlowDisk { nodes, .. }
             | Action::FailDisk { nodes }
+            | Action::FailCall { nodes }
             | Action::Ambush { nodes, .. }
             | Action::PowerLoss { nodes, .. }
             | Action::Wipe { nodes }
@@ -353,6 +359,7 @@ impl fmt::Display for Action {
                 jump_ms, drift_ppm, ..
             } => &format!("set clocks by {jump_ms:+} ms, running {drift_ppm:+} ppm, on"),
             Action::SlowDisk { delay, .. } => &format!("slow disks by {} on", time(delay)),
+            Action::FailCall { .. } => "fail one disk call of",
             Action::FailDisk { .. } => "fail the disks of",
             Action::Wipe { .. } => "kill and wipe",
             Action::PowerLoss { .. } => "cut the power of",

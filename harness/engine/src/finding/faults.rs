@@ -128,7 +128,10 @@ impl Faults {
         self.since(since).any(|action| {
             matches!(
                 action,
-                Action::FailDisk { .. } | Action::FillDisk { .. } | Action::LockDisk { .. }
+                Action::FailDisk { .. }
+                    | Action::FailCall { .. }
+                    | Action::FillDisk { .. }
+                    | Action::LockDisk { .. }
             ) && action.lives().contains(node)
         })
     }

@@ -11,7 +11,7 @@ use std::time::Duration;
 use super::event::NodeEvent;
 use super::log::RareCounts;
 use super::rarity::Rarity;
-use super::{Backlog, Calm, EventPattern, Strike, Trigger};
+use super::{Backlog, Calm, DiskCall, EventPattern, Strike, Trigger};
 use crate::chance::Chance;
 use crate::cluster::node::NodeName;
 use crate::cluster::status::{ClusterStatus, NodeStatus};
@@ -73,6 +73,8 @@ struct Armed {
     /// How many strikes it has left; `None` if there is no limit.
     left: Option<u64>,
     has_fired: bool,
+    /// How many calls of each node a trigger on `before` has counted.
+    calls: Vec<u64>,
 }
 
 #[derive(Clone, Debug)]
@@ -98,6 +100,7 @@ impl ArmedTriggers {
                 false => trigger.times.map(u64::from),
             },
             has_fired: false,
+            calls: vec![0; nodes.len()],
             trigger,
         };
         ArmedTriggers {
@@ -147,7 +150,8 @@ impl ArmedTriggers {
 
     /// Counts an event that must not be struck, such as one of the warm-up.
     pub(crate) fn learn(&mut self, now: Nanos, node: usize, event: &NodeEvent) {
-        if let Some(rarity) = self.rarity.as_mut().filter(|_| node < self.nodes.len()) {
+        let counts = node < self.nodes.len() && !matches!(event, NodeEvent::Before { .. });
+        if let Some(rarity) = self.rarity.as_mut().filter(|_| counts) {
             rarity.count(now, node, event, self.episodes);
         }
     }
@@ -162,6 +166,11 @@ impl ArmedTriggers {
     ) -> Vec<Decision> {
         if node >= self.nodes.len() {
             return Vec::new();
+        }
+        // A held sync is reported again when it goes on, and the other triggers see it then.
+        if let NodeEvent::Before { call, files, .. } = event {
+            let index = self.count_call(now, node, *call, files);
+            return Vec::from_iter(index.and_then(|index| self.fire(index, now, node, event)));
         }
         self.note_send(node, event);
         let mut decisions = Vec::from_iter(self.due(now, node, event));
@@ -198,6 +207,31 @@ impl ArmedTriggers {
 
     pub(crate) fn coverage(&self) -> BTreeMap<String, RareCounts> {
         self.rarity.iter().flat_map(Rarity::coverage).collect()
+    }
+
+    /// Counts a held call for each trigger that waits for it. Returns the first that strikes.
+    fn count_call(
+        &mut self,
+        now: Nanos,
+        node: usize,
+        call: DiskCall,
+        files: &[String],
+    ) -> Option<usize> {
+        let (is_open, mut first) = (self.episode_end.is_none_or(|end| now <= end), None);
+        for (index, armed) in self.triggers.iter_mut().enumerate() {
+            if let EventPattern::Before(pattern) = &armed.trigger.on
+                && pattern.counts(call, files)
+                && is_open
+                && armed.left != Some(0)
+            {
+                armed.calls[node] += 1;
+                let is_nth = armed.calls[node].is_multiple_of(pattern.nth.unwrap_or(1).into());
+                if is_nth && self.chance.percent(armed.trigger.percent) {
+                    first.get_or_insert(index);
+                }
+            }
+        }
+        first
     }
 
     /// Sends of one size in a row, each to another node, are taken for one message.
@@ -274,7 +308,14 @@ impl ArmedTriggers {
 
     fn open_episode(&mut self) {
         self.episodes = self.episodes.map(|episodes| episodes + 1);
-        for Armed { trigger, left, .. } in &mut self.triggers {
+        for Armed {
+            trigger,
+            left,
+            calls,
+            ..
+        } in &mut self.triggers
+        {
+            calls.fill(0);
             if !matches!(trigger.on, EventPattern::Calm(_)) {
                 *left = trigger
                     .times

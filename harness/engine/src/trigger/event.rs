@@ -1,5 +1,6 @@
 //! The events that a supervisor can observe in any server.
 
+use super::call::DiskCall;
 use super::form::Form;
 use crate::cluster::status::{NodeStatus, Role};
 
@@ -29,6 +30,16 @@ pub enum NodeEvent {
     Role(Role),
     /// It has entered a new term as a follower, as a node does when it votes.
     Vote,
+    /// It is about to make a call, which the lab holds while the conductor
+    /// [says so](crate::Conductor::holds_call).
+    Before {
+        /// The lab's number for the call.
+        id: u64,
+        /// Its kind.
+        call: DiskCall,
+        /// The paths that it names, below the data folder.
+        files: Vec<String>,
+    },
 }
 
 impl NodeEvent {

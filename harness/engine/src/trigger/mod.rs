@@ -5,6 +5,7 @@
 //! ordinary injection. Nothing here knows a protocol or a type of message.
 
 mod armed;
+mod call;
 mod calm;
 mod event;
 mod form;
@@ -22,6 +23,7 @@ use crate::fault::FaultKind;
 use crate::units::span::{self, SpanRange};
 
 pub(crate) use armed::{ArmedTriggers, Decision};
+pub use call::{CallPattern, DiskCall};
 pub use calm::Awaited;
 pub(crate) use calm::Calm;
 pub use event::NodeEvent;
@@ -122,6 +124,8 @@ pub enum EventPattern {
     Rare(#[serde(with = "span::text")] Duration),
     /// No strike was in effect for this long. It prefers the events of the leader.
     Calm(#[serde(with = "span::text")] Duration),
+    /// A node is about to make such a call. The call waits for a kill, a power loss or its failure.
+    Before(CallPattern),
 }
 
 impl Trigger {
@@ -187,6 +191,10 @@ impl Trigger {
             EventPattern::Rare(failover) if failover.is_zero() => {
                 "`rare` is the time that the cluster takes to replace a leader, for example 250ms"
             }
+            EventPattern::Before(call) if call.nth == Some(0) => "`nth` counts from 1",
+            EventPattern::Before(_) if self.defer > 0 => {
+                "a held call cannot wait for a later event: remove `defer`"
+            }
             EventPattern::Calm(_) => return None,
             _ if self.episode.is_some() => "only a trigger on `calm` opens an `episode`",
             _ if self.awaits.is_some() => "only a trigger on `calm` has `awaits`",
@@ -206,6 +214,7 @@ impl fmt::Display for EventPattern {
             EventPattern::Vote => f.write_str("vote"),
             EventPattern::Log(text) => write!(f, "log {text:?}"),
             EventPattern::Role(role) => write!(f, "role {}", event::role_name(*role)),
+            EventPattern::Before(call) => write!(f, "before {call}"),
             EventPattern::Rare(_) => f.write_str("rare events"),
             EventPattern::Calm(calm) => write!(f, "{} of calm", span::format(*calm)),
         }

@@ -161,6 +161,9 @@ impl Rarity {
             NodeEvent::Log(line) => return Signature::Log(words(line)),
             NodeEvent::Role(role) => return Signature::Role(*role),
             NodeEvent::Vote => return Signature::Vote,
+            NodeEvent::Before { .. } => {
+                unreachable!("only the triggers on `before` see held calls")
+            }
             NodeEvent::Answer => (Output::Answer, None),
             NodeEvent::Sync { bytes } => {
                 (Output::Sync(class(*bytes, &mut self.smallest_sync)), None)

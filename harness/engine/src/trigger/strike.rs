@@ -47,10 +47,12 @@ pub enum Strike {
     Replace,
     /// Duplicates its messages, and delays some until after the strike has ended.
     Duplicate,
+    /// Fails the call that is held, or else its next sync, with an input/output error.
+    FailCall,
 }
 
 /// Each strike with its name, and the kind that its injections are counted as.
-const STRIKES: [(Strike, &str, FaultKind); 18] = [
+const STRIKES: [(Strike, &str, FaultKind); 19] = [
     (Strike::Kill, "kill", FaultKind::KillOne),
     (Strike::KillAll, "kill-all", FaultKind::KillAll),
     (Strike::PowerLoss, "power-loss", FaultKind::PowerLossOne),
@@ -77,6 +79,7 @@ const STRIKES: [(Strike, &str, FaultKind); 18] = [
     (Strike::Remove, "membership", FaultKind::Membership),
     (Strike::Replace, "replace-node", FaultKind::ReplaceNode),
     (Strike::Duplicate, "duplicate", FaultKind::LossyLinks),
+    (Strike::FailCall, "fail-call", FaultKind::DiskFailure),
 ];
 
 /// A delayed message arrives after up to so many times the duration of its strike.
@@ -131,6 +134,7 @@ impl Strike {
             Strike::KillAll => Fault::Kill { nodes: all() },
             Strike::PowerLoss => power_loss(victim),
             Strike::PowerLossAll => power_loss(all()),
+            Strike::FailCall => Fault::FailCall { nodes: victim },
             Strike::Pause => Fault::Pause { nodes: victim },
             Strike::Isolate => partition(victim, others),
             Strike::Mute => one_way(victim, others),

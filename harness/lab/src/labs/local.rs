@@ -169,6 +169,25 @@ impl Lab for LocalLab {
         self.local.equipment.report_syncs(sink);
     }
 
+    fn hold_calls(&self, sink: &EventSink) {
+        for node in &self.local.cluster.nodes {
+            self.local
+                .equipment
+                .hold_calls(&node.name, &node.data, sink.clone());
+        }
+    }
+
+    fn release_call(&self, node: usize, id: u64) {
+        let name = &self.local.cluster.nodes[node].name;
+        if let Some((supervisor, _)) = self.local.equipment.supervisor(name) {
+            supervisor.release(id);
+        }
+    }
+
+    fn stop_holding(&self) {
+        self.local.equipment.stop_holding();
+    }
+
     fn stop(&self) -> BoxFuture<'_, Vec<String>> {
         // A server may wait for its clients to disconnect.
         self.host.iter().for_each(|host| host.destroy());

@@ -65,8 +65,18 @@ const SHADOWED: &[(libc::c_long, Rule)] = &[
     (libc::SYS_io_setup, Rule::Refuse),
 ];
 
+/// The calls among them that rename a file.
+const RENAMING: &[libc::c_long] = &[
+    SYS_RENAMEAT,
+    libc::SYS_renameat2,
+    #[cfg(target_arch = "x86_64")]
+    libc::SYS_rename,
+];
+
 /// A supervisor sends this to ask for the calls of [`SHADOWED`] too.
 pub(crate) const WANTS_SHADOW: [u8; 1] = *b"s";
+/// The same for those of [`RENAMING`] alone.
+pub(crate) const WANTS_RENAMES: [u8; 1] = *b"r";
 
 #[derive(Clone, Copy)]
 enum Rule {
@@ -108,10 +118,11 @@ pub fn announce_saves() -> io::Result<()> {
     rustix::thread::set_no_new_privs(true)?;
     let stdin = rustix::stdio::stdin();
     let mut wish = [0];
-    let for_shadow = recv(stdin, &mut wish, RecvFlags::DONTWAIT).is_ok() && wish == WANTS_SHADOW;
+    // A supervisor that wants only the saves sends nothing.
+    let _ = recv(stdin, &mut wish, RecvFlags::DONTWAIT);
     let listener = match inside::is_inside() {
-        true => listen_in_the_box(for_shadow)?,
-        false => kernel::listen_to_calls(&program(machine, for_shadow)?).map_err(explained)?,
+        true => listen_in_the_box(wish)?,
+        false => kernel::listen_to_calls(&program(machine, wish)?).map_err(explained)?,
     };
     let mut space = [MaybeUninit::uninit(); rustix::cmsg_space!(ScmRights(1))];
     let mut rights = SendAncillaryBuffer::new(&mut space);
@@ -128,8 +139,8 @@ pub fn announce_saves() -> io::Result<()> {
 }
 
 /// The box refuses queues of requests by itself.
-fn listen_in_the_box(for_shadow: bool) -> io::Result<OwnedFd> {
-    let interceptions = rules(for_shadow).filter_map(|(number, rule)| {
+fn listen_in_the_box(wish: [u8; 1]) -> io::Result<OwnedFd> {
+    let interceptions = rules(wish).filter_map(|(number, rule)| {
         let only_with = match rule {
             Rule::Stop => None,
             Rule::StopIf(index, bits) => Some((index as usize, bits.cast_unsigned().into())),
@@ -169,8 +180,10 @@ pub(crate) fn decide(listener: &OwnedFd, id: u64, decision: Decision) -> io::Res
     }
 }
 
-fn rules(for_shadow: bool) -> impl Iterator<Item = (libc::c_long, Rule)> {
-    let shadowed = SHADOWED.iter().copied().filter(move |_| for_shadow);
+fn rules(wish: [u8; 1]) -> impl Iterator<Item = (libc::c_long, Rule)> {
+    let shadowed = SHADOWED.iter().copied().filter(move |(call, _)| {
+        wish == WANTS_SHADOW || (wish == WANTS_RENAMES && RENAMING.contains(call))
+    });
     SAVING
         .map(|call| (call, Rule::Stop))
         .into_iter()
@@ -192,12 +205,16 @@ pub(crate) fn is_save(call: &StoppedCall) -> bool {
     is_native(call) && SAVING.contains(&call.number.into())
 }
 
+pub(crate) fn is_rename(call: &StoppedCall) -> bool {
+    is_native(call) && RENAMING.contains(&call.number.into())
+}
+
 /// Whether a stopped call has the numbers of this architecture, unlike one of a 32-bit program.
 pub(crate) fn is_native(call: &StoppedCall) -> bool {
     Some(call.machine) == MACHINE
 }
 
-fn program(machine: u32, for_shadow: bool) -> io::Result<Vec<sock_filter>> {
+fn program(machine: u32, wish: [u8; 1]) -> io::Result<Vec<sock_filter>> {
     let instruction = |code, jt, jf, k| sock_filter { code, jt, jf, k };
     let answer = |verdict| instruction(RETURN, 0, 0, verdict);
     let (allow, stop) = (
@@ -208,10 +225,10 @@ fn program(machine: u32, for_shadow: bool) -> io::Result<Vec<sock_filter>> {
         instruction(LOAD, 0, 0, MACHINE_AT),
         instruction(JUMP_IF_EQUAL, 1, 0, machine),
         // Calls of another machine have other numbers. A shadow has to know that it misses them.
-        if for_shadow { stop } else { allow },
+        if wish == WANTS_SHADOW { stop } else { allow },
         instruction(LOAD, 0, 0, NUMBER_AT),
     ];
-    for (call, rule) in rules(for_shadow) {
+    for (call, rule) in rules(wish) {
         let body = match rule {
             Rule::Stop => vec![stop],
             Rule::Refuse => vec![answer(
@@ -253,7 +270,7 @@ mod tests {
 
     #[test]
     fn exactly_the_saves_of_this_machine_are_stopped() {
-        let program = program(7, false).unwrap();
+        let program = program(7, [0]).unwrap();
         for number in 0..500 {
             let saves = SAVING.contains(&number.into());
             let stops = verdict(&program, 7, number) == libc::SECCOMP_RET_USER_NOTIF;

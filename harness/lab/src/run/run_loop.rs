@@ -1,5 +1,7 @@
 //! The loop of a run: it passes signals to the conductor and carries out the conductor's commands.
 
+mod held_calls;
+
 use std::fs::File;
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -36,6 +38,7 @@ use crate::lab::{Lab, Notes, WRONG_PORT};
 use crate::os::clock::Clock;
 use crate::recording::folder::Folder;
 use crate::recording::history::Recording;
+use held_calls::HeldCalls;
 
 /// A start that takes longer is reported, since a mistake in the scenario looks the same.
 const START_NOTICE: Duration = Duration::from_secs(15);
@@ -53,6 +56,7 @@ pub(super) struct RunLoop {
     options: LabOptions,
     lab: Arc<dyn Lab>,
     injections: Injections,
+    held_calls: Option<HeldCalls>,
     works: FuturesUnordered<BoxFuture<'static, FaultReport>>,
     recording: Recording,
     journal: Journal<File>,
@@ -145,6 +149,7 @@ impl RunLoop {
             programs: context.clone().map(TestPrograms::new),
             injections: Injections::new(Arc::clone(&lab), plan.verify_timeout)
                 .with_declared(context),
+            held_calls: HeldCalls::of(plan, &lab, sink.as_ref()),
             works: FuturesUnordered::new(),
             recording,
             journal,
@@ -169,6 +174,7 @@ impl RunLoop {
     /// From the first look at the nodes to the conductor's `Finish`; then takes everything down.
     pub(super) async fn perform(mut self) -> Result<Ended, LabError> {
         let performed = self.play().await;
+        self.held_calls = None;
         let watched = self.finish_watching().await;
         let performed = self.unless_explained(performed);
         let is_finished = performed.is_ok() && self.conductor.summary().finished;
@@ -480,7 +486,14 @@ impl RunLoop {
         if let Signal::Replied { ending, .. } = &signal {
             self.tally.count(ending);
         }
-        self.conductor.step(self.clock.now(), signal)
+        if let Some(held) = &mut self.held_calls {
+            held.note(&signal);
+        }
+        let commands = self.conductor.step(self.clock.now(), signal);
+        if let Some(held) = &mut self.held_calls {
+            held.follow(&self.conductor);
+        }
+        commands
     }
 
     fn observe(&mut self, now: Nanos) -> Result<ClusterStatus, LabError> {

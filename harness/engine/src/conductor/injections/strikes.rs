@@ -48,6 +48,8 @@ pub(super) struct Struck {
     max_down: Option<u32>,
     resets: Option<usize>,
     ends_early: bool,
+    /// The node and the number of the call that waits for it.
+    held: Option<(usize, u64)>,
 }
 
 impl Strikes {
@@ -99,14 +101,43 @@ impl Injections {
             self.strikes.triggers.learn(now, node, event);
             return false;
         }
+        let held = match event {
+            NodeEvent::Before { id, .. } => Some((node, *id)),
+            _ => None,
+        };
+        // The calls of a restart would use up the triggers, whose strikes could not begin.
+        if held.is_some()
+            && self
+                .nodes
+                .get(node)
+                .is_some_and(|it| self.down().contains(it))
+        {
+            return false;
+        }
         self.note_strikes(now);
         let calm = now.since(self.strikes.busy_at);
         let decisions = self.strikes.triggers.decide(now, node, event, calm);
         let has_decided = !decisions.is_empty();
         for decision in decisions {
-            self.schedule_strike(decision, now);
+            self.schedule_strike(decision, held, now);
         }
         has_decided
+    }
+
+    /// Whether a strike still needs the call to wait. A pause or a request needs the node to go on.
+    pub(in crate::conductor) fn holds_call(&self, node: usize, id: u64) -> bool {
+        let mut strikes = self
+            .list
+            .iter()
+            .filter(|it| it.struck.is_some_and(|it| it.held == Some((node, id))));
+        strikes.any(|it| match it.state {
+            State::Waiting => true,
+            State::Asked(_) => matches!(
+                it.planned.fault,
+                Fault::Kill { .. } | Fault::PowerLoss { .. } | Fault::FailCall { .. }
+            ),
+            _ => false,
+        })
     }
 
     /// Shows the triggers the changes of role in a status.
@@ -208,13 +239,15 @@ impl Injections {
 
     /// Begins a strike that is due. It waits only for a strike that is being ended.
     pub(super) fn begin_strike(&mut self, index: usize, now: Nanos) -> Option<Command> {
+        // The heal that it would wait for may need the held call.
+        let may_wait = self.list[index].struck.is_none_or(|it| it.held.is_none());
         match self.action(index, None) {
             Ok(action) if self.spares_enough(index, &action) => {
                 self.count(index).planned += 1;
                 self.list[index].planned.at = now.since(self.strikes.opened_at);
                 return Some(self.ask(index, action, now));
             }
-            Err(Obstacle::Fights { id, .. }) if self.is_ending(id) => {}
+            Err(Obstacle::Fights { id, .. }) if may_wait && self.is_ending(id) => {}
             _ => self.list[index].state = State::Over,
         }
         None
@@ -266,7 +299,7 @@ impl Injections {
                 resets: None,
                 until: None,
             };
-            self.schedule_strike(reset, now);
+            self.schedule_strike(reset, None, now);
         }
     }
 
@@ -287,7 +320,7 @@ impl Injections {
         }
     }
 
-    fn schedule_strike(&mut self, decision: Decision, now: Nanos) {
+    fn schedule_strike(&mut self, decision: Decision, held: Option<(usize, u64)>, now: Nanos) {
         let after = match self.lag {
             Some(_) if decision.after < TIMER_STEP => Duration::ZERO,
             _ => decision.after.max(INSTANT),
@@ -304,6 +337,7 @@ impl Injections {
             max_down: decision.max_down,
             resets: decision.resets,
             ends_early: false,
+            held,
         };
         self.list.push(Injection {
             struck: Some(struck),

@@ -3,7 +3,7 @@
 use testimony_history::Model;
 
 use super::RunSpec;
-use crate::labs::NodeSource;
+use crate::labs::{Capability, NodeSource};
 
 impl RunSpec {
     /// Whether `value_size` has an effect. A user's server may still refuse such values, which its
@@ -15,6 +15,11 @@ impl RunSpec {
     /// Whether `kill_children = false` has an effect. A container ends with its main process.
     pub fn can_spare_children(&self) -> bool {
         self.lab_kind().row().nodes == NodeSource::Started
+    }
+
+    /// Whether triggers can wait for `before`, and strike with `fail-call`.
+    pub fn can_hold_calls(&self) -> bool {
+        self.lab_kind().can(Capability::Disks) && !self.lab_kind().is_simulated()
     }
 
     pub(super) fn calls_servers(&self) -> bool {

@@ -6,7 +6,7 @@ use super::RunSpec;
 use crate::fault::{FaultKind, PlannedInjection};
 use crate::labs::{Capability, NodeSource};
 use crate::plan::PlanError;
-use crate::trigger::{EventPattern, StrikeLog, Trigger};
+use crate::trigger::{EventPattern, Strike, StrikeLog, Trigger};
 
 impl RunSpec {
     /// The kinds of the planned injections, and of the strikes that triggers may make.
@@ -66,6 +66,12 @@ impl RunSpec {
     pub(in crate::plan) fn check_events(&self) -> Result<(), PlanError> {
         let lab = self.lab_kind();
         for (number, trigger) in (1..).zip(&self.keys.triggers) {
+            let holds = matches!(trigger.on, EventPattern::Before(_))
+                || trigger.strike.contains(&Strike::FailCall);
+            if holds && !self.can_hold_calls() {
+                let problem = "for `before` and `fail-call`, set `lab` to netns or virtual".into();
+                return Err(PlanError::Trigger { number, problem });
+            }
             let is_seen = match trigger.on {
                 EventPattern::Sync => lab.can(Capability::Disks),
                 EventPattern::Send => {

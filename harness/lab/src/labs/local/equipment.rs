@@ -4,13 +4,13 @@
 //! is asked about, and data lie on the machine's own disk.
 
 use std::collections::BTreeMap;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::{fs, io};
 
 use testimony_engine::labs::Capability;
 use testimony_engine::power::RuleEffect;
-use testimony_engine::trigger::{EventPattern, NodeEvent};
+use testimony_engine::trigger::{CallPattern, EventPattern, NodeEvent};
 use testimony_engine::{DiskRule, FaultKind, NodeName, RunSpec};
 
 use crate::lab::events::EventSink;
@@ -28,6 +28,8 @@ pub(crate) struct Equipment {
     disks: BTreeMap<NodeName, SmallDisk>,
     /// Where the effects of a stricter disk are recorded, if the plan has one.
     effects_file: Option<PathBuf>,
+    /// The calls that triggers wait for.
+    awaited_calls: Vec<CallPattern>,
 }
 
 /// The seed of the switch's decisions on packets, if the plan needs a switch.
@@ -74,13 +76,22 @@ impl Equipment {
             .triggers
             .iter()
             .any(|it| it.on == EventPattern::Sync);
-        if forgets || awaits_syncs || plans(plan, hinders_saves) {
+        for trigger in &plan.keys().triggers {
+            if let EventPattern::Before(pattern) = &trigger.on {
+                equipment.awaited_calls.push(pattern.clone());
+            }
+        }
+        let holds = !equipment.awaited_calls.is_empty();
+        if forgets || awaits_syncs || holds || plans(plan, hinders_saves) {
             for node in plan.node_names() {
                 let data = folder.data(&node);
                 let supervisor = match forgets {
                     true => Supervisor::of_disk(VolatileDisk::with_rules(&data, rules.clone())?)?,
                     false => Supervisor::start()?,
                 };
+                if holds {
+                    supervisor.stop_renames();
+                }
                 equipment.supervisors.insert(node, Arc::new(supervisor));
             }
         }
@@ -99,6 +110,33 @@ impl Equipment {
             let sink = sink.clone();
             supervisor.watch(move |node| sink.report(node.as_str(), NodeEvent::Sync { bytes: 0 }));
         }
+    }
+
+    /// From now on holds and reports those calls of a node that a trigger waits for.
+    pub(crate) fn hold_calls(&self, node: &NodeName, data: &Path, sink: EventSink) {
+        let Some((supervisor, node)) = self.supervisor(node) else {
+            return;
+        };
+        let data = data.canonicalize().unwrap_or_else(|_| data.to_owned());
+        let patterns = self.awaited_calls.clone();
+        supervisor.hold(move |id, call, paths| {
+            // A pattern must not match the name of the run's folder.
+            let short = |path: &PathBuf| match path.strip_prefix(&data) {
+                Ok(below) => below.display().to_string(),
+                Err(_) => path.file_name().unwrap_or_default().display().to_string(),
+            };
+            let files = Vec::from_iter(paths.iter().map(short));
+            let is_awaited = patterns.iter().any(|it| it.counts(call, &files));
+            if is_awaited {
+                sink.report(node.as_str(), NodeEvent::Before { id, call, files });
+            }
+            is_awaited
+        });
+    }
+
+    /// Lets all held calls go on, and holds no more.
+    pub(crate) fn stop_holding(&self) {
+        self.supervisors.values().for_each(|it| it.stop_holding());
     }
 
     /// Counts a node's folder as synced, if the node can lose power.

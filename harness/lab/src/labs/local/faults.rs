@@ -61,6 +61,7 @@ pub(super) fn prepare(
         } => Prepared::lasting(ClockSkew(group(nodes), Skew::from_now(jump_ms, drift_ppm))),
         Action::SlowDisk { nodes, delay } => Prepared::lasting(SlowDisk(group(nodes), delay)),
         Action::FailDisk { nodes } => broken(nodes, DiskError::Failing),
+        Action::FailCall { nodes } => broken(nodes, DiskError::FailingOnce),
         Action::FillDisk { nodes } => broken(nodes, DiskError::Full),
         Action::LockDisk { nodes } => broken(nodes, DiskError::ReadOnly),
         Action::PowerLoss {

@@ -29,6 +29,21 @@ pub(super) fn of(call: &StoppedCall) -> io::Result<Vec<Notice>> {
     }
 }
 
+/// The real paths of the files that a sync or a rename names.
+pub(super) fn files(call: &StoppedCall) -> Vec<PathBuf> {
+    // The new name of a rename does not exist yet.
+    let named = |path: PathBuf| Some(path.parent()?.canonicalize().ok()?.join(path.file_name()?));
+    let paths = of(call)
+        .into_iter()
+        .flatten()
+        .flat_map(|notice| match notice {
+            Notice::Sync(path, ..) => [path.canonicalize().ok(), None],
+            Notice::Name { from, to } => [named(from), named(to)],
+            _ => [None, None],
+        });
+    paths.flatten().collect()
+}
+
 /// Whether the call has a bad descriptor or address.
 fn is_futile(error: &io::Error) -> bool {
     matches!(

@@ -1,5 +1,7 @@
 //! The thread that lets the nodes' syncs pass, delays them, or fails them.
 
+mod holding;
+
 use std::collections::BTreeMap;
 use std::io::{self, IoSliceMut};
 use std::mem::MaybeUninit;
@@ -18,7 +20,8 @@ use testimony_engine::NodeName;
 use super::volatile::VolatileDisk;
 use super::{SaveCounts, Saves};
 use crate::os::kernel::{self, Decision, StoppedCall};
-use crate::os::seccomp::{self, WANTS_SHADOW, is_save};
+use crate::os::seccomp::{self, WANTS_RENAMES, WANTS_SHADOW, is_save};
+use holding::Holding;
 
 /// Nothing is due for so long at most.
 const IDLE: Duration = Duration::from_secs(1);
@@ -51,6 +54,7 @@ struct Orders {
     stalled: bool,
     ended: bool,
     watcher: Option<SaveWatcher>,
+    holding: Holding,
 }
 
 /// Hears of each save before it goes on.
@@ -132,6 +136,8 @@ impl Supervisor {
         let (ours, theirs) = socketpair(AddressFamily::UNIX, SocketType::STREAM, flags, None)?;
         if self.shared.disk.is_some() {
             rustix::io::write(&ours, &WANTS_SHADOW)?;
+        } else if self.shared.orders().holding.stops_renames {
+            rustix::io::write(&ours, &WANTS_RENAMES)?;
         }
         let stage = ListenerStage::Announced(ours);
         self.shared.orders().programs += 1;
@@ -229,6 +235,7 @@ impl SupervisorThread {
             }
             self.age();
             self.hear(&heard);
+            self.end_holds();
             self.go_on();
         }
     }
@@ -296,6 +303,7 @@ impl SupervisorThread {
                     // A call of a dead process must not reach the disk after the power is back.
                     self.waiting
                         .retain(|waiting| !Arc::ptr_eq(&waiting.listener, &listener));
+                    self.shared.orders().holding.forget(&listener);
                     return None;
                 }
                 // A signal to this thread makes the listener report an error, once.
@@ -304,7 +312,7 @@ impl SupervisorThread {
                     false => Ok(None),
                 };
                 match call {
-                    Ok(Some(call)) => self.save(&node, &listener, call),
+                    Ok(Some(call)) => self.admit(&node, &listener, call),
                     Ok(None) => {}
                     Err(error) => {
                         tracing::warn!(%node, %error, "cannot receive an intercepted save");
@@ -341,10 +349,7 @@ impl SupervisorThread {
         let delay = match saves {
             Saves::AsUsual if stalled => Duration::ZERO,
             Saves::AsUsual => return self.carry_out(listener, &call),
-            Saves::Fail => {
-                self.shared.disk.iter().for_each(|disk| disk.fail(&call));
-                return decide(listener, call.id, Decision::Fail(libc::EIO));
-            }
+            Saves::Fail => return self.fail(listener, &call),
             Saves::Late(delay) => delay,
         };
         self.waiting.push(DelayedSave {
@@ -354,6 +359,11 @@ impl SupervisorThread {
             listener: Arc::clone(listener),
             call,
         });
+    }
+
+    fn fail(&self, listener: &OwnedFd, call: &StoppedCall) {
+        self.shared.disk.iter().for_each(|disk| disk.fail(call));
+        decide(listener, call.id, Decision::Fail(libc::EIO));
     }
 
     fn carry_out(&self, listener: &OwnedFd, call: &StoppedCall) {

@@ -5,9 +5,10 @@ mod saves;
 use std::convert::Infallible;
 use std::io;
 use std::os::fd::OwnedFd;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use testimony_engine::power::{Forgotten, RuleEffect};
+use testimony_engine::trigger::DiskCall;
 use testimony_engine::{Chance, DiskRules, NodeName};
 use tokio::time::Instant;
 
@@ -85,6 +86,22 @@ impl Supervisor {
     }
 
     pub(crate) fn watch(&self, _: impl Fn(&NodeName)) {}
+
+    pub(crate) fn stop_renames(&self) {}
+
+    pub(crate) fn hold(&self, _: impl Fn(u64, DiskCall, Vec<PathBuf>) -> bool) {}
+
+    pub(crate) fn stop_holding(&self) {}
+
+    pub(crate) fn release(&self, _: u64) {}
+
+    pub(crate) fn fail_one(&self) {}
+
+    pub(crate) fn fail_none(&self) {}
+
+    pub(crate) fn is_holding(&self) -> bool {
+        match self.0 {}
+    }
 
     pub(crate) fn stall(&self, _: bool) {
         match self.0 {}

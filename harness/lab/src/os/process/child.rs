@@ -99,6 +99,16 @@ impl Child {
             Ok(()) => family::descendants(self.pid),
             Err(_) => Vec::new(),
         };
+        self.kill_with(descendants).await
+    }
+
+    /// The same for a process with a thread in a held call, which never stands still.
+    pub(crate) async fn kill_at_once(&self) -> io::Result<Exit> {
+        self.handle.signal(Signal::STOP)?;
+        self.kill_with(family::descendants(self.pid)).await
+    }
+
+    async fn kill_with(&self, descendants: Vec<u32>) -> io::Result<Exit> {
         let exit = self.end_by(Signal::KILL, EFFECT_DEADLINE).await?;
         for member in &descendants {
             family::signal(*member, Signal::KILL)?;

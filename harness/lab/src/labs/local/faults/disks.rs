@@ -58,6 +58,7 @@ impl Injection for SlowDisk {
 #[derive(Clone, Copy)]
 pub(super) enum DiskError {
     Failing,
+    FailingOnce,
     Full,
     ReadOnly,
 }
@@ -80,6 +81,7 @@ impl Injection for BrokenDisk {
         }
         match self.error {
             DiskError::Failing => Box::pin(fail(&self.group)),
+            DiskError::FailingOnce => Box::pin(all(nodes, |node| fail_once(local, node))),
             DiskError::Full => Box::pin(fill(&self.group)),
             DiskError::ReadOnly => Box::pin(all(nodes, |node| lock(local, node))),
         }
@@ -110,6 +112,7 @@ impl BrokenDisk {
         let local = &*self.group.local;
         match self.error {
             DiskError::Failing => supervisor(local, node)?.decide(node, Saves::AsUsual),
+            DiskError::FailingOnce => supervisor(local, node)?.fail_none(),
             DiskError::Full => disk(local, node)?.make_room().map_err(at(node))?,
             DiskError::ReadOnly => disk(local, node)?.unlock().map_err(at(node))?,
         }
@@ -132,7 +135,7 @@ impl BrokenDisk {
     /// How often the node has logged the kernel's message. Only that shows that it tried to write.
     fn complaints(&self, node: &NodeName) -> usize {
         let message = match self.error {
-            DiskError::Failing => return 0,
+            DiskError::Failing | DiskError::FailingOnce => return 0,
             DiskError::Full => "no space left on device",
             DiskError::ReadOnly => "read-only file system",
         };
@@ -154,6 +157,21 @@ async fn fail(group: &NodeGroup) -> Seen {
         0 => "a save failed on every node, and the nodes exited".to_owned(),
         count => format!("a save failed on every node; {count} of {all} kept running"),
     }))
+}
+
+/// Verified when one call has failed. A heal must not find the node in the middle of its exit.
+async fn fail_once(local: &LocalCluster, node: &NodeName) -> Result<(), String> {
+    let supervisor = supervisor(local, node)?;
+    let before = supervisor.counts(node).failed;
+    supervisor.fail_one();
+    while supervisor.counts(node).failed == before {
+        sleep(LOOK_INTERVAL).await;
+    }
+    let deadline = Instant::now() + END_WATCH;
+    while local.nodes.is_running(node) && Instant::now() < deadline {
+        sleep(LOOK_INTERVAL).await;
+    }
+    Ok(())
 }
 
 /// Verified when the lab's own write finds no room.

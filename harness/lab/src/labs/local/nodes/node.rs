@@ -132,7 +132,10 @@ impl LocalNode {
     /// SIGKILL to all; returns when they are gone and reaped.
     pub(super) async fn kill(&self) -> io::Result<Vec<Exit>> {
         let children = self.living()?;
-        let exits = try_join_all(children.iter().map(|child| child.kill())).await?;
+        let exits = match self.place.supervisor.iter().any(|it| it.0.is_holding()) {
+            true => try_join_all(children.iter().map(|child| child.kill_at_once())).await?,
+            false => try_join_all(children.iter().map(|child| child.kill())).await?,
+        };
         self.forget(&children);
         Ok(exits)
     }
