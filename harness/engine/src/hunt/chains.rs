@@ -9,7 +9,7 @@ use std::time::Duration;
 use super::recipe::{Moment, Opening};
 use super::run::Run;
 use crate::chance::Chance;
-use crate::trigger::{Awaited, Backlog, EventPattern, Strike, Trigger};
+use crate::trigger::{Awaited, Backlog, CallPattern, DiskCall, EventPattern, Strike, Trigger};
 use crate::units::span::SpanRange;
 
 /// Each strike besides kills, with the weights that a seed may give it.
@@ -60,6 +60,7 @@ impl Run<'_> {
         match self.recipe.moment {
             Moment::Rare => triggers.extend(self.at_rare_events([kills, cuts, requests], chance)),
             Moment::Service => triggers.extend(self.at_service(&cuts, chance)),
+            Moment::DiskCall => triggers.extend(self.before_disk_calls(kills, chance)),
             Moment::Never => {}
         }
         triggers.retain(|trigger| !trigger.strike.is_empty() && trigger.percent > 0);
@@ -214,6 +215,29 @@ impl Run<'_> {
         let at_syncs = moving(EventPattern::Sync, chance.one_of(&[5, 15]));
         triggers.extend(self.hunt.repertoire.sees_syncs.then_some(at_syncs));
         triggers
+    }
+
+    /// Servers sync all the time and seldom rename, so each call has a trigger of its own.
+    fn before_disk_calls(&self, mut strikes: Vec<Strike>, chance: &mut Chance) -> [Trigger; 2] {
+        if self.allows(Strike::FailCall) && chance.percent(50) {
+            strikes.push(Strike::FailCall);
+        }
+        [
+            (DiskCall::Sync, chance.log_uniform_u32(4, 30)),
+            (DiskCall::Rename, 50),
+        ]
+        .map(|(call, percent)| {
+            let pattern = CallPattern {
+                call: Some(call),
+                ..CallPattern::default()
+            };
+            Trigger {
+                percent,
+                times: Some(8),
+                duration: self.range(100, 1_000),
+                ..self.trigger(EventPattern::Before(pattern), strikes.clone())
+            }
+        })
     }
 
     fn resets(&self, percentages: &[u32], chance: &mut Chance) -> u32 {

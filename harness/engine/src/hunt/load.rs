@@ -81,20 +81,21 @@ impl Load {
                 draft.workload.get_or_insert_default().name = Some(WorkloadKind::Watch)
             }
             _ => {
-                self.draw_pace(draft, chance);
+                self.draw_pace(draft, recipe.is_dense, chance);
                 self.draw_workload(draft.workload.get_or_insert_default(), recipe, chance);
             }
         }
     }
 
-    fn draw_pace(&self, draft: &mut Draft, chance: &mut Chance) {
+    fn draw_pace(&self, draft: &mut Draft, is_dense: bool, chance: &mut Chance) {
         let seconds = draft.time.and_then(|it| u32::try_from(it.as_secs()).ok());
         let needed = OPERATIONS_MIN / seconds.unwrap_or(u32::MAX).max(1);
         let most = self.usual_rate - self.usual_rate / 5;
         let least = (self.usual_rate / 20).max(RATE_MIN).max(needed).min(most);
-        draft
-            .rate
-            .get_or_insert(chance.log_uniform_u32(least, most));
+        draft.rate.get_or_insert(match is_dense {
+            true => chance.log_uniform_u32(self.usual_rate, 3 * self.usual_rate),
+            false => chance.log_uniform_u32(least, most),
+        });
         // Calls hang on the far side of a cut, and the near side needs clients too.
         let clients = chance.log_uniform_u32(8, 24);
         draft.clients = draft

@@ -40,6 +40,8 @@ pub(super) enum Moment {
     Rare,
     /// Answers and syncs, so that no leader lasts.
     Service,
+    /// Just before a sync or a rename, so that an operation on the disk stays half done.
+    DiskCall,
     Never,
 }
 
@@ -84,9 +86,10 @@ const OPENINGS: Deck<Opening> = &[
     (Opening::Nothing, [1, 0]),
 ];
 const MOMENTS: Deck<Moment> = &[
-    (Moment::Rare, [13, 15]),
+    (Moment::Rare, [11, 15]),
     (Moment::Service, [5, 3]),
-    (Moment::Never, [2, 2]),
+    (Moment::DiskCall, [3, 0]),
+    (Moment::Never, [1, 2]),
 ];
 const CALLS: Deck<Calls> = &[
     (Calls::Appends, [9, 10]),
@@ -95,6 +98,8 @@ const CALLS: Deck<Calls> = &[
     (Calls::Watches, [3, 1]),
     (Calls::Other, [1, 1]),
 ];
+/// Real servers cannot afford a higher rate. A simulation pays for it with a short run.
+const IS_DENSE: Deck<bool> = &[(true, [0, 7]), (false, [20, 13])];
 const CATCHES_UP: Deck<bool> = &[(true, [10, 7]), (false, [10, 13])];
 
 /// The choices of one run. It displays as a few words for a list of runs.
@@ -106,17 +111,22 @@ pub(super) struct Recipe {
     pub(super) length: Length,
     /// Whether every node has to catch up between two episodes.
     pub(super) catches_up: bool,
+    /// Whether the rate is above the usual one, so that calls fall into brief windows.
+    pub(super) is_dense: bool,
 }
 
 impl Recipe {
     pub(super) fn of(seed: u64, is_simulated: bool) -> Self {
         let column = usize::from(is_simulated);
+        let is_dense = deal(IS_DENSE, column, seed, "hunt rates");
         Recipe {
+            is_dense,
             opening: deal(OPENINGS, column, seed, "hunt openings"),
             moment: deal(MOMENTS, column, seed, "hunt moments"),
             calls: deal(CALLS, column, seed, "hunt calls"),
             catches_up: deal(CATCHES_UP, column, seed, "hunt calm"),
             length: match seed % ROUND {
+                _ if is_dense => Length::Short,
                 _ if is_simulated => Length::Long,
                 ..DECK => Length::Short,
                 DECK..32 => Length::Medium,
@@ -164,6 +174,7 @@ impl fmt::Display for Recipe {
         f.write_str(match self.moment {
             Moment::Rare => ", strikes at rare events",
             Moment::Service => ", strikes at answers",
+            Moment::DiskCall => ", strikes before syncs and renames",
             Moment::Never => "",
         })
     }
@@ -186,6 +197,6 @@ mod tests {
     #[test]
     fn the_seeds_of_a_deck_get_each_of_its_cards() {
         assert!(is_dealt_whole(OPENINGS) && is_dealt_whole(MOMENTS));
-        assert!(is_dealt_whole(CALLS) && is_dealt_whole(CATCHES_UP));
+        assert!(is_dealt_whole(CALLS) && is_dealt_whole(CATCHES_UP) && is_dealt_whole(IS_DENSE));
     }
 }

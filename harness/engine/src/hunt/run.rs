@@ -48,7 +48,12 @@ impl<'a> Run<'a> {
             };
         }
         let may_depose = nodes >= 3 && !hunt.target.leaderless && run.allows(Strike::Isolate);
-        if recipe.moment == Moment::Service && !may_depose {
+        let is_possible = match recipe.moment {
+            Moment::Service => may_depose,
+            Moment::DiskCall => hunt.usual.can_hold_calls() && run.allows(Strike::Kill),
+            Moment::Rare | Moment::Never => true,
+        };
+        if !is_possible {
             run.recipe.moment = Moment::Rare;
         }
         run.recipe.calls = hunt.load.nearest(recipe.calls);

@@ -3,16 +3,20 @@
 use std::collections::BTreeMap;
 
 use super::Hunt;
+use super::recipe::{Calls, Opening};
 use super::run::Run;
 use crate::chance::Chance;
 use crate::cluster::disk::DiskRules;
 use crate::fault::FaultKind;
-use crate::labs::Capability;
+use crate::labs::{Capability, NodeSource};
 use crate::plan::draft::Draft;
 use crate::plan::{PlanError, RunSpec};
 
 /// How many of a hundred seeds draw a setting that has declared choices.
 const SETTING_DRAWN: u32 = 67;
+/// The bytes of a large value, and about the most that all values of a run may have together.
+const VALUE_SIZES: (u32, u32) = (200, 60_000);
+const ALL_VALUES_MAX: u64 = 20_000_000;
 
 /// Where a target promises more or less than its faults say. A hunt draws nothing beyond that.
 #[derive(Clone, Debug, Default)]
@@ -46,6 +50,16 @@ impl Hunt {
         all.insert("nodes".to_owned(), plan.nodes.to_string());
         if self.has_power() {
             all.insert("disk".to_owned(), plan.keys().disk.clone().into());
+        }
+        if self.usual.takes_large_values() {
+            let size = plan.keys().value_size.map(|it| it.to_string());
+            all.insert("value_size".to_owned(), size.unwrap_or_default());
+        }
+        if self.usual.can_spare_children() {
+            all.insert(
+                "kill_children".to_owned(),
+                plan.keys().kill_children.unwrap_or(true).to_string(),
+            );
         }
         all
     }
@@ -83,13 +97,32 @@ impl Run<'_> {
     pub(super) fn draw_settings(&self, draft: &mut Draft) -> Result<(), PlanError> {
         let (hunt, chance) = (self.hunt, &mut self.chance("hunt lab"));
         hunt.choose_settings(draft, SETTING_DRAWN, self.seed)?;
+        let value_size = self.value_size(draft, chance);
+        let spares_children = chance.percent(25) && hunt.usual.can_spare_children();
         draft.change_keys(|keys| {
+            keys.value_size = keys.value_size.or(value_size);
+            keys.kill_children = keys.kill_children.or(spares_children.then_some(false));
             keys.sim.shuffle_after_pause |= chance.percent(75) && hunt.is_simulated();
             let may_be_strict = hunt.promises.survives_posix_disk && hunt.has_power();
             if chance.percent(50) && may_be_strict && keys.disk.is_empty() {
                 keys.disk = DiskRules::posix();
             }
         })
+    }
+
+    /// A cluster that outlives the run would keep the large values, and so gets none unasked.
+    fn value_size(&self, draft: &Draft, chance: &mut Chance) -> Option<u32> {
+        let usual = &self.hunt.usual;
+        let is_possible =
+            usual.takes_large_values() && usual.lab_kind().row().nodes != NodeSource::Running;
+        let has_writes =
+            self.recipe.calls == Calls::Mixed && self.recipe.opening != Opening::Backlog;
+        let operations = u64::from(draft.rate?) * self.time.as_secs().max(1);
+        let affordable = u32::try_from(ALL_VALUES_MAX / operations).ok()?;
+        let size = chance
+            .log_uniform_u32(VALUE_SIZES.0, VALUE_SIZES.1)
+            .min(affordable);
+        (is_possible && has_writes && size >= VALUE_SIZES.0 && chance.percent(50)).then_some(size)
     }
 }
 

@@ -150,7 +150,8 @@ pub(crate) fn unread(name: &str, error: CompactError) -> Failure {
         CompactError::Read(error) => refused(name, error),
         CompactError::NoModel => Failure::usage_with_hint(
             anyhow!("{name}: {error}; give --model"),
-            Some(&format!("if its operations have keys, say --columns key=FIELD, or `fields.key` in a reading; \
+            Some(&format!(
+                "if its operations have keys, say --columns key=FIELD, or `fields.key` in a reading; \
                  if no bundled model fits this workload, {OWN_MODEL}"
             )),
         ),

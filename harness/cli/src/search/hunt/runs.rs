@@ -1,6 +1,7 @@
 //! Makes the single runs of a hunt: within its time, and without faults that cannot take effect.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
@@ -23,6 +24,8 @@ pub(super) struct HuntRuns<'a> {
     end: Option<Duration>,
     /// Whether each kind of fault that depends on the server has ever taken effect.
     effects: Mutex<BTreeMap<FaultKind, bool>>,
+    /// Whether the server has refused a drawn `value_size`.
+    refuses_large_values: AtomicBool,
 }
 
 impl<'a> HuntRuns<'a> {
@@ -32,6 +35,7 @@ impl<'a> HuntRuns<'a> {
             watch: sweep.watch,
             end: sweep.duration.map(|it| it.saturating_add(GRACE)),
             effects: Mutex::default(),
+            refuses_large_values: AtomicBool::new(false),
         }
     }
 
@@ -96,10 +100,38 @@ impl<'a> HuntRuns<'a> {
             let why = "none of its faults can take effect on this server";
             return Ok(RunResult::lost(id, why.to_owned()));
         }
-        let urge = || Urge::at(self.watch, self.end, setup.lab);
-        let run = self.workers.perform_until(id, plan, &urge)?;
+        let run = self.on_servers(setup, id, plan)?;
         self.note_effects(&run);
         Ok(run)
+    }
+
+    /// A server need not store large values. A run that finds that out is made again without them.
+    fn on_servers(
+        &self,
+        setup: &HuntSetup<'_>,
+        id: RunId,
+        mut plan: RunSpec,
+    ) -> Result<RunResult, Failure> {
+        let urge = || Urge::at(self.watch, self.end, setup.lab);
+        let own_size = setup.usual.keys().value_size;
+        if plan.keys().value_size != own_size && !self.refuses_large_values.load(Ordering::Relaxed)
+        {
+            let run = self.workers.perform_until(id, plan.clone(), &urge)?;
+            let names_it = run
+                .cause
+                .as_ref()
+                .is_some_and(|it| it.1.contains("`value_size`"));
+            if run.outcome != RunOutcome::Broken || !names_it {
+                return Ok(run);
+            }
+            if !self.refuses_large_values.swap(true, Ordering::Relaxed) {
+                console::tell(
+                    "this server does not store large texts, so the hunt keeps values small",
+                );
+            }
+        }
+        plan.change_keys(|keys| keys.value_size = own_size);
+        self.workers.perform_until(id, plan, &urge)
     }
 
     fn note_effects(&self, run: &RunResult) {
