@@ -8,7 +8,6 @@ mod node_watch;
 mod observer;
 mod options;
 pub(crate) mod own_test;
-mod padding;
 mod processes;
 mod progress;
 mod replicas;

@@ -1,5 +1,7 @@
 //! The client processes: one task each, which makes one call at a time and writes down both ends.
 
+pub(super) mod padding;
+
 use std::collections::BTreeMap;
 use std::fs::File;
 use std::sync::Arc;
@@ -14,12 +16,12 @@ use tokio::sync::{RwLock, mpsc};
 use tokio::task::JoinSet;
 use tokio::time::timeout;
 
-use super::padding::Padding;
 use crate::lab::Lab;
 use crate::lab::error::LabError;
 use crate::lab::events::EventSink;
 use crate::namespaces::netns::ClientThread;
 use crate::os::process::secrets_of;
+use padding::Padding;
 
 /// A client keeps its timeout itself; this is how long after it the lab gives up on one that does
 /// not.

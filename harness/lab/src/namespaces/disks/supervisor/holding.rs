@@ -29,11 +29,11 @@ struct HeldCall {
     node: NodeName,
     listener: Arc<OwnedFd>,
     call: StoppedCall,
-    fate: Fate,
+    fate: CallFate,
 }
 
 #[derive(Clone, Copy, PartialEq)]
-enum Fate {
+enum CallFate {
     Waits,
     GoesOn,
     Fails,
@@ -52,7 +52,9 @@ impl Holding {
     }
 
     fn waiting(&mut self) -> impl Iterator<Item = &mut HeldCall> {
-        self.calls.iter_mut().filter(|it| it.fate == Fate::Waits)
+        self.calls
+            .iter_mut()
+            .filter(|it| it.fate == CallFate::Waits)
     }
 }
 
@@ -74,7 +76,7 @@ impl Supervisor {
     pub(crate) fn stop_holding(&self) {
         self.change_holding(|holding| {
             holding.holder = None;
-            holding.waiting().for_each(|it| it.fate = Fate::GoesOn);
+            holding.waiting().for_each(|it| it.fate = CallFate::GoesOn);
         });
     }
 
@@ -82,7 +84,7 @@ impl Supervisor {
     pub(crate) fn release(&self, id: u64) {
         self.change_holding(|holding| {
             if let Some(held) = holding.waiting().find(|it| it.call.id == id) {
-                held.fate = Fate::GoesOn;
+                held.fate = CallFate::GoesOn;
             }
         });
     }
@@ -91,7 +93,7 @@ impl Supervisor {
     /// so the oldest is the one that was struck.
     pub(crate) fn fail_one(&self) {
         self.change_holding(|holding| {
-            let failed = holding.waiting().next().map(|it| it.fate = Fate::Fails);
+            let failed = holding.waiting().next().map(|it| it.fate = CallFate::Fails);
             holding.fails_next_sync = failed.is_none();
         });
     }
@@ -124,9 +126,9 @@ impl SupervisorThread {
         let holding = &mut orders.holding;
         let holds = |holder: &Holder| holder(call.id, kind, notices::files(&call));
         let fate = if kind == DiskCall::Sync && std::mem::take(&mut holding.fails_next_sync) {
-            Fate::Fails
+            CallFate::Fails
         } else if holding.holder.as_ref().is_some_and(holds) {
-            Fate::Waits
+            CallFate::Waits
         } else {
             drop(orders);
             return self.save(node, listener, call);
@@ -142,7 +144,7 @@ impl SupervisorThread {
 
     /// Answers the calls that no longer wait.
     pub(super) fn end_holds(&mut self) {
-        let is_decided = |held: &mut HeldCall| held.fate != Fate::Waits;
+        let is_decided = |held: &mut HeldCall| held.fate != CallFate::Waits;
         let decided = Vec::from_iter(
             self.shared
                 .orders()
@@ -151,7 +153,7 @@ impl SupervisorThread {
                 .extract_if(.., is_decided),
         );
         for held in decided {
-            if held.fate == Fate::Fails {
+            if held.fate == CallFate::Fails {
                 self.fail(&held.listener, &held.call);
                 self.shared
                     .orders()

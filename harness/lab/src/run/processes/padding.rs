@@ -105,13 +105,13 @@ impl Client for PaddingClient {
 
 /// Writes one padded value to a user's system before the history begins, and reads it back. A
 /// server that stores only numbers or short texts has promised no more, and must not be accused.
-pub(super) struct PaddingTrial {
+pub(in crate::run) struct PaddingTrial {
     padding: Padding,
     plan: RunSpec,
 }
 
 impl PaddingTrial {
-    pub(super) fn of(plan: &RunSpec) -> Option<Self> {
+    pub(in crate::run) fn of(plan: &RunSpec) -> Option<Self> {
         let padding = Padding::of(plan).filter(|_| plan.system.is_some())?;
         Some(PaddingTrial {
             padding,
@@ -120,7 +120,7 @@ impl PaddingTrial {
     }
 
     /// Tries each node in turn until `verify_timeout`, since a young cluster may refuse calls.
-    pub(super) async fn run(&self, lab: &dyn Lab) -> Result<(), String> {
+    pub(in crate::run) async fn run(&self, lab: &dyn Lab) -> Result<(), String> {
         let options = ClientOptions {
             timeout: self.plan.call_timeout,
             model: self.plan.model(),
@@ -168,7 +168,7 @@ impl PaddingTrial {
     }
 
     /// The error for a trial that has failed, or that a node or the client has not survived.
-    pub(super) fn explain(&self, error: LabError) -> LabError {
+    pub(in crate::run) fn explain(&self, error: LabError) -> LabError {
         match error {
             LabError::Interrupted => error,
             _ => LabError::Form(format!(
