@@ -463,6 +463,7 @@ impl Injections {
         {
             self.futile.insert(kind);
         }
+        self.log_unconfirmed_strike(index);
         self.give_up(index, Trouble::Failed, reason);
         if self.list[index].planned.fault.is_instant() {
             return Vec::new();

@@ -6,7 +6,7 @@
 
 use std::time::Duration;
 
-use super::recipe::{Moment, Opening};
+use super::recipe::{Opening, StrikeAt};
 use super::run::Run;
 use crate::chance::Chance;
 use crate::trigger::{Awaited, Backlog, CallPattern, DiskCall, EventPattern, Strike, Trigger};
@@ -32,13 +32,15 @@ const BACKLOG_RATE: u32 = 2_000;
 /// A slow system gets no longer than this to build a backlog.
 const BACKLOG_TIME: SpanRange = SpanRange::millis(30_000, 30_000);
 
+const BRIEF: Duration = Duration::from_secs(15);
+
 impl Run<'_> {
     /// The triggers of the run; none if it can have no strike at all.
     pub(super) fn chains(&self) -> Vec<Trigger> {
         let chance = &mut self.chance("hunt chains");
         let allows = |strike: &Strike| self.allows(*strike);
         let (mut cuts, kills) = (cuts(allows, chance), kills(allows, chance));
-        if self.recipe.moment == Moment::Service {
+        if self.recipe.moment == StrikeAt::Service {
             cuts.retain(|it| matches!(it, Strike::Isolate | Strike::Pause | Strike::Mute));
         }
         let requests = self.requests(chance);
@@ -58,10 +60,10 @@ impl Run<'_> {
         }
         let mut triggers = vec![opening];
         match self.recipe.moment {
-            Moment::Rare => triggers.extend(self.at_rare_events([kills, cuts, requests], chance)),
-            Moment::Service => triggers.extend(self.at_service(&cuts, chance)),
-            Moment::DiskCall => triggers.extend(self.before_disk_calls(kills, chance)),
-            Moment::Never => {}
+            StrikeAt::Rare => triggers.extend(self.at_rare_events([kills, cuts, requests], chance)),
+            StrikeAt::Service => triggers.extend(self.at_service(&cuts, chance)),
+            StrikeAt::DiskCall => triggers.extend(self.before_disk_calls(kills, chance)),
+            StrikeAt::Never => {}
         }
         triggers.retain(|trigger| !trigger.strike.is_empty() && trigger.percent > 0);
         triggers
@@ -120,7 +122,8 @@ impl Run<'_> {
             false => episode.map(|_| Awaited::Update),
         };
         Trigger {
-            percent: 25,
+            // A brief run may have too few events to let any pass.
+            percent: if self.time < BRIEF { 100 } else { 25 },
             // A leader that stays in office has to bring its followers back by itself.
             peer: chance.one_of(&[0, 0, 50, 100]),
             episode,

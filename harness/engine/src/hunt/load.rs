@@ -2,7 +2,7 @@
 
 use testimony_history::Function;
 
-use super::recipe::{Calls, Opening, Recipe};
+use super::recipe::{CallMix, Opening, RunRecipe};
 use crate::chance::Chance;
 use crate::plan::draft::{Draft, WorkloadDraft};
 use crate::plan::{Plan, RunSpec, TargetInfo};
@@ -63,22 +63,24 @@ impl Load {
     }
 
     /// These calls if the target takes them, and else its usual operations.
-    pub(super) fn nearest(&self, calls: Calls) -> Calls {
+    pub(super) fn nearest(&self, calls: CallMix) -> CallMix {
         match calls {
-            Calls::Watches if self.may_watch => calls,
-            Calls::Watches | Calls::Transactions | Calls::Other if self.kinds(calls).is_empty() => {
-                Calls::Mixed
+            CallMix::Watches if self.may_watch => calls,
+            CallMix::Watches | CallMix::Transactions | CallMix::Other
+                if self.kinds(calls).is_empty() =>
+            {
+                CallMix::Mixed
             }
             _ => calls,
         }
     }
 
     /// Fills the gaps of the draft.
-    pub(super) fn draw(&self, draft: &mut Draft, recipe: Recipe, chance: &mut Chance) {
+    pub(super) fn draw(&self, draft: &mut Draft, recipe: RunRecipe, chance: &mut Chance) {
         match recipe.calls {
-            Calls::Usual => {}
-            Calls::Watches => {
-                draft.workload.get_or_insert_default().name = Some(WorkloadKind::Watch)
+            CallMix::Usual => {}
+            CallMix::Watches => {
+                draft.workload.get_or_insert_default().name = Some(WorkloadKind::Watch);
             }
             _ => {
                 self.draw_pace(draft, recipe.is_dense, chance);
@@ -103,10 +105,10 @@ impl Load {
             .or((!self.has_fixed_clients).then_some(clients));
     }
 
-    fn draw_workload(&self, workload: &mut WorkloadDraft, recipe: Recipe, chance: &mut Chance) {
+    fn draw_workload(&self, workload: &mut WorkloadDraft, recipe: RunRecipe, chance: &mut Chance) {
         let kinds = self.kinds(recipe.calls);
         let other = kinds.get(chance.index(kinds.len())).copied();
-        let is_focused = recipe.calls == Calls::Appends;
+        let is_focused = recipe.calls == CallMix::Appends;
         workload.name = other.or(workload.name);
         let kind = other.unwrap_or(self.usual.name);
         let mut mix = other.map_or(self.usual.mix, WorkloadKind::default_mix);
@@ -138,12 +140,12 @@ impl Load {
 
     /// The workloads besides the usual one that make these calls. One that is listed twice is twice
     /// as likely.
-    fn kinds(&self, calls: Calls) -> Vec<WorkloadKind> {
+    fn kinds(&self, calls: CallMix) -> Vec<WorkloadKind> {
         let weight = |kind: &WorkloadKind| match calls {
             // It shows more anomalies than all other transactions do.
-            Calls::Transactions if *kind == WorkloadKind::Txn => 3,
-            Calls::Transactions => usize::from(kind.is_transactional()),
-            Calls::Other => usize::from(!kind.is_transactional()),
+            CallMix::Transactions if *kind == WorkloadKind::Txn => 3,
+            CallMix::Transactions => usize::from(kind.is_transactional()),
+            CallMix::Other => usize::from(!kind.is_transactional()),
             _ => 0,
         };
         self.others

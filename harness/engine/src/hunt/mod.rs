@@ -1,7 +1,7 @@
 //! Draws the runs of a search that knows no bug.
 //!
-//! A seed is dealt a `recipe` of a few independent choices, and `run` fills what the scenario leaves
-//! open accordingly. What the scenario says stays as it is.
+//! A seed is dealt a `recipe` of a few independent choices, and `run` fills what the scenario
+//! leaves open accordingly. What the scenario says stays as it is.
 
 mod chains;
 mod failover;

@@ -36,7 +36,7 @@ pub(super) enum Opening {
 
 /// The events at which further strikes follow the opening.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Moment {
+pub(super) enum StrikeAt {
     Rare,
     /// Answers and syncs, so that no leader lasts.
     Service,
@@ -47,7 +47,7 @@ pub(super) enum Moment {
 
 /// What the clients call.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Calls {
+pub(super) enum CallMix {
     /// Reads and appends where the system has those, since an append hides no lost update.
     Appends,
     /// The usual operations in a drawn mix.
@@ -85,18 +85,18 @@ const OPENINGS: Deck<Opening> = &[
     (Opening::Usual, [1, 1]),
     (Opening::Nothing, [1, 0]),
 ];
-const MOMENTS: Deck<Moment> = &[
-    (Moment::Rare, [11, 15]),
-    (Moment::Service, [5, 3]),
-    (Moment::DiskCall, [3, 0]),
-    (Moment::Never, [1, 2]),
+const MOMENTS: Deck<StrikeAt> = &[
+    (StrikeAt::Rare, [11, 15]),
+    (StrikeAt::Service, [5, 3]),
+    (StrikeAt::DiskCall, [3, 0]),
+    (StrikeAt::Never, [1, 2]),
 ];
-const CALLS: Deck<Calls> = &[
-    (Calls::Appends, [9, 10]),
-    (Calls::Mixed, [4, 5]),
-    (Calls::Transactions, [3, 3]),
-    (Calls::Watches, [3, 1]),
-    (Calls::Other, [1, 1]),
+const CALLS: Deck<CallMix> = &[
+    (CallMix::Appends, [9, 10]),
+    (CallMix::Mixed, [4, 5]),
+    (CallMix::Transactions, [3, 3]),
+    (CallMix::Watches, [3, 1]),
+    (CallMix::Other, [1, 1]),
 ];
 /// Real servers cannot afford a higher rate. A simulation pays for it with a short run.
 const IS_DENSE: Deck<bool> = &[(true, [0, 7]), (false, [20, 13])];
@@ -104,10 +104,10 @@ const CATCHES_UP: Deck<bool> = &[(true, [10, 7]), (false, [10, 13])];
 
 /// The choices of one run. It displays as a few words for a list of runs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct Recipe {
+pub(super) struct RunRecipe {
     pub(super) opening: Opening,
-    pub(super) moment: Moment,
-    pub(super) calls: Calls,
+    pub(super) moment: StrikeAt,
+    pub(super) calls: CallMix,
     pub(super) length: Length,
     /// Whether every node has to catch up between two episodes.
     pub(super) catches_up: bool,
@@ -115,11 +115,11 @@ pub(super) struct Recipe {
     pub(super) is_dense: bool,
 }
 
-impl Recipe {
+impl RunRecipe {
     pub(super) fn of(seed: u64, is_simulated: bool) -> Self {
         let column = usize::from(is_simulated);
         let is_dense = deal(IS_DENSE, column, seed, "hunt rates");
-        Recipe {
+        RunRecipe {
             is_dense,
             opening: deal(OPENINGS, column, seed, "hunt openings"),
             moment: deal(MOMENTS, column, seed, "hunt moments"),
@@ -140,10 +140,10 @@ impl Recipe {
         match self.opening {
             Opening::Cut | Opening::Request | Opening::Schedule => {}
             // Strikes would end the states that stages build, and keep a tour's faults waiting.
-            Opening::Stages | Opening::Tour(_) => self.moment = Moment::Never,
-            Opening::Backlog => (self.moment, self.calls) = (Moment::Rare, Calls::Mixed),
+            Opening::Stages | Opening::Tour(_) => self.moment = StrikeAt::Never,
+            Opening::Backlog => (self.moment, self.calls) = (StrikeAt::Rare, CallMix::Mixed),
             Opening::Usual | Opening::Nothing => {
-                (self.moment, self.calls) = (Moment::Never, Calls::Usual)
+                (self.moment, self.calls) = (StrikeAt::Never, CallMix::Usual);
             }
         }
         self
@@ -159,7 +159,7 @@ fn deal<T: Copy>(deck: Deck<T>, column: usize, seed: u64, name: &str) -> T {
     cards[(seed % DECK) as usize]
 }
 
-impl fmt::Display for Recipe {
+impl fmt::Display for RunRecipe {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self.opening {
             Opening::Cut => "cuts",
@@ -172,10 +172,10 @@ impl fmt::Display for Recipe {
             Opening::Nothing => "no faults",
         })?;
         f.write_str(match self.moment {
-            Moment::Rare => ", strikes at rare events",
-            Moment::Service => ", strikes at answers",
-            Moment::DiskCall => ", strikes before syncs and renames",
-            Moment::Never => "",
+            StrikeAt::Rare => ", strikes at rare events",
+            StrikeAt::Service => ", strikes at answers",
+            StrikeAt::DiskCall => ", strikes before syncs and renames",
+            StrikeAt::Never => "",
         })
     }
 }

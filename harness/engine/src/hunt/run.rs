@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use super::recipe::{Calls, Length, Moment, Opening, Recipe};
+use super::recipe::{CallMix, Length, Opening, RunRecipe, StrikeAt};
 use super::schedule::end_of;
 use super::{Hunt, failover};
 use crate::chance::Chance;
@@ -19,7 +19,7 @@ const SHORT_WARM_UP: Duration = Duration::from_secs(1);
 pub(super) struct Run<'a> {
     pub(super) hunt: &'a Hunt,
     pub(super) seed: u64,
-    pub(super) recipe: Recipe,
+    pub(super) recipe: RunRecipe,
     pub(super) nodes: u32,
     /// The time for its faults.
     pub(super) time: Duration,
@@ -28,7 +28,7 @@ pub(super) struct Run<'a> {
 impl<'a> Run<'a> {
     /// A choice for which the scenario leaves no room gives way to the most common one.
     pub(super) fn new(hunt: &'a Hunt, seed: u64) -> Self {
-        let recipe = Recipe::of(seed, hunt.is_simulated());
+        let recipe = RunRecipe::of(seed, hunt.is_simulated());
         let time = hunt
             .scenario
             .time
@@ -49,12 +49,12 @@ impl<'a> Run<'a> {
         }
         let may_depose = nodes >= 3 && !hunt.target.leaderless && run.allows(Strike::Isolate);
         let is_possible = match recipe.moment {
-            Moment::Service => may_depose,
-            Moment::DiskCall => hunt.usual.can_hold_calls() && run.allows(Strike::Kill),
-            Moment::Rare | Moment::Never => true,
+            StrikeAt::Service => may_depose,
+            StrikeAt::DiskCall => hunt.usual.can_hold_calls() && run.allows(Strike::Kill),
+            StrikeAt::Rare | StrikeAt::Never => true,
         };
         if !is_possible {
-            run.recipe.moment = Moment::Rare;
+            run.recipe.moment = StrikeAt::Rare;
         }
         run.recipe.calls = hunt.load.nearest(recipe.calls);
         run.recipe = run.recipe.reconciled();
@@ -134,7 +134,7 @@ impl<'a> Run<'a> {
     fn add_stages(&self, draft: &mut Draft) -> Result<(), PlanError> {
         let usual = &self.hunt.usual;
         let has_reads =
-            usual.can_only_read() && matches!(self.recipe.calls, Calls::Appends | Calls::Mixed);
+            usual.can_only_read() && matches!(self.recipe.calls, CallMix::Appends | CallMix::Mixed);
         let may_be_quiet = has_reads && usual.keys().updates_until.is_none();
         let mut stages = self.stages(may_be_quiet && self.chance("hunt end").percent(ENDS_QUIETLY));
         usual.name_nodes_of(&mut stages.injections);

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use super::recipe::{Calls, Opening, TOUR_PARTS};
+use super::recipe::{CallMix, Opening, TOUR_PARTS};
 use super::run::Run;
 use crate::fault::draw::Recipe;
 use crate::fault::{FaultKind, PlannedInjection};
@@ -22,7 +22,7 @@ impl Run<'_> {
         // The lab does not see a workload program's calls, so triggers may never fire.
         let relies_on_strikes = has_strikes && self.hunt.usual.workload_program().is_none();
         match self.recipe.opening {
-            _ if self.recipe.calls == Calls::Watches => self.compactions(),
+            _ if self.recipe.calls == CallMix::Watches => self.compactions(),
             Opening::Cut | Opening::Request | Opening::Backlog if relies_on_strikes => {
                 Some(self.beside_strikes())
             }

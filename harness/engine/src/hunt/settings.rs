@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use super::Hunt;
-use super::recipe::{Calls, Opening};
+use super::recipe::{CallMix, Opening};
 use super::run::Run;
 use crate::chance::Chance;
 use crate::cluster::disk::DiskRules;
@@ -116,7 +116,7 @@ impl Run<'_> {
         let is_possible =
             usual.takes_large_values() && usual.lab_kind().row().nodes != NodeSource::Running;
         let has_writes =
-            self.recipe.calls == Calls::Mixed && self.recipe.opening != Opening::Backlog;
+            self.recipe.calls == CallMix::Mixed && self.recipe.opening != Opening::Backlog;
         let operations = u64::from(draft.rate?) * self.time.as_secs().max(1);
         let affordable = u32::try_from(ALL_VALUES_MAX / operations).ok()?;
         let size = chance

@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use super::recipe::{Calls, Moment, Opening, Recipe};
+use super::recipe::{CallMix, Opening, RunRecipe, StrikeAt};
 
 /// A rough description of the run that a seed makes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -26,17 +26,17 @@ impl Style {
     /// The style of a seed in a simulation that leaves everything open.
     /// [`Hunt::style`](super::Hunt::style) knows the lab and the scenario.
     pub fn of(seed: u64) -> Style {
-        Style::nearest(Recipe::of(seed, true).reconciled())
+        Style::nearest(RunRecipe::of(seed, true).reconciled())
     }
 
-    pub(super) fn nearest(recipe: Recipe) -> Style {
+    pub(super) fn nearest(recipe: RunRecipe) -> Style {
         match recipe.opening {
             Opening::Usual | Opening::Nothing => Style::Usual,
             Opening::Stages => Style::Staged,
             Opening::Tour(_) => Style::Wide,
-            _ if recipe.calls == Calls::Watches => Style::Watching,
+            _ if recipe.calls == CallMix::Watches => Style::Watching,
             Opening::Schedule => Style::Wide,
-            _ if recipe.moment == Moment::Service => Style::Deposing,
+            _ if recipe.moment == StrikeAt::Service => Style::Deposing,
             _ => Style::Sharp,
         }
     }

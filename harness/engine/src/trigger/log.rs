@@ -11,7 +11,7 @@ use crate::fault::PlannedInjection;
 #[serde(default)]
 #[non_exhaustive]
 pub struct StrikeLog {
-    /// The strikes that took effect, with their real times, as a plan would list them.
+    /// The strikes that took effect or may have, with their real times, as a plan would list them.
     pub injections: Vec<PlannedInjection>,
     /// The kinds of events that were rare, by their descriptions.
     pub rare: BTreeMap<String, RareCounts>,

@@ -30,7 +30,7 @@ impl World<'_> {
             self.now = at;
             match event {
                 Event::Arrives { .. } | Event::Tick { .. } | Event::Synced { .. } => {
-                    self.happen(event)
+                    self.happen(event);
                 }
                 Event::Look if self.is_settled() => break,
                 Event::Look => self.agenda.put(at + super::LOOK_EVERY, Event::Look),

@@ -64,7 +64,7 @@ fn with_help_of_hunt(option: Arg) -> Arg {
         "workload" => "The operations, such as `register`, `queue` or `txn`. [default: drawn]",
         "nemesis" => "Use only these faults, and the strikes that are like them",
         "keep_going" => "Go on after a finding, and group the findings by their cause",
-        "jobs" => "How many runs at a time. [default: one per core in virtual time, or else 1]",
+        "jobs" => "How many runs at a time. [default: one per core, or in real time what fits]",
         "dry_run" => "Show the run of the first seed, and start nothing",
         _ => return option,
     };

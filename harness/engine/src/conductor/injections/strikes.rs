@@ -12,6 +12,7 @@ use crate::cluster::status::{ClusterStatus, Role};
 use crate::conductor::signal::Command;
 use crate::fault::action::Action;
 use crate::fault::{Fault, FaultKind, PlannedInjection, Selector, Turn};
+use crate::labs::Capability;
 use crate::plan::RunSpec;
 use crate::recording::summary::{InjectionTrouble, Trouble};
 use crate::trigger::{ArmedTriggers, Calm, Decision, NodeEvent, StrikeLog};
@@ -309,6 +310,18 @@ impl Injections {
         injection.end_early(now);
         if injection.struck.is_some() && matches!(injection.state, State::Active(_)) {
             self.strikes.over.push(injection.planned.clone());
+        }
+    }
+
+    /// Logs a strike that has failed, if it is a request. The cluster may have acted on it anyway.
+    pub(super) fn log_unconfirmed_strike(&mut self, index: usize) {
+        let Injection {
+            planned, struck, ..
+        } = &self.list[index];
+        let is_request =
+            planned.kind.needs() == Capability::Admin || planned.kind == FaultKind::ReplaceNode;
+        if struck.is_some() && is_request {
+            self.strikes.over.push(planned.clone());
         }
     }
 

@@ -196,7 +196,7 @@ fn a_replica_that_does_not_catch_up_after_the_run_has_diverged() {
         let plan = scenario(&format!(
             "nemesis = 'none'\nclients = 2\nworkload.roam = 0\nfindings.patience = '{patience}'\n\
              site_delays = {{ a-b = '0s', a-c = '30s', b-c = '30s' }}\n\
-             [script]\ncalls = [{{ at = '1s', client = 0, node = 'n1', f = 'write', key = 'k', value = 1 }}]"
+             [script]\ncalls = [{{ at = '1s', client = 0, node = 'n1', f = 'write', key = '1', value = '1' }}]"
         ));
         let run = sim::run(&plan, SimOptions::default()).unwrap();
         Vec::from_iter(run.findings.into_iter().map(|it| it.cause))
