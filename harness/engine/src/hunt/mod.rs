@@ -67,6 +67,10 @@ impl Hunt {
         scenario.add_own_test(&mut target);
         scenario.seed = Some(0);
         let mut keys = scenario.change_keys(|keys| std::mem::take(&mut keys.hunt))?;
+        if keys.failover == Some(Duration::ZERO) {
+            let why = "`hunt.failover` is the time to replace a leader: give one above zero";
+            return Err(PlanError::Own(why.to_owned()));
+        }
         let usual = RunSpec::try_from(Plan::resolve(scenario.clone(), &target)?)?;
         let profile = target.profile_of(usual.mode.as_deref());
         choices.retain(|name, _| {

@@ -330,6 +330,10 @@ impl ArmedTriggers {
         let hits_receiver = chance.percent(trigger.peer);
         let victim = receiver.filter(|_| hits_receiver).unwrap_or(node);
         let count = self.nodes.len();
+        // A backlog needs updates, and some systems never replace their leader.
+        let spares_leader = trigger.until.is_some() && self.leader == Some(victim);
+        let victim = (victim + usize::from(spares_leader)) % count;
+        let receiver = receiver.filter(|_| !spares_leader);
         let any_other = (victim + 1 + chance.index(count - 1)) % count;
         let peer = receiver.filter(|_| !hits_receiver && chance.percent(50));
         let group = [&[node], &self.latest_sends[node].1[..]].concat();

@@ -33,7 +33,13 @@ impl Calm {
 
     pub(super) fn note_status(&mut self, status: &ClusterStatus) {
         if self.reached == Some(Awaited::Update) {
-            let positions = || status.nodes.values().filter_map(|node| node.applied);
+            // A node that keeps no replica stays at 0 for ever.
+            let positions = || {
+                status
+                    .nodes
+                    .values()
+                    .filter_map(|node| node.applied.filter(|it| *it > 0))
+            };
             let goal = *self.goal.get_or_insert(positions().max().unwrap_or(0));
             if positions().all(|position| position >= goal) {
                 self.reached = Some(Awaited::CatchUp);

@@ -92,7 +92,7 @@ pub struct Trigger {
 /// The updates that a node has to miss. Meanwhile the clients call the other nodes, no trigger
 /// strikes, and the time does not count towards the run's.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(deny_unknown_fields)]
+#[serde(deny_unknown_fields, expecting = "a table with `updates`")]
 #[non_exhaustive]
 pub struct Backlog {
     /// How many.
@@ -192,6 +192,9 @@ impl Trigger {
                 "`rare` is the time that the cluster takes to replace a leader, for example 250ms"
             }
             EventPattern::Before(call) if call.nth == Some(0) => "`nth` counts from 1",
+            EventPattern::Before(call) if call.file.iter().any(|it| it.contains("{data}")) => {
+                "`file` is a part of the path below the data folder: leave out `{data}/`"
+            }
             EventPattern::Before(_) if self.defer > 0 => {
                 "a held call cannot wait for a later event: remove `defer`"
             }

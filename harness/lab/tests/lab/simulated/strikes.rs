@@ -174,6 +174,7 @@ fn a_node_stays_away_until_it_has_missed_its_backlog_and_then_gets_a_snapshot() 
     );
     let run = sim::run(&plan, SimOptions::default()).unwrap();
     let log = run.strikes.unwrap();
+    assert_eq!(run.simulated.summary.leader_changes, 0);
     assert_eq!((log.backlog, &run.findings[..]), (Some(1_200), &[][..]));
     assert!(
         (1..10).contains(&log.injections[0].duration.as_secs()),
