@@ -50,7 +50,9 @@ impl World<'_> {
                 let position = ("applied position".to_owned(), view?.applied.to_string());
                 Some((name.clone(), ReplicaState::of_values([position])))
             });
-        let states = BTreeMap::from_iter(positions);
+        let mut states = BTreeMap::from_iter(positions);
+        // An operator repeats its requests, so a removal may take effect after its heal.
+        states.retain(|name, _| !self.faults.once_removed.contains(name));
         let nodes = states
             .keys()
             .map(|name| (name.clone(), Convergence::Eventually))
