@@ -10,6 +10,8 @@ use crate::units::nanos::Nanos;
 
 /// How many healed faults are remembered.
 const RECENT_MAX: usize = 64;
+/// A deposed leader may not have heard of its successor for so long after a heal.
+const DEPOSED_FOR: Duration = Duration::from_secs(1);
 
 /// The faults that the lab was asked to inject.
 #[derive(Clone, Debug, Default)]
@@ -22,6 +24,9 @@ pub(super) struct Faults {
     pub(super) damaged: BTreeSet<NodeName>,
     /// The nodes whose removal was not confirmed. It may take effect after its heal.
     pub(super) unsure_members: BTreeSet<NodeName>,
+    /// The nodes whose latest return to the members was confirmed beside another fault. A deposed
+    /// leader that has missed the removal says that the node is a member already, and adds nothing.
+    pub(super) unsure_returns: BTreeSet<NodeName>,
     pub(super) declared: DeclaredFaults,
     /// The latest declared fault that may end each node, and the cause of the exit once it has.
     exiting: BTreeMap<NodeName, (Action, Option<String>)>,
@@ -79,8 +84,28 @@ impl Faults {
             _ => Duration::ZERO,
         };
         let lasted = now.since(open.asked_at).max(jump);
+        self.note_return(&open);
         self.remember(now, open.action);
         Some([now.since(open.healing_since?), lasted])
+    }
+
+    fn note_return(&mut self, healed: &Open) {
+        let (Action::Remove { node } | Action::Replace { node }) = &healed.action else {
+            return;
+        };
+        let is_near = |(end, _): &(Nanos, Action)| *end + DEPOSED_FOR >= healed.asked_at;
+        if self.open.is_empty() && !self.recent.back().is_some_and(is_near) {
+            self.unsure_returns.remove(node);
+        } else {
+            self.unsure_returns.insert(node.clone());
+        }
+    }
+
+    /// Whether a fault may have left the node outside the members.
+    pub(super) fn may_be_removed(&self, node: &NodeName) -> bool {
+        self.unsure_members.contains(node)
+            || self.unsure_returns.contains(node)
+            || self.in_effect().any(|it| removes(it, node))
     }
 
     fn remember(&mut self, now: Nanos, action: Action) {

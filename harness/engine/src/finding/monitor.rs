@@ -195,7 +195,7 @@ impl Monitor {
         mut states: BTreeMap<NodeName, ReplicaState>,
     ) -> bool {
         let faults = &self.faults;
-        nodes.retain(|it, _| !faults.damaged.contains(it) && !faults.unsure_members.contains(it));
+        nodes.retain(|it, _| !faults.damaged.contains(it) && !faults.may_be_removed(it));
         states.retain(|node, _| nodes.contains_key(node));
         self.compare(now, states.clone());
         if self.is_decided() || self.faults.in_effect().next().is_some() {

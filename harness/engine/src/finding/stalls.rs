@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use super::faults::{Faults, removes};
+use super::faults::Faults;
 use super::output::shortened;
 use super::patience::{Patience, Wait};
 use super::record::{Finding, FindingKind, Severity, listed};
@@ -34,10 +34,7 @@ impl Silence {
     /// The silent nodes without those that may still be removed while others serve. If none of
     /// `all` nodes serves, that is why a node could not be added again, and all of them count.
     pub(super) fn members(&self, faults: &Faults, all: usize) -> Vec<NodeName> {
-        let may_be_removed = |node: &NodeName| {
-            faults.unsure_members.contains(node) || faults.in_effect().any(|it| removes(it, node))
-        };
-        let counts = |node: &&NodeName| self.nodes.len() == all || !may_be_removed(node);
+        let counts = |node: &&NodeName| self.nodes.len() == all || !faults.may_be_removed(node);
         self.nodes.iter().filter(counts).cloned().collect()
     }
 }
@@ -99,7 +96,10 @@ impl Service {
             true => self.has_any_served,
             false => self.have_all_served,
         };
-        let is_suspect = |node: &&NodeName| could_serve || silence.unanswering.contains(node);
+        let members = silence.members(faults, all);
+        let is_suspect = |node: &&NodeName| {
+            (could_serve && members.contains(node)) || silence.unanswering.contains(node)
+        };
         silence.nodes.iter().filter(is_suspect).cloned().collect()
     }
 

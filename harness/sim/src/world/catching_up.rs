@@ -23,6 +23,15 @@ impl World<'_> {
             self.traffic.clone(),
             self.recording.story.take(),
         );
+        if !self.run_until_settled() {
+            self.conductor.monitor().leave_unsettled(self.now);
+        }
+        self.compare_states();
+        (self.now, self.costs, self.traffic, self.recording.story) = before;
+    }
+
+    /// Returns whether the monitor has decided within [`EVENTS_MAX`] events.
+    fn run_until_settled(&mut self) -> bool {
         for _ in 0..EVENTS_MAX {
             let Some((at, event)) = self.agenda.take() else {
                 break;
@@ -32,13 +41,12 @@ impl World<'_> {
                 Event::Arrives { .. } | Event::Tick { .. } | Event::Synced { .. } => {
                     self.happen(event);
                 }
-                Event::Look if self.is_settled() => break,
+                Event::Look if self.is_settled() => return true,
                 Event::Look => self.agenda.put(at + super::LOOK_EVERY, Event::Look),
                 _ => {}
             }
         }
-        self.compare_states();
-        (self.now, self.costs, self.traffic, self.recording.story) = before;
+        false
     }
 
     fn is_settled(&mut self) -> bool {
@@ -50,9 +58,7 @@ impl World<'_> {
                 let position = ("applied position".to_owned(), view?.applied.to_string());
                 Some((name.clone(), ReplicaState::of_values([position])))
             });
-        let mut states = BTreeMap::from_iter(positions);
-        // An operator repeats its requests, so a removal may take effect after its heal.
-        states.retain(|name, _| !self.faults.once_removed.contains(name));
+        let states = BTreeMap::from_iter(positions);
         let nodes = states
             .keys()
             .map(|name| (name.clone(), Convergence::Eventually))

@@ -42,8 +42,6 @@ pub(crate) struct Faults {
     pub(crate) ambushes: BTreeMap<u64, (BTreeSet<usize>, Turn)>,
     /// The pending requests to the cluster, by injection.
     pub(crate) admin_tasks: BTreeMap<u64, AdminTask>,
-    /// The nodes whose removal from the members was ever requested.
-    pub(crate) once_removed: BTreeSet<NodeName>,
 }
 
 impl Faults {
@@ -58,7 +56,6 @@ impl Faults {
             dying: BTreeMap::new(),
             ambushes: BTreeMap::new(),
             admin_tasks: BTreeMap::new(),
-            once_removed: BTreeSet::new(),
         }
     }
 }
@@ -99,7 +96,6 @@ impl World<'_> {
                 Heal::Restart(nodes.clone())
             }
             Action::Remove { node } | Action::Replace { node } => {
-                self.faults.once_removed.insert(node.clone());
                 self.send_for(injection, action, What::Remove(self.id(node)), false);
                 Heal::Readmit(node.clone())
             }

@@ -255,6 +255,43 @@ fn a_simulated_node_that_is_still_removed_stalls_only_with_all_others() {
 }
 
 #[test]
+fn a_node_that_a_deposed_leader_may_have_added_again_is_not_accused() {
+    for (removals, expected) in [
+        (&[3][..], &[][..]),
+        (&[9], &[Violation]),
+        (&[3, 9], &[Violation]),
+    ] {
+        let mut monitor = usual();
+        inject(&mut monitor, &isolate(1));
+        monitor.healing(at(3), 1);
+        monitor.healed(at(3), 1);
+        for &second in removals {
+            monitor.injecting(at(second), second, &Action::Remove { node: n(2) });
+            monitor.injected(at(second), second);
+            monitor.healing(at(second), second);
+            monitor.healed(at(second), second);
+        }
+        let mut silent = monitor.clone();
+        wait_for_n2(&mut silent, true, |_| Scheduling::Unhindered);
+        assert_eq!(severities(&silent), expected, "{removals:?}");
+
+        let nodes = [1, 2, 3].map(|it| (n(it), Convergence::Eventually));
+        let states = [(1, "new"), (2, "old"), (3, "new")].map(|(node, value)| {
+            (
+                n(node),
+                ReplicaState::of_values([("k".to_owned(), value.to_owned())]),
+            )
+        });
+        assert!((10..999).any(|it| monitor.settle(
+            at(it),
+            nodes.clone().into(),
+            states.clone().into()
+        )));
+        assert_eq!(severities(&monitor), expected, "{removals:?}");
+    }
+}
+
+#[test]
 fn silence_that_something_else_explains_is_no_stall() {
     let fresh = || {
         let nodes = vec![n(1), n(2), n(3)];
