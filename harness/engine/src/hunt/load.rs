@@ -1,6 +1,6 @@
 //! Draws what the clients of one seed do: how many there are, how fast, and which operations.
 
-use testimony_history::Function;
+use testimony_history::{Function, Model};
 
 use super::recipe::{CallMix, Opening, RunRecipe};
 use crate::chance::Chance;
@@ -55,6 +55,11 @@ impl Load {
             // Unlike the other promises, that of watches has no variants for a scenario to name.
             may_watch: usual.workload.name == WorkloadKind::Watch || is_taken(&WorkloadKind::Watch),
         }
+    }
+
+    /// Draws no other workload of this model.
+    pub(super) fn leave_out(&mut self, model: Model) {
+        self.others.retain(|it| it.model() != model);
     }
 
     /// Whether the hunt may draw this workload in place of the usual one.

@@ -2,6 +2,8 @@
 
 use std::collections::BTreeMap;
 
+use testimony_history::Model;
+
 use super::Hunt;
 use super::recipe::{CallMix, Opening};
 use super::run::Run;
@@ -26,11 +28,16 @@ pub struct Promises {
     pub survives_posix_disk: bool,
     /// The settings that may make it rely on its clocks.
     pub settings_that_need_clocks: Vec<String>,
+    /// Whether its locks are leases, which a fault may take from their holders.
+    pub locks_expire: bool,
 }
 
 impl Hunt {
     /// Tells the hunt what its target promises.
     pub fn set_promises(&mut self, promises: Promises) {
+        if promises.locks_expire {
+            self.load.leave_out(Model::Mutex);
+        }
         self.promises = promises;
     }
 

@@ -65,6 +65,7 @@ pub fn promises(info: &TargetInfo) -> Promises {
     let mut promises = Promises::default();
     promises.survives_posix_disk = super::all().iter().any(|it| it.name == info.name);
     promises.settings_that_need_clocks = vec![LEASE_READS.to_owned()];
+    promises.locks_expire = info.settings.contains_key("lock-lease");
     promises
 }
 
