@@ -2,6 +2,7 @@
 
 use super::call::DiskCall;
 use super::form::Form;
+use crate::cluster::node::NodeName;
 use crate::cluster::status::{NodeStatus, Role};
 
 /// Something that a node did. Later releases may add events.
@@ -43,6 +44,28 @@ pub enum NodeEvent {
 }
 
 impl NodeEvent {
+    /// When a strike at this event of `node` comes. A line of the log may hold a secret, so it is
+    /// not quoted.
+    pub(crate) fn as_moment(&self, node: &NodeName) -> String {
+        let done = match self {
+            NodeEvent::Sync { .. } => "synced".to_owned(),
+            NodeEvent::Send { .. } => "sent a message".to_owned(),
+            NodeEvent::Answer => "answered a call".to_owned(),
+            NodeEvent::Log(_) => "logged a line".to_owned(),
+            NodeEvent::Role(role) => format!("became {}", role_name(*role)),
+            NodeEvent::Vote => "entered a new term".to_owned(),
+            NodeEvent::Before { call, files, .. } => {
+                let verb = match call {
+                    DiskCall::Sync => "sync",
+                    DiskCall::Rename => "rename",
+                };
+                let words = format!("when {node} was about to {verb} {}", files.join(" to "));
+                return words.trim_end().to_owned();
+            }
+        };
+        format!("after {node} {done}")
+    }
+
     /// The change between two answers of one node to the question for its status.
     pub(crate) fn between(before: &NodeStatus, now: &NodeStatus) -> Option<NodeEvent> {
         let role = now.role?;

@@ -13,6 +13,9 @@ use crate::fault::PlannedInjection;
 pub struct StrikeLog {
     /// The strikes that took effect or may have, with their real times, as a plan would list them.
     pub injections: Vec<PlannedInjection>,
+    /// The event that set off each of those strikes, in words, by its injection.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub events: BTreeMap<u64, String>,
     /// The kinds of events that were rare, by their descriptions.
     pub rare: BTreeMap<String, RareCounts>,
     /// The most updates that a node missed under a strike with `until`.

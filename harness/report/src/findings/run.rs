@@ -9,7 +9,7 @@ use std::collections::BTreeSet;
 use testimony_engine::finding::own::Assertions;
 use testimony_engine::finding::{Finding, FindingKind, Severity};
 use testimony_engine::power::RuleEffect;
-use testimony_engine::trigger::Trigger;
+use testimony_engine::trigger::{StrikeLog, Trigger};
 use testimony_engine::{
     ClientPlace, FaultKind, InjectionRecord, InjectionTrouble, Moment, Nanos, Plan, Recovery,
     RunSpec, RunSummary, Shortcoming, StatusSample, Stretch, Trouble,
@@ -50,6 +50,8 @@ pub struct RunFacts<'a> {
     pub stopped_early: Option<&'a StoppedEarly>,
     /// The faults that were injected, and when.
     pub injections: &'a [InjectionRecord],
+    /// The log of the run's triggers, if it had any.
+    pub strikes: Option<&'a StrikeLog>,
     /// The status that the nodes reported over time.
     pub status: &'a [StatusSample],
     /// The events inside the nodes, if the lab can see them.
@@ -177,6 +179,7 @@ impl<'a> RunFacts<'a> {
             recap: &[],
             logs: &[],
             stretch: None,
+            strikes: None,
             rule_effects: None,
             costs: None,
             page: None,
@@ -516,14 +519,31 @@ impl<'a> RunFacts<'a> {
     pub(super) fn bands(&self, end: u64) -> Vec<Band> {
         self.injections
             .iter()
-            .map(|injection| band(injection, end, self.plan.nodes))
+            .map(|injection| band(injection, end, self))
             .collect()
+    }
+
+    /// The number of an injection, and the event that a trigger answered with it.
+    pub(crate) fn injection_in_words(&self, injection: u64) -> String {
+        match self.strikes.and_then(|it| it.events.get(&injection)) {
+            Some(event) => format!("injection {injection}, {}", phrase::printable(event)),
+            None => format!("injection {injection}"),
+        }
     }
 }
 
-fn band(injection: &InjectionRecord, end: u64, nodes: u32) -> Band {
+fn band(injection: &InjectionRecord, end: u64, run: &RunFacts<'_>) -> Band {
     let from = injection.started_at.unwrap_or(injection.requested_at).0;
-    let to = injection.ended_at.map_or(end, |ended| ended.0).max(from);
+    // An instant fault that was not verified has no recorded end either.
+    let open_end = if injection.action.is_instant() {
+        from
+    } else {
+        end
+    };
+    let to = injection
+        .ended_at
+        .map_or(open_end, |ended| ended.0)
+        .max(from);
     let verified = if injection.verified {
         ""
     } else {
@@ -533,7 +553,7 @@ fn band(injection: &InjectionRecord, end: u64, nodes: u32) -> Band {
     let (says_from, says_to) = (instants.say(from), instants.say(to));
     let action = phrase::printable(&links::action(
         &injection.action.to_string(),
-        nodes as usize,
+        run.plan.nodes as usize,
     ));
     let name = phrase::printable(injection.name());
     Band {
@@ -542,8 +562,8 @@ fn band(injection: &InjectionRecord, end: u64, nodes: u32) -> Band {
         label: name.clone(),
         verified: injection.verified,
         title: format!(
-            "{name} (injection {}), {says_from} to {says_to} s{verified}: {action}",
-            injection.injection
+            "{name} ({}), {says_from} to {says_to} s{verified}: {action}",
+            run.injection_in_words(injection.injection)
         ),
     }
 }

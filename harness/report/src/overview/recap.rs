@@ -56,6 +56,11 @@ pub fn story(report: &Report<'_>, read_log: &dyn Fn(&str, u64, u64) -> Vec<LogLi
     steps.extend(answers);
     steps.sort_by_key(|step| step.time_ns);
     quote(&mut steps, read_log);
+    // Around the first election a node logs its start, which says nothing about a later fault.
+    let elected = reigns.first().map(|it| it.from).filter(|it| *it < start);
+    if let Some(step) = steps.first_mut().filter(|it| Some(it.time_ns) == elected) {
+        step.log.clear();
+    }
     steps
 }
 
@@ -180,7 +185,8 @@ fn fault_steps(
             format!("injection {} healed", fault.injection),
         ),
     };
-    let what = format!("{what} ({}, injection {})", fault.name(), fault.injection);
+    let injection = run.injection_in_words(fault.injection);
+    let what = format!("{what} ({}, {injection})", fault.name());
     let began = fault.started_at.unwrap_or(fault.requested_at).0;
     let healed = Some(span(fault).1).filter(|to| *to <= last && !fault.action.is_instant());
     let healed = healed.map(|time| Step::new(time, node, &undone));

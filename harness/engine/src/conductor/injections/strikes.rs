@@ -4,6 +4,7 @@
 //! something is in its way. It yields to planned injections and may end other strikes early. And it
 //! never holds the schedule up.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use super::backlog::Growing;
@@ -40,6 +41,8 @@ pub(super) struct Strikes {
     /// When a strike was last waiting or in effect.
     busy_at: Nanos,
     over: Vec<PlannedInjection>,
+    /// The event of each strike and its node, by injection.
+    events: BTreeMap<u64, (usize, NodeEvent)>,
 }
 
 /// The additional state of an injection that is a strike.
@@ -63,6 +66,7 @@ impl Strikes {
             opened_at: Nanos::ZERO,
             busy_at: Nanos::ZERO,
             over: Vec::new(),
+            events: BTreeMap::new(),
             backlog: None,
         }
     }
@@ -121,6 +125,10 @@ impl Injections {
         let has_decided = !decisions.is_empty();
         for decision in decisions {
             self.schedule_strike(decision, held, now);
+            let Strikes {
+                events, last_id, ..
+            } = &mut self.strikes;
+            events.insert(*last_id, (node, event.clone()));
         }
         has_decided
     }
@@ -185,7 +193,12 @@ impl Injections {
         let mut injections = over.clone();
         injections.sort_by_key(|injection| (injection.at, injection.id));
         let rare = triggers.coverage();
+        let events = over.iter().filter_map(|strike| {
+            let (node, event) = self.strikes.events.get(&strike.id)?;
+            Some((strike.id, event.as_moment(&self.nodes[*node])))
+        });
         (!triggers.is_empty()).then_some(StrikeLog {
+            events: events.collect(),
             injections,
             rare,
             backlog: self.strikes.backlog,
