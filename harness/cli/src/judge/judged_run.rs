@@ -8,10 +8,12 @@ use std::path::Path;
 use testimony_checker::Verdict;
 use testimony_engine::finding::own::Assertions;
 use testimony_engine::finding::{Finding, FindingKind};
+use testimony_engine::trigger::StrikeLog;
 use testimony_engine::{
     InjectionRecord, LabKind, Moment, Nanos, NodeSource, Plan, RunSpec, RunSummary, Stretch, story,
 };
 use testimony_history::{Event, Kind};
+use testimony_report::junit::Case;
 use testimony_report::{LogFile, Report, RunOutcome, power, recap};
 use testimony_sim::Simulator;
 
@@ -40,6 +42,7 @@ pub(crate) struct JudgedRun {
     /// Older runs lack these files, and their reports do without.
     logs: Vec<LogFile>,
     stretch: Option<Stretch>,
+    strike_log: Option<StrikeLog>,
     #[cfg(feature = "cli")]
     traffic: Option<testimony_lab::maelstrom::MessageCounts>,
 }
@@ -113,6 +116,7 @@ impl JudgedRun {
             recap: Vec::new(),
             logs: node_logs::files(folder.path(), &artifacts.plan),
             stretch: json_in(&folder, Stretch::FILE),
+            strike_log: folder.strikes(),
             checked,
             folder,
             artifacts,
@@ -125,26 +129,32 @@ impl JudgedRun {
     }
 
     /// The history in a run's folder may pass although the run tested nothing or found something
-    /// else. Then this is the run's outcome, with the reason.
-    pub(crate) fn objection(path: &Path, checked: Checked) -> Option<(RunOutcome, String)> {
+    /// else. Then this is the run's result, with its report as the text.
+    pub(crate) fn objection(path: &Path, checked: Checked) -> Option<Case> {
         let passes = checked.report().outcome() == RunOutcome::Pass;
         if !passes || checked.file.key.is_some() || !path.join("plan.toml").exists() {
             return None;
         }
+        let of_history = checked.report().to_junit();
         let run = RunFolder::open(path).and_then(|folder| {
             let artifacts = folder.artifacts()?;
             JudgedRun::of_checked(folder, artifacts, checked)
         });
-        let (outcome, why) = match run {
-            Ok(run) => (run.outcome, run.report().in_a_sentence()),
-            Err(failure) => (RunOutcome::Broken, failure.to_string()),
+        let (outcome, why, text) = match run {
+            Ok(run) => (run.outcome, run.report().in_a_sentence(), run.text()),
+            Err(failure) => (
+                RunOutcome::Broken,
+                failure.to_string(),
+                format!("BROKEN  {failure}\n"),
+            ),
         };
         let path = path.display();
-        let why = format!(
-            "{path}: its history passes, but the run does not: {why} To see why: testimony \
-             explain {path}"
-        );
-        (outcome != RunOutcome::Pass).then_some((outcome, why))
+        (outcome != RunOutcome::Pass).then(|| Case {
+            outcome,
+            message: format!("{path}: its history passes, but the run does not: {why}"),
+            text,
+            ..of_history
+        })
     }
 
     /// The report for the run's files. That of a run in virtual time is the same wherever it lies.
@@ -188,6 +198,7 @@ impl JudgedRun {
         }
         run.untried_faults = self.coverage.untried.iter().cloned().collect();
         run.assertions = Some(&self.coverage.assertions);
+        run.strikes = self.strike_log.as_ref();
         run.rule_effects = it.rule_effects.as_deref();
         report.run = Some(run);
         // No file of a run in virtual time depends on a clock.

@@ -79,7 +79,8 @@ fn judge(path: &Path, options: &CheckOptions) -> Result<Report, Failure> {
         report.outcome(),
         report.to_text(console::installed().layout()),
     );
-    let (outcome, text) = JudgedRun::objection(path, checked).unwrap_or(of_history);
+    let (outcome, text) =
+        JudgedRun::objection(path, checked).map_or(of_history, |run| (run.outcome, run.text));
     Ok(Report {
         outcome,
         text,

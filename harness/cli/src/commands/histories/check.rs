@@ -45,8 +45,10 @@ pub(crate) fn run(arguments: &CheckArguments) -> Result<RunOutcome, Failure> {
         ) {
             Ok(mut checked) => {
                 checked.least_completed = arguments.min_completed;
-                answers.take(&checked, arguments);
-                answers.judge_the_run(path, checked);
+                match path.is_dir() {
+                    true => answers.take_folder(path, checked, arguments),
+                    false => answers.take(&checked, arguments),
+                }
             }
             Err(failure) if unread.is_none() => unread = Some(failure),
             Err(failure) => console::tell(&failure.to_string()),
@@ -134,10 +136,36 @@ impl Answers {
     /// Says what was found in a file, and leaves the evidence.
     pub(crate) fn take(&mut self, checked: &Checked, arguments: &CheckArguments) {
         let report = checked.report();
-        let case = report.to_junit();
+        let text = self.answer(&report, arguments);
+        self.say(report.to_junit(), &text, arguments);
+        leave_evidence(checked, &report, arguments);
+    }
+
+    /// The same for a folder. A run may have failed although its history passes.
+    fn take_folder(&mut self, path: &Path, checked: Checked, arguments: &CheckArguments) {
+        let report = checked.report();
+        let (mut text, mut case) = (self.answer(&report, arguments), report.to_junit());
+        leave_evidence(&checked, &report, arguments);
+        if let Some(run) = JudgedRun::objection(path, checked) {
+            console::tell(&run.message);
+            (text, case) = (run.text.clone(), run);
+        }
+        self.say(case, &text, arguments);
+    }
+
+    /// The report as text, which is empty if the report is kept for the JSON at the end.
+    fn answer(&mut self, report: &Report<'_>, arguments: &CheckArguments) -> String {
         match (arguments.json, arguments.reading.is_elle_cli) {
-            (true, true) => self.objects.push(elle::with_validity(&report)),
+            (true, true) => self.objects.push(elle::with_validity(report)),
             (true, false) => self.objects.push(report.to_json()),
+            (false, _) => return report.to_text(console::installed().layout()),
+        }
+        String::new()
+    }
+
+    fn say(&mut self, case: Case, text: &str, arguments: &CheckArguments) {
+        match (arguments.json, arguments.reading.is_elle_cli) {
+            (true, _) => {}
             (false, true) => {
                 if case.outcome != RunOutcome::Pass {
                     console::progress(&case.text);
@@ -145,27 +173,16 @@ impl Answers {
                 let validity = elle::validity(case.outcome);
                 terminal::verdict(&format!("{}\t{validity}\n", case.name));
             }
-            (false, false) => terminal::verdict(&report.to_text(console::installed().layout())),
+            (false, false) => terminal::verdict(text),
         }
         self.add(case);
-        leave_evidence(checked, &report, arguments);
     }
 
     /// Counts a history's outcome, and keeps it for the JUnit file.
     pub(crate) fn add(&mut self, case: Case) {
-        self.count(case.outcome);
-        self.cases.push(case);
-    }
-
-    fn count(&mut self, outcome: RunOutcome) {
+        let outcome = case.outcome;
         self.outcome = Some(self.outcome.map_or(outcome, |worst| worst.worse(outcome)));
-    }
-
-    fn judge_the_run(&mut self, path: &Path, checked: Checked) {
-        if let Some((outcome, why)) = JudgedRun::objection(path, checked) {
-            self.count(outcome);
-            console::tell(&why);
-        }
+        self.cases.push(case);
     }
 
     /// Says what is said of all of them.
