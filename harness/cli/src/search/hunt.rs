@@ -70,7 +70,7 @@ pub(crate) fn run<'a>(setup: &mut HuntSetup<'a>) -> Result<Hunted<'a>, Failure> 
     }
     let (first_seed, failover) = (tally.first_seed, &tally.failover);
     console::progress(&format!(
-        "seeds from {first_seed}, for a failover of {failover}"
+        "seeds from {first_seed}, with faults timed for a failover of {failover}"
     ));
     let setup = &*setup;
     let make = |id: RunId| {
@@ -87,18 +87,10 @@ pub(crate) fn run<'a>(setup: &mut HuntSetup<'a>) -> Result<Hunted<'a>, Failure> 
             tally.is_out_of_time = true;
             return true;
         }
-        let (seed, is_recorded) = (run.id.seed, run.rendered.is_some());
-        let line = match setup.options.method {
-            Method::Hunt => {
-                tally.reach.add(setup, &run);
-                format!(
-                    "seed {seed} ({}): {}",
-                    setup.hunt.describe(seed),
-                    run.in_brief()
-                )
-            }
-            _ => format!("seed {seed}: {}", run.in_brief()),
-        };
+        let (line, is_recorded) = (in_a_line(setup, &run), run.rendered.is_some());
+        if setup.options.method == Method::Hunt {
+            tally.reach.add(setup, &run);
+        }
         if tally.add(results, run) {
             // A hunt may take hours and be killed: what it has found by then is known.
             console::tell(&line);
@@ -109,6 +101,11 @@ pub(crate) fn run<'a>(setup: &mut HuntSetup<'a>) -> Result<Hunted<'a>, Failure> 
         }
         !tally.is_hopeless(results)
     });
+    // A few seeds have no faults. One shard of several cannot tell what the others had.
+    if tally.reach.lacks_all_faults() && setup.options.shard.is_none() {
+        let why = "no run had a fault; hunt with more seeds or more time";
+        results.doubts.push((RunOutcome::Broken, why.to_owned()));
+    }
     tally.dropped = runs.dropped();
     tally.is_interrupted |= swept.is_interrupted;
     if let Some(failure) = swept.failure {
@@ -206,6 +203,14 @@ impl<'a> Hunted<'a> {
             self.tally.add(&mut self.results, red);
         }
         Ok(())
+    }
+}
+
+fn in_a_line(setup: &HuntSetup<'_>, run: &RunResult) -> String {
+    let (seed, result) = (run.id.seed, run.in_brief());
+    match setup.options.method {
+        Method::Hunt => format!("seed {seed} ({}): {result}", setup.hunt.describe(seed)),
+        _ => format!("seed {seed}: {result}"),
     }
 }
 

@@ -2,7 +2,7 @@
 
 use serde_json::Value;
 
-use crate::program::{file, typed};
+use crate::program::{file, text_of, typed};
 
 /// Short runs under a light load.
 const BRIEF: &str = "target = 'raft'\ntime = '4s'\nrate = 20\n";
@@ -104,6 +104,24 @@ fn a_hunt_counts_a_known_cause_and_passes_only_if_other_runs_tested_something() 
 }
 
 #[test]
+fn a_report_names_the_event_of_a_strike_and_check_prints_that_of_a_crashed_run() {
+    let folder = tempfile::tempdir().unwrap();
+    let at = folder.path();
+    let scenario = "lab = 'sim'\ntarget = 'single'\nbug = 'crash-taken-for-damage'\ntime = '2s'\n\
+                    nemesis = 'none'\nseed = 1\n[[triggers]]\non = 'sync'\nstrike = 'kill'";
+    file(at, "scenario.toml", scenario);
+    typed(at, "run").exits_with(1);
+    assert!(text_of(at, "runs/latest/report.html").contains("injection 1, after n1 synced"));
+    let checked = typed(at, "check runs/latest --junit j.xml").exits_with(1);
+    assert!(
+        checked.stdout.starts_with("VIOLATION"),
+        "{}",
+        checked.stdout
+    );
+    assert!(text_of(at, "j.xml").contains(r#"failures="1""#));
+}
+
+#[test]
 fn a_trigger_that_cannot_work_is_refused_with_the_reason() {
     let folder = tempfile::tempdir().unwrap();
     for (keys, reason) in [
@@ -141,7 +159,7 @@ mod slow {
     use std::path::Path;
 
     use super::*;
-    use crate::program::{has_lab, text_of};
+    use crate::program::has_lab;
 
     fn injections(folder: &Path) -> Vec<Value> {
         let lines = text_of(folder, "runs/latest/injections.jsonl");
@@ -174,6 +192,21 @@ mod slow {
         typed(here, &format!("replay {found}")).exits_with(1);
         let history = |run: &str| text_of(here, &format!("{run}/history.jsonl"));
         assert!(history("runs/latest") == history(&found));
+    }
+
+    #[test]
+    fn a_hunt_whose_only_seed_has_no_faults_does_not_pass() {
+        let folder = tempfile::tempdir().unwrap();
+        if has_lab("virtual") {
+            file(
+                folder.path(),
+                "scenario.toml",
+                format!("{BRIEF}hunt.failover = '250ms'"),
+            );
+            typed(folder.path(), "hunt --lab virtual --seeds 7..8")
+                .exits_with(4)
+                .says(&["1 passed", "no run had a fault"]);
+        }
     }
 
     #[test]

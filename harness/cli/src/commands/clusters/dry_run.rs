@@ -7,7 +7,7 @@ use testimony_engine::trigger::Strike;
 use testimony_engine::{Cluster, ClusterNode, NodeName, NodeSource, RunSpec, Target, quoted, span};
 use testimony_lab::command_line;
 use testimony_lab::compose::ResolvedFile;
-use testimony_report::RunOutcome;
+use testimony_report::{RunOutcome, counted};
 
 use crate::commands::args::RunArguments;
 use crate::commands::terminal;
@@ -120,9 +120,15 @@ fn faults(plan: &RunSpec) -> Lines {
         };
         let mut strikes = Vec::from_iter(trigger.strike.iter().map(name));
         strikes.dedup();
+        let until = trigger.until.map_or_else(String::new, |it| {
+            format!(
+                ", until the node has missed {}",
+                counted(it.updates, "update")
+            )
+        });
         lines.push((
             "trigger".into(),
-            format!("on {}: {}", trigger.on, strikes.join(" or ")),
+            format!("on {}: {}{until}", trigger.on, strikes.join(" or ")),
         ));
     }
     lines

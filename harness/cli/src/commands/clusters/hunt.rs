@@ -34,7 +34,9 @@ pub(crate) fn run(arguments: &HuntArguments, inside: bool) -> Result<u8, Failure
         let draft = setup
             .hunt
             .draft(setup.first_seed.unwrap_or_else(chance::seed))?;
-        console::progress("a hunt measures the failover first, and its times may then differ");
+        if !setup.hunt.first_runs(0).is_empty() {
+            console::progress("a hunt measures the failover first, and its times may then differ");
+        }
         return dry_run::describe(setup.plan(draft)?).map(RunOutcome::exit_code);
     }
     if setup.lab.row().has_addresses && !inside {

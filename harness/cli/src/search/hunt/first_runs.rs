@@ -4,7 +4,7 @@
 use std::sync::OnceLock;
 use std::time::Duration;
 
-use testimony_engine::Draft;
+use testimony_engine::{Draft, span};
 use testimony_report::RunOutcome;
 
 use super::remembered::RememberedFailover;
@@ -41,13 +41,24 @@ impl Hunted<'_> {
             setup.hunt.set_failover(failover);
             return Ok(());
         }
+        let is_wanted = !drafts.is_empty();
         for draft in drafts {
             let what = "measuring how long the cluster takes to replace its leader";
             if let Some(failover) = self.make_first_run(setup, runs, Some(draft), what)? {
                 setup.hunt.set_failover(failover);
                 memory.inspect(|it| it.write(failover));
-                break;
+                return Ok(());
             }
+        }
+        if is_wanted
+            && !is_decided(setup.options, &self.results, &self.tally)
+            && !runs.is_too_late()
+        {
+            console::progress(&format!(
+                "no other node was seen to take over, so the hunt assumes a failover of {}; set \
+                 `hunt.failover` to give that time and to skip the measuring",
+                span::format(setup.hunt.failover())
+            ));
         }
         Ok(())
     }

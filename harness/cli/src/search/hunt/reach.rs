@@ -29,6 +29,8 @@ pub(super) struct Reach {
     outages: Duration,
     #[serde(skip)]
     has_run: bool,
+    #[serde(skip)]
+    has_planned_faults: bool,
 }
 
 impl Reach {
@@ -51,6 +53,7 @@ impl Reach {
                 .get(kind)
                 .is_none_or(|it| it.verified == 0)
         });
+        self.has_planned_faults |= plan.fault_kinds().next().is_some();
         self.backlog = self.backlog.max(run.strikes.backlog.unwrap_or(0));
         self.time += run.served.length();
         self.outages += run.served.outages();
@@ -64,6 +67,11 @@ impl Reach {
             let drawn = Vec::from_iter(drawn.map(|(name, value)| format!("{name} = {value}")));
             self.drawn.insert(run.id.seed, drawn.join(", "));
         }
+    }
+
+    /// Whether the hunt may use faults, and has only made runs that were to have none.
+    pub(super) fn lacks_all_faults(&self) -> bool {
+        !self.never_injected.is_empty() && !self.has_planned_faults
     }
 
     /// The settings that the hunt has drawn for a finding, which may depend on them.
@@ -86,9 +94,11 @@ impl Reach {
         let mut missing = Vec::from_iter(self.never_injected.iter().map(|it| it.name()));
         missing.extend((self.backlog == 0).then_some("a backlog"));
         let fixed = Vec::from_iter(self.never_varied.keys().map(String::as_str));
-        for (label, names) in [("never had", missing), ("never varied", fixed)] {
+        let advice = "; `testimony manual hunt` says how to let them vary";
+        for (label, names, advice) in [("never had", missing, ""), ("never varied", fixed, advice)]
+        {
             if self.has_run && !has_found && !names.is_empty() {
-                rows.push((label, names.join(", ")));
+                rows.push((label, names.join(", ") + advice));
             }
         }
         rows

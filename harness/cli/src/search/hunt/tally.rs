@@ -17,7 +17,7 @@ use crate::judge::own_coverage::OwnCoverage;
 
 /// A hunt gives up after so many runs if none has passed or found anything.
 const HOPELESS_RUNS: u64 = 12;
-/// So many reasons for broken runs, seeds of a cause, and unstruck events are shown.
+/// So many reasons for broken runs, and seeds of a cause, are shown.
 const SHOWN: usize = 5;
 /// So many assertions that no run has met are shown.
 const UNMET_SHOWN: usize = 30;
@@ -244,7 +244,7 @@ impl Tally {
         rows.extend(coverage_rows(&results.coverage()));
         rows.push(("elections", format!("{} won", self.failovers)));
         if !self.rare_events.is_empty() {
-            rows.extend(self.rare_rows(violations));
+            rows.push(("rare events", self.rare_in_words()));
         }
         rows.extend(self.reach.rows(violations > 0));
         let troubles = causes(results, false).take(SHOWN);
@@ -256,6 +256,7 @@ impl Tally {
                 "no run came to its end in the time of --for; give more time".to_owned()
             }
             _ if runs == 0 => "it had no seed to run".to_owned(),
+            _ if let Some((_, why)) = results.doubts.first() => why.clone(),
             _ if !results.gaps().is_empty() => results.gaps().join("; "),
             _ if results.subject.method != Method::Hunt => {
                 "a run was broken or undecided".to_owned()
@@ -282,25 +283,10 @@ impl Tally {
         [("faults", faults)].into_iter().chain(dropped).collect()
     }
 
-    fn rare_rows(&self, violations: u64) -> Vec<(&str, String)> {
-        let events = || self.rare_events.iter();
-        let (seen, struck) =
-            events().fold((0, 0), |sum, (_, it)| (sum.0 + it.seen, sum.1 + it.struck));
-        let spared = Vec::from_iter(
-            events()
-                .filter(|it| it.1.struck == 0)
-                .map(|it| it.0.as_str()),
-        );
-        let (kinds, struck_kinds) = (events().len(), events().len() - spared.len());
-        let all = counted(kinds as u64, "kind");
-        let mut rows = vec![(
-            "rare events",
-            format!("{seen} of {all} seen, {struck} of {struck_kinds} struck"),
-        )];
-        if !spared.is_empty() && violations == 0 {
-            rows.push(("never struck", some(&spared, "; ")));
-        }
-        rows
+    fn rare_in_words(&self) -> String {
+        let struck = self.rare_events.values().filter(|it| it.struck > 0).count();
+        let kinds = counted(self.rare_events.len() as u64, "kind");
+        format!("the nodes showed {kinds}, and a fault was aimed at {struck}; --json lists them")
     }
 }
 
@@ -354,7 +340,7 @@ fn in_words(cause: &Cause, settings: Option<&String>) -> String {
     let seeds = Vec::from_iter(cause.seeds.iter().map(u64::to_string));
     let noun = if seeds.len() == 1 { "seed" } else { "seeds" };
     let run = &cause.smallest;
-    let (kind, what, seeds) = (&run.finding, run.brief(), some(&seeds, ", "));
+    let (kind, what, seeds) = (&run.finding, run.brief(), some(&seeds));
     let mut words = format!("{kind}: {what} ({noun} {seeds})");
     let folder = Some(&run.folder).filter(|it| !it.is_empty());
     for (label, more) in [
@@ -372,8 +358,8 @@ fn names(counts: &BTreeMap<&str, u64>) -> String {
 }
 
 /// The first few items, and how many more there are.
-fn some<T: std::borrow::Borrow<str>>(items: &[T], separator: &str) -> String {
-    let shown = items[..items.len().min(SHOWN)].join(separator);
+fn some(items: &[String]) -> String {
+    let shown = items[..items.len().min(SHOWN)].join(", ");
     match items.len().saturating_sub(SHOWN) {
         0 => shown,
         more => format!("{shown} and {more} more"),
