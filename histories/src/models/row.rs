@@ -117,7 +117,7 @@ impl Shape {
 
     pub(crate) fn expected(self) -> &'static str {
         match self {
-            Shape::Any => "a value",
+            Shape::Any => "a number, a string or any other JSON",
             Shape::Int => "a whole number that fits 64 bits",
             Shape::Offset => "an offset (0, 1, ...)",
             Shape::Pair => "a pair [old, new]",

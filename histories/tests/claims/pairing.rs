@@ -326,7 +326,7 @@ const CONTRADICTIONS: &[(Model, &[&str], &str)] = &[
     (
         Model::Register,
         &[r#"{"process":0,"type":"invoke","f":"write"}"#],
-        "line 2, column 34: write needs a \"value\": a value",
+        "line 2, column 34: write needs a \"value\": a number, a string or any other JSON",
     ),
     (
         Model::Kv,
@@ -388,7 +388,8 @@ const CONTRADICTIONS: &[(Model, &[&str], &str)] = &[
             r#"{"process":0,"type":"invoke","f":"read","value":0}"#,
             r#"{"process":0,"type":"ok","f":"read","value":["a"]}"#,
         ],
-        "line 3, column 45: a completed read has its answer under \"result\" (a value): \
+        "line 3, column 45: a completed read has its answer under \"result\" \
+         (a number, a string or any other JSON): \
              {\"process\":0,\"type\":\"ok\",\"f\":\"read\",\"value\":0,\"result\":[\"a\"]}",
     ),
     (

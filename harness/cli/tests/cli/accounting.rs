@@ -832,7 +832,11 @@ fn a_person_sees_what_was_understood_and_gets_a_draft_of_what_was_not() {
         unnamed,
         "--print-reading",
         0,
-        &["fields.operation = \"op\"", "# fields.start ="],
+        &[
+            "fields.operation = \"op\"",
+            "# fields.start =",
+            "# outcomes.WORD",
+        ],
     );
     check(
         r#"{"verb":"put","start":1,"end":2}"#,

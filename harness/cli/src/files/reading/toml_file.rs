@@ -4,7 +4,7 @@ use std::fmt::Write;
 
 use anyhow::{Context, anyhow};
 use testimony_history::account::{Account, Doubt, DraftReading};
-use testimony_history::{Entry, Model, Value, Warning};
+use testimony_history::{Entry, Model, Part, Value, Warning};
 
 use crate::files::reading::options::{FailedCas, Reading, YesOrNo};
 use crate::shell::failure::Failure;
@@ -127,14 +127,10 @@ pub(crate) fn write_draft(
     text.extend(start.iter().map(|it| comment(&format!("  {it}"))));
     text += "\n";
     text.extend(draft.reading.entries().iter().map(|it| format!("{it}\n")));
+    let stub = |part: &Part| format!("# fields.{} = \"FIELD\"\n", part.name());
     if !draft.lacking.is_empty() {
         text += "\n# Name the field of each of these parts.\n";
-        text.extend(
-            draft
-                .lacking
-                .iter()
-                .map(|it| format!("# fields.{} = \"FIELD\"\n", it.name())),
-        );
+        text.extend(draft.lacking.iter().map(stub));
     }
     if !draft.unread.is_empty() {
         text += "\n";
@@ -142,7 +138,23 @@ pub(crate) fn write_draft(
             "These fields have no part yet: {}",
             draft.unread.join(", ")
         ));
+        text += "# If one of them is one of these parts, name it.\n";
+        let has = |part: &Part| {
+            let mut entries = draft.reading.entries().iter();
+            entries.any(|it| matches!(it, Entry::Fields(named, ..) if named == part))
+        };
+        let usual = [
+            Part::Process,
+            Part::Key,
+            Part::Value,
+            Part::Output,
+            Part::Status,
+        ];
+        text.extend(usual.iter().filter(|it| !has(it)).map(stub));
     }
+    text += "\n# Say what your own words for operations and outcomes mean.\n\
+             # operations.WORD = \"write\"    # or \"read\", \"cas\", \"skip\", ...\n\
+             # outcomes.WORD = \"failed\"     # or \"completed\", or \"unknown\" if it may take effect\n";
     text + "\n# If no reading fits, `testimony manual recording` shows a converter of ten lines.\n"
 }
 
