@@ -52,6 +52,8 @@ impl VirtualRun {
         }
         console::progress("a crash: running it again, to take its backtrace");
         match self.frames_at(death.point, account) {
+            // A Go program dies on its runtime's own stack, and has logged the trace that matters.
+            Ok(frames) if frames.iter().any(|it| it.contains(" runtime.fatalpanic")) => None,
             Ok(frames) => {
                 let node = breakpoints::node_on(death.host);
                 Some(
