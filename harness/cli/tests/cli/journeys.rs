@@ -59,13 +59,26 @@ impl Journey<'_> {
     }
 
     fn travel(&self) {
-        let hunted = typed(self.at, "hunt --seed 1").exits_with(1);
-        let hunted = hunted.says(&["VIOLATION", self.cause]);
+        let hunted = self.hunt("");
         // In real time a hunt leaves the shrinking to its user.
-        let shrunk = match next(&hunted).starts_with("shrink") {
+        self.prove_the_fix(match next(&hunted).starts_with("shrink") {
             true => self.follow(&hunted, "shrink --plan", 1),
             false => hunted,
-        };
+        });
+    }
+
+    /// Shrinking to the end takes hundreds of runs, which the other journeys make.
+    fn travel_with_few_tries(&self) {
+        let shrink = next(&self.hunt("--no-shrink"));
+        self.prove_the_fix(typed(self.at, &format!("{shrink} --tries 30")).exits_with(1));
+    }
+
+    fn hunt(&self, options: &str) -> Answer {
+        let hunted = typed(self.at, &format!("hunt --seed 1 {options}"));
+        hunted.exits_with(1).says(&["VIOLATION", self.cause])
+    }
+
+    fn prove_the_fix(&self, shrunk: Answer) {
         let confirmed = self.follow(&shrunk.says(&["tries in"]), "confirm", 1);
         let confirmed = confirmed.says(&["CONFIRMED", self.cause]);
         let kept = self.follow(&confirmed, "keep", 0).says(&["KEPT"]);
@@ -196,7 +209,7 @@ fn with_mistake(at: &Path, cause: &str, mistake: &str, command: &str) {
             format!("'{mistake}'")
         });
     };
-    Journey { at, cause, change }.travel();
+    Journey { at, cause, change }.travel_with_few_tries();
 }
 
 fn with_failpoints(cause: &str, mistake: &str) {
@@ -244,7 +257,8 @@ fn reservations(cause: &str, assertion: &str) {
         };
         shell(
             at,
-            "cp -r \"$1\"/lib/*/site-packages/antithesis* .",
+            // With their times, the compiled files stay valid, and no start compiles the SDK again.
+            "cp -rp \"$1\"/lib/*/site-packages/antithesis* .",
             &packages,
         );
         change(

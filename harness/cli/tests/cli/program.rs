@@ -1,5 +1,7 @@
 //! The program under test, called as a person calls it.
 
+use std::env;
+use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
 use std::sync::LazyLock;
@@ -48,6 +50,22 @@ pub(crate) fn text_of(folder: &Path, name: &str) -> String {
     std::fs::read_to_string(folder.join(name)).expect("the file is there")
 }
 
+/// The `PATH` with the interpreter's own folder in front, if `python3` is a version manager's
+/// script. That script takes longer than most of the tests' programs do.
+#[expect(clippy::disallowed_methods, reason = "only Python knows where it is")]
+static PATH_WITH_PYTHON: LazyLock<Option<OsString>> = LazyLock::new(|| {
+    let words = ["-c", "import sys; print(sys.executable)"];
+    let said = Command::new("python3").args(words).output().ok()?.stdout;
+    let own = Path::new(str::from_utf8(&said).ok()?.trim())
+        .parent()?
+        .to_owned();
+    let others = Vec::from_iter(env::split_paths(&env::var_os("PATH")?));
+    if others.contains(&own) {
+        return None;
+    }
+    env::join_paths([own].into_iter().chain(others)).ok()
+});
+
 /// The program, to be called in this folder, without the variables of a CI system.
 #[expect(
     clippy::disallowed_methods,
@@ -57,6 +75,7 @@ pub(crate) fn command(folder: &Path) -> Command {
     let mut command = Command::new(env!("CARGO_BIN_EXE_testimony"));
     command
         .current_dir(folder)
+        .envs(PATH_WITH_PYTHON.iter().map(|path| ("PATH", path)))
         .env(
             "PYTHONPATH",
             concat!(env!("CARGO_MANIFEST_DIR"), "/../../clients/python"),
