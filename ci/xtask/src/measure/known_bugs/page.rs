@@ -40,7 +40,7 @@ fn tables(systems: &[System]) -> Result<String> {
     let known_head =
         "bug | buggy → fixed | symptom | lab | seconds to find | fixed version | counts";
     let newest_head = "system | version | lab | minutes | runs | broken or undecided | operations | \
-                       faults | red runs | remark";
+                       faults | findings | remark";
     let parts = [
         format!(
             "**{counted} of {listed} listed bugs count**; {} have a hunt.",
@@ -64,8 +64,8 @@ fn known_row(bug: &Bug, score: &Score, results: &Results) -> String {
     let control = match score.control {
         Sighting::Found(seconds) => format!("shows it after {seconds:.0} s"),
         Sighting::Missed(runs) => match results.hunt(&bug.fixed, 1).findings().count() {
-            0 => format!("green in {runs} runs"),
-            red => format!("not in {runs} runs, {red} of them red for other reasons"),
+            0 => format!("no finding in {runs} runs"),
+            red => format!("not in {runs} runs, of which {red} had other findings"),
         },
         Sighting::Unmeasured => "unmeasured".to_owned(),
     };

@@ -11,10 +11,10 @@ use crate::shell::limits::Limits;
 
 #[derive(Debug, Args)]
 pub(crate) struct ConfirmArguments {
-    /// A red run: its folder, or its pack.
+    /// A failed run: its folder, or its pack.
     pub(crate) run: PathBuf,
     /// After a change: make as many runs as show with 99 % confidence that the rate has fallen, and
-    /// stop at the first red one.
+    /// stop at the first finding.
     #[arg(long)]
     pub(crate) fixed: bool,
     /// Start runs for this long. Those in progress then get 90 s at most to end.
@@ -27,7 +27,7 @@ pub(crate) struct ConfirmArguments {
 
 #[derive(Debug, Args)]
 pub(crate) struct BisectArguments {
-    /// A red run whose rate `testimony confirm` has measured.
+    /// A failed run whose rate `testimony confirm` has measured.
     pub(crate) run: PathBuf,
     /// A commit without the bug, and a later one that has it.
     #[arg(value_name = "GOOD..BAD")]
@@ -50,7 +50,7 @@ pub(crate) struct Repeating {
     /// How many runs at a time. [default: one per core in the sim and the virtual lab, or else 1]
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u16).range(1..))]
     pub(crate) jobs: Option<u16>,
-    /// Where to unpack a pack, and to keep a run that is still red.
+    /// Where to unpack a pack, and to keep a run that still fails.
     #[arg(long, default_value = "runs", help_heading = heading::OUTPUT)]
     pub(crate) out: PathBuf,
     #[command(flatten)]
@@ -61,7 +61,7 @@ pub(crate) struct Repeating {
 
 #[derive(Debug, Args)]
 pub(crate) struct KeepArguments {
-    /// A red run: its folder, or its pack.
+    /// A failed run: its folder, or its pack.
     pub(crate) run: PathBuf,
     /// Where to create the folder of the shrunk run.
     #[arg(long, default_value = "runs", help_heading = heading::OUTPUT)]
