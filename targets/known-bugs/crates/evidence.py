@@ -106,6 +106,50 @@ def newer_log_refused() -> bool:
     )
 
 
+def logged_numbers(pattern: str) -> Iterator[tuple[float, tuple[int, ...]]]:
+    """The time and the captured numbers of each matching line of any node."""
+    for node in nodes():
+        for time, text in timed_log(node):
+            if found := re.search(pattern, text):
+                yield time, tuple(map(int, found.groups()))
+
+
+def forks() -> list[tuple[int, int, int]]:
+    """Where nodes applied entries of two terms: the index, the earlier term and the later one."""
+    applied = sorted(it for _, it in logged_numbers(r"applied the entries up to \((\d+), (\d+)\)"))
+    ends = {it[0]: it[1] for it in applied}
+    # A leader applies its first entry alone.
+    starts = {it[0]: it[1] for it in reversed(applied)}
+    return [
+        (start, earlier, later)
+        for earlier, end in ends.items()
+        for later, start in starts.items()
+        if earlier < later and start <= end
+    ]
+
+
+def committed_entry_deleted() -> bool:
+    """A later term replaced an applied entry, which a node had deleted before that term's vote."""
+    votes = sorted(logged_numbers(r"granted a vote in term (\d+)"), reverse=True)
+    first_vote = {term: time for time, (term,) in votes}
+    deletions = list(logged_numbers(r"deleting the entries from (\d+) to \((\d+), (\d+)\)"))
+    return any(
+        first <= index <= last and earlier <= term < later and time < first_vote.get(later, 0)
+        for index, earlier, later in forks()
+        for time, (first, term, last) in deletions
+    )
+
+
+def conflict_outlives_snapshot() -> bool:
+    """A node installed a snapshot over an entry that conflicts with it, and one applied that."""
+    installs = list(logged_numbers(r"snapshot at \((\d+), (\d+)\) over .* \((\d+), (\d+)\)"))
+    return any(
+        index <= covered <= last and earlier <= log_term < later <= snapshot_term
+        for index, earlier, later in forks()
+        for _, (snapshot_term, covered, log_term, last) in installs
+    )
+
+
 def has_leader_within(finding: Record) -> bool:
     return bool(set(leaders(finding["time"])) & set(finding["nodes"]))
 
@@ -187,10 +231,41 @@ def membership_outlives_snapshot() -> bool:
     )
 
 
+def committed_entries() -> set[tuple[int, ...]]:
+    """Entries that a node of openraft 0.10 held to be committed: term, leader and index."""
+    said = r"(?:committed: |BuildSnapshotDone.*?last_log: ?)T(\d+)-N(\d+)\.(\d+)"
+    saved = r'"Set":\["committed","\{\D+(\d+)\D+(\d+)\D+(\d+)'
+    return {entry for _, entry in logged_numbers(said)} | {
+        tuple(map(int, entry))
+        for journal in Path("nodes").glob("*/data/journal")
+        for entry in re.findall(saved, journal.read_text())
+    }
+
+
+def committed_by_a_minority() -> bool:
+    """Most nodes elected a leader whose log ended before a committed entry of an earlier one.
+
+    So none of them had that entry. The miscount needs a quorum of at least three. A majority of
+    all nodes rules out an election under a stale, smaller membership.
+    """
+    committed = committed_entries()
+    tally = r"voting: \{<T(\d+)-N(\d+):.*last_log_id: ?T(\d+)-N(\d+)\.(\d+),? progress:(.*)"
+    for node in nodes():
+        for *numbers, votes in re.findall(tally, log(node)):
+            leader, last = tuple(map(int, numbers[:2])), tuple(map(int, numbers[2:]))
+            has_won = votes.count("true") > len(nodes()) // 2 >= 2
+            if has_won and any(last < entry and entry[:2] < leader for entry in committed):
+                return True
+    return False
+
+
 BUGS: dict[str, Callable[[], bool]] = {
     "async-raft-143": read_without_any_peer,
     "async-raft-6d53aa12": same_conflict_for_ever,
     "async-raft-a48a3282": newer_log_refused,
+    "async-raft-9540c904": committed_entry_deleted,
+    "openraft-1802": committed_by_a_minority,
+    "openraft-21684bbd": conflict_outlives_snapshot,
     "openraft-2080": leader_without_quorum_blocks,
     "openraft-1828": behind_a_purged_log,
     "openraft-1747": transfer_keeps_reading,

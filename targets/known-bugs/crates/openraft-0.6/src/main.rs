@@ -1,4 +1,5 @@
 //! A key-value server around openraft 0.6, the fork in which the bugs of async-raft were fixed.
+//! With the feature `api-07` it serves 0.7.
 
 mod storage;
 
@@ -9,11 +10,9 @@ use anyhow::Result;
 use kv::{Answer, Command, Node, Peers, Refusal, Replica, Status, decode, encode, setting};
 use openraft::async_trait::async_trait;
 use openraft::error::ClientReadError;
-use openraft::raft::{
-    ClientWriteRequest, InstallSnapshotRequest, InstallSnapshotResponse, VoteRequest, VoteResponse,
-};
+use openraft::raft::{InstallSnapshotRequest, InstallSnapshotResponse, VoteRequest, VoteResponse};
 use openraft::{
-    AppData, AppDataResponse, AppendEntriesRequest, AppendEntriesResponse, Config, Raft,
+    AppData, AppDataResponse, AppendEntriesRequest, AppendEntriesResponse, Config, LogId, Raft,
     RaftNetwork, SnapshotPolicy, State,
 };
 use serde::{Deserialize, Serialize};
@@ -35,6 +34,11 @@ struct Server {
     storage: Arc<Storage>,
 }
 
+/// The term and the index of an entry. Where 0.7 has no entry, 0.6 has zeros.
+fn position(id: impl Into<Option<LogId>>) -> (u64, u64) {
+    id.into().map_or((0, 0), |it| (it.term, it.index))
+}
+
 fn main() {
     kv::run::<Server>();
 }
@@ -46,6 +50,7 @@ impl Replica for Server {
             election_timeout_min: 300,
             election_timeout_max: 600,
             snapshot_policy: SnapshotPolicy::LogsSinceLast(setting("SNAPSHOT_EVERY")),
+            #[cfg(not(feature = "api-07"))]
             max_applied_log_to_keep: setting("SNAPSHOT_EVERY"),
             ..Config::build(&["server"]).expect("the defaults are valid")
         };
@@ -72,7 +77,9 @@ impl Replica for Server {
                 Err(error) => Err(Refusal::unknown(error)),
             };
         }
-        let request = ClientWriteRequest::new(Update(command));
+        let request = Update(command);
+        #[cfg(not(feature = "api-07"))]
+        let request = openraft::raft::ClientWriteRequest::new(request);
         let written = self.raft.client_write(request).await;
         written.map(|it| it.data.0).map_err(Refusal::unknown)
     }
@@ -112,18 +119,22 @@ impl Server {
     }
 
     async fn append(&self, request: AppendEntriesRequest<Update>) -> Option<AppendEntriesResponse> {
-        let after = (request.prev_log_id.term, request.prev_log_id.index);
+        let after = position(request.prev_log_id);
         let response = self.raft.append_entries(request).await.ok()?;
-        if let Some(hint) = &response.conflict {
-            kv::log_conflict(after, (hint.term, hint.index)).await;
+        #[cfg(not(feature = "api-07"))]
+        let hint = response.conflict.map(position);
+        #[cfg(feature = "api-07")]
+        let hint = response.conflict.then_some(after);
+        if let Some(hint) = hint {
+            kv::log_conflict(after, hint).await;
         }
         Some(response)
     }
 
     async fn vote(&self, request: VoteRequest) -> Option<VoteResponse> {
-        let (term, theirs) = (request.term, request.last_log_id);
+        let (term, theirs) = (request.term, position(request.last_log_id));
         let response = self.raft.vote(request).await.ok()?;
-        let [theirs, ours] = [theirs, self.storage.last_log_id()].map(|it| (it.term, it.index));
+        let ours = position(self.storage.last_log_id());
         kv::log_vote(term, response.vote_granted, theirs, ours);
         Some(response)
     }

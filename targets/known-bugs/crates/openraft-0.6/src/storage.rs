@@ -7,16 +7,22 @@ use std::ops::RangeBounds;
 use std::sync::{Mutex, MutexGuard};
 
 use kv::{Answer, Change, Disk, Store, decode, encode, info};
+#[cfg(not(feature = "api-07"))]
+use openraft::InitialState;
 use openraft::async_trait::async_trait;
 use openraft::{
-    EffectiveMembership, EntryPayload, HardState, InitialState, LogId, RaftStorage, Snapshot,
-    SnapshotMeta, StateMachineChanges,
+    EffectiveMembership, EntryPayload, HardState, LogId, RaftStorage, Snapshot, SnapshotMeta,
+    StateMachineChanges,
 };
 use serde::{Deserialize, Serialize};
 
-use crate::{Reply, Update};
+use crate::{Reply, Update, position};
 
 type Entry = openraft::Entry<Update>;
+#[cfg(not(feature = "api-07"))]
+type Applied = LogId;
+#[cfg(feature = "api-07")]
+type Applied = Option<LogId>;
 type Bytes = Cursor<Vec<u8>>;
 type Result<T> = std::result::Result<T, openraft::StorageError>;
 
@@ -28,9 +34,16 @@ pub struct Machine {
 }
 
 impl Machine {
+    fn applied(&self) -> Applied {
+        #[cfg(not(feature = "api-07"))]
+        return self.applied;
+        #[cfg(feature = "api-07")]
+        return (self.applied != LogId::default()).then_some(self.applied);
+    }
+
     fn snapshot(&self) -> Snapshot<Bytes> {
         let meta = SnapshotMeta {
-            last_log_id: self.applied,
+            last_log_id: self.applied(),
             snapshot_id: self.applied.to_string(),
         };
         let snapshot = Box::new(Cursor::new(encode(self).into_bytes()));
@@ -39,6 +52,7 @@ impl Machine {
 }
 
 pub struct Storage {
+    #[cfg_attr(feature = "api-07", expect(dead_code))]
     id: u64,
     disk: Disk,
     machine: Mutex<Machine>,
@@ -47,8 +61,8 @@ pub struct Storage {
 impl Storage {
     pub fn new(id: u64, disk: Disk) -> Storage {
         let machine: Machine = disk.get("machine").unwrap_or_default();
-        if machine.applied.index == 0 {
-            // openraft expects every log to begin with this entry.
+        if cfg!(not(feature = "api-07")) && machine.applied.index == 0 {
+            // 0.6 expects every log to begin with this entry.
             let (log_id, payload) = (LogId::default(), EntryPayload::Blank);
             disk.write(vec![Change::put(0, &Entry { log_id, payload })]);
         }
@@ -67,6 +81,32 @@ impl Storage {
     fn last_in_log(&self) -> LogId {
         let last = self.disk.last_entry::<Entry>();
         last.map(|entry| entry.log_id).unwrap_or_default()
+    }
+
+    async fn delete(&self, range: impl RangeBounds<u64>) -> Result<()> {
+        let doomed = self.disk.entries::<Entry>(range);
+        let (Some(first), Some(last)) = (doomed.first(), doomed.last()) else {
+            return Ok(());
+        };
+        let (first, last) = (first.log_id.index, last.log_id);
+        if last.index > self.machine().applied.index {
+            let last = (last.term, last.index);
+            info!("deleting the entries from {first} to {last:?}");
+        }
+        let state = Change::set("machine", &*self.machine());
+        let removal = Change::Remove(first, last.index + 1);
+        self.disk.save(vec![state, removal]).await;
+        Ok(())
+    }
+
+    async fn install(&self, meta: &SnapshotMeta, bytes: &Bytes) -> Result<StateMachineChanges> {
+        let (at, last) = (position(meta.last_log_id), position(self.last_in_log()));
+        info!("installing the snapshot at {at:?} over the log up to {last:?}");
+        *self.machine() = decode(&String::from_utf8_lossy(bytes.get_ref()));
+        Ok(StateMachineChanges {
+            last_applied: Some(self.save_snapshot().await.applied),
+            is_snapshot: true,
+        })
     }
 
     async fn save_snapshot(&self) -> Machine {
@@ -89,6 +129,7 @@ fn members_in(entry: &Entry) -> Option<EffectiveMembership> {
 impl RaftStorage<Update, Reply> for Storage {
     type SnapshotData = Bytes;
 
+    #[cfg(not(feature = "api-07"))]
     async fn get_membership_config(&self) -> Result<EffectiveMembership> {
         let machine = self.machine();
         let entries = self.disk.entries::<Entry>(machine.applied.index + 1..);
@@ -97,6 +138,7 @@ impl RaftStorage<Update, Reply> for Storage {
         Ok(found.or(machine.members.clone()).unwrap_or(initial))
     }
 
+    #[cfg(not(feature = "api-07"))]
     async fn get_initial_state(&self) -> Result<InitialState> {
         let last_membership = self.get_membership_config().await?;
         let last_log_id = self.last_log_id();
@@ -117,6 +159,7 @@ impl RaftStorage<Update, Reply> for Storage {
         Ok(self.disk.get("vote"))
     }
 
+    #[cfg(not(feature = "api-07"))]
     async fn get_log_entries<R>(&self, range: R) -> Result<Vec<Entry>>
     where
         R: RangeBounds<u64> + Clone + Debug + Send + Sync,
@@ -131,46 +174,42 @@ impl RaftStorage<Update, Reply> for Storage {
         Ok(self.disk.entries(range))
     }
 
+    #[cfg(not(feature = "api-07"))]
     async fn try_get_log_entry(&self, index: u64) -> Result<Option<Entry>> {
         Ok(self.disk.entries(index..=index).pop())
     }
 
+    #[cfg(not(feature = "api-07"))]
     async fn first_id_in_log(&self) -> Result<Option<LogId>> {
         Ok(self.disk.first_entry::<Entry>().map(|entry| entry.log_id))
     }
 
+    #[cfg(not(feature = "api-07"))]
     async fn first_known_log_id(&self) -> Result<LogId> {
         let first = self.first_id_in_log().await?;
         let applied = self.machine().applied;
         Ok(first.unwrap_or(applied).min(applied))
     }
 
+    #[cfg(not(feature = "api-07"))]
     async fn last_id_in_log(&self) -> Result<LogId> {
         Ok(self.last_in_log())
     }
 
-    async fn last_applied_state(&self) -> Result<(LogId, Option<EffectiveMembership>)> {
+    async fn last_applied_state(&self) -> Result<(Applied, Option<EffectiveMembership>)> {
         let machine = self.machine();
-        Ok((machine.applied, machine.members.clone()))
+        // 0.7 puts the first members at index 0, but searches the log from index 1 at a restart.
+        // Without them, each node would lead a cluster of its own.
+        let first = self.disk.entries(0..1).first().and_then(members_in);
+        Ok((machine.applied(), machine.members.clone().or(first)))
     }
 
+    #[cfg(not(feature = "api-07"))]
     async fn delete_logs_from<R>(&self, range: R) -> Result<()>
     where
         R: RangeBounds<u64> + Clone + Debug + Send + Sync,
     {
-        let doomed = self.disk.entries::<Entry>(range);
-        let (Some(first), Some(last)) = (doomed.first(), doomed.last()) else {
-            return Ok(());
-        };
-        let (first, last) = (first.log_id.index, last.log_id);
-        if last.index > self.machine().applied.index {
-            let last = (last.term, last.index);
-            info!("deleting the entries from {first} to {last:?}");
-        }
-        let state = Change::set("machine", &*self.machine());
-        let removal = Change::Remove(first, last.index + 1);
-        self.disk.save(vec![state, removal]).await;
-        Ok(())
+        self.delete(range).await
     }
 
     async fn append_to_log(&self, entries: &[&Entry]) -> Result<()> {
@@ -189,9 +228,14 @@ impl RaftStorage<Update, Reply> for Storage {
                 _ => Reply(Answer::Done),
             }
         };
+        for of_one_term in entries.chunk_by(|a, b| a.log_id.term == b.log_id.term) {
+            let last = position(of_one_term.last().map(|it| it.log_id));
+            info!("applied the entries up to {last:?}");
+        }
         Ok(entries.iter().map(apply).collect())
     }
 
+    #[cfg(not(feature = "api-07"))]
     async fn do_log_compaction(&self) -> Result<Snapshot<Bytes>> {
         Ok(self.save_snapshot().await.snapshot())
     }
@@ -200,21 +244,60 @@ impl RaftStorage<Update, Reply> for Storage {
         Ok(Box::default())
     }
 
+    #[cfg(not(feature = "api-07"))]
     async fn finalize_snapshot_installation(
         &self,
         meta: &SnapshotMeta,
         bytes: Box<Bytes>,
     ) -> Result<StateMachineChanges> {
-        info!("installing the snapshot at {}", meta.last_log_id.index);
-        *self.machine() = decode(&String::from_utf8_lossy(bytes.get_ref()));
-        self.save_snapshot().await;
-        Ok(StateMachineChanges {
-            last_applied: Some(meta.last_log_id),
-            is_snapshot: true,
-        })
+        self.install(meta, &bytes).await
     }
 
     async fn get_current_snapshot(&self) -> Result<Option<Snapshot<Bytes>>> {
         Ok(self.disk.get("snapshot").as_ref().map(Machine::snapshot))
+    }
+
+    #[cfg(feature = "api-07")]
+    async fn get_log_state(&self) -> Result<openraft::LogState> {
+        let last_purged_log_id = self.disk.get("purged");
+        let last = self.disk.last_entry::<Entry>();
+        Ok(openraft::LogState {
+            last_purged_log_id,
+            last_log_id: last.map(|it| it.log_id).or(last_purged_log_id),
+        })
+    }
+
+    #[cfg(feature = "api-07")]
+    async fn delete_conflict_logs_since(&self, first: LogId) -> Result<()> {
+        self.delete(first.index..).await
+    }
+
+    #[cfg(feature = "api-07")]
+    async fn purge_logs_upto(&self, last: LogId) -> Result<()> {
+        let state = Change::set("machine", &*self.machine());
+        let removal = Change::Remove(0, last.index + 1);
+        let changes = vec![state, Change::set("purged", &last), removal];
+        self.disk.save(changes).await;
+        Ok(())
+    }
+
+    #[cfg(feature = "api-07")]
+    async fn build_snapshot(&self) -> Result<Snapshot<Bytes>> {
+        Ok(self.save_snapshot().await.snapshot())
+    }
+
+    #[cfg(feature = "api-07")]
+    async fn install_snapshot(
+        &self,
+        meta: &SnapshotMeta,
+        bytes: Box<Bytes>,
+    ) -> Result<StateMachineChanges> {
+        let changes = self.install(meta, &bytes).await?;
+        // Before 0.7.6 a shorter log may stay, with a hole after it at which a leader spins.
+        let applied = self.machine().applied;
+        if self.last_in_log().index < applied.index {
+            self.purge_logs_upto(applied).await?;
+        }
+        Ok(changes)
     }
 }
