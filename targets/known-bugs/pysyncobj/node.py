@@ -13,6 +13,7 @@ from pysyncobj import SyncObj, SyncObjConf, SyncObjConsumer, SyncObjException, r
 
 ip, port, peer_port, peers, data = sys.argv[1:]
 ROLES = ["follower", "candidate", "leader"]
+CALL_SECONDS = int(os.getenv("CALL_SECONDS", "1"))
 log = logging.getLogger("node")
 
 
@@ -41,9 +42,28 @@ class Handler(StreamRequestHandler):
             status = node.getStatus()
             return {"ok": {"leader": status["state"] == 2, "term": status["raft_term"]}}
         try:
-            return {"ok": getattr(lists, function)(*arguments, sync=True, timeout=1)}
+            return {"ok": getattr(lists, function)(*arguments, sync=True, timeout=CALL_SECONDS)}
         except SyncObjException as error:
             return {"error": error.errorCode}
+
+
+class CommitRecord:
+    """Tells the causes of lost writes apart. It stays out of the log, where a hunt would aim at it.
+
+    A line has an entry's index and term, and `early` if a leader committed it without an entry of
+    its own term.
+    """
+
+    def __init__(self) -> None:
+        self.index: int = node.raftCommitIndex
+
+    def update(self) -> None:
+        before, self.index = self.index, node.raftCommitIndex
+        if entries := node._SyncObj__getEntries(before + 1, max(0, self.index - before)):
+            is_early = node._isLeader() and entries[-1][2] < node.raftCurrentTerm
+            with open(f"{data}/../commits", "a") as file:
+                for _, index, term in entries:
+                    print(index, term, "early" if is_early else "usual", file=file)
 
 
 def log_role(_old: int, new: int) -> None:
@@ -55,11 +75,13 @@ conf = SyncObjConf(
     journalFile=f"{data}/journal",
     fullDumpFile=f"{data}/dump",
     logCompactionMinEntries=int(os.environ["COMPACT_AFTER"]),
+    appendEntriesBatchSizeBytes=int(os.getenv("BATCH_BYTES", "65536")),
     connectionRetryTime=0.2,
     onStateChanged=log_role,
 )
 lists = Lists()
 node = SyncObj(f"{ip}:{peer_port}", peers.split(","), conf, consumers=[lists])
+node.addOnTickCallback(CommitRecord().update)
 log.info("started in term %d", node.raftCurrentTerm)
 ThreadingTCPServer.allow_reuse_address = True
 ThreadingTCPServer.request_queue_size = 128
