@@ -272,7 +272,7 @@ impl Tally {
         let faults = match self.faults.values().sum::<u64>() {
             0 => "none was injected".to_owned(),
             all => format!(
-                "{all} of {kinds}, {} of them strikes at events",
+                "{all} of {kinds} took effect; {} strikes at events were tried",
                 self.strikes
             ),
         };
