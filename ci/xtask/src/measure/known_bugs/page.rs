@@ -20,13 +20,14 @@ pub(super) fn write(systems: &[System]) -> Result<String> {
 
 fn tables(systems: &[System]) -> Result<String> {
     let (mut known, mut obstacles, mut newest) = (Vec::new(), Vec::new(), Vec::new());
-    let mut counted = 0;
+    let (mut counted, mut unmeasured) = (0, 0);
     for system in systems {
         let results = Results::read(system)?;
         for bug in &system.bugs {
             let score = Score::of(bug, &results);
             let counts = score.counts() == Some(true);
             counted += usize::from(counts);
+            unmeasured += usize::from(score.counts().is_none());
             if !bug.skip {
                 known.push(known_row(bug, &score, &results));
             }
@@ -42,12 +43,9 @@ fn tables(systems: &[System]) -> Result<String> {
     let newest_head = "system | version | lab | minutes | runs | broken or undecided | operations | \
                        faults | findings | remark";
     let parts = [
-        format!(
-            "**{counted} of {listed} listed bugs count**; {} have a hunt.",
-            known.len()
-        ),
+        format!("**{counted} of {listed} listed bugs count**; {unmeasured} are unmeasured."),
         table(known_head, &known),
-        "## Why the other bugs are missed".to_owned(),
+        "## What makes the other bugs hard".to_owned(),
         table("bug | buggy → fixed | obstacle", &obstacles),
         "## The newest releases".to_owned(),
         table(newest_head, &newest),
