@@ -1,7 +1,9 @@
 //! The virtual lab: one plan is one run, wherever it is typed. Skipped where the box cannot run.
 
 mod lean;
+#[cfg(feature = "slow-tests")]
 mod stopping;
+#[cfg(feature = "slow-tests")]
 mod supervising;
 
 use std::collections::BTreeMap;
@@ -14,7 +16,7 @@ use std::{fs, io};
 use serde_json::Value;
 use tempfile::TempDir;
 
-use crate::example::{PYTHON, change, workplace};
+use crate::example::{change, workplace};
 use crate::harness::Harness;
 use crate::program::{Answer, command, file, text_of, typed, wait_for};
 

@@ -4,9 +4,10 @@ mod clients;
 mod clusters;
 mod damage;
 mod findings;
+#[cfg(feature = "slow-tests")]
 mod holding;
 mod keys;
-#[cfg(target_os = "linux")]
+#[cfg(all(target_os = "linux", feature = "slow-tests"))]
 mod orphans;
 mod padding;
 mod quoting;

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use testimony_box::{Account, Ending, Order, Project, paths};
 
-use super::{PYTHON, workplace};
+use crate::example::{PYTHON, workplace};
 use crate::program::{Answer, command, file, text_of};
 
 /// Runs a Python program in the box: the account, and what it printed.
@@ -197,7 +197,6 @@ fn nothing_that_a_program_writes_reaches_the_machine() {
     assert!(said.starts_with("False []\n"), "{said}");
 }
 
-#[cfg(feature = "slow-tests")]
 mod slow {
     use super::*;
 
