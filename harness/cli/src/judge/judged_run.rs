@@ -42,7 +42,7 @@ pub(crate) struct JudgedRun {
     /// Older runs lack these files, and their reports do without.
     logs: Vec<LogFile>,
     stretch: Option<Stretch>,
-    strike_log: Option<StrikeLog>,
+    pub(crate) strike_log: Option<StrikeLog>,
     #[cfg(feature = "cli")]
     traffic: Option<testimony_lab::maelstrom::MessageCounts>,
 }

@@ -127,7 +127,6 @@ fn refuse_to_overwrite(arguments: &CheckArguments) -> Result<(), Failure> {
 /// What is said of the files that were judged.
 #[derive(Default)]
 pub(crate) struct Answers {
-    outcome: Option<RunOutcome>,
     objects: Vec<String>,
     cases: Vec<Case>,
 }
@@ -180,8 +179,6 @@ impl Answers {
 
     /// Counts a history's outcome, and keeps it for the JUnit file.
     pub(crate) fn add(&mut self, case: Case) {
-        let outcome = case.outcome;
-        self.outcome = Some(self.outcome.map_or(outcome, |worst| worst.worse(outcome)));
         self.cases.push(case);
     }
 
@@ -195,7 +192,10 @@ impl Answers {
                 junit::write("testimony check", &self.cases, out)
             }));
         }
-        self.outcome.unwrap_or(RunOutcome::Pass)
+        let outcomes = self.cases.iter().map(|it| it.outcome);
+        outcomes
+            .reduce(RunOutcome::worse)
+            .unwrap_or(RunOutcome::Pass)
     }
 }
 

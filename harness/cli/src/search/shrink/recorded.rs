@@ -9,7 +9,6 @@ use std::time::Duration;
 
 use testimony_engine::finding::FindingKind;
 use testimony_engine::shrink::likely_cuts;
-use testimony_engine::trigger::StrikeLog;
 use testimony_engine::{Plan, RunSpec};
 
 use super::symptom::Symptom;
@@ -86,10 +85,6 @@ pub(super) fn size_of(run: &JudgedRun) -> Size {
     size
 }
 
-fn strikes_of(run: &JudgedRun) -> Option<StrikeLog> {
-    RunFolder::open(run.folder()).ok()?.strikes()
-}
-
 /// Takes likely cuts until none shows the finding in the last of the `rounds`.
 fn cut(tries: &mut Tries<'_>, rounds: &[u64]) -> Result<(), Failure> {
     let mut round = 0;
@@ -97,10 +92,7 @@ fn cut(tries: &mut Tries<'_>, rounds: &[u64]) -> Result<(), Failure> {
         let best = Plan::clone(tries.best.plan());
         let end = tries.symptom.end_in(&tries.best);
         let brief = end.map_or(best.clone(), |end| best.until(end));
-        let listed = with_strikes(
-            &RunSpec::try_from(&brief)?,
-            strikes_of(&tries.best).as_ref(),
-        );
+        let listed = with_strikes(&RunSpec::try_from(&brief)?, tries.best.strike_log.as_ref());
         let mut cuts = likely_cuts(&listed);
         cuts.extend((listed != brief).then_some(("triggers", listed)));
         cuts.extend((brief.time + best.call_timeout < best.time).then_some(("time", brief)));
