@@ -69,9 +69,14 @@ impl Run<'_> {
         triggers
     }
 
-    /// The strike that keeps a node away while a backlog grows. A dead node costs no time.
+    /// The strike that keeps a node away while a backlog grows. A dead node costs no time, but the
+    /// syncs of its start would use up the strikes that are meant for its catching up.
     pub(super) fn absence(&self) -> Option<Strike> {
-        [Strike::Kill, Strike::Isolate, Strike::Pause]
+        let preferred = match self.recipe.moment {
+            StrikeAt::DiskCall => [Strike::Isolate, Strike::Pause, Strike::Kill],
+            _ => [Strike::Kill, Strike::Isolate, Strike::Pause],
+        };
+        preferred
             .into_iter()
             .find(|it| self.nodes >= 3 && self.allows(*it))
     }
@@ -222,14 +227,16 @@ impl Run<'_> {
 
     /// Servers sync all the time and seldom rename, so each call has a trigger of its own.
     fn before_disk_calls(&self, mut strikes: Vec<Strike>, chance: &mut Chance) -> [Trigger; 2] {
+        // A kill would forestall what the server does about a failed call, so a run has either.
         if self.allows(Strike::FailCall) && chance.percent(50) {
-            strikes.push(Strike::FailCall);
+            strikes = vec![Strike::FailCall];
         }
-        [
-            (DiskCall::Sync, chance.log_uniform_u32(4, 30)),
-            (DiskCall::Rename, 50),
-        ]
-        .map(|(call, percent)| {
+        // A node that catches up makes only a few calls, and each is worth a strike.
+        let (at_syncs, at_renames) = match self.recipe.opening {
+            Opening::Backlog => (30, 15),
+            _ => (chance.log_uniform_u32(4, 30), 50),
+        };
+        [(DiskCall::Sync, at_syncs), (DiskCall::Rename, at_renames)].map(|(call, percent)| {
             let pattern = CallPattern {
                 call: Some(call),
                 ..CallPattern::default()

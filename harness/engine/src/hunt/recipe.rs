@@ -101,6 +101,9 @@ const CALLS: Deck<CallMix> = &[
 /// Real servers cannot afford a higher rate. A simulation pays for it with a short run.
 const IS_DENSE: Deck<bool> = &[(true, [0, 7]), (false, [20, 13])];
 const CATCHES_UP: Deck<bool> = &[(true, [10, 7]), (false, [10, 13])];
+/// A simulation makes so many stages that enough of them draw a request by chance.
+const ALWAYS_ASKS: Deck<bool> = &[(true, [7, 0]), (false, [13, 20])];
+const LAGS_DEAD: Deck<bool> = &[(true, [14, 0]), (false, [6, 20])];
 
 /// The choices of one run. It displays as a few words for a list of runs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -113,6 +116,17 @@ pub(super) struct RunRecipe {
     pub(super) catches_up: bool,
     /// Whether the rate is above the usual one, so that calls fall into brief windows.
     pub(super) is_dense: bool,
+    pub(super) staging: Staging,
+}
+
+/// The choices that hold for all stages of a run.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) struct Staging {
+    /// Whether an operator makes a request during each cut.
+    pub(super) always_asks: bool,
+    /// Whether the followers that lag at a quiet end are dead, and not cut off. They then return
+    /// without a higher term, so no election helps them to catch up.
+    pub(super) lags_dead: bool,
 }
 
 impl RunRecipe {
@@ -121,7 +135,15 @@ impl RunRecipe {
         let is_dense = deal(IS_DENSE, column, seed, "hunt rates");
         RunRecipe {
             is_dense,
-            opening: deal(OPENINGS, column, seed, "hunt openings"),
+            opening: match deal(OPENINGS, column, seed, "hunt openings") {
+                // A tour gains nothing from a longer run, so one in each round is enough.
+                Opening::Tour(_) if seed % ROUND >= DECK => Opening::Stages,
+                opening => opening,
+            },
+            staging: Staging {
+                always_asks: deal(ALWAYS_ASKS, column, seed, "hunt requests"),
+                lags_dead: deal(LAGS_DEAD, column, seed, "hunt lag"),
+            },
             moment: deal(MOMENTS, column, seed, "hunt moments"),
             calls: deal(CALLS, column, seed, "hunt calls"),
             catches_up: deal(CATCHES_UP, column, seed, "hunt calm"),
@@ -141,7 +163,12 @@ impl RunRecipe {
             Opening::Cut | Opening::Request | Opening::Schedule => {}
             // Strikes would end the states that stages build, and keep a tour's faults waiting.
             Opening::Stages | Opening::Tour(_) => self.moment = StrikeAt::Never,
-            Opening::Backlog => (self.moment, self.calls) = (StrikeAt::Rare, CallMix::Mixed),
+            Opening::Backlog => {
+                self.calls = CallMix::Mixed;
+                if self.moment != StrikeAt::DiskCall {
+                    self.moment = StrikeAt::Rare;
+                }
+            }
             Opening::Usual | Opening::Nothing => {
                 (self.moment, self.calls) = (StrikeAt::Never, CallMix::Usual);
             }
@@ -197,6 +224,7 @@ mod tests {
     #[test]
     fn the_seeds_of_a_deck_get_each_of_its_cards() {
         assert!(is_dealt_whole(OPENINGS) && is_dealt_whole(MOMENTS));
+        assert!(is_dealt_whole(ALWAYS_ASKS) && is_dealt_whole(LAGS_DEAD));
         assert!(is_dealt_whole(CALLS) && is_dealt_whole(CATCHES_UP) && is_dealt_whole(IS_DENSE));
     }
 }

@@ -47,18 +47,33 @@ impl<'a> Run<'a> {
                 _ => Opening::Cut,
             };
         }
-        let may_depose = nodes >= 3 && !hunt.target.leaderless && run.allows(Strike::Isolate);
-        let is_possible = match recipe.moment {
-            StrikeAt::Service => may_depose,
-            StrikeAt::DiskCall => hunt.usual.can_hold_calls() && run.allows(Strike::Kill),
-            StrikeAt::Rare | StrikeAt::Never => true,
-        };
-        if !is_possible {
-            run.recipe.moment = StrikeAt::Rare;
+        // A backlog that the scenario names is what its author cares about.
+        if run.recipe.opening == Opening::Cut
+            && hunt.keys.backlog.is_some()
+            && run.has_room_for(Opening::Backlog)
+            && run.chance("hunt backlog").percent(60)
+        {
+            run.recipe.opening = Opening::Backlog;
         }
+        run.recipe.moment = run.moment();
         run.recipe.calls = hunt.load.nearest(recipe.calls);
         run.recipe = run.recipe.reconciled();
         run
+    }
+
+    /// Where there are no leaders to depose one after the other, the disk gets those strikes.
+    fn moment(&self) -> StrikeAt {
+        let may_depose = self.nodes >= 3
+            && !self.hunt.target.leaderless
+            && self.allows(Strike::Isolate)
+            && self.recipe.opening != Opening::Backlog;
+        let may_hold = self.hunt.usual.can_hold_calls() && self.allows(Strike::Kill);
+        match self.recipe.moment {
+            StrikeAt::Service if may_depose => StrikeAt::Service,
+            StrikeAt::Service | StrikeAt::DiskCall if may_hold => StrikeAt::DiskCall,
+            StrikeAt::Never => StrikeAt::Never,
+            _ => StrikeAt::Rare,
+        }
     }
 
     fn has_room_for(&self, opening: Opening) -> bool {
@@ -135,7 +150,7 @@ impl<'a> Run<'a> {
         let usual = &self.hunt.usual;
         let has_reads =
             usual.can_only_read() && matches!(self.recipe.calls, CallMix::Appends | CallMix::Mixed);
-        let may_be_quiet = has_reads && usual.keys().updates_until.is_none();
+        let may_be_quiet = has_reads && !self.always_asks() && usual.keys().updates_until.is_none();
         let mut stages = self.stages(may_be_quiet && self.chance("hunt end").percent(ENDS_QUIETLY));
         usual.name_nodes_of(&mut stages.injections);
         draft.time = self

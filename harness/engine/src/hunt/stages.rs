@@ -86,6 +86,21 @@ impl Run<'_> {
         stages
     }
 
+    fn may_ask(&self) -> bool {
+        REQUESTS.iter().any(|it| self.allows(*it))
+    }
+
+    pub(super) fn always_asks(&self) -> bool {
+        self.recipe.staging.always_asks && self.may_ask()
+    }
+
+    /// The leader restarts meanwhile, so the system has to survive the death of a majority.
+    fn lags_dead(&self) -> bool {
+        self.recipe.staging.lags_dead
+            && self.allows(Strike::Kill)
+            && self.hunt.repertoire.max_down().is_none()
+    }
+
     /// A quiet end tests whether nodes catch up by themselves, so it mostly leaves some behind.
     fn cut(&self, is_quiet: bool, chance: &mut Chance) -> Option<(Cut, Strike)> {
         let allowed = CUTS.iter().filter(|(.., strike)| self.allows(*strike));
@@ -114,13 +129,16 @@ impl Run<'_> {
             (Second::BareMajority, 6 * u64::from(spare > 0)),
             (Second::Relay, 4),
             (Second::Restart, 2),
-            (
-                Second::Request,
-                3 * u64::from(REQUESTS.iter().any(|it| self.allows(*it))),
-            ),
+            (Second::Request, 3 * u64::from(self.may_ask())),
             (Second::Nothing, 1),
         ]);
-        let second = second.filter(|_| !is_quiet).unwrap_or(Second::Restart);
+        let second = match second {
+            _ if self.always_asks() => Second::Request,
+            Some(second) if !is_quiet => second,
+            _ => Second::Restart,
+        };
+        let lags_dead = is_quiet && cut == Cut::FollowersBehind && self.lags_dead();
+        let (living, dead) = cast.split_at(cast.len() - minority * usize::from(lags_dead));
         // By then another node leads, if the cut has deposed the leader.
         let mut turn = start + MOMENT + chance.log_uniform(1_500, 4_000);
         if is_quiet {
@@ -142,14 +160,18 @@ impl Run<'_> {
                     self.down(&cast[..minority], turn, end, chance),
                 )
             }
-            Second::Restart => (turn + 3_000, self.restart(&cast, turn, chance)),
+            Second::Restart => (turn + 3_000, self.restart(living, turn, chance)),
             Second::Request => (
                 turn + 2_000,
                 self.request(&cast, start + 2 * MOMENT, turn + 3_000, chance),
             ),
             Second::Nothing => (turn + 2_000, None),
         };
-        let cut = (strike, cut.fault(&cast), start + MOMENT, cut_end);
+        let (strike, fault) = match dead.to_vec() {
+            nodes if lags_dead => (Strike::Kill, Fault::Kill { nodes }),
+            _ => (strike, cut.fault(&cast)),
+        };
+        let cut = (strike, fault, start + MOMENT, cut_end);
         let mut last = 0;
         for (strike, fault, from, to) in down.into_iter().chain([cut]) {
             last = last.max(to);
@@ -187,11 +209,14 @@ impl Run<'_> {
         Some((strike, fault, from, to))
     }
 
-    fn restart(&self, cast: &[Selector], at: u64, chance: &mut Chance) -> Option<Step> {
-        let strike = self.one_of(&[Strike::Kill, Strike::KillAll], chance)?;
+    fn restart(&self, living: &[Selector], at: u64, chance: &mut Chance) -> Option<Step> {
+        let strike = match living.len() == self.nodes as usize {
+            true => self.one_of(&[Strike::Kill, Strike::KillAll], chance)?,
+            false => Strike::Kill,
+        };
         let by_name = |number| Selector::Node(NodeName::numbered(number));
         let nodes = match strike {
-            Strike::Kill => cast[..1].to_vec(),
+            Strike::Kill => living[..1].to_vec(),
             _ => (1..=self.nodes).map(by_name).collect(),
         };
         let back = at + chance.log_uniform(80, 600);

@@ -54,6 +54,9 @@ pub(crate) struct ArmedTriggers {
     episodes: Option<u64>,
     /// When the latest episode ends, if its trigger limits it.
     episode_end: Option<Nanos>,
+    /// The node for which this episode has built a backlog. Only its disk calls count, because the
+    /// busy nodes would use up the strikes before it has received anything.
+    lagging: Option<usize>,
     /// The strike that waits for a later event, by the node whose event that is.
     deferred: Vec<Option<Deferred>>,
     /// One event of each kind that a strike may wait for, as far as the lab has reported any.
@@ -109,6 +112,7 @@ impl ArmedTriggers {
             rarity: failover.map(|failover| Rarity::new(failover, nodes.len())),
             episodes: has_episodes.then_some(0),
             episode_end: None,
+            lagging: None,
             deferred: vec![None; nodes.len()],
             awaitable: Vec::new(),
             told: vec![NodeStatus::default(); nodes.len()],
@@ -217,7 +221,9 @@ impl ArmedTriggers {
         call: DiskCall,
         files: &[String],
     ) -> Option<usize> {
-        let (is_open, mut first) = (self.episode_end.is_none_or(|end| now <= end), None);
+        let is_open = self.episode_end.is_none_or(|end| now <= end)
+            && self.lagging.is_none_or(|it| it == node);
+        let mut first = None;
         for (index, armed) in self.triggers.iter_mut().enumerate() {
             if let EventPattern::Before(pattern) = &armed.trigger.on
                 && pattern.counts(call, files)
@@ -289,6 +295,7 @@ impl ArmedTriggers {
             _ => None,
         };
         let decision = self.draw(index, node, receiver);
+        self.lagging = decision.until.map(|(_, node)| node).or(self.lagging);
         let trigger = &self.triggers[index].trigger;
         if !self.chance.percent(trigger.defer) {
             return Some(decision);
@@ -307,6 +314,7 @@ impl ArmedTriggers {
     }
 
     fn open_episode(&mut self) {
+        self.lagging = None;
         self.episodes = self.episodes.map(|episodes| episodes + 1);
         for Armed {
             trigger,

@@ -80,6 +80,24 @@ fn every_stage_takes_place_and_a_quiet_end_has_only_reads() {
 }
 
 #[test]
+fn followers_lag_dead_beside_a_restart_only_if_all_nodes_may_die() {
+    let has_two_dead = |scenario| {
+        plans(scenario, Style::Staged, 120).iter().any(|plan| {
+            let kills = Vec::from_iter(
+                plan.injections
+                    .iter()
+                    .filter(|it| it.kind == FaultKind::KillOne),
+            );
+            kills
+                .windows(2)
+                .any(|it| it[1].at < it[0].at + it[0].duration)
+        })
+    };
+    assert!(has_two_dead("nemesis = 'halves,kill-one,kill-all'"));
+    assert!(!has_two_dead("nemesis = 'halves,kill-one'"));
+}
+
+#[test]
 fn clients_that_cannot_read_cannot_stop_updating() {
     let draft = Draft::from_toml("seed = 1\nupdates_until = '1s'\nworkload.name = 'queue'");
     let error = Plan::resolve(draft.unwrap(), &target()).unwrap_err();
@@ -201,7 +219,7 @@ fn a_scenario_with_its_own_rate_gets_a_backlog_only_if_it_asks() {
         Vec::from_iter(triggers.filter_map(|it| Some(it.until?.updates)))
     };
     assert_eq!(backlogs(""), [6_000]);
-    assert_eq!(backlogs("rate = 20\nhunt.backlog = 70"), [70]);
+    assert!(backlogs("rate = 20\nhunt.backlog = 70").starts_with(&[70, 70]));
     assert!(backlogs("rate = 20").is_empty() && backlogs("hunt.backlog = 0").is_empty());
 }
 

@@ -3,7 +3,7 @@
 use super::*;
 use crate::cluster::status::Role;
 use crate::fault::Selector;
-use crate::trigger::Strike;
+use crate::trigger::{CallPattern, Strike};
 
 const NOT_CALM: Duration = Duration::ZERO;
 
@@ -198,4 +198,31 @@ fn calm_lasts_until_an_update_has_reached_every_node() {
     triggers.calm.note_update();
     assert!(!strikes_at(&mut triggers, [6, 6, 5]));
     assert!(strikes_at(&mut triggers, [9, 8, 6]));
+}
+
+#[test]
+fn after_a_backlog_only_the_disk_calls_of_the_lagging_node_are_struck() {
+    let second = Duration::from_secs(1);
+    let backlog = Trigger {
+        until: Some(Backlog {
+            updates: 9,
+            rate: None,
+        }),
+        ..Trigger::new(EventPattern::Calm(second), vec![Strike::Isolate])
+    };
+    let before = kill_on(EventPattern::Before(CallPattern::default()));
+    let mut triggers = armed(&[before, backlog], 1);
+    triggers.changes_in(&status([(Role::Leader, 1); 3]));
+    let opening = triggers.decide(Nanos::ZERO, 2, &NodeEvent::Answer, second);
+    let sync = NodeEvent::Before {
+        id: 0,
+        call: DiskCall::Sync,
+        files: Vec::new(),
+    };
+    let struck = (0..3).filter(|node| {
+        !triggers
+            .decide(Nanos::ZERO, *node, &sync, NOT_CALM)
+            .is_empty()
+    });
+    assert_eq!(Vec::from_iter(struck), [opening[0].until.unwrap().1]);
 }
