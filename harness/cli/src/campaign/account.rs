@@ -34,6 +34,9 @@ pub(crate) struct Account {
     /// How many runs had each of the causes that the scenario knows. They have not passed.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub(crate) known: BTreeMap<String, u64>,
+    /// Whether its hunt may use faults, but has only made runs that were to have none.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) lacks_faults: bool,
 }
 
 /// The runs that did not pass for one reason.
@@ -84,6 +87,7 @@ impl Account {
             causes: Vec::new(),
             panics: BTreeMap::new(),
             known: BTreeMap::new(),
+            lacks_faults: false,
             coverage: OwnCoverage::default(),
         }
     }

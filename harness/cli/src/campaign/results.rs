@@ -112,9 +112,18 @@ impl Results {
                 .gaps()
                 .into_iter()
                 .chain(self.hidden_by_known())
+                .chain(self.lack_of_faults())
                 .collect(),
             false => Vec::new(),
         }
+    }
+
+    /// A few seeds have no faults, and a short hunt may have had no other.
+    fn lack_of_faults(&self) -> Option<String> {
+        let accounts = || self.accounts.iter();
+        let had_none = accounts().any(|it| it.lacks_faults)
+            && accounts().all(|it| it.lacks_faults || it.runs == 0);
+        had_none.then(|| "no run had a fault; hunt with more seeds or more time".to_owned())
     }
 
     /// A sentence for each different panic of all shards.
@@ -391,6 +400,26 @@ mod tests {
             }
         }
         results.outcome()
+    }
+
+    #[test]
+    fn merged_shards_of_a_hunt_pass_only_if_one_had_a_fault() {
+        let shard = |runs, lacks_faults| Account {
+            runs,
+            lacks_faults,
+            ..Account::new(Seeds::of(&(0..2), None).part(), None)
+        };
+        let has_gap = |accounts| {
+            let mut merged = Results {
+                accounts,
+                is_whole: true,
+                ..Results::default()
+            };
+            merged.subject.method = Method::Hunt;
+            !merged.gaps().is_empty()
+        };
+        assert!(has_gap(vec![shard(1, true), shard(0, false)]));
+        assert!(!has_gap(vec![shard(1, true), shard(1, false)]));
     }
 
     #[test]

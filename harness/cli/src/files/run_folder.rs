@@ -62,6 +62,10 @@ pub(crate) struct RunEnd {
     /// What it took, where a simulation counted.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) costs: Option<Costs>,
+    /// Whether a simulation has silent nodes that its monitor did not accuse. Without this mark
+    /// it would look like one from before 0.1.2, whose silent nodes are its finding.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) silence_is_excused: bool,
     /// The node that used up the real time of a run in the virtual lab.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) spinning: Option<NodeName>,

@@ -12,7 +12,7 @@ use crate::files::run_folder::RunEnd;
 /// The facts that decide the outcome. Every command that judges a run takes them from here.
 pub(super) fn of<'a>(plan: &'a RunSpec, end: &'a RunEnd) -> RunFacts<'a> {
     let mut run = RunFacts::of(plan, &end.summary);
-    run.findings = match end.findings.is_empty() {
+    run.findings = match end.findings.is_empty() && !end.silence_is_excused {
         true => of_older_simulation(plan, end),
         false => end.findings.clone(),
     };

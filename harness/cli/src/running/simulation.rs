@@ -1,9 +1,9 @@
 //! One run in the simulated lab, and the files that it leaves.
 
 use anyhow::anyhow;
-use testimony_engine::RunSpec;
 use testimony_engine::finding::Finding;
 use testimony_engine::trigger::StrikeLog;
+use testimony_engine::{Recovery, RunSpec};
 use testimony_sim::{SimError, SimOptions, SimRun, Simulated, Simulator};
 
 use crate::files::run_folder::{RunEnd, RunFolder};
@@ -55,7 +55,9 @@ pub(crate) fn judge(plan: &RunSpec, mut run: SimRun, limits: &Limits) -> Assesse
 
 /// What the harness knows of a simulated run.
 fn run_end(ended: Simulated, findings: Vec<Finding>) -> RunEnd {
+    let has_silence = matches!(ended.summary.recovery, Recovery::NotRecovered { .. });
     RunEnd {
+        silence_is_excused: has_silence && findings.is_empty(),
         summary: ended.summary,
         findings,
         deaths: ended.deaths,

@@ -90,6 +90,7 @@ pub(crate) fn run<'a>(setup: &mut HuntSetup<'a>) -> Result<Hunted<'a>, Failure> 
         let (line, is_recorded) = (in_a_line(setup, &run), run.rendered.is_some());
         if setup.options.method == Method::Hunt {
             tally.reach.add(setup, &run);
+            results.own().lacks_faults = tally.reach.lacks_all_faults();
         }
         if tally.add(results, run) {
             // A hunt may take hours and be killed: what it has found by then is known.
@@ -101,11 +102,7 @@ pub(crate) fn run<'a>(setup: &mut HuntSetup<'a>) -> Result<Hunted<'a>, Failure> 
         }
         !tally.is_hopeless(results)
     });
-    // A few seeds have no faults. One shard of several cannot tell what the others had.
-    if tally.reach.lacks_all_faults() && setup.options.shard.is_none() {
-        let why = "no run had a fault; hunt with more seeds or more time";
-        results.doubts.push((RunOutcome::Broken, why.to_owned()));
-    }
+
     tally.dropped = runs.dropped();
     tally.is_interrupted |= swept.is_interrupted;
     if let Some(failure) = swept.failure {

@@ -441,7 +441,7 @@ impl Monitor {
         }
         let all = self.nodes.len();
         let (limit, nodes) = match self.required.recovery {
-            Some(limit) => (limit, silence.nodes.clone()),
+            Some(limit) => (limit, silence.members(&self.faults, all)),
             None if !self.is_real => (silence.recovery, silence.members(&self.faults, all)),
             None if silence.is_interrupted || self.is_decided() => return None,
             None => (

@@ -256,12 +256,15 @@ fn a_simulated_node_that_is_still_removed_stalls_only_with_all_others() {
 
 #[test]
 fn a_node_that_a_deposed_leader_may_have_added_again_is_not_accused() {
-    for (removals, expected) in [
-        (&[3][..], &[][..]),
-        (&[9], &[Violation]),
-        (&[3, 9], &[Violation]),
+    for (removals, recovery, expected) in [
+        (&[3][..], None, &[][..]),
+        (&[3], Some(5 * SECOND), &[]),
+        (&[9], None, &[Violation]),
+        (&[9], Some(5 * SECOND), &[Violation]),
+        (&[3, 9], None, &[Violation]),
     ] {
-        let mut monitor = usual();
+        let progress = None;
+        let mut monitor = cluster("", Required { recovery, progress });
         inject(&mut monitor, &isolate(1));
         monitor.healing(at(3), 1);
         monitor.healed(at(3), 1);
