@@ -115,7 +115,7 @@ enum Part {
     Correct,
     /// Each bug of Raft on real servers: up to 3 starts of 10 minutes.
     Real,
-    /// Correct Raft in two labs, and etcd, for half an hour each.
+    /// Correct Raft in two labs, for half an hour each. The part `known` does that for etcd.
     RealCorrect,
     /// The bugs that --unseen lists, for 30 s each.
     Unseen,
@@ -174,11 +174,7 @@ impl Hunts {
                 Part::Real => all.extend(self.bugs(program, &REAL)?),
                 Part::Correct => all.extend(named(&CORRECT).map(Measurement::Correct)),
                 Part::RealCorrect => {
-                    let servers = [
-                        ("raft", REAL_TIME_LAB),
-                        ("raft", REAL.lab),
-                        ("etcd", REAL_TIME_LAB),
-                    ];
+                    let servers = [("raft", REAL_TIME_LAB), ("raft", REAL.lab)];
                     let chosen = servers
                         .into_iter()
                         .filter(|(target, lab)| is_named(target) || is_named(lab));

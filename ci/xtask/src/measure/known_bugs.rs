@@ -30,6 +30,9 @@ pub(crate) struct KnownBugs {
     #[arg(long, default_value_t = 1, value_name = "N")]
     #[arg(value_parser = clap::value_parser!(u8).range(1..))]
     side_by_side: u8,
+    /// How many runs each hunt makes at a time, whatever the table and the load say.
+    #[arg(long, value_name = "N")]
+    jobs: Option<u16>,
     /// Forget the results of the chosen versions first.
     #[arg(long)]
     again: bool,
@@ -47,7 +50,7 @@ pub(crate) struct KnownBugs {
 /// Why a version is hunted.
 #[derive(Clone, Copy, PartialEq, Eq, ValueEnum)]
 enum Role {
-    /// It has the bug: three starts of ten minutes, each until the bug is found.
+    /// It has the bug: up to three starts of ten minutes, each until the bug is found.
     Buggy,
     /// It has the fix: ten minutes, as a control.
     Fixed,
@@ -67,7 +70,10 @@ impl KnownBugs {
 
     /// Makes the hunts that have no result yet. Returns false if a check did not find its bug.
     pub(crate) fn run(&self) -> Result<bool> {
-        let systems = table::read()?;
+        let mut systems = table::read()?;
+        for system in &mut systems {
+            system.jobs = self.jobs.or(system.jobs);
+        }
         for name in &self.names {
             let has = |it: &System| it.name == *name || it.bugs.iter().any(|it| it.name == *name);
             ensure!(
@@ -79,7 +85,9 @@ impl KnownBugs {
         let cache = self.cache.clone();
         let cache = cache.unwrap_or_else(|| toolbox::root().join("target/known-bugs"));
         let cache = path::absolute(cache)?;
-        let goals = Vec::from_iter(systems.iter().flat_map(|it| self.goals(it)));
+        let mut goals = Vec::from_iter(systems.iter().flat_map(|it| self.goals(it)));
+        // Whether the last start is needed depends on the earlier ones.
+        goals.sort_by_key(|goal| goal.start);
         if self.check {
             return check(&Hunter::new(cache)?, &goals);
         }
@@ -111,7 +119,7 @@ impl KnownBugs {
         let has_role = |role| self.only.is_empty() || self.only.contains(&role);
         let is_chosen = |bug: &&Bug| self.chooses(&system.name) || self.chooses(&bug.name);
         let mut goals = Vec::new();
-        for bug in system.hunted_bugs().filter(is_chosen) {
+        for bug in system.bugs.iter().filter(is_chosen) {
             for start in (1..=STARTS).filter(|_| has_role(Role::Buggy)) {
                 let goal = Goal::among(&mut goals, system, &bug.buggy, start);
                 goal.sought.push(bug);

@@ -11,7 +11,7 @@ use anyhow::{Context, Result, bail, ensure};
 use serde::Deserialize;
 
 use super::results::{Finding, Leg, Results};
-use super::score::LIMIT;
+use super::score::{LIMIT, Score};
 use super::table::{Bug, System};
 use crate::toolbox;
 
@@ -27,7 +27,7 @@ pub(super) struct Goal<'a> {
     pub(super) system: &'a System,
     pub(super) version: &'a str,
     pub(super) start: u64,
-    /// It goes on until these are found, or their time is over.
+    /// It goes on until these are found, other starts have decided them, or their time is over.
     pub(super) sought: Vec<&'a Bug>,
     /// It lasts at least so many seconds.
     pub(super) least: f64,
@@ -58,7 +58,9 @@ impl<'a> Goal<'a> {
     /// The first seed and the seconds of the next leg, unless the goal is reached.
     fn next_leg(&self, results: &Results) -> Option<(Option<u64>, f64)> {
         let hunt = results.hunt(self.version, self.start);
-        let is_missing = |bug: &&Bug| hunt.found(&bug.name).is_none();
+        let is_missing = |bug: &&Bug| {
+            hunt.found(&bug.name).is_none() && Score::of(bug, results).is_found_enough().is_none()
+        };
         let due = match self.sought.iter().any(is_missing) {
             true => self.least.max(LIMIT),
             false => self.least,
@@ -298,7 +300,7 @@ fn bugs_shown(system: &System, kind: &str, run: &Path) -> Vec<String> {
         let status = shell.stdin(Stdio::null()).stdout(Stdio::null()).status();
         status.is_ok_and(|it| it.success())
     };
-    let bugs = system.hunted_bugs();
+    let bugs = system.bugs.iter();
     let bugs = bugs.filter(|bug| bug.kinds.iter().any(|it| it == kind));
     Vec::from_iter(bugs.filter(has_evidence).map(|bug| bug.name.clone()))
 }

@@ -28,9 +28,7 @@ fn tables(systems: &[System]) -> Result<String> {
             let counts = score.counts() == Some(true);
             counted += usize::from(counts);
             unmeasured += usize::from(score.counts().is_none());
-            if !bug.skip {
-                known.push(known_row(bug, &score, &results));
-            }
+            known.push(known_row(bug, &score, &results));
             if !counts && !bug.obstacle.is_empty() {
                 obstacles.push(row(&[link(bug), versions(bug), bug.obstacle.clone()]));
             }
@@ -42,8 +40,12 @@ fn tables(systems: &[System]) -> Result<String> {
         "bug | buggy → fixed | symptom | lab | seconds to find | fixed version | counts";
     let newest_head = "system | version | lab | minutes | runs | broken or undecided | operations | \
                        faults | findings | remark";
+    let open = match unmeasured {
+        0 => String::new(),
+        _ => format!("; {unmeasured} are unmeasured"),
+    };
     let parts = [
-        format!("**{counted} of {listed} listed bugs count**; {unmeasured} are unmeasured."),
+        format!("**{counted} of {listed} listed bugs count**{open}."),
         table(known_head, &known),
         "## What makes the other bugs hard".to_owned(),
         table("bug | buggy → fixed | obstacle", &obstacles),
@@ -56,15 +58,18 @@ fn tables(systems: &[System]) -> Result<String> {
 fn known_row(bug: &Bug, score: &Score, results: &Results) -> String {
     let start = |sighting: &Sighting| match sighting {
         Sighting::Found(seconds) => format!("{seconds:.0}"),
-        Sighting::Missed(_) => "missed".to_owned(),
+        Sighting::Missed(runs) => format!("not in {runs} runs"),
         Sighting::Unmeasured => "unmeasured".to_owned(),
     };
+    let is_needed =
+        |it: &&Sighting| **it != Sighting::Unmeasured || score.is_found_enough().is_none();
     let control = match score.control {
         Sighting::Found(seconds) => format!("shows it after {seconds:.0} s"),
         Sighting::Missed(runs) => match results.hunt(&bug.fixed, 1).findings().count() {
             0 => format!("no finding in {runs} runs"),
             red => format!("not in {runs} runs, of which {red} had other findings"),
         },
+        Sighting::Unmeasured if score.counts().is_some() => "not needed".to_owned(),
         Sighting::Unmeasured => "unmeasured".to_owned(),
     };
     let counts = match score.counts() {
@@ -77,7 +82,7 @@ fn known_row(bug: &Bug, score: &Score, results: &Results) -> String {
         versions(bug),
         bug.symptom.clone(),
         results.hunt(&bug.buggy, 1).lab().to_owned(),
-        Vec::from_iter(score.starts.iter().map(start)).join(", "),
+        Vec::from_iter(score.starts.iter().filter(is_needed).map(start)).join(", "),
         control,
         counts.to_owned(),
     ])

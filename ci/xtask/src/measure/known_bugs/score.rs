@@ -47,15 +47,20 @@ impl Score {
 
     /// Whether the row counts; `None` while hunts that are not measured could decide that.
     pub(super) fn counts(&self) -> Option<bool> {
+        match (self.is_found_enough(), self.control) {
+            (Some(false), _) | (_, Sighting::Found(_)) => Some(false),
+            (Some(true), Sighting::Missed(_)) => Some(true),
+            _ => None,
+        }
+    }
+
+    /// Whether enough starts found the bug in time; `None` while another start could decide that.
+    pub(super) fn is_found_enough(&self) -> Option<bool> {
         let count = |is: fn(&&Sighting) -> bool| self.starts.iter().filter(is).count();
         let in_time = count(|it| matches!(it, Sighting::Found(seconds) if *seconds <= LIMIT));
         let open = count(|it| **it == Sighting::Unmeasured);
-        match self.control {
-            Sighting::Found(_) => Some(false),
-            _ if in_time + open < STARTS_NEEDED => Some(false),
-            Sighting::Missed(_) if in_time >= STARTS_NEEDED => Some(true),
-            _ => None,
-        }
+        let is_enough = in_time >= STARTS_NEEDED;
+        (is_enough || in_time + open < STARTS_NEEDED).then_some(is_enough)
     }
 }
 

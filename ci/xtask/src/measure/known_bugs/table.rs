@@ -47,8 +47,6 @@ pub(super) struct Bug {
     pub(super) evidence: String,
     #[serde(default)]
     pub(super) obstacle: String,
-    #[serde(default)]
-    pub(super) skip: bool,
 }
 
 impl System {
@@ -60,10 +58,6 @@ impl System {
         let usual = || self.folder().join("scenario.toml");
         let named = self.scenario.as_ref();
         named.map_or_else(usual, |it| toolbox::root().join(it))
-    }
-
-    pub(super) fn hunted_bugs(&self) -> impl Iterator<Item = &Bug> {
-        self.bugs.iter().filter(|bug| !bug.skip)
     }
 }
 
@@ -82,10 +76,7 @@ fn parse(text: &str) -> Result<Vec<System>> {
     }
     for bug in bugs() {
         let can_be_matched = !bug.kinds.is_empty() && !bug.evidence.trim().is_empty();
-        match bug.skip {
-            true => ensure!(!bug.obstacle.is_empty(), "{} needs `obstacle`", bug.name),
-            false => ensure!(can_be_matched, "{} needs `kinds` and `evidence`", bug.name),
-        }
+        ensure!(can_be_matched, "{} needs `kinds` and `evidence`", bug.name);
     }
     Ok(systems)
 }
@@ -106,10 +97,6 @@ mod tests {
     #[test]
     fn no_hunted_scenario_names_a_trigger_an_injection_a_script_or_a_seed() {
         for system in read().unwrap() {
-            let has_bugs = system.hunted_bugs().next().is_some();
-            if !has_bugs && system.newest.is_none() {
-                continue;
-            }
             assert!(system.folder().join("install").is_file(), "{}", system.name);
             let text = fs::read_to_string(system.scenario()).unwrap();
             let scenario: toml::Table = text.parse().unwrap();
