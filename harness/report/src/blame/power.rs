@@ -9,9 +9,10 @@ use testimony_checker::Counterexample;
 use testimony_engine::power::{FailedRestart, Outage, RuleEffect};
 use testimony_engine::workload::steps;
 use testimony_engine::{DiskRule, DiskRules};
-use testimony_history::{CompactHistory, Event, Function, Kind, Outcome};
+use testimony_history::{CompactHistory, Event, Outcome};
 
 use super::denied::process;
+use crate::findings::sightings::reads_of;
 use crate::words::phrase::{self, Instants, Recorded};
 
 /// Characters of a value in a sentence.
@@ -105,19 +106,6 @@ fn seen_by(read: &Recorded, shown: &[Recorded], history: &CompactHistory) -> Opt
     };
     let earlier = updates.filter(|update| returned(update) <= returned(read));
     earlier.max_by_key(|update| (is_asked(update), update.call.index))
-}
-
-/// The answers of reads that have exactly the value of this update.
-fn reads_of<'a>(update: &'a Recorded, events: &'a [Event]) -> impl Iterator<Item = &'a Event> {
-    let call = &update.input;
-    let is_read = |it: &&Event| it.kind == Kind::Ok && it.f == Function::Read;
-    let has_it =
-        |it: &&Event| call.value.is_some() && (&it.key, &it.value) == (&call.key, &call.value);
-    events
-        .iter()
-        .filter(is_read)
-        .filter(has_it)
-        .filter(|_| call.f == Function::Write)
 }
 
 fn returned(operation: &Recorded) -> Option<u64> {

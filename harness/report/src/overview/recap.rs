@@ -11,6 +11,7 @@ use crate::findings::report::Report;
 use crate::findings::run::RunFacts;
 pub use crate::findings::run::logs::Step;
 use crate::findings::run::logs::{self, LogLine};
+use crate::findings::sightings::reads_of;
 use crate::overview::leaders::{AFTERMATH, Reign, hits, reign_at, reigns, span};
 use crate::scene::{self, Shown};
 use crate::words::links;
@@ -81,8 +82,12 @@ fn answers(report: &Report<'_>) -> Option<Vec<Step>> {
     let seen = last_seen(update, read, events);
     let seen = seen.and_then(|it| {
         let node = it.node.as_deref();
+        let later = match update.input.f {
+            Function::Write => ", or a later write,",
+            _ => "",
+        };
         let text = format!(
-            "{} still had it, or a later write, in an answer",
+            "{} still had it{later} in an answer",
             node.unwrap_or("the system")
         );
         Some(Step::new(it.time?, node, &text))
@@ -104,7 +109,12 @@ fn answers(report: &Report<'_>) -> Option<Vec<Step>> {
 /// The last read before the one that has `missed` an update, which has the value of that update or
 /// of a write that began after it.
 fn last_seen<'a>(update: &Recorded, missed: &Recorded, events: &'a [Event]) -> Option<&'a Event> {
-    let call = Some(&update.input).filter(|it| it.f == Function::Write)?;
+    let call = &update.input;
+    if call.f != Function::Write {
+        return reads_of(update, events)
+            .take_while(|it| it.index < missed.call.index)
+            .last();
+    }
     let of_key = || {
         events
             .iter()
