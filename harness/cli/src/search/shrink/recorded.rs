@@ -14,7 +14,8 @@ use testimony_engine::{Plan, RunSpec};
 use super::symptom::Symptom;
 use super::tries::Tries;
 use super::{
-    Allowance, ShrinkOptions, Shrunk, Size, conclude, guesses, smallest, told, with_strikes,
+    Allowance, ShrinkOptions, Shrunk, Size, conclude, guesses, held_calls, smallest, told,
+    with_strikes,
 };
 use crate::files::disk;
 use crate::files::run_folder::RunFolder;
@@ -93,7 +94,8 @@ fn cut(tries: &mut Tries<'_>, rounds: &[u64]) -> Result<(), Failure> {
         let end = tries.symptom.end_in(&tries.best);
         let brief = end.map_or(best.clone(), |end| best.until(end));
         let listed = with_strikes(&RunSpec::try_from(&brief)?, tries.best.strike_log.as_ref());
-        let mut cuts = likely_cuts(&listed);
+        let mut cuts = held_calls::cuts(tries.best.plan());
+        cuts.extend(likely_cuts(&listed));
         cuts.extend((listed != brief).then_some(("triggers", listed)));
         cuts.extend((brief.time + best.call_timeout < best.time).then_some(("time", brief)));
         match tries.first_of(&cuts, *times)? {

@@ -66,6 +66,27 @@ fn one_call_fails_and_the_server_that_exits_is_not_accused() {
 }
 
 #[test]
+fn a_finding_at_a_rename_shrinks_to_the_trigger_that_hits_it() {
+    let Some(folder) = example("your-system").filter(|_| has_lab("virtual")) else {
+        return;
+    };
+    let folder = folder.path();
+    let keys = "nodes = 1\nseed = 1\nlab = 'virtual'\ntime = '3s'\nnemesis = 'none'
+        triggers = [{ strike = 'pause', on = 'answer', times = 3, duration = '10ms..10ms' }, \
+        { strike = 'kill', duration = '100ms..100ms', on.before = { call = 'rename', nth = 20 } }]";
+    change(folder, SCENARIO, "nodes = 3", keys);
+    change(folder, SCENARIO, "python3", PYTHON);
+    change(folder, "server.py", r#".encode() + b"\n")"#, SAVE);
+    let start = "    import sys
+    assert not any(os.path.exists(it.split('=')[-1] + '/mark.new') for it in sys.argv)
+    main()";
+    change(folder, "server.py", "    main()", start);
+    typed(folder, "run scenario.toml").exits_with(1);
+    typed(folder, "shrink runs/latest --tries 4").says(&["to 1 injection"]);
+    assert!(text_of(folder, "runs/latest/plan.toml").contains("rename"));
+}
+
+#[test]
 fn a_lab_that_holds_no_calls_names_those_that_do() {
     let folder = tempfile::tempdir().expect("a temporary folder");
     file(
