@@ -209,6 +209,20 @@ mod slow {
         }
     }
 
+    /// Seed 7 has no faults, so its run would pass after an hour.
+    #[test]
+    fn a_finding_does_not_wait_for_a_long_run_beside_it() {
+        let folder = tempfile::tempdir().unwrap();
+        let scenario =
+            "target = 'raft'\nnodes = 3\ntime = '1h'\nrate = 30\nhunt.failover = '250ms'";
+        file(folder.path(), "scenario.toml", scenario);
+        let hunt = "hunt --bug half-quorum --lab process --seeds 7..10 --jobs 3 --for 5m --json";
+        let answer = typed(folder.path(), hunt);
+        let sum = json(&answer.exits_with(1).stdout);
+        assert!(sum["seconds"].as_f64().unwrap() < 300.0, "{sum}");
+        assert_eq!(sum["interrupted"], false);
+    }
+
     #[test]
     fn real_servers_are_struck_at_a_log_line_a_send_and_an_election() {
         let folder = tempfile::tempdir().unwrap();

@@ -92,7 +92,8 @@ impl Reach {
             ));
         }
         let mut missing = Vec::from_iter(self.never_injected.iter().map(|it| it.name()));
-        missing.extend((self.backlog == 0).then_some("a backlog"));
+        let is_single = self.never_varied.get("nodes").is_some_and(|it| it == "1");
+        missing.extend((self.backlog == 0 && !is_single).then_some("a backlog"));
         let fixed = Vec::from_iter(self.never_varied.keys().map(String::as_str));
         let advice = "; `testimony manual hunt` says how to let them vary";
         for (label, names, advice) in [("never had", missing, ""), ("never varied", fixed, advice)]

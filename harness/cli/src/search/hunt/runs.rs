@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::sync::{Mutex, MutexGuard, OnceLock, PoisonError};
 use std::time::Duration;
 
 use testimony_engine::{Draft, FaultKind, RunSpec};
@@ -17,11 +17,17 @@ use crate::shell::console;
 use crate::shell::failure::Failure;
 use crate::shell::stopwatch::Stopwatch;
 
+/// How long the other runs may go on after the finding that stops a hunt. One of them may be about
+/// to show another cause, but a long one would keep the report waiting for minutes.
+const AFTER_FINDING: Duration = Duration::from_secs(30);
+
 pub(super) struct HuntRuns<'a> {
     workers: Workers<'a>,
     watch: Stopwatch,
-    /// When the runs in progress have to end.
-    end: Option<Duration>,
+    /// When the hunt's time, with its grace, is over.
+    time_limit: Option<Duration>,
+    /// When a finding stopped the hunt.
+    stopped_at: OnceLock<Duration>,
     /// Whether each kind of fault that depends on the server has ever taken effect.
     effects: Mutex<BTreeMap<FaultKind, bool>>,
     /// Whether the server has refused a drawn `value_size`.
@@ -33,15 +39,23 @@ impl<'a> HuntRuns<'a> {
         HuntRuns {
             workers: Workers::apart(options.runner(), None, sweep.jobs),
             watch: sweep.watch,
-            end: sweep.duration.map(|it| it.saturating_add(GRACE)),
+            time_limit: sweep.duration.map(|it| it.saturating_add(GRACE)),
+            stopped_at: OnceLock::new(),
             effects: Mutex::default(),
             refuses_large_values: AtomicBool::new(false),
         }
     }
 
+    /// When the runs in progress have to end.
+    fn end(&self) -> Option<Duration> {
+        let after_finding = self.stopped_at.get().map(|it| *it + AFTER_FINDING);
+        after_finding.into_iter().chain(self.time_limit).min()
+    }
+
     /// Whether a run that began now would be ended at once.
     pub(super) fn is_too_late(&self) -> bool {
-        self.end.is_some_and(|it| self.watch.left_of(it).is_zero())
+        self.end()
+            .is_some_and(|it| self.watch.left_of(it).is_zero())
     }
 
     /// The kinds of faults that the hunt has given up.
@@ -64,6 +78,10 @@ impl<'a> HuntRuns<'a> {
             && let Some(cause) = run.violations.first().and_then(known)
         {
             (run.known_cause, run.outcome) = (Some(cause.to_string()), RunOutcome::Pass);
+        }
+        if run.outcome == RunOutcome::Violation && !setup.options.keep_going {
+            self.stopped_at
+                .get_or_init(|| Duration::from_secs_f64(self.watch.seconds()));
         }
         Ok(run)
     }
@@ -112,7 +130,7 @@ impl<'a> HuntRuns<'a> {
         id: RunId,
         mut plan: RunSpec,
     ) -> Result<RunResult, Failure> {
-        let urge = || Urge::at(self.watch, self.end, setup.lab);
+        let urge = || Urge::at(self.watch, self.end(), setup.lab);
         let own_size = setup.usual.keys().value_size;
         if plan.keys().value_size != own_size && !self.refuses_large_values.load(Ordering::Relaxed)
         {

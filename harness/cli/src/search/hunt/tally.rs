@@ -272,7 +272,7 @@ impl Tally {
         let faults = match self.faults.values().sum::<u64>() {
             0 => "none was injected".to_owned(),
             all => format!(
-                "{all} of {kinds} took effect; {} strikes at events were tried",
+                "{all} took effect, of {kinds}; {} strikes at events were tried",
                 self.strikes
             ),
         };
@@ -346,7 +346,10 @@ fn in_words(cause: &Cause, settings: Option<&String>) -> String {
     for (label, more) in [
         ("drawn with", settings),
         ("recorded in", folder),
-        ("shrunk in", run.shrunk.as_ref()),
+        (
+            "shrunk in",
+            run.shrunk.as_ref().filter(|it| **it != run.folder),
+        ),
     ] {
         words.extend(more.map(|it| format!("\n{:15}{label} {it}", "")));
     }
