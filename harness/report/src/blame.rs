@@ -3,3 +3,4 @@
 pub mod behind;
 pub mod denied;
 pub mod power;
+pub(crate) mod sightings;

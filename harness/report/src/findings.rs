@@ -8,7 +8,6 @@ pub mod outcome;
 pub(crate) mod property;
 pub(crate) mod report;
 pub(crate) mod run;
-pub(crate) mod sightings;
 pub mod stopped_early;
 pub(crate) mod story;
 pub mod understanding;

@@ -111,6 +111,22 @@ impl Run<'_> {
         chance.weighted(&Vec::from_iter(weighted))
     }
 
+    /// The second fault of a stage whose majority can do without so many `spare` nodes.
+    fn second(&self, spare: usize, is_quiet: bool, chance: &mut Chance) -> Second {
+        let drawn = chance.weighted(&[
+            (Second::BareMajority, 6 * u64::from(spare > 0)),
+            (Second::Relay, 4),
+            (Second::Restart, 2),
+            (Second::Request, 3 * u64::from(self.may_ask())),
+            (Second::Nothing, 1),
+        ]);
+        match drawn {
+            _ if self.always_asks() => Second::Request,
+            Some(second) if !is_quiet => second,
+            _ => Second::Restart,
+        }
+    }
+
     /// Adds the stage that begins at `start`, and returns its end.
     fn stage(
         &self,
@@ -125,18 +141,7 @@ impl Run<'_> {
             Cut::LeaderInMinority | Cut::FollowersBehind => 0,
             _ => minority - 1,
         };
-        let second = chance.weighted(&[
-            (Second::BareMajority, 6 * u64::from(spare > 0)),
-            (Second::Relay, 4),
-            (Second::Restart, 2),
-            (Second::Request, 3 * u64::from(self.may_ask())),
-            (Second::Nothing, 1),
-        ]);
-        let second = match second {
-            _ if self.always_asks() => Second::Request,
-            Some(second) if !is_quiet => second,
-            _ => Second::Restart,
-        };
+        let second = self.second(spare, is_quiet, chance);
         let lags_dead = is_quiet && cut == Cut::FollowersBehind && self.lags_dead();
         let (living, dead) = cast.split_at(cast.len() - minority * usize::from(lags_dead));
         // By then another node leads, if the cut has deposed the leader.

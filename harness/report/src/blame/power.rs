@@ -12,7 +12,7 @@ use testimony_engine::{DiskRule, DiskRules};
 use testimony_history::{CompactHistory, Event, Outcome};
 
 use super::denied::process;
-use crate::findings::sightings::reads_of;
+use super::sightings::reads_of;
 use crate::words::phrase::{self, Instants, Recorded};
 
 /// Characters of a value in a sentence.

@@ -7,11 +7,11 @@ use std::collections::BTreeSet;
 use testimony_engine::{Action, InjectionRecord, NodeName};
 use testimony_history::{Event, Function, Kind, Outcome};
 
+use crate::blame::sightings::reads_of;
 use crate::findings::report::Report;
 use crate::findings::run::RunFacts;
 pub use crate::findings::run::logs::Step;
 use crate::findings::run::logs::{self, LogLine};
-use crate::findings::sightings::reads_of;
 use crate::overview::leaders::{AFTERMATH, Reign, hits, reign_at, reigns, span};
 use crate::scene::{self, Shown};
 use crate::words::links;
