@@ -139,13 +139,22 @@ impl Faults {
         // A fault without a heal stays armed until it has ended its node.
         let is_armed =
             (action.is_instant() && first.is_none()) || self.since(since).any(|it| it == action);
-        let text = self
-            .declared
-            .of(action)
-            .and_then(|it| it.1.exit_log.as_ref());
-        let is_logged = text.is_none_or(|text| lines.iter().any(|line| line.contains(text)));
+        let is_logged = self.has_exit_log(node, lines).unwrap_or(true);
         let first = self.exiting.get_mut(node).filter(|_| is_armed && is_logged);
         first.is_some_and(|(_, first)| first.get_or_insert_with(|| cause.to_owned()) == cause)
+    }
+
+    /// Whether the lines have the `exit_log` of the latest declared fault that may end the node.
+    /// Another fault, or the end of the run, can come between such a panic and its exit.
+    pub(super) fn explains_panic(&self, node: &NodeName, lines: &[String]) -> bool {
+        self.has_exit_log(node, lines) == Some(true)
+    }
+
+    /// `None` if the node has had no such fault, or the fault names no text.
+    fn has_exit_log(&self, node: &NodeName, lines: &[String]) -> Option<bool> {
+        let (action, _) = self.exiting.get(node)?;
+        let text = self.declared.of(action)?.1.exit_log.as_ref()?;
+        Some(lines.iter().any(|line| line.contains(text)))
     }
 
     /// Whether the node's disk has refused to save at some time from `since` on.

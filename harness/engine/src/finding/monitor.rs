@@ -103,8 +103,9 @@ impl Monitor {
             return;
         };
         let since = now - self.patience.aftermath();
-        let is_explained =
-            self.faults.has_failed_disk(node, since) || self.faults.damaged.contains(node);
+        let is_explained = self.faults.has_failed_disk(node, since)
+            || self.faults.damaged.contains(node)
+            || self.faults.explains_panic(node, lines);
         if is_explained || self.rules.panic == PanicRule::Ignore {
             return;
         }

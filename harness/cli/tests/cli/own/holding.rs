@@ -82,7 +82,7 @@ fn a_finding_at_a_rename_shrinks_to_the_trigger_that_hits_it() {
     main()";
     change(folder, "server.py", "    main()", start);
     typed(folder, "run scenario.toml").exits_with(1);
-    typed(folder, "shrink runs/latest --tries 4").says(&["to 1 injection"]);
+    typed(folder, "shrink runs/latest --tries 1").says(&["to 1 injection"]);
     assert!(text_of(folder, "runs/latest/plan.toml").contains("rename"));
 }
 
