@@ -133,21 +133,24 @@ impl Faults {
         (cause, lines): (&str, &[String]),
         since: Nanos,
     ) -> bool {
-        let Some((action, first)) = self.exiting.get(node) else {
-            return false;
-        };
-        // A fault without a heal stays armed until it has ended its node.
-        let is_armed =
-            (action.is_instant() && first.is_none()) || self.since(since).any(|it| it == action);
+        let is_armed = self.is_armed(node, since);
         let is_logged = self.has_exit_log(node, lines).unwrap_or(true);
         let first = self.exiting.get_mut(node).filter(|_| is_armed && is_logged);
         first.is_some_and(|(_, first)| first.get_or_insert_with(|| cause.to_owned()) == cause)
     }
 
-    /// Whether the lines have the `exit_log` of the latest declared fault that may end the node.
+    /// Whether the lines have the `exit_log` of a declared fault that may still end the node.
     /// Another fault, or the end of the run, can come between such a panic and its exit.
-    pub(super) fn explains_panic(&self, node: &NodeName, lines: &[String]) -> bool {
-        self.has_exit_log(node, lines) == Some(true)
+    pub(super) fn explains_panic(&self, node: &NodeName, lines: &[String], since: Nanos) -> bool {
+        self.is_armed(node, since) && self.has_exit_log(node, lines) == Some(true)
+    }
+
+    /// Whether a declared fault could end the node at some time from `since` on. A fault without a
+    /// heal stays armed until it has ended its node.
+    fn is_armed(&self, node: &NodeName, since: Nanos) -> bool {
+        self.exiting.get(node).is_some_and(|(action, first)| {
+            (action.is_instant() && first.is_none()) || self.since(since).any(|it| it == action)
+        })
     }
 
     /// `None` if the node has had no such fault, or the fault names no text.

@@ -105,7 +105,7 @@ impl Monitor {
         let since = now - self.patience.aftermath();
         let is_explained = self.faults.has_failed_disk(node, since)
             || self.faults.damaged.contains(node)
-            || self.faults.explains_panic(node, lines);
+            || self.faults.explains_panic(node, lines, since);
         if is_explained || self.rules.panic == PanicRule::Ignore {
             return;
         }

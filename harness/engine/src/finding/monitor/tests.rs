@@ -7,6 +7,7 @@ use crate::chance::Chance;
 use crate::cluster::node::{Link, NodeName};
 use crate::cluster::status::{NodeStatus, Role};
 use crate::fault::action::Action;
+use crate::fault::declared::DeclaredFaults;
 use crate::finding::Severity::{Broken, Violation, Warning};
 use crate::finding::*;
 use crate::units::nanos::Nanos;
@@ -159,6 +160,23 @@ fn the_scenario_decides_what_a_survived_panic_is() {
         let mut monitor = cluster(rules, Required::default());
         for line in ["thread 'a' panicked at a.rs:1:1:", "no leader", "serving"] {
             monitor.logged(at(3), &n(1), Stream::Stdout, line);
+        }
+        assert_eq!(severities(&monitor), expected);
+    }
+}
+
+#[test]
+fn a_declared_fault_explains_no_panic_long_after_its_heal() {
+    let test = "faults.trap = { exits = true, exit_log = 'trap', inject = 'true', heal = 'true' }";
+    let test = toml::from_str(test).unwrap();
+    for (time, expected) in [(3, &[][..]), (600, &[Warning])] {
+        let mut monitor = usual().with_faults(DeclaredFaults::new(&test, None));
+        let name = "trap".to_owned();
+        inject(&mut monitor, &Action::Command { name, node: n(1) });
+        monitor.healing(at(3), 1);
+        monitor.healed(at(3), 1);
+        for line in ["thread 'a' panicked at a.rs:1:1:", "trap", "serving"] {
+            monitor.logged(at(time), &n(1), Stream::Stdout, line);
         }
         assert_eq!(severities(&monitor), expected);
     }
