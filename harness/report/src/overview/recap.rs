@@ -54,6 +54,13 @@ pub fn story(report: &Report<'_>, read_log: &dyn Fn(&str, u64, u64) -> Vec<LogLi
         let victim = candidates.find(|node| hits(fault, node, run.plan.nodes));
         steps.extend(fault_steps(run, fault, victim.or(leader), last));
     }
+    if !has_loss
+        && let Some(answer) = answers.iter().max_by_key(|step| step.time_ns)
+        && let Some(latest) = latest_fault(run, answer, first)
+        && fault.is_none_or(|it| it.injection != latest.injection)
+    {
+        steps.extend(fault_steps(run, latest, answer.node.as_deref(), last));
+    }
     steps.extend(answers);
     steps.sort_by_key(|step| step.time_ns);
     quote(&mut steps, read_log);
@@ -175,6 +182,18 @@ fn fault<'a>(
         let matters = to >= first && (on_leader || hit.count() > 0);
         (held, matters, matters.then_some(Reverse(from)), from)
     })
+}
+
+/// The last fault that hit a node between `first` and its answer. The node may have lost its state
+/// there, however many faults came earlier.
+fn latest_fault<'a>(run: &RunFacts<'a>, answer: &Step, first: u64) -> Option<&'a InjectionRecord> {
+    let node = answer.node.as_deref()?;
+    let between = run.injections.iter().filter(|fault| {
+        fault.verified
+            && (first..=answer.time_ns).contains(&span(fault).0)
+            && hits(fault, node, run.plan.nodes)
+    });
+    between.max_by_key(|fault| span(fault).0)
 }
 
 fn fault_steps(

@@ -52,7 +52,7 @@ fn status(failover: Option<u64>) -> Vec<StatusSample> {
 fn reports(
     model: &str,
     operations: &[Operation],
-    fault: InjectionRecord,
+    faults: &[InjectionRecord],
     failover: Option<u64>,
 ) -> ([String; 3], Json) {
     let mut file = format!("{}\n", json!({"testimony": 1, "model": model}));
@@ -69,7 +69,7 @@ fn reports(
     }
     let sample = Sample {
         recording: read(file.as_bytes(), &ReadOptions::default()).expect("it is well-formed"),
-        injections: vec![fault],
+        injections: faults.to_vec(),
         status: status(failover),
     };
     let model = sample.recording.header.model.expect("the header names it");
@@ -110,7 +110,7 @@ fn a_violation_starts_with_the_harm_and_tells_its_story() {
         (2_600, "n3", "add", json!(3), "ok"),
         (8_000, "n2", "read", json!([1]), "ok"),
     ];
-    let (texts, object) = reports("set", &operations, n3_cut_off(), Some(3_500));
+    let (texts, object) = reports("set", &operations, &[n3_cut_off()], Some(3_500));
     let first: Vec<&str> = texts[0].lines().skip(2).take(9).collect();
     let expected = [
         "  2 of 3 acknowledged adds were lost.",
@@ -119,7 +119,7 @@ fn a_violation_starts_with_the_harm_and_tells_its_story() {
         "  2.010 s    n3 cut off (isolate-leader, injection 1)",
         "  2.505 s    n3 acknowledged p1's add 2, the first of 2 that were lost",
         "  3.500 s    n1 took over",
-        "               n1| won the <b>election</b>",
+        "               3.450 s n1| won the <b>election</b>",
         "  5.000 s    injection 1 healed",
         "  8.005 s    n2 answered p3's read without it",
     ];
@@ -134,13 +134,34 @@ fn a_violation_starts_with_the_harm_and_tells_its_story() {
 }
 
 #[test]
+fn the_story_has_the_last_fault_of_the_node_that_answered_wrongly() {
+    let operations = [
+        (1_000, "n3", "write", json!(1), "ok"),
+        (2_500, "n3", "write", json!(2), "ok"),
+        (8_000, "n2", "read", json!(1), "ok"),
+        (8_500, "n3", "read", json!(2), "ok"),
+    ];
+    let mut faults = vec![n3_cut_off()];
+    for (injection, at) in (2..).zip([6_000, 7_000, 8_800]) {
+        let mut kill = fault(&json!({"do": "kill", "nodes": ["n2"]}), true);
+        (kill.injection, kill.requested_at.0) = (injection, at * MILLI);
+        (kill.started_at, kill.ended_at) = (None, Some(kill.requested_at));
+        faults.push(kill);
+    }
+    let ([text, ..], _) = reports("register", &operations, &faults, None);
+    assert!(text.contains("2.010 s    n3 cut off"), "{text}");
+    assert!(text.contains("7.000 s    n2 killed"), "{text}");
+    assert_eq!(text.matches("n2 killed").count(), 1, "{text}");
+}
+
+#[test]
 fn a_pass_says_what_it_excused_and_warns_if_no_other_node_led() {
     let operations = [
         (1_000, "n3", "enqueue", json!(1), "ok"),
         (2_100, "n3", "dequeue", Json::Null, "info"),
         (5_195, "n3", "dequeue", Json::Null, "ok"),
     ];
-    let (texts, object) = reports("queue", &operations, n3_cut_off(), None);
+    let (texts, object) = reports("queue", &operations, &[n3_cut_off()], None);
     for text in &texts {
         for words in [
             "0 changes of leader caused by faults; 1 fault hit the leader; 0 restarts",
@@ -152,7 +173,7 @@ fn a_pass_says_what_it_excused_and_warns_if_no_other_node_led() {
         }
     }
     assert_eq!(object["coverage"]["updates"]["excused"], 1);
-    let (texts, object) = reports("queue", &operations[..1], n3_cut_off(), Some(3_500));
+    let (texts, object) = reports("queue", &operations[..1], &[n3_cut_off()], Some(3_500));
     assert!(texts[0].contains("1 change of leader caused by faults"));
     assert_eq!(object["coverage"]["warnings"], json!([]));
 }
@@ -161,7 +182,7 @@ fn a_pass_says_what_it_excused_and_warns_if_no_other_node_led() {
 fn a_node_that_stayed_down_is_not_said_to_have_served() {
     let kill = |healed| fault(&json!({"do": "kill", "nodes": ["n2"]}), healed);
     let operations = [(1_000, "n3", "add", json!(1), "ok")];
-    let text = |healed| reports("set", &operations, kill(healed), None).0[0].clone();
+    let text = |healed| reports("set", &operations, &[kill(healed)], None).0[0].clone();
     assert!(text(true).contains("every node served") && text(true).contains("1 restart"));
     assert!(!text(false).contains("every node") && text(false).contains("n2 did not come back"));
 }

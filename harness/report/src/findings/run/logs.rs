@@ -59,8 +59,19 @@ impl Step {
 
     /// Its time, as reports say it.
     pub(crate) fn at(&self) -> String {
-        phrase::Instants::telling_apart([]).say(self.time_ns) + " s"
+        seconds(self.time_ns)
     }
+
+    /// Its log lines, each with its own time, since a line may be from before or after the step.
+    pub(crate) fn quotes(&self) -> impl Iterator<Item = String> {
+        let node = self.node.as_deref().unwrap_or_default();
+        let lines = self.log.iter();
+        lines.map(move |line| format!("{} {node}| {}", seconds(line.time_ns), line.text))
+    }
+}
+
+fn seconds(time_ns: u64) -> String {
+    phrase::Instants::telling_apart([]).say(time_ns) + " s"
 }
 
 impl LogFile {

@@ -14,8 +14,8 @@ pub(super) fn story(run: &RunFacts<'_>) -> Markup {
                 td.number { (step.at()) }
                 td.words.step {
                     (step.text)
-                    @if let (Some(node), [_, ..]) = (&step.node, &step.log[..]) {
-                        pre.story.log { @for line in &step.log { (node) "| " (line.text) "\n" } }
+                    @if !step.log.is_empty() {
+                        pre.story.log { @for quote in step.quotes() { (quote) "\n" } }
                     }
                 }
             } } } }

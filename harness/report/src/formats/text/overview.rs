@@ -27,8 +27,8 @@ pub(super) fn story(page: &mut Screen, run: &RunFacts<'_>) {
     }
     for step in run.recap {
         page.entry(&step.at(), &step.text);
-        for line in &step.log {
-            let quoted = format!("  {}| {}", step.node.as_deref().unwrap_or(""), line.text);
+        for quote in step.quotes() {
+            let quoted = format!("  {quote}");
             let quoted = phrase::printable(&phrase::shorten(&quoted, page.room(LOG_WIDTH)));
             let quoted = page.paint.faint(&quoted);
             page.line(&format!("{:MARGIN$}{quoted}", ""));
