@@ -341,8 +341,8 @@ impl fmt::Display for Warning {
                 times,
             } => write!(
                 f,
-                "line {line}: process {process} goes on after an unknown outcome; it counts as a \
-                 fresh process, whose number ends in the same digits ({times} such invocations)"
+                "line {line}: process {process} goes on after an unknown outcome; that call may \
+                 still take effect after its later ones ({times} such invocations)"
             ),
             Warning::NamedCaller { name, line, times } => write!(
                 f,

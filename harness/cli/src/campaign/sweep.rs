@@ -260,6 +260,12 @@ impl Shared<'_, '_> {
             None => counted(runs, "run"),
         };
         let findings = counted(self.results.count(RunOutcome::Violation), "finding");
+        if self.running > 0 && (self.schedule.is_closed() || by_time.is_some_and(|it| it <= 0.0)) {
+            return (
+                1.0,
+                format!("{done}, {findings}; waiting for the runs that have begun"),
+            );
+        }
         match left.and_then(|it| Duration::try_from_secs_f64(it.ceil()).ok()) {
             Some(left) => (
                 spent / (spent + left.as_secs_f64()).max(f64::MIN_POSITIVE),

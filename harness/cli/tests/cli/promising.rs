@@ -67,6 +67,7 @@ fn two_keys_break_a_promise_that_each_keeps() {
     for (words, complaint) in [
         ("--follow", "cannot be followed"),
         ("--promise at-least-once", "does not fit the model kv"),
+        ("--promise eventual", "--model cas-register"),
         ("--promise stale", "needs a duration"),
         ("--initial unknown", "known initial value"),
     ] {

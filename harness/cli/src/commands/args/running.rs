@@ -26,7 +26,7 @@ fn nemesis_help() -> String {
     named.dedup_by(|name, before| name.starts_with(*before));
     format!(
         "The faults: `all`, `none`, or a list such as `kill-leader,halves`; see `testimony manual \
-         faults`. `all` leaves out {}. [default: drawn]",
+         faults`. `all` leaves out {}. [default: a random subset]",
         named.join(", ")
     )
 }

@@ -62,7 +62,7 @@ fn measure(mut red: RedRun, arguments: &ConfirmArguments) -> Result<RunOutcome, 
     terminal::verdict(&format!(
         "CONFIRMED  {rate}: {signature}\n  {in_full}\n  a fix needs {passes} passes in a \
          row\n{remarks}next: testimony bisect {as_measured} GOOD..BAD --build CMD, or testimony \
-         keep {run}\n"
+         keep {run}\nafter your change: testimony confirm {as_measured} --fixed\n"
     ));
     Ok(RunOutcome::Violation)
 }
@@ -111,7 +111,10 @@ fn test_fix(red: &RedRun, arguments: &ConfirmArguments) -> Result<RunOutcome, Fa
         ),
         None => {
             let (why, next) = match repeated.passes_needed(was) {
-                Some(passes) => (format!("a fix needs {passes} passes"), again),
+                Some(passes) => (
+                    format!("a fix needs {passes} passes, and the next try counts from 0"),
+                    again,
+                ),
                 None => (
                     "the runs that tested nothing could hold the old rate".to_owned(),
                     format!("remove what broke those runs, and then {again}"),

@@ -201,8 +201,10 @@ impl<'a> Tries<'a> {
         let (silence, best) = (&mut self.silence, size_of(&self.best));
         pool::side_by_side(self.jobs, &work, &mut || {
             if silence.seconds() > TOLD_EVERY {
-                let made = lock().1.made;
-                console::progress(&format!("{made} tries; the smallest so far has {best}"));
+                let (made, now) = (lock().1.made, watch.seconds());
+                console::progress(&format!(
+                    "{now:.0} s: {made} tries; the smallest so far has {best}"
+                ));
                 *silence = Stopwatch::start();
             }
         });
