@@ -171,7 +171,8 @@ fn check(hunter: &Hunter, goals: &[Goal<'_>]) -> Result<bool> {
     for goal in goals {
         let results = hunter.try_out(goal)?;
         for bug in &goal.sought {
-            let seconds = results.hunt(goal.version, goal.start).found(&bug.name);
+            let hunt = results.hunt(goal.version, goal.start);
+            let seconds = hunt.until(&bug.name).map(|it| it.seconds());
             all_are_found &= seconds.is_some();
             toolbox::print(&match seconds {
                 Some(seconds) => format!("{}: found after {seconds:.0} s", bug.name),

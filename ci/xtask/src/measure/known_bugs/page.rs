@@ -36,8 +36,7 @@ fn tables(systems: &[System]) -> Result<String> {
         newest.extend(newest_row(system, &results));
     }
     let listed: usize = systems.iter().map(|it| it.bugs.len()).sum();
-    let known_head =
-        "bug | buggy → fixed | symptom | lab | seconds to find | fixed version | counts";
+    let known_head = "bug | buggy → fixed | symptom | lab | runs to find | fixed version | counts";
     let newest_head = "system | version | lab | minutes | runs | broken or undecided | operations | \
                        faults | findings | remark";
     let open = match unmeasured {
@@ -57,14 +56,15 @@ fn tables(systems: &[System]) -> Result<String> {
 
 fn known_row(bug: &Bug, score: &Score, results: &Results) -> String {
     let start = |sighting: &Sighting| match sighting {
-        Sighting::Found(seconds) => format!("{seconds:.0}"),
-        Sighting::Missed(runs) => format!("not in {runs} runs"),
+        Sighting::Found(runs) => runs.to_string(),
+        Sighting::Late(runs) => format!("{runs} (too late)"),
+        Sighting::Missed(runs) => format!("not in {runs}"),
         Sighting::Unmeasured => "unmeasured".to_owned(),
     };
     let is_needed =
         |it: &&Sighting| **it != Sighting::Unmeasured || score.is_found_enough().is_none();
     let control = match score.control {
-        Sighting::Found(seconds) => format!("shows it after {seconds:.0} s"),
+        Sighting::Found(runs) | Sighting::Late(runs) => format!("shows it in {runs} runs"),
         Sighting::Missed(runs) => match results.hunt(&bug.fixed, 1).findings().count() {
             0 => format!("no finding in {runs} runs"),
             red => format!("not in {runs} runs, of which {red} had other findings"),

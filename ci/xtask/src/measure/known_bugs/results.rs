@@ -111,6 +111,10 @@ impl Hunt<'_> {
         self.legs.iter().copied().map(count).sum()
     }
 
+    pub(super) fn judged_runs(&self) -> u64 {
+        self.sum(|leg| leg.runs.saturating_sub(leg.unjudged))
+    }
+
     /// The seed after those of its last leg. Without one, `testimony hunt` draws it.
     pub(super) fn next_seed(&self) -> Option<u64> {
         self.legs.last().and_then(|leg| Some(leg.seed? + leg.runs))
@@ -124,11 +128,12 @@ impl Hunt<'_> {
         self.legs.iter().flat_map(|leg| &leg.findings)
     }
 
-    /// After how many seconds the hunt had shown this bug.
-    pub(super) fn found(&self, bug: &str) -> Option<f64> {
+    /// The part of the hunt that it took to show this bug.
+    pub(super) fn until(&self, bug: &str) -> Option<Self> {
         let shows = |finding: &Finding| finding.bugs.iter().any(|it| it == bug);
         let mut legs = self.legs.iter();
         let last = legs.position(|leg| leg.findings.iter().any(shows))?;
-        Some(self.legs[..=last].iter().map(|leg| leg.seconds).sum())
+        let legs = self.legs[..=last].to_vec();
+        Some(Hunt { legs })
     }
 }

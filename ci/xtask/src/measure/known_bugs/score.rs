@@ -13,8 +13,10 @@ const STARTS_NEEDED: usize = 2;
 /// What a hunt has shown of one bug.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(super) enum Sighting {
-    /// It was found after so many seconds.
-    Found(f64),
+    /// It was found within so many judged runs.
+    Found(u64),
+    /// It was found within so many judged runs, of which the last ended after the time was over.
+    Late(u64),
     /// It was not found in so many judged runs, which used up the time.
     Missed(u64),
     /// The hunt is not over, or most of its runs were broken or undecided.
@@ -32,9 +34,10 @@ impl Score {
         let sighting = |version, start| {
             let hunt = results.hunt(version, start);
             let unjudged = hunt.sum(|leg| leg.unjudged);
-            let judged = hunt.sum(|leg| leg.runs).saturating_sub(unjudged);
-            match hunt.found(&bug.name) {
-                Some(seconds) => Sighting::Found(seconds),
+            let judged = hunt.judged_runs();
+            match hunt.until(&bug.name) {
+                Some(part) if part.seconds() <= LIMIT => Sighting::Found(part.judged_runs()),
+                Some(part) => Sighting::Late(part.judged_runs()),
                 None if hunt.seconds() >= LIMIT && judged > unjudged => Sighting::Missed(judged),
                 None => Sighting::Unmeasured,
             }
@@ -48,7 +51,7 @@ impl Score {
     /// Whether the row counts; `None` while hunts that are not measured could decide that.
     pub(super) fn counts(&self) -> Option<bool> {
         match (self.is_found_enough(), self.control) {
-            (Some(false), _) | (_, Sighting::Found(_)) => Some(false),
+            (Some(false), _) | (_, Sighting::Found(_) | Sighting::Late(_)) => Some(false),
             (Some(true), Sighting::Missed(_)) => Some(true),
             _ => None,
         }
@@ -57,7 +60,7 @@ impl Score {
     /// Whether enough starts found the bug in time; `None` while another start could decide that.
     pub(super) fn is_found_enough(&self) -> Option<bool> {
         let count = |is: fn(&&Sighting) -> bool| self.starts.iter().filter(is).count();
-        let in_time = count(|it| matches!(it, Sighting::Found(seconds) if *seconds <= LIMIT));
+        let in_time = count(|it| matches!(it, Sighting::Found(_)));
         let open = count(|it| **it == Sighting::Unmeasured);
         let is_enough = in_time >= STARTS_NEEDED;
         (is_enough || in_time + open < STARTS_NEEDED).then_some(is_enough)
@@ -67,7 +70,7 @@ impl Score {
 #[cfg(test)]
 mod tests {
     use super::super::results::{Finding, Leg};
-    use super::Sighting::{Found, Missed, Unmeasured};
+    use super::Sighting::{Found, Late, Missed, Unmeasured};
     use super::*;
 
     #[test]
@@ -76,13 +79,13 @@ mod tests {
             let starts = starts.to_vec();
             Score { starts, control }.counts()
         };
-        let two = [Found(5.0), Missed(9), Found(600.0)];
+        let two = [Found(5), Missed(9), Found(9)];
         assert_eq!(counts(two, Missed(9)), Some(true));
-        assert_eq!(counts(two, Found(900.0)), Some(false));
+        assert_eq!(counts(two, Late(9)), Some(false));
         assert_eq!(counts(two, Unmeasured), None);
-        let late = [Found(5.0), Missed(9), Found(601.0)];
+        let late = [Found(5), Missed(9), Late(9)];
         assert_eq!(counts(late, Missed(9)), Some(false));
-        assert_eq!(counts([Found(5.0), Missed(9), Unmeasured], Missed(9)), None);
+        assert_eq!(counts([Found(5), Missed(9), Unmeasured], Missed(9)), None);
     }
 
     #[test]
@@ -105,14 +108,18 @@ mod tests {
             fixed: "2".to_owned(),
             ..Bug::default()
         };
-        for (unjudged, control) in [(4, Missed(6)), (5, Unmeasured)] {
+        let cases = [
+            (570.0, Found(20), 4, Missed(6)),
+            (571.0, Late(20), 5, Unmeasured),
+        ];
+        for (seconds, start, unjudged, control) in cases {
             let legs = vec![
                 leg("1", 30.0, 0, "other"),
                 leg("2", 600.0, unjudged, "other"),
-                leg("1", 12.0, 0, "this"),
+                leg("1", seconds, 0, "this"),
             ];
             let score = Score::of(&bug, &Results { legs });
-            assert_eq!(score.starts, [Found(42.0), Unmeasured, Unmeasured]);
+            assert_eq!(score.starts, [start, Unmeasured, Unmeasured]);
             assert_eq!(score.control, control);
         }
     }
