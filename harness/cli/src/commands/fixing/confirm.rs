@@ -61,8 +61,8 @@ fn measure(mut red: RedRun, arguments: &ConfirmArguments) -> Result<RunOutcome, 
     }
     terminal::verdict(&format!(
         "CONFIRMED  {rate}: {signature}\n  {in_full}\n  a fix needs {passes} passes in a \
-         row\n{remarks}next: testimony bisect {as_measured} GOOD..BAD --build CMD, or testimony \
-         keep {run}\nafter your change: testimony confirm {as_measured} --fixed\n"
+         row; after your change, add --fixed to this command\n{remarks}next: testimony bisect \
+         {as_measured} GOOD..BAD --build CMD, or testimony keep {run}\n"
     ));
     Ok(RunOutcome::Violation)
 }
