@@ -66,7 +66,11 @@ def leaders(time: int) -> list[str]:
 
 
 def read_without_any_peer() -> bool:
-    """A read of the counterexample was answered by a node that no peer could confirm."""
+    """A read of the counterexample was answered by a node that was cut off from every peer.
+
+    A deposed leader that reaches a peer proves nothing, because another bug lets it count that
+    peer's refusal as a confirmation.
+    """
     history = records("history.jsonl")[1:]
     for shown in records("counterexample.jsonl")[1:]:
         own = [it for it in history if it.get("process") == shown["process"]]
@@ -76,9 +80,6 @@ def read_without_any_peer() -> bool:
             continue
         node, cut = answer["node"], cut_links(call["time"], answer["time"])
         if all({f"{node}>{peer}", f"{peer}>{node}"} & cut for peer in nodes() - {node}):
-            return True
-        # Of three nodes, both others belong to the majority of a later leader.
-        if len(nodes()) == 3 and leaders(call["time"])[:1] not in ([], [node]):
             return True
     return False
 

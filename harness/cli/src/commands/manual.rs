@@ -125,6 +125,7 @@ const APPENDIX: &[(&str, &[Page])] = &[
             "findings/omnipaxos-delta-snapshot",
             "findings/omnipaxos-withdrawn-promise",
             "findings/omnipaxos-repeated-delta",
+            "findings/postgres-commit-race",
             "findings/pysyncobj-snapshot-commit",
             "findings/pysyncobj-journal-cleared",
             "findings/rabbitmq-boot-hang"

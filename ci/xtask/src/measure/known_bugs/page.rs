@@ -37,8 +37,7 @@ fn tables(systems: &[System]) -> Result<String> {
     }
     let listed: usize = systems.iter().map(|it| it.bugs.len()).sum();
     let known_head = "bug | buggy → fixed | symptom | lab | runs to find | fixed version | counts";
-    let newest_head = "system | version | lab | minutes | runs | broken or undecided | operations | \
-                       faults | findings | remark";
+    let newest_head = "system | version | lab | judged runs | findings | remark";
     let open = match unmeasured {
         0 => String::new(),
         _ => format!("; {unmeasured} are unmeasured"),
@@ -101,20 +100,16 @@ fn newest_row(system: &System, results: &Results) -> Option<String> {
         (_, true) => "none".to_owned(),
         (_, false) => red.join(", "),
     };
-    let minutes = (hunt.seconds().abs() / 60.0).floor();
-    let minutes = match hunt.seconds() < NEWEST_LIMIT {
-        true => format!("{minutes} of {}", NEWEST_LIMIT / 60.0),
-        false => minutes.to_string(),
+    let judged = hunt.judged_runs();
+    let judged = match hunt.seconds() < NEWEST_LIMIT {
+        true => format!("{judged} so far"),
+        false => judged.to_string(),
     };
     Some(row(&[
         system.title.clone(),
         version,
         hunt.lab().to_owned(),
-        minutes,
-        hunt.sum(|leg| leg.runs).to_string(),
-        hunt.sum(|leg| leg.unjudged).to_string(),
-        hunt.sum(|leg| leg.operations).to_string(),
-        hunt.sum(|leg| leg.faults).to_string(),
+        judged,
         red,
         system.remark.clone(),
     ]))
