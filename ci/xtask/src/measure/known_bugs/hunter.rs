@@ -77,7 +77,7 @@ impl<'a> Goal<'a> {
 }
 
 /// What `testimony hunt --json` prints.
-#[derive(Deserialize)]
+#[derive(Default, Deserialize)]
 struct HuntTally {
     first_seed: u64,
     lab: String,
@@ -90,6 +90,15 @@ struct HuntTally {
     faults: BTreeMap<String, u64>,
     findings: Vec<Cause>,
     troubles: Vec<Cause>,
+}
+
+impl HuntTally {
+    /// Whether a hunt that was given so many seconds is recorded. A start's last leg may be too
+    /// short for any run to end, and then adds only its time.
+    fn counts_as_leg(&self, given: f64) -> bool {
+        let was_too_short = given < LEG_SECONDS && self.runs == 0 && self.troubles.is_empty();
+        self.operations > 0 || !self.findings.is_empty() || was_too_short
+    }
 }
 
 #[derive(Deserialize)]
@@ -152,7 +161,7 @@ impl Hunter {
         let tally = loop {
             empty(&out)?;
             let tally = self.hunt(goal, &home, &out, seed, seconds)?;
-            if tally.operations > 0 || !tally.findings.is_empty() {
+            if tally.counts_as_leg(seconds) {
                 break tally;
             }
             attempts += 1;
@@ -344,6 +353,15 @@ mod tests {
             bug("other log", "crash", "grep -q snapshot log\ntrue"),
         ];
         assert_eq!(bugs_shown(&system, "crash", run.path()), ["this"]);
+    }
+
+    #[test]
+    fn a_leg_without_answers_counts_only_if_it_was_too_short_for_a_run() {
+        let mut tally = HuntTally::default();
+        assert!(tally.counts_as_leg(7.0));
+        assert!(!tally.counts_as_leg(LEG_SECONDS));
+        (tally.runs, tally.broken) = (1, 1);
+        assert!(!tally.counts_as_leg(7.0));
     }
 
     #[test]
