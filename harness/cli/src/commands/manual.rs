@@ -122,6 +122,7 @@ const APPENDIX: &[(&str, &[Page])] = &[
     (
         "appendix: bug reports",
         pages![
+            "findings/etcd-snapshot-rename",
             "findings/omnipaxos-delta-snapshot",
             "findings/omnipaxos-withdrawn-promise",
             "findings/omnipaxos-repeated-delta",

@@ -30,7 +30,7 @@ fn tables(systems: &[System]) -> Result<String> {
             unmeasured += usize::from(score.counts().is_none());
             known.push(known_row(bug, &score, &results));
             if !counts && !bug.obstacle.is_empty() {
-                obstacles.push(row(&[link(bug), versions(bug), bug.obstacle.clone()]));
+                obstacles.push(row(&[link(bug), bug.obstacle.clone()]));
             }
         }
         newest.extend(newest_row(system, &results));
@@ -46,7 +46,7 @@ fn tables(systems: &[System]) -> Result<String> {
         format!("**{counted} of {listed} listed bugs count**{open}."),
         table(known_head, &known),
         "## What makes the other bugs hard".to_owned(),
-        table("bug | buggy → fixed | obstacle", &obstacles),
+        table("bug | obstacle", &obstacles),
         "## The newest releases".to_owned(),
         table(newest_head, &newest),
     ];
@@ -66,7 +66,7 @@ fn known_row(bug: &Bug, score: &Score, results: &Results) -> String {
         Sighting::Found(runs) | Sighting::Late(runs) => format!("shows it in {runs} runs"),
         Sighting::Missed(runs) => match results.hunt(&bug.fixed, 1).findings().count() {
             0 => format!("no finding in {runs} runs"),
-            red => format!("not in {runs} runs, of which {red} had other findings"),
+            red => format!("not in {runs} runs; other findings: {red}"),
         },
         Sighting::Unmeasured if score.counts().is_some() => "not needed".to_owned(),
         Sighting::Unmeasured => "unmeasured".to_owned(),
