@@ -37,7 +37,7 @@ fn tables(systems: &[System]) -> Result<String> {
     }
     let listed: usize = systems.iter().map(|it| it.bugs.len()).sum();
     let known_head = "bug | buggy → fixed | symptom | lab | runs to find | fixed version | counts";
-    let newest_head = "system | version | lab | judged runs | findings | remark";
+    let newest_head = "system | version | lab | judged runs | unjudged | findings | remark";
     let open = match unmeasured {
         0 => String::new(),
         _ => format!("; {unmeasured} are unmeasured"),
@@ -110,6 +110,7 @@ fn newest_row(system: &System, results: &Results) -> Option<String> {
         version,
         hunt.lab().to_owned(),
         judged,
+        hunt.sum(|leg| leg.unjudged).to_string(),
         red,
         system.remark.clone(),
     ]))
