@@ -17,8 +17,8 @@ use crate::toolbox;
 
 /// A check is a test, and begins with the same seed every time.
 const CHECKED_SEED: u64 = 1_000_000;
-/// No run of a leg starts after so many seconds. An interrupted command loses one leg of each hunt.
-const LEG_SECONDS: f64 = 200.0;
+/// A leg of at least so many seconds is long enough for a run of every system.
+const ENOUGH_SECONDS: f64 = 200.0;
 /// A hunt gives up if its first cluster does not start, which now and then happens to NATS.
 const ATTEMPTS: u32 = 3;
 
@@ -55,7 +55,8 @@ impl<'a> Goal<'a> {
         &mut goals[index]
     }
 
-    /// The first seed and the seconds of the next leg, unless the goal is reached.
+    /// The first seed and the seconds of the next leg, unless the goal is reached. A leg gets all
+    /// the time that is left, because its end cuts off the longest runs, and stalls are among them.
     fn next_leg(&self, results: &Results) -> Option<(Option<u64>, f64)> {
         let hunt = results.hunt(self.version, self.start);
         let is_missing = |bug: &&Bug| {
@@ -67,7 +68,7 @@ impl<'a> Goal<'a> {
         };
         let left = due - hunt.seconds();
         let seed = hunt.next_seed();
-        (left > 0.0).then_some((seed, left.min(LEG_SECONDS).ceil()))
+        (left > 0.0).then_some((seed, left.ceil()))
     }
 
     fn title(&self) -> String {
@@ -96,7 +97,7 @@ impl HuntTally {
     /// Whether a hunt that was given so many seconds is recorded. A start's last leg may be too
     /// short for any run to end, and then adds only its time.
     fn counts_as_leg(&self, given: f64) -> bool {
-        let was_too_short = given < LEG_SECONDS && self.runs == 0 && self.troubles.is_empty();
+        let was_too_short = given < ENOUGH_SECONDS && self.runs == 0 && self.troubles.is_empty();
         self.operations > 0 || !self.findings.is_empty() || was_too_short
     }
 }
@@ -359,7 +360,7 @@ mod tests {
     fn a_leg_without_answers_counts_only_if_it_was_too_short_for_a_run() {
         let mut tally = HuntTally::default();
         assert!(tally.counts_as_leg(7.0));
-        assert!(!tally.counts_as_leg(LEG_SECONDS));
+        assert!(!tally.counts_as_leg(ENOUGH_SECONDS));
         (tally.runs, tally.broken) = (1, 1);
         assert!(!tally.counts_as_leg(7.0));
     }
@@ -378,6 +379,7 @@ mod tests {
         let goal = Goal::among(&mut goals, &system, "1.0", 2);
         goal.sought.push(&bug);
         let mut results = Results::default();
+        assert_eq!(goal.next_leg(&results), Some((None, LIMIT)));
         results.legs.push(Leg {
             version: "1.0".to_owned(),
             start: 2,

@@ -1,7 +1,7 @@
 //! The results of a system's hunts, which its folder keeps as `results.jsonl`.
 //!
-//! A hunt is made in legs, and each line is one leg. A leg ends at a finding or after some minutes,
-//! and the next goes on with the next seed. So every red run is kept, and a hunt can be resumed.
+//! A hunt is made in legs, and each line is one leg. A leg ends at a finding, and the next goes on
+//! with the next seed. So every red run is kept, and a hunt can be resumed from its last finding.
 
 use std::fs::{self, File};
 use std::io::ErrorKind;
