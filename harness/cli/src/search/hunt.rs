@@ -83,8 +83,7 @@ pub(crate) fn run<'a>(setup: &mut HuntSetup<'a>) -> Result<Hunted<'a>, Failure> 
     };
     let swept = sweep.run(results, &make, &mut |results, run| {
         if run.is_extra {
-            tally.pass_over(results, &run);
-            tally.is_out_of_time = true;
+            tally.add_unfinished(results, &run);
             return true;
         }
         let (line, is_recorded) = (in_a_line(setup, &run), run.rendered.is_some());

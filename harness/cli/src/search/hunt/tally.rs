@@ -32,6 +32,9 @@ pub(crate) struct Tally {
     /// Whether `--for` has ended a run, or left no time for one.
     #[serde(skip)]
     pub(crate) is_out_of_time: bool,
+    /// The seeds whose runs were still going on when the hunt ended.
+    #[serde(skip)]
+    unfinished: BTreeSet<u64>,
     /// The kinds of faults that could not take effect.
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     pub(crate) dropped: BTreeSet<FaultKind>,
@@ -132,6 +135,13 @@ impl Tally {
     pub(crate) fn pass_over(&mut self, results: &mut Results, run: &RunResult) {
         self.note_answers(run);
         results.note(run);
+    }
+
+    /// Notes a run that the end of the hunt has cut short.
+    pub(super) fn add_unfinished(&mut self, results: &mut Results, run: &RunResult) {
+        self.pass_over(results, run);
+        self.unfinished.insert(run.id.seed);
+        self.is_out_of_time = true;
     }
 
     /// A workload program may pass by its assertions alone.
@@ -235,6 +245,7 @@ impl Tally {
                  {broken} broken{known}"
             ),
         ));
+        rows.extend(self.unfinished_row().filter(|_| violations == 0));
         let (operations, workloads) = (results.sum(|it| it.operations), names(&self.workloads));
         rows.push((
             "operations",
@@ -265,6 +276,17 @@ impl Tally {
         };
         rows.push(("no pass", reason));
         rows
+    }
+
+    /// A run in which a node hangs lasts longest, so a hunt without a finding has to name it.
+    fn unfinished_row(&self) -> Option<(&str, String)> {
+        let first = *self.unfinished.first()?;
+        let (seeds, next) = (seeds_in_words(&self.unfinished), first.saturating_add(1));
+        let words = format!(
+            "--for left no time to judge {seeds}; replace it by --seeds {first}..{next} to \
+             repeat seed {first}"
+        );
+        Some(("unfinished", words))
     }
 
     fn fault_rows(&self) -> Vec<(&str, String)> {
@@ -337,11 +359,9 @@ fn causes(results: &Results, are_violations: bool) -> impl Iterator<Item = &Caus
 }
 
 fn in_words(cause: &Cause, settings: Option<&String>) -> String {
-    let seeds = Vec::from_iter(cause.seeds.iter().map(u64::to_string));
-    let noun = if seeds.len() == 1 { "seed" } else { "seeds" };
     let run = &cause.smallest;
-    let (kind, what, seeds) = (&run.finding, run.brief(), some(&seeds));
-    let mut words = format!("{kind}: {what} ({noun} {seeds})");
+    let (kind, what, seeds) = (&run.finding, run.brief(), seeds_in_words(&cause.seeds));
+    let mut words = format!("{kind}: {what} ({seeds})");
     let folder = Some(&run.folder).filter(|it| !it.is_empty());
     for (label, more) in [
         ("drawn with", settings),
@@ -360,11 +380,36 @@ fn names(counts: &BTreeMap<&str, u64>) -> String {
     Vec::from_iter(counts.keys().copied()).join(", ")
 }
 
-/// The first few items, and how many more there are.
-fn some(items: &[String]) -> String {
-    let shown = items[..items.len().min(SHOWN)].join(", ");
-    match items.len().saturating_sub(SHOWN) {
-        0 => shown,
-        more => format!("{shown} and {more} more"),
+/// The first few seeds, and how many more there are.
+fn seeds_in_words<'a>(seeds: impl IntoIterator<Item = &'a u64>) -> String {
+    let seeds = Vec::from_iter(seeds.into_iter().map(u64::to_string));
+    let shown = seeds[..seeds.len().min(SHOWN)].join(", ");
+    match seeds.len() {
+        1 => format!("seed {shown}"),
+        all if all <= SHOWN => format!("seeds {shown}"),
+        all => format!("seeds {shown} and {} more", all - SHOWN),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::campaign::schedule::{RunId, Seeds};
+    use crate::campaign::subject::Subject;
+
+    #[test]
+    fn the_summary_names_the_runs_that_were_cut_short_and_does_not_count_them() {
+        let mut results = Results::new(Subject::default(), &Seeds::of(&(7..10), None));
+        let mut tally = Tally::default();
+        assert!(!tally.to_text(&results).contains("no time to judge"));
+        for seed in [9, 7] {
+            let mut run = RunResult::lost(RunId::default(), String::new());
+            run.id.seed = seed;
+            tally.add_unfinished(&mut results, &run);
+        }
+        let text = tally.to_text(&results);
+        for words in ["no time to judge seeds 7, 9;", "--seeds 7..8", "0 broken"] {
+            assert!(text.contains(words), "{text}");
+        }
     }
 }
