@@ -464,7 +464,7 @@ impl Monitor {
         }
         if !left.is_zero() && now < wait.end(limit) {
             let (nodes, limit) = (listed(&nodes), span::format(limit));
-            let notice = format!("still waiting for {nodes} to serve again, for {limit} in all");
+            let notice = format!("still waiting for {nodes} to serve again; the limit is {limit}");
             self.notice.get_or_insert((notice, false));
             // The lab's next report may show that a node is gone, or the user may interrupt.
             return Some(left.min(Duration::from_secs(1)));
