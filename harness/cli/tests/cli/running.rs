@@ -112,6 +112,23 @@ fn a_run_stopped_by_a_violation_that_is_none_is_undecided_never_green() {
     assert!(answer.stdout.contains("our bug"), "{}", answer.stdout);
 }
 
+/// A simulation from before 0.1.2 stored its stall only as a list of silent nodes.
+#[test]
+fn a_stored_simulation_with_a_silent_node_is_a_violation_unless_the_silence_was_excused() {
+    let folder = folder();
+    let words = "run --lab sim --time 2s --rate 50 --seed 3 --nemesis none";
+    typed(folder.path(), words).exits_with(0);
+    let path = folder.path().join("runs/latest/summary.json");
+    let mut closing: Value = serde_json::from_slice(&fs::read(&path).unwrap()).unwrap();
+    closing["summary"]["recovery"] = serde_json::json!({"not-recovered": {"silent": ["n2"]}});
+    fs::write(&path, closing.to_string()).unwrap();
+    typed(folder.path(), "report runs/latest").exits_with(1);
+    closing["silence_is_excused"] = true.into();
+    fs::write(&path, closing.to_string()).unwrap();
+    // The node is not accused, but nothing shows that it serves either.
+    typed(folder.path(), "report runs/latest").exits_with(4);
+}
+
 #[test]
 fn without_faults_a_run_is_not_broken() {
     let folder = folder();
