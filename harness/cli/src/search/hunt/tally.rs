@@ -246,11 +246,11 @@ impl Tally {
             ),
         ));
         rows.extend(self.unfinished_row().filter(|_| violations == 0));
-        let (operations, workloads) = (results.sum(|it| it.operations), names(&self.workloads));
-        rows.push((
-            "operations",
-            format!("{operations} completed; workloads {workloads}"),
-        ));
+        let mut operations = format!("{} completed", results.sum(|it| it.operations));
+        if !self.workloads.is_empty() {
+            operations += &format!("; workloads {}", names(&self.workloads));
+        }
+        rows.push(("operations", operations));
         rows.extend(self.fault_rows());
         rows.extend(coverage_rows(&results.coverage()));
         rows.push(("elections", format!("{} won", self.failovers)));
@@ -411,5 +411,6 @@ mod tests {
         for words in ["no time to judge seeds 7, 9;", "--seeds 7..8", "0 broken"] {
             assert!(text.contains(words), "{text}");
         }
+        assert!(text.contains(" 0 completed\n"), "{text}");
     }
 }
