@@ -105,6 +105,7 @@ pub(super) fn reason(lines: &[String]) -> Option<String> {
         line.starts_with(char::is_whitespace)
             || line.starts_with("note: ")
             || line.starts_with("Node.js v")
+            || line.starts_with("Crash dump is being written to: ")
     };
     let fatal = lines.iter().rposition(|line| is_fatal(line));
     let said = match fatal.map(|at| &lines[at..]) {
@@ -190,6 +191,18 @@ mod tests {
         );
         assert_eq!(reason(&last_lines("  one\n  two")).unwrap(), "two");
         assert_eq!(reason(&last_lines("\n \n")), None);
+    }
+
+    #[test]
+    fn the_cause_of_an_erlang_crash_is_its_error_and_not_the_path_of_its_dump() {
+        let cause = |error: &str, folder: &str| {
+            gist(&last_lines(&format!(
+                "Kernel pid terminated (application_controller) ({error})\r\n\r\n\
+                 Crash dump is being written to: {folder}/erl_crash.dump...done"
+            )))
+        };
+        assert_eq!(cause("timeout", "hunt"), cause("timeout", "replay"));
+        assert_ne!(cause("timeout", "hunt"), cause("badarg", "hunt"));
     }
 
     #[test]
