@@ -391,10 +391,11 @@ mod tests {
         assert_eq!(goal.next_leg(&results), Some((Some(87), 30.0)));
         results.legs[0].findings.push(Finding {
             bugs: vec!["this".to_owned()],
+            seed: 88,
             ..Finding::default()
         });
         assert_eq!(goal.next_leg(&results), None);
         goal.least = LIMIT;
-        assert!(goal.next_leg(&results).is_some());
+        assert_eq!(goal.next_leg(&results), Some((Some(89), 30.0)));
     }
 }

@@ -117,7 +117,10 @@ impl Hunt<'_> {
 
     /// The seed after those of its last leg. Without one, `testimony hunt` draws it.
     pub(super) fn next_seed(&self) -> Option<u64> {
-        self.legs.last().and_then(|leg| Some(leg.seed? + leg.runs))
+        let leg = self.legs.last()?;
+        // A finding can cut off runs of earlier seeds, which `runs` does not count.
+        let after_findings = leg.findings.iter().map(|it| it.seed + 1);
+        after_findings.chain([leg.seed? + leg.runs]).max()
     }
 
     pub(super) fn lab(&self) -> &str {
