@@ -105,7 +105,8 @@ impl Child {
     /// The same for a process with a thread in a held call, which never stands still.
     pub(crate) async fn kill_at_once(&self) -> io::Result<Exit> {
         self.handle.signal(Signal::STOP)?;
-        self.kill_with(family::descendants(self.pid)).await
+        let descendants = family::stop_descendants_at_once(self.pid);
+        self.kill_with(descendants).await
     }
 
     async fn kill_with(&self, descendants: Vec<u32>) -> io::Result<Exit> {
@@ -197,7 +198,7 @@ impl Child {
             return;
         }
         let _ = self.handle.signal(Signal::STOP);
-        for member in family::descendants(self.pid) {
+        for member in family::stop_descendants_at_once(self.pid) {
             let _ = family::signal(member, Signal::KILL);
         }
         // SIGKILL ends a stopped process as well, at once; the wait is for the reaping only.

@@ -39,8 +39,32 @@ pub(crate) async fn stop_descendants(process: u32) -> io::Result<BTreeMap<u32, b
     Ok(stopped)
 }
 
+/// Stops all descendants of a process that was sent SIGSTOP, and lists them. It needs no runtime,
+/// and does not wait for a thread in a held call, which never stands still.
+pub(super) fn stop_descendants_at_once(process: u32) -> Vec<u32> {
+    let mut patience = EFFECT_DEADLINE;
+    let runs = |member| states(member).is_ok_and(|states| states.contains(&'R'));
+    search(process, |member| {
+        // A thread that is in `fork` gets its child before it obeys the signal.
+        while runs(member) && !patience.is_zero() {
+            #[expect(clippy::disallowed_methods, reason = "a drop has no runtime")]
+            std::thread::sleep(LOOK_INTERVAL);
+            patience = patience.saturating_sub(LOOK_INTERVAL);
+        }
+        let children = children(member)?;
+        for child in &children {
+            let _ = signal(*child, Signal::STOP);
+        }
+        Ok(children)
+    })
+}
+
 /// All descendants of a process, as they are at present.
 pub(crate) fn descendants(process: u32) -> Vec<u32> {
+    search(process, children)
+}
+
+fn search(process: u32, mut children: impl FnMut(u32) -> io::Result<Vec<u32>>) -> Vec<u32> {
     let mut found = vec![process];
     let mut next = 0;
     while let Some(member) = found.get(next) {

@@ -138,6 +138,30 @@ async fn a_killed_node_leaves_nothing_that_it_has_started() {
     assert!(all.iter().all(|member| family::is_gone(*member)));
 }
 
+/// PostgreSQL's backends leave the node's process group, so only the search finds them.
+#[tokio::test]
+async fn a_node_that_is_destroyed_while_it_forks_leaves_no_child() {
+    if !cfg!(target_os = "linux") {
+        return prerequisites::skip_without("linux", "only Linux has the program setsid");
+    }
+    let spawner = Spawner::new(launcher()).unwrap();
+    let script = "setsid sh -c 'for _ in $(seq 200); do sleep 100 & echo $!; done; wait' & wait";
+    for _ in 0..20 {
+        let folder = tempfile::tempdir().unwrap();
+        let start = command(folder.path(), "sh", &["-c", script]);
+        let child = Child::new(spawner.start(start).await.unwrap()).unwrap();
+        let started = || {
+            let text = fs::read_to_string(folder.path().join("stdout")).unwrap_or_default();
+            Vec::from_iter(text.lines().filter_map(|line| line.parse::<u32>().ok()))
+        };
+        eventually(|| !started().is_empty()).await;
+        child.destroy();
+        for member in started() {
+            family::has_gone(member).await.unwrap();
+        }
+    }
+}
+
 /// A script that calls its server does not hand on what it is told.
 #[tokio::test]
 async fn a_node_that_ends_leaves_nothing_that_it_has_started() {
