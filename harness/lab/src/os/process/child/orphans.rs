@@ -77,7 +77,8 @@ impl Orphans {
         let mut killed = Vec::new();
         for (member, handle) in self.members.drain(..) {
             if handle.stop() {
-                for process in family::descendants(member).into_iter().chain([member]) {
+                let descendants = family::stop_descendants_at_once(member);
+                for process in descendants.into_iter().chain([member]) {
                     let _ = family::signal(process, Signal::KILL);
                     killed.push(process);
                 }
