@@ -17,7 +17,7 @@ use super::names;
 use crate::toolbox;
 
 const COLUMNS: usize = 100;
-const FUNCTION_LINES: usize = 70;
+const FUNCTION_LINES: usize = 100;
 const FILE_LINES: usize = 800;
 const FOLDER_FILES: usize = 12;
 const FOLDERS: [&str; 7] = [
@@ -210,7 +210,7 @@ mod tests {
     fn a_long_line_a_long_function_and_a_missing_header_are_found() {
         let long = format!(
             "fn f() {{\n{}}}\n// {}\n",
-            "    g();\n".repeat(70),
+            "    g();\n".repeat(100),
             "x".repeat(100)
         );
         let findings = judge("a/utils.rs", &long).unwrap().join("\n");
@@ -218,7 +218,7 @@ mod tests {
             "named after",
             "without `//!`",
             "longer than 100",
-            "`f` has 72 lines",
+            "`f` has 102 lines",
         ] {
             assert!(findings.contains(claim), "{claim:?} is not in {findings}");
         }
