@@ -1,6 +1,7 @@
 //! Rules of the repository that no compiler checks.
 
 mod floors;
+mod idioms;
 mod imports;
 mod lab_names;
 pub(crate) mod layers;

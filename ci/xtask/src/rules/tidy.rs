@@ -1,5 +1,6 @@
 //! Rules that no compiler checks: the size of lines, functions, files and folders, module docs,
-//! leftovers, the names of files and types, and where the checker may name a kind of object.
+//! leftovers, dense idioms, the names of files and types, and where the checker may name a kind of
+//! object.
 //!
 //! A function counts from its signature's line to its closing brace. Tests are code too: the rules
 //! hold for them as well, but for the length of files.
@@ -12,6 +13,7 @@ use anyhow::{Context, Result, bail};
 use syn::spanned::Spanned;
 use syn::visit::{self, Visit};
 
+use super::idioms::IdiomCounts;
 use super::modules::Modules;
 use super::names;
 use crate::toolbox;
@@ -35,6 +37,7 @@ const VAGUE_NAMES: [&str; 6] = ["utils", "util", "common", "helpers", "manager",
 pub(crate) fn check() -> Result<()> {
     let mut findings = named_kinds(&Modules::read(Path::new("checker/src/lib.rs"))?);
     let mut files = Vec::new();
+    let mut idioms = IdiomCounts::default();
     for folder in FOLDERS {
         for file in sources(&toolbox::root().join(folder))? {
             let text = fs::read_to_string(&file).with_context(|| file.display().to_string())?;
@@ -43,10 +46,14 @@ pub(crate) fn check() -> Result<()> {
                 .unwrap_or(&file)
                 .display()
                 .to_string();
-            findings.extend(judge(&name, &text)?);
+            let syntax = syn::parse_file(&text).with_context(|| name.clone())?;
+            findings.extend(judge(&name, &text, &syntax));
+            idioms.add(&syntax);
             files.push(name);
         }
     }
+    idioms.table().lines().for_each(toolbox::say);
+    findings.extend(idioms.findings());
     findings.extend(full_folders(&files));
     let is_root = |file: &&String| file.ends_with("/src/lib.rs") || file.ends_with("/src/main.rs");
     for root in files.iter().filter(is_root) {
@@ -114,7 +121,7 @@ fn sources(folder: &Path) -> Result<Vec<PathBuf>> {
     Ok(found)
 }
 
-fn judge(name: &str, text: &str) -> Result<Vec<String>> {
+fn judge(name: &str, text: &str, file: &syn::File) -> Vec<String> {
     let mut findings = Vec::new();
     let stem = Path::new(name)
         .file_stem()
@@ -131,16 +138,15 @@ fn judge(name: &str, text: &str) -> Result<Vec<String>> {
         ));
     }
     findings.extend(judge_lines(name, text));
-    let file = syn::parse_file(text).with_context(|| name.to_owned())?;
-    let body = body_lines(&file, text);
+    let body = body_lines(file, text);
     if body > FILE_LINES && !name.contains("/tests/") {
         findings.push(format!(
             "{name}: {body} lines without tests; split it (at most {FILE_LINES})"
         ));
     }
     let mut lengths = FunctionLengths { name, findings };
-    lengths.visit_file(&file);
-    Ok(lengths.findings)
+    lengths.visit_file(file);
+    lengths.findings
 }
 
 fn judge_lines(name: &str, text: &str) -> Vec<String> {
@@ -206,6 +212,10 @@ impl<'ast> Visit<'ast> for FunctionLengths<'_> {
 mod tests {
     use super::*;
 
+    fn findings_in(name: &str, text: &str) -> Vec<String> {
+        judge(name, text, &syn::parse_file(text).unwrap())
+    }
+
     #[test]
     fn a_long_line_a_long_function_and_a_missing_header_are_found() {
         let long = format!(
@@ -213,7 +223,7 @@ mod tests {
             "    g();\n".repeat(100),
             "x".repeat(100)
         );
-        let findings = judge("a/utils.rs", &long).unwrap().join("\n");
+        let findings = findings_in("a/utils.rs", &long).join("\n");
         for claim in [
             "named after",
             "without `//!`",
@@ -227,9 +237,7 @@ mod tests {
     #[test]
     fn a_file_has_at_most_800_lines_before_its_tests() {
         let findings = |head, lines| {
-            judge("a/b.rs", &format!("//!\n{head}{}", "\n".repeat(lines)))
-                .unwrap()
-                .len()
+            findings_in("a/b.rs", &format!("//!\n{head}{}", "\n".repeat(lines))).len()
         };
         assert_eq!(findings("mod tests;", 799), 0);
         assert_eq!(findings("mod tests;", 800), 1);
@@ -268,6 +276,6 @@ mod tests {
     #[test]
     fn a_short_file_with_a_header_is_tidy() {
         let text = "//! What it is for.\n\nfn f() {}\n";
-        assert!(judge("a/thing.rs", text).unwrap().is_empty());
+        assert!(findings_in("a/thing.rs", text).is_empty());
     }
 }
