@@ -23,6 +23,7 @@ use crate::reading::window::Window;
 pub use crate::reading::errors::{ReadError, ReadProblem};
 pub use crate::reading::options::{FailedCas, Format, Keyed, ReadOptions};
 pub use jepsen::with_polled_messages;
+pub use jsonl::EventWriter;
 pub use robustness::read_etcd_report;
 pub use sessions::join_cobra_logs;
 

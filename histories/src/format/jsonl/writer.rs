@@ -9,26 +9,57 @@ use crate::events::recording::{Header, Order, Recording};
 use crate::value::Value;
 use crate::value::json::{list, number, string, value};
 
+/// How many bytes are written at a time.
+const CHUNK: usize = 1 << 16;
+
+/// Writes JSON lines event by event, for a history that is too long to be held.
+pub struct EventWriter<'a> {
+    out: &'a mut dyn io::Write,
+    lines: Vec<u8>,
+}
+
+impl<'a> EventWriter<'a> {
+    /// Begins a history with this header.
+    pub fn new(header: &Header, out: &'a mut dyn io::Write) -> Self {
+        let mut lines = Vec::new();
+        write_header(&mut lines, header);
+        EventWriter { out, lines }
+    }
+
+    /// Adds an event as it is, with its index and its time.
+    ///
+    /// # Errors
+    /// Those of `out`.
+    pub fn write(&mut self, event: &Event) -> io::Result<()> {
+        write_event(&mut self.lines, event);
+        if self.lines.len() > CHUNK {
+            self.out.write_all(&self.lines)?;
+            self.lines.clear();
+        }
+        Ok(())
+    }
+
+    /// Writes the last lines, which are lost without this call.
+    ///
+    /// # Errors
+    /// Those of `out`.
+    pub fn finish(self) -> io::Result<()> {
+        self.out.write_all(&self.lines)
+    }
+}
+
 /// Writes a whole recording.
 pub(crate) fn write(recording: &Recording, out: &mut impl io::Write) -> io::Result<()> {
-    let mut line = Vec::new();
-    write_header(&mut line, &recording.header);
+    let mut writer = EventWriter::new(&recording.header, out);
     let mut raise = Raise::default();
     for event in &recording.events {
         match recording.order {
-            Order::Time => write_event(&mut line, event),
-            Order::Lines => write_event(&mut line, &raise.event(event)),
-        }
-        if line.len() > CHUNK {
-            out.write_all(&line)?;
-            line.clear();
+            Order::Time => writer.write(event)?,
+            Order::Lines => writer.write(&raise.event(event))?,
         }
     }
-    out.write_all(&line)
+    writer.finish()
 }
-
-/// How many bytes are written at a time.
-const CHUNK: usize = 1 << 16;
 
 /// Appends the header's line.
 pub(crate) fn write_header(out: &mut Vec<u8>, header: &Header) {

@@ -1,13 +1,17 @@
-//! Merges the history of a workload program into that of its run, which has the faults.
+//! Reads the history of a workload program event by event, and merges it into that of its run,
+//! which has the faults.
 
 use std::fs::{self, File};
-use std::io::{self, BufWriter, Write};
+use std::io::{self, BufWriter, Read, Seek, SeekFrom, Write};
 use std::ops::Range;
-use std::path::Path;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
 
-use chrono::DateTime;
+use chrono::{DateTime, Utc};
 use testimony_engine::Nanos;
-use testimony_history::{Event, Format, ReadOptions, Recording, read, write};
+use testimony_engine::scenario::secrets::Secrets;
+use testimony_history::format::EventWriter;
+use testimony_history::{Event, EventReader, Format, Header, Model, ReadOptions, read};
 
 use super::context::TestContext;
 use super::program::HISTORY;
@@ -15,87 +19,288 @@ use crate::recording::history::calendar;
 
 /// The largest history of a program, in MiB: about two million operations.
 const HISTORY_MAX: u64 = 512;
+/// How many bytes are read at a time.
+const PIECE: u64 = 1 << 18;
+/// How many of the last bytes are read again with the next piece, to notice another file.
+const OVERLAP: usize = 256;
 
-fn parse(bytes: &[u8]) -> Result<Recording, String> {
+/// Yields the events in a program's history file on the clock of the run, also while the program
+/// still writes it. Its memory does not grow with the file.
+pub(super) struct HistoryReader {
+    path: PathBuf,
+    secrets: Arc<Secrets>,
+    model: Model,
+    clock: RunClock,
+    has_program_ended: bool,
+    /// The whole file, if it is read from memory.
+    copy: Option<Vec<u8>>,
+    pass: Pass,
+}
+
+/// What is needed to put the times of a program on the clock of its run.
+struct RunClock {
+    program_start: Nanos,
+    /// One moment, on the clock of the run and in the calendar.
+    known_time: Nanos,
+    known_date: DateTime<Utc>,
+}
+
+/// How far one pass through the file has come.
+#[derive(Default)]
+struct Pass {
+    bytes_read: u64,
+    last_bytes: Vec<u8>,
+    /// The bytes that wait because they may begin a secret.
+    unredacted: Vec<u8>,
+    lines: EventReader,
+    /// It is known from the first event on.
+    origin: Option<Origin>,
+    is_at_end: bool,
+    is_finished: bool,
+}
+
+/// One moment, on the clock of the program and on that of the run.
+#[derive(Clone, Copy)]
+struct Origin {
+    in_file: u64,
+    in_run: Nanos,
+}
+
+impl HistoryReader {
+    /// A reader for a program that was started at `start`, and may not have written anything yet.
+    pub(super) fn new(context: &TestContext, start: Nanos, now: Nanos) -> Self {
+        HistoryReader {
+            path: context.folder.file(HISTORY),
+            secrets: Arc::clone(context.shell.spawner.secrets()),
+            model: context.plan.model(),
+            clock: RunClock {
+                program_start: start,
+                known_time: now,
+                known_date: calendar(),
+            },
+            has_program_ended: false,
+            copy: None,
+            pass: Pass::default(),
+        }
+    }
+
+    /// The next event, or `None` if the file has no further complete line at present. If a running
+    /// program saves another history in the file, the events begin again with the first of that.
+    pub(super) fn next_event(&mut self, now: Nanos) -> Result<Option<Event>, String> {
+        let event = self.next_recorded_event()?;
+        let Some(header) = self.pass.lines.header() else {
+            return Ok(None);
+        };
+        if let Some(other) = header.model
+            && other != self.model
+        {
+            let model = self.model;
+            return Err(format!(
+                "its model is {other}, and that of [system.workload] is {model}"
+            ));
+        }
+        let Some(mut event) = event else {
+            return Ok(None);
+        };
+        let time = event.time.ok_or("an event has no `time`")?;
+        let find_origin = || self.clock.origin(header, time, now);
+        let origin = *self.pass.origin.get_or_insert_with(find_origin);
+        let elapsed = time.saturating_sub(origin.in_file);
+        event.time = Some(elapsed.saturating_add(origin.in_run.0));
+        Ok(Some(event))
+    }
+
+    /// Goes back to the first event, which keeps its time.
+    pub(super) fn rewind(&mut self) {
+        self.pass = Pass {
+            origin: self.pass.origin,
+            ..Pass::default()
+        };
+    }
+
+    /// Takes the file as complete, so that its last line counts even without a newline.
+    fn note_end_of_program(&mut self) -> Result<(), String> {
+        self.has_program_ended = true;
+        let status = self.path.metadata().ok().filter(fs::Metadata::is_file);
+        let status = status.ok_or("the program has not written $TESTIMONY_HISTORY")?;
+        check_length(status.len())?;
+        // The digest of a virtual run covers the lab's own system calls, so a stored plan keeps its
+        // run only if the file is read once and whole.
+        if testimony_box::inside::is_inside() {
+            self.copy = Some(fs::read(&self.path).map_err(|error| error.to_string())?);
+        }
+        Ok(())
+    }
+
+    fn next_recorded_event(&mut self) -> Result<Option<Event>, String> {
+        while !self.pass.is_finished {
+            let next = self.pass.lines.next_event();
+            if let Some(placed) = next.map_err(|error| error.to_string())? {
+                return Ok(Some(placed.event));
+            }
+            if self.pass.is_at_end {
+                self.pass.is_finished = true;
+                let last = self.pass.lines.finish();
+                let (placed, _warning) = last.map_err(|error| error.to_string())?;
+                return Ok(placed.map(|placed| placed.event));
+            }
+            let piece = self.next_piece()?;
+            if piece.is_empty() && !self.has_program_ended {
+                break;
+            }
+            self.pass.feed(&piece, &self.secrets);
+            check_length(self.pass.bytes_read)?;
+        }
+        Ok(None)
+    }
+
+    /// The bytes after those that were read. There are none at the present end of the file.
+    fn next_piece(&mut self) -> Result<Vec<u8>, String> {
+        let overlap = self.pass.last_bytes.len();
+        let mut piece = match self.piece_at(self.pass.bytes_read - overlap as u64) {
+            Ok(piece) => piece,
+            Err(error) if error.kind() == io::ErrorKind::NotFound && !self.has_program_ended => {
+                return Ok(Vec::new());
+            }
+            Err(error) => return Err(error.to_string()),
+        };
+        if piece.starts_with(&self.pass.last_bytes) {
+            return Ok(piece.split_off(overlap));
+        }
+        if self.has_program_ended {
+            return Err("it was changed after the program had ended".to_owned());
+        }
+        self.pass = Pass::default();
+        self.next_piece()
+    }
+
+    fn piece_at(&self, offset: u64) -> io::Result<Vec<u8>> {
+        if let Some(copy) = &self.copy {
+            return piece_of(io::Cursor::new(copy), offset);
+        }
+        // Opening a named pipe would block the run.
+        if !self.path.metadata()?.is_file() {
+            return Err(io::Error::other("it is not a regular file"));
+        }
+        piece_of(File::open(&self.path)?, offset)
+    }
+}
+
+impl Pass {
+    /// Takes the next bytes of the file. An empty piece is its end.
+    fn feed(&mut self, piece: &[u8], secrets: &Secrets) {
+        self.is_at_end = piece.is_empty();
+        self.bytes_read += piece.len() as u64;
+        self.last_bytes.extend_from_slice(piece);
+        let surplus = self.last_bytes.len().saturating_sub(OVERLAP);
+        self.last_bytes.drain(..surplus);
+
+        let mut redacted = Vec::new();
+        self.unredacted.extend_from_slice(piece);
+        let taken = secrets.redact_stream(&self.unredacted, self.is_at_end, &mut redacted);
+        self.unredacted.drain(..taken);
+        self.lines.feed(&redacted);
+    }
+}
+
+impl RunClock {
+    fn origin(&self, header: &Header, first_time: u64, now: Nanos) -> Origin {
+        // Our recorders say when their clock began. Any other is taken to begin with its program.
+        let in_run = match self.time_of_start(header) {
+            Some(started) if started <= now => started.max(self.program_start),
+            _ => self.program_start,
+        };
+        // A first time that the run has not reached counts from elsewhere, such as the boot.
+        let in_file = if first_time > now.0 { first_time } else { 0 };
+        Origin { in_file, in_run }
+    }
+
+    fn time_of_start(&self, header: &Header) -> Option<Nanos> {
+        let started = DateTime::parse_from_rfc3339(header.started.as_deref()?).ok()?;
+        let distance = started.signed_duration_since(self.known_date);
+        let time = self
+            .known_time
+            .0
+            .checked_add_signed(distance.num_nanoseconds()?)?;
+        Some(Nanos(time))
+    }
+}
+
+fn piece_of(mut file: impl Read + Seek, offset: u64) -> io::Result<Vec<u8>> {
+    let mut piece = Vec::new();
+    file.seek(SeekFrom::Start(offset))?;
+    file.take(PIECE).read_to_end(&mut piece)?;
+    Ok(piece)
+}
+
+fn check_length(bytes: u64) -> Result<(), String> {
+    if bytes > HISTORY_MAX << 20 {
+        return Err(format!("it is larger than {HISTORY_MAX} MiB"));
+    }
+    Ok(())
+}
+
+/// Checks the history of a program that ran during `life`, which ends now, and returns a reader at
+/// its first event.
+pub(super) fn of_program(
+    context: &TestContext,
+    life: Range<Nanos>,
+) -> Result<HistoryReader, String> {
+    let mut reader = HistoryReader::new(context, life.start, life.end);
+    reader.note_end_of_program()?;
+    while reader.next_event(life.end)?.is_some() {}
+    reader.rewind();
+    Ok(reader)
+}
+
+/// Replaces the run's history at `path` by one that has the program's events too, and shows each of
+/// those to `count`.
+pub(super) fn merge(
+    path: &Path,
+    mut of_program: HistoryReader,
+    mut count: impl FnMut(&Event),
+) -> io::Result<()> {
     let options = ReadOptions {
         format: Some(Format::JsonLines),
         ..ReadOptions::default()
     };
-    read(bytes, &options).map_err(|error| error.to_string())
-}
+    // The lab has made no calls, so this holds only the faults.
+    let of_lab = read(&fs::read(path)?, &options).map_err(io::Error::other)?;
+    let mut faults = of_lab.events.into_iter().peekable();
+    let end = of_program.clock.known_time;
+    let unreadable = |why| io::Error::other(format!("{HISTORY} cannot be read again: {why}"));
 
-/// Reads the history of a program that ran during `life`, which ends now, and puts it on the clock
-/// of the run.
-pub(super) fn of_program(context: &TestContext, life: Range<Nanos>) -> Result<Recording, String> {
-    let (path, today) = (context.folder.file(HISTORY), calendar());
-    let status = path.metadata().ok().filter(fs::Metadata::is_file);
-    if status
-        .ok_or("the program has not written $TESTIMONY_HISTORY")?
-        .len()
-        > HISTORY_MAX << 20
-    {
-        return Err(format!("it is larger than {HISTORY_MAX} MiB"));
-    }
-    let (bytes, mut redacted) = (fs::read(path).map_err(|it| it.to_string())?, Vec::new());
-    context
-        .shell
-        .spawner
-        .secrets()
-        .redact_stream(&bytes, true, &mut redacted);
-    let (mut recording, model) = (parse(&redacted)?, context.plan.model());
-    if let Some(other) = recording.header.model.filter(|it| *it != model) {
-        return Err(format!(
-            "its model is {other}, and that of [system.workload] is {model}"
-        ));
-    }
-    // Our recorders say when their clock began. Any other is taken to begin with its program.
-    let started = recording
-        .header
-        .started
-        .as_deref()
-        .and_then(|it| DateTime::parse_from_rfc3339(it).ok());
-    let age = started.and_then(|it| today.signed_duration_since(it).to_std().ok());
-    let start = age.map_or(life.start, |it| life.start.max(life.end - it));
-    let first = recording.events.first().and_then(|it| it.time);
-    let zero = first.filter(|it| *it > life.end.0).unwrap_or_default();
-    for event in &mut recording.events {
-        let time = event.time.ok_or("an event has no `time`")?;
-        event.time = Some(time.saturating_sub(zero).saturating_add(start.0));
-    }
-    Ok(recording)
-}
-
-/// Replaces the run's history at `path` by one that has the program's events too.
-pub(super) fn merge(path: &Path, of_program: Recording) -> io::Result<()> {
-    let Recording {
-        mut header,
-        events: faults,
-        ..
-    } = parse(&fs::read(path)?).map_err(io::Error::other)?;
-    header.initial = of_program.header.initial;
-    for (key, value) in of_program.header.extra {
+    // The header is read on the way to the first event.
+    let mut next = of_program.next_event(end).map_err(unreadable)?;
+    let program_header = of_program.pass.lines.header().cloned().unwrap_or_default();
+    let mut header = of_lab.header;
+    header.initial = program_header.initial;
+    for (key, value) in program_header.extra {
         header.set(&key, value);
     }
-    let (mut faults, mut events) = (faults.into_iter().peekable(), Vec::<Event>::new());
-    for event in of_program.events {
-        events.extend(std::iter::from_fn(|| {
-            faults.next_if(|it| it.time < event.time)
-        }));
-        events.push(event);
-    }
-    events.extend(faults);
-    (0..)
-        .zip(&mut events)
-        .for_each(|(index, event)| event.index = index);
-    let merged = Recording {
-        header,
-        events,
-        order: of_program.order,
-        ..Recording::default()
-    };
+
     let fresh = path.with_file_name(".history.jsonl");
     let mut out = BufWriter::new(File::create(&fresh)?);
-    write(&merged, Format::JsonLines, &mut out)?;
+    let mut writer = EventWriter::new(&header, &mut out);
+    let mut index = 0;
+    let mut append = |mut event: Event| {
+        event.index = index;
+        index += 1;
+        writer.write(&event)
+    };
+    while let Some(event) = next {
+        while let Some(fault) = faults.next_if(|fault| fault.time < event.time) {
+            append(fault)?;
+        }
+        count(&event);
+        append(event)?;
+        next = of_program.next_event(end).map_err(unreadable)?;
+    }
+    faults.try_for_each(append)?;
+    writer.finish()?;
     out.flush()?;
     fs::rename(fresh, path)
 }
+
+#[cfg(test)]
+mod tests;

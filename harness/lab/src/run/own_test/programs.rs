@@ -8,11 +8,10 @@ use testimony_engine::finding::own::{Assertions, of_exit};
 use testimony_engine::finding::{Finding, FindingKind, Monitor, Severity};
 use testimony_engine::scenario::own_test::TestProgram;
 use testimony_engine::{ClusterStatus, Conductor, Nanos, OperationCounts, Phase, RunSummary, span};
-use testimony_history::Recording;
 use tokio::task::JoinSet;
 
 use super::context::TestContext;
-use super::history;
+use super::history::{self, HistoryReader};
 use super::program::{HISTORY, STOP};
 use crate::lab::death::{last_lines, tail_within};
 use crate::lab::error::LabError;
@@ -25,7 +24,7 @@ pub(in crate::run) struct TestPrograms {
     started_at: Option<Nanos>,
     /// The time of faults, as far as it has passed.
     faults: Option<Range<Nanos>>,
-    recorded: Option<Recording>,
+    recorded: Option<HistoryReader>,
     completed_lines: u64,
     /// How much the workload program had written before the faults.
     early_bytes: u64,
@@ -305,11 +304,13 @@ impl TestPrograms {
         };
         // Without faults, a program may be done before their time begins.
         let faults = self.faults.filter(|_| !summary.injections.is_empty());
-        summary.count_recorded(
-            &recording.events,
-            &faults.unwrap_or(Nanos::ZERO..Nanos(u64::MAX)),
-        );
+        let faults = faults.unwrap_or(Nanos::ZERO..Nanos(u64::MAX));
+        // This sets the planned operations even if the history has no event.
+        summary.count_recorded(&[], &faults);
         let path = self.context.folder.file("history.jsonl");
-        history::merge(&path, recording).map_err(LabError::write(&path))
+        history::merge(&path, recording, |event| {
+            summary.count_recorded(std::slice::from_ref(event), &faults);
+        })
+        .map_err(LabError::write(&path))
     }
 }
