@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
-use testimony_history::{Event, Kind};
+use testimony_history::{Event, Kind, Process};
 
 use crate::units::nanos::Nanos;
 
@@ -24,10 +24,14 @@ impl Served {
     pub fn of(events: &[Event]) -> Self {
         let mut served = Served::default();
         for event in events {
-            match (event.kind, event.time.map(Nanos)) {
-                (Kind::Invoke, Some(now)) => served.invoked(now),
-                (Kind::Ok, Some(now)) => served.completed(now),
-                _ => {}
+            let (Process::Client(_), Some(now)) = (&event.process, event.time.map(Nanos)) else {
+                continue;
+            };
+            match event.kind {
+                Kind::Invoke => served.invoked(now),
+                Kind::Ok => served.completed(now),
+                // The last calls of a run may wait long before they time out.
+                Kind::Fail | Kind::Info => served.extend_to(now),
             }
         }
         served
@@ -35,17 +39,21 @@ impl Served {
 
     /// A client has made a call.
     pub fn invoked(&mut self, now: Nanos) {
-        self.span.get_or_insert((now, now)).1 = now;
+        self.extend_to(now);
         self.waiting_since.get_or_insert(now);
     }
 
     /// A call has completed.
     pub fn completed(&mut self, now: Nanos) {
-        self.span.get_or_insert((now, now)).1 = now;
+        self.extend_to(now);
         (self.earlier_outages, self.waiting_since) = (self.outages(), None);
     }
 
-    /// The time from the first call to the last.
+    fn extend_to(&mut self, now: Nanos) {
+        self.span.get_or_insert((now, now)).1 = now;
+    }
+
+    /// The time from the first call to the end of the last.
     pub fn length(&self) -> Duration {
         self.span
             .map_or(Duration::ZERO, |(first, last)| last.since(first))
@@ -63,7 +71,22 @@ impl Served {
 
 #[cfg(test)]
 mod tests {
+    use testimony_history::{ReadOptions, read};
+
     use super::*;
+
+    #[test]
+    fn the_wait_of_a_last_call_that_times_out_is_an_outage() {
+        let file = r#"{"testimony":1}
+{"process":0,"type":"invoke","f":"read","time":1000000000}
+{"process":0,"type":"info","f":"read","time":6000000000}
+{"process":"nemesis","type":"info","f":"kill-one","time":9000000000}
+"#;
+        let recording = read(file.as_bytes(), &ReadOptions::default()).unwrap();
+        let served = Served::of(&recording.events);
+        assert_eq!(served.length(), Duration::from_secs(5));
+        assert_eq!(served.outages(), Duration::from_secs(5));
+    }
 
     #[test]
     fn only_long_waits_are_outages_and_the_pauses_of_clients_are_not() {
