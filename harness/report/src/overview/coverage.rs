@@ -3,17 +3,16 @@
 
 use serde::Serialize;
 use testimony_checker::promises::losses::{Losses, Updates};
-use testimony_engine::workload::steps::only_reads;
 use testimony_engine::{Action, FaultKind, InjectionRecord, Stretch};
-use testimony_history::{Call, Event, Function, Kind, Process};
 
 use crate::findings::outcome::RunOutcome;
 use crate::findings::report::Report;
 use crate::findings::run::RunFacts;
 use crate::overview::harm::{noun, share, unknown};
 use crate::overview::leaders::{AFTERMATH, Reign, hits, reign_at, reigns, span, stopped};
+use crate::overview::outages::{Outage, Outages};
 use crate::overview::proposals;
-use crate::words::phrase::{self, Instants, count, counted};
+use crate::words::phrase::{self, count, counted};
 
 /// The object `coverage` of a verdict.
 #[derive(Debug, Serialize)]
@@ -45,15 +44,6 @@ pub(crate) struct Leaders {
     longest_fault: u64,
 }
 
-/// A time in which clients asked for updates and none completed.
-#[derive(Clone, Copy, Debug, Serialize)]
-struct Outage {
-    from_ns: u64,
-    length_ns: u64,
-    /// False if it lasted to the end of the run.
-    ended: bool,
-}
-
 #[derive(Debug, Serialize)]
 struct Counts {
     acknowledged: u64,
@@ -66,10 +56,11 @@ struct Counts {
 impl Coverage {
     pub(crate) fn of(report: &Report<'_>, run: &RunFacts<'_>) -> Self {
         let losses = report.detail.losses.as_ref();
+        let outages = Outages::of(&report.recording.events, report.end());
         let mut it = Coverage {
             leaders: run.is_led().then(|| Leaders::of(run, report.end())),
             restarts: run.injections.iter().map(restarts).sum(),
-            longest_outage: longest_outage(&report.recording.events),
+            longest_outage: outages.longest(),
             updates: losses.map(|losses| Counts {
                 acknowledged: losses.acknowledged,
                 unchecked: losses.unchecked,
@@ -98,6 +89,7 @@ impl Coverage {
             it.lines
                 .extend((!untried.is_empty()).then_some(("not tried", untried)));
             let no_failover = it.leaders.as_ref().and_then(Leaders::warning);
+            it.warnings.extend(outages.warning(run));
             it.warnings.extend(no_failover);
             it.warnings.extend(losses.and_then(maybe_lost));
             it.warnings.extend(unrest(run, it.leaders.as_ref()));
@@ -187,66 +179,6 @@ fn restarts(fault: &InjectionRecord) -> u64 {
         action if action.restarts() => action.lives().len() as u64,
         Action::Ambush { .. } => 1,
         _ => 0,
-    }
-}
-
-/// Reads count only where nothing else was called: a cluster without a quorum may still answer
-/// them. The time before the first answer is the cluster's start, and no outage.
-fn longest_outage(events: &[Event]) -> Option<Outage> {
-    let of_clients = || {
-        let all = events.iter();
-        all.filter(|event| matches!(event.process, Process::Client(_)))
-    };
-    let has_updates = of_clients().any(is_update);
-    let (mut open, mut waiting_since, mut last) = (0_u64, None, 0);
-    let mut longest: Option<Outage> = None;
-    let longer = |than: Option<Outage>, from_ns: u64, to: u64, ended| {
-        let length_ns = to.saturating_sub(from_ns);
-        let kept = than.filter(|it| it.length_ns >= length_ns);
-        kept.unwrap_or(Outage {
-            from_ns,
-            length_ns,
-            ended,
-        })
-    };
-    for event in of_clients().filter(|event| !has_updates || is_update(event)) {
-        last = event.time?;
-        if event.kind == Kind::Invoke {
-            open += 1;
-            waiting_since.get_or_insert(last);
-            continue;
-        }
-        open = open.saturating_sub(1);
-        if event.kind == Kind::Ok {
-            let from = waiting_since.filter(|_| longest.is_some()).unwrap_or(last);
-            longest = Some(longer(longest, from, last, true));
-            waiting_since = (open > 0).then_some(last);
-        }
-    }
-    waiting_since.map_or(longest, |from| Some(longer(longest, from, last, false)))
-}
-
-fn is_update(event: &Event) -> bool {
-    let call = || Call {
-        f: Function::Txn,
-        key: None,
-        value: event.value.clone(),
-    };
-    match event.f {
-        Function::Read | Function::Contains | Function::Watch => false,
-        Function::Txn => !only_reads(&call()),
-        _ => true,
-    }
-}
-
-impl Outage {
-    fn in_words(self) -> String {
-        format!(
-            "the longest time without service was {}, from {} s{}",
-            phrase::duration(self.length_ns),
-            Instants::telling_apart([]).say(self.from_ns),
-            if self.ended { "" } else { " to the end" },
-        )
     }
 }
 

@@ -3,5 +3,6 @@
 pub(crate) mod coverage;
 pub(crate) mod harm;
 mod leaders;
+mod outages;
 mod proposals;
 pub mod recap;

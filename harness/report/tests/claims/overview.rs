@@ -186,3 +186,53 @@ fn a_node_that_stayed_down_is_not_said_to_have_served() {
     assert!(text(true).contains("every node served") && text(true).contains("1 restart"));
     assert!(!text(false).contains("every node") && text(false).contains("n2 did not come back"));
 }
+
+/// A write every half second in these milliseconds, which the system refuses.
+fn refused_writes(times: std::ops::Range<u64>) -> Vec<Operation> {
+    let write = |at| (at, "n3", "write", json!(9), "fail");
+    times.step_by(500).map(write).collect()
+}
+
+#[test]
+fn an_outage_counts_from_the_first_update() {
+    let mut operations = refused_writes(0..2_000);
+    operations.push((2_000, "n3", "write", json!(1), "ok"));
+    let (_, object) = reports("register", &operations, &[], None);
+    let outage = json!({"from_ns": 0, "length_ns": 2_005 * MILLI, "ended": true});
+    assert_eq!(object["coverage"]["longest_outage"], outage);
+}
+
+#[test]
+fn reads_that_time_out_are_an_outage_to_the_end_of_the_run() {
+    let mut operations = vec![
+        (1_000, "n3", "write", json!(1), "ok"),
+        (2_000, "n3", "read", Json::Null, "info"),
+    ];
+    let longest = |operations: &[Operation]| {
+        let (_, object) = reports("register", operations, &[], None);
+        object["coverage"]["longest_outage"].clone()
+    };
+    // One lost call says nothing of the time after it.
+    assert_eq!(longest(&operations)["length_ns"], 5 * MILLI);
+    operations.push((3_000, "n3", "read", Json::Null, "fail"));
+    let outage = json!({"from_ns": 2_000 * MILLI, "length_ns": 6_900 * MILLI, "ended": false});
+    assert_eq!(longest(&operations), outage);
+    // Nor do the clients' pauses count, once the next call completes.
+    operations.push((8_000, "n3", "read", json!(1), "ok"));
+    assert_eq!(longest(&operations)["length_ns"], 1_010 * MILLI);
+}
+
+#[test]
+fn a_pass_warns_of_a_long_outage_that_no_fault_explains() {
+    let warns = |refused, fault: InjectionRecord| {
+        let mut operations = refused_writes(refused);
+        operations.push((12_000, "n3", "write", json!(1), "ok"));
+        let (texts, _) = reports("register", &operations, &[fault], Some(3_500));
+        texts.map(|text| text.contains("The system did not serve for"))
+    };
+    assert_eq!(warns(2_500..7_000, n3_cut_off()), [false; 3]);
+    assert_eq!(warns(2_500..10_000, n3_cut_off()), [true; 3]);
+    let mut cure = fault(&json!({"do": "kill", "nodes": ["n3"]}), true);
+    cure.requested_at.0 = 4_500 * MILLI;
+    assert_eq!(warns(1_000..5_000, cure), [true; 3]);
+}
