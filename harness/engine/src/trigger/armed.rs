@@ -11,6 +11,7 @@ use std::time::Duration;
 use super::event::NodeEvent;
 use super::log::RareCounts;
 use super::rarity::Rarity;
+use super::spacing::{EarlierStrikes, Spacing};
 use super::{Backlog, Calm, DiskCall, EventPattern, Strike, Trigger};
 use crate::chance::Chance;
 use crate::cluster::node::NodeName;
@@ -37,6 +38,7 @@ pub(crate) struct Decision {
     /// Whether it ends the earlier strikes that cut, delay or pause.
     pub(crate) moves: bool,
     pub(crate) max_down: Option<u32>,
+    pub(crate) spacing: Spacing,
     /// The node whose connections are reset once the cut is in effect.
     pub(crate) resets: Option<usize>,
     /// The backlog that ends it, and the node that is to miss that.
@@ -67,6 +69,7 @@ pub(crate) struct ArmedTriggers {
     /// The size of each node's latest message, and the nodes that it went to.
     latest_sends: Vec<(usize, Vec<usize>)>,
     pub(crate) calm: Calm,
+    pub(crate) earlier: EarlierStrikes,
     declared: DeclaredFaults,
 }
 
@@ -76,6 +79,8 @@ struct Armed {
     /// How many strikes it has left; `None` if there is no limit.
     left: Option<u64>,
     has_fired: bool,
+    /// Whether its `gap` or its `overlap` has made it leave an event to an earlier strike.
+    has_yielded: bool,
     /// How many calls of each node a trigger on `before` has counted.
     calls: Vec<u64>,
 }
@@ -103,6 +108,7 @@ impl ArmedTriggers {
                 false => trigger.times.map(u64::from),
             },
             has_fired: false,
+            has_yielded: false,
             calls: vec![0; nodes.len()],
             trigger,
         };
@@ -119,6 +125,7 @@ impl ArmedTriggers {
             leader: None,
             latest_sends: vec![(0, Vec::new()); nodes.len()],
             calm: Calm::default(),
+            earlier: EarlierStrikes::default(),
             declared: DeclaredFaults::default(),
             nodes,
         }
@@ -182,6 +189,9 @@ impl ArmedTriggers {
         let rare = rarity.and_then(|rarity| rarity.count(now, node, event, self.episodes));
         let mut is_struck = false;
         for index in 0..self.triggers.len() {
+            if self.triggers[index].yields_to(&self.earlier, now) {
+                continue;
+            }
             let Armed { trigger, left, .. } = &self.triggers[index];
             let weight = match &trigger.on {
                 _ if *left == Some(0) => 0,
@@ -203,10 +213,13 @@ impl ArmedTriggers {
         decisions
     }
 
-    /// The triggers that have never fired, with their numbers from 1.
+    /// The triggers that have never fired, with their numbers from 1. One that has yielded is not
+    /// among them, because the run had another strike in its place.
     pub(crate) fn unfired(&self) -> impl Iterator<Item = (usize, &Trigger)> {
         let numbered = (1..).zip(&self.triggers);
-        numbered.filter_map(|(number, it)| (!it.has_fired).then_some((number, &it.trigger)))
+        numbered
+            .filter(|(_, armed)| !armed.has_fired && !armed.has_yielded)
+            .map(|(number, armed)| (number, &armed.trigger))
     }
 
     pub(crate) fn coverage(&self) -> BTreeMap<String, RareCounts> {
@@ -225,7 +238,8 @@ impl ArmedTriggers {
             && self.lagging.is_none_or(|it| it == node);
         let mut first = None;
         for (index, armed) in self.triggers.iter_mut().enumerate() {
-            if let EventPattern::Before(pattern) = &armed.trigger.on
+            if !armed.yields_to(&self.earlier, now)
+                && let EventPattern::Before(pattern) = &armed.trigger.on
                 && pattern.counts(call, files)
                 && is_open
                 && armed.left != Some(0)
@@ -387,7 +401,17 @@ impl ArmedTriggers {
             duration,
             moves: chance.percent(trigger.moves),
             max_down: trigger.max_down,
+            spacing: trigger.spacing(),
         }
+    }
+}
+
+impl Armed {
+    /// Whether it has to let an event pass because of the earlier strikes, which it then remembers.
+    fn yields_to(&mut self, earlier: &EarlierStrikes, now: Nanos) -> bool {
+        let yields = !earlier.admit(self.trigger.spacing(), now);
+        self.has_yielded |= yields;
+        yields
     }
 }
 

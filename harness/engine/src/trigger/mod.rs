@@ -11,6 +11,7 @@ mod event;
 mod form;
 mod log;
 mod rarity;
+mod spacing;
 mod strike;
 
 use std::fmt;
@@ -29,6 +30,7 @@ pub(crate) use calm::Calm;
 pub use event::NodeEvent;
 pub use form::Form;
 pub use log::{RareCounts, StrikeLog};
+pub(crate) use spacing::{Overlaps, Spacing};
 pub use strike::Strike;
 
 /// A rule that answers events with strikes: one `[[triggers]]` table of a scenario.
@@ -60,6 +62,13 @@ pub struct Trigger {
     #[serde(default, with = "span::text_option")]
     #[serde(skip_serializing_if = "Option::is_none")]
     pub episode: Option<Duration>,
+    /// It does not strike until this long after the heal of the latest strike of any trigger.
+    #[serde(default, with = "span::text_option")]
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub gap: Option<Duration>,
+    /// It strikes during another strike only while at most so many of a hundred strikes overlap.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub overlap: Option<u32>,
     /// How many of a hundred strikes at a send hit its receiver, and not its sender.
     #[serde(default, skip_serializing_if = "is_never")]
     pub peer: u32,
@@ -139,6 +148,8 @@ impl Trigger {
             duration: usual_duration(),
             times: None,
             episode: None,
+            gap: None,
+            overlap: None,
             peer: 0,
             defer: 0,
             moves: 0,
@@ -157,6 +168,13 @@ impl Trigger {
         self.strike.iter().map(|it| it.kind()).chain(reset)
     }
 
+    fn spacing(&self) -> Spacing {
+        Spacing {
+            gap: self.gap,
+            overlap: self.overlap,
+        }
+    }
+
     /// The trigger's problem in a cluster of this size, with a remedy.
     pub(crate) fn problem(&self, nodes: u32) -> Option<String> {
         if let Some(strike) = self.strike.iter().find(|it| it.kind().nodes_min() > nodes) {
@@ -170,6 +188,7 @@ impl Trigger {
             self.moves,
             self.resets,
             self.group,
+            self.overlap.unwrap_or(0),
         ];
         let problem = match &self.on {
             _ if self.strike.is_empty() => "name at least one strike",

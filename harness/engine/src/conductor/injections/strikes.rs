@@ -16,7 +16,7 @@ use crate::fault::{Fault, FaultKind, PlannedInjection, Selector, Turn};
 use crate::labs::Capability;
 use crate::plan::RunSpec;
 use crate::recording::summary::{InjectionTrouble, Trouble};
-use crate::trigger::{ArmedTriggers, Calm, Decision, NodeEvent, StrikeLog};
+use crate::trigger::{ArmedTriggers, Calm, Decision, NodeEvent, Spacing, StrikeLog};
 use crate::units::nanos::Nanos;
 
 /// The shortest span. A simulated strike comes at least this long after its event, so that a plan
@@ -50,6 +50,7 @@ pub(super) struct Strikes {
 pub(super) struct Struck {
     moves: bool,
     max_down: Option<u32>,
+    spacing: Spacing,
     resets: Option<usize>,
     ends_early: bool,
     /// The node and the number of the call that waits for it.
@@ -256,7 +257,8 @@ impl Injections {
         // The heal that it would wait for may need the held call.
         let may_wait = self.list[index].struck.is_none_or(|it| it.held.is_none());
         match self.action(index, None) {
-            Ok(action) if self.spares_enough(index, &action) => {
+            Ok(action) if self.spares_enough(index, &action) && self.keeps_apart(index, now) => {
+                self.strikes.triggers.earlier.begin();
                 self.count(index).planned += 1;
                 self.list[index].planned.at = now.since(self.strikes.opened_at);
                 return Some(self.ask(index, action, now));
@@ -310,6 +312,7 @@ impl Injections {
                 duration: Duration::ZERO,
                 moves: false,
                 max_down: None,
+                spacing: Spacing::default(),
                 resets: None,
                 until: None,
             };
@@ -344,6 +347,10 @@ impl Injections {
             self.strikes.busy_at = now;
             self.strikes.triggers.calm = Calm::default();
         }
+        let is_in_effect =
+            |injection: &Injection| is_under_way(injection) && injection.state != State::Waiting;
+        let is_one_in_effect = self.list.iter().any(is_in_effect);
+        self.strikes.triggers.earlier.note(now, is_one_in_effect);
     }
 
     fn schedule_strike(&mut self, decision: Decision, held: Option<(usize, u64)>, now: Nanos) {
@@ -361,6 +368,7 @@ impl Injections {
         let struck = Struck {
             moves: decision.moves,
             max_down: decision.max_down,
+            spacing: decision.spacing,
             resets: decision.resets,
             ends_early: false,
             held,
@@ -376,6 +384,12 @@ impl Injections {
         let most = self.list[index].struck.and_then(|it| it.max_down);
         let stopped = action.lives().len();
         most.is_none_or(|most| stopped == 0 || self.down().len() + stopped <= most as usize)
+    }
+
+    /// Its trigger has checked this too, but another strike may have begun since.
+    fn keeps_apart(&self, index: usize, now: Nanos) -> bool {
+        let spacing = self.list[index].struck.unwrap_or_default().spacing;
+        self.strikes.triggers.earlier.admit(spacing, now)
     }
 
     fn is_ending(&self, id: u64) -> bool {

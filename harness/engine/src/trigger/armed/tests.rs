@@ -226,3 +226,40 @@ fn after_a_backlog_only_the_disk_calls_of_the_lagging_node_are_struck() {
     });
     assert_eq!(Vec::from_iter(struck), [opening[0].until.unwrap().1]);
 }
+
+#[test]
+fn a_trigger_keeps_its_gap_and_its_share_of_overlaps() {
+    let trigger = Trigger {
+        gap: Some(Duration::from_secs(2)),
+        overlap: Some(50),
+        ..kill_on(EventPattern::Answer)
+    };
+    let mut triggers = armed(&[trigger], 1);
+    let strikes_at = |triggers: &mut ArmedTriggers, second| {
+        let now = Nanos::from_secs(second);
+        let decisions = triggers.decide(now, 0, &NodeEvent::Answer, NOT_CALM);
+        !decisions.is_empty()
+    };
+    for _ in 0..2 {
+        assert!(strikes_at(&mut triggers, 0));
+        triggers.earlier.begin();
+    }
+    assert!(!strikes_at(&mut triggers, 0));
+    triggers.earlier.note(Nanos::from_secs(5), false);
+    assert!(!strikes_at(&mut triggers, 6));
+    assert!(strikes_at(&mut triggers, 7));
+}
+
+#[test]
+fn a_trigger_that_was_held_back_by_another_strike_is_not_missed() {
+    let trigger = Trigger {
+        overlap: Some(0),
+        ..kill_on(EventPattern::Vote)
+    };
+    let mut triggers = armed(&[trigger], 1);
+    triggers.decide(Nanos::ZERO, 0, &NodeEvent::Answer, NOT_CALM);
+    assert_eq!(triggers.unfired().count(), 1);
+    triggers.earlier.begin();
+    triggers.decide(Nanos::ZERO, 0, &NodeEvent::Answer, NOT_CALM);
+    assert_eq!(triggers.unfired().count(), 0);
+}
