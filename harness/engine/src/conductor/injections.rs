@@ -102,7 +102,7 @@ pub(super) struct Injections {
     pub(super) restart_patience: Duration,
     /// Set once the time of faults is over: nothing begins, everything is healed.
     closing: bool,
-    /// Absent if the schedule keeps its times, as in a simulation.
+    /// Absent if the schedule keeps its times, as most simulations do.
     lag: Option<Lag>,
     /// Since when a majority that has to make progress has completed no update.
     pub(super) stalled_since: Option<Nanos>,
@@ -131,7 +131,7 @@ impl Injections {
             refusing: BTreeSet::new(),
             restart_patience: Duration::ZERO,
             closing: false,
-            lag: None,
+            lag: Lag::of_simulation(plan),
             stalled_since: None,
             pacing: None,
             strikes: Strikes::new(plan),
@@ -366,7 +366,7 @@ impl Injections {
         let down = self.down();
         let leader = status.and_then(|status| status.foremost_among(|name| !down.contains(name)));
         let action = self.list[index].planned.resolve(&self.nodes, leader)?;
-        if matches!(action, Action::Ambush { .. }) && self.lag.is_some() {
+        if matches!(action, Action::Ambush { .. }) && self.has_real_servers() {
             // It begins at its event; see `spring_ambush`. An election may take its time.
             return Err(leader.map_or(Unresolved::NoLeader.into(), |_| Obstacle::NoElection));
         }
@@ -456,7 +456,7 @@ impl Injections {
     fn fail(&mut self, index: usize, reason: &str, now: Nanos) -> Vec<Command> {
         // Under another fault, the node may only have had nothing to write.
         let (kind, is_alone) = (self.list[index].planned.kind, self.in_effect().count() == 1);
-        if self.lag.is_some()
+        if self.has_real_servers()
             && is_alone
             && kind.depends_on_the_server()
             && self.count(index).verified == 0

@@ -9,6 +9,7 @@ use std::time::Duration;
 
 use super::{Injection, Injections, Obstacle, State};
 use crate::fault::Unresolved;
+use crate::plan::RunSpec;
 use crate::recording::stretch::Stretch;
 use crate::recording::summary::Trouble;
 use crate::units::nanos::Nanos;
@@ -30,6 +31,29 @@ pub(super) struct Lag {
     recovery: Duration,
     /// Whether a fault has waited for a leader in vain, and none was seen since.
     is_leaderless: bool,
+    /// Whether the nodes are real servers.
+    is_real: bool,
+}
+
+impl Lag {
+    /// The clock of a simulation whose plan asks for one.
+    pub(super) fn of_simulation(plan: &RunSpec) -> Option<Lag> {
+        let stretches = plan.keys().sim.stretch && plan.lab_kind().is_simulated();
+        stretches.then(|| Lag::new(&Stretch::new(plan, Duration::ZERO), false))
+    }
+
+    fn new(limits: &Stretch, is_real: bool) -> Lag {
+        Lag {
+            behind: Duration::ZERO,
+            limit: limits.limit,
+            position: Nanos::ZERO,
+            stands: false,
+            idle_since: Nanos::ZERO,
+            recovery: limits.recovery,
+            is_leaderless: false,
+            is_real,
+        }
+    }
 }
 
 impl Injection {
@@ -54,15 +78,11 @@ impl Injections {
         self.verify_timeout = limits.verify_timeout;
         self.start_wait = limits.start_wait;
         self.strikes.expect_bursts();
-        self.lag = Some(Lag {
-            behind: Duration::ZERO,
-            limit: limits.limit,
-            position: Nanos::ZERO,
-            stands: false,
-            idle_since: Nanos::ZERO,
-            recovery: limits.recovery,
-            is_leaderless: false,
-        });
+        self.lag = Some(Lag::new(limits, true));
+    }
+
+    pub(super) fn has_real_servers(&self) -> bool {
+        self.lag.as_ref().is_some_and(|lag| lag.is_real)
     }
 
     /// Moves the schedule's clock towards `now`, and returns by how much more it fell behind. This

@@ -152,9 +152,11 @@ impl Injections {
 
     /// Shows the triggers the changes of role in a status.
     pub(in crate::conductor) fn observe_status(&mut self, now: Nanos, status: &ClusterStatus) {
-        if self.wants_events() || self.lag.is_some() {
+        if self.wants_events() || self.has_real_servers() {
             for (node, event) in self.strikes.triggers.changes_in(status) {
-                self.spring_ambush(now, node, &event);
+                if self.has_real_servers() {
+                    self.spring_ambush(now, node, &event);
+                }
                 self.observe(now, node, &event);
             }
         }
@@ -354,9 +356,10 @@ impl Injections {
     }
 
     fn schedule_strike(&mut self, decision: Decision, held: Option<(usize, u64)>, now: Nanos) {
-        let after = match self.lag {
-            Some(_) if decision.after < TIMER_STEP => Duration::ZERO,
-            _ => decision.after.max(INSTANT),
+        let after = if self.has_real_servers() && decision.after < TIMER_STEP {
+            Duration::ZERO
+        } else {
+            decision.after.max(INSTANT)
         };
         let planned = PlannedInjection {
             id: self.strikes.next_id(),

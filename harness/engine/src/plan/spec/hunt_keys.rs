@@ -47,6 +47,9 @@ pub struct SimKeys {
     /// Whether a node that resumes gets one tick, and then reads its connections in a drawn order.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub shuffle_after_pause: bool,
+    /// Whether a late fault postpones the rest of the schedule, as it does on real servers.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub stretch: bool,
 }
 
 impl Default for SimKeys {
@@ -55,6 +58,7 @@ impl Default for SimKeys {
             audit: true,
             events: None,
             shuffle_after_pause: false,
+            stretch: false,
         }
     }
 }
