@@ -22,17 +22,37 @@ impl Hunt {
     /// of. A simulation makes so many runs that their warm-ups do the same.
     pub fn first_run_without_faults(&self, seed: u64) -> Option<Draft> {
         let is_open = self.scenario.injections.is_none() && self.scenario.script.is_none();
+        if is_open && !self.is_simulated() {
+            self.control_run(seed)
+        } else {
+            None
+        }
+    }
+
+    /// A brief run of the scenario as it was written, but without any fault or trigger. Listed
+    /// calls keep the time that they were written for. `None` if the scenario's settings hold a
+    /// table that cannot be read.
+    pub fn control_run(&self, seed: u64) -> Option<Draft> {
+        let time = match self.scenario.script {
+            Some(_) => self.usual.time,
+            None => self.usual.time.min(CALM_TIME),
+        };
         let mut draft = Draft {
             seed: Some(seed),
+            // The faults that this run lacks may have chosen the lab.
+            lab: Some(self.usual.lab.clone()),
             nodes: Some(self.few_nodes),
-            time: Some(self.usual.time.min(CALM_TIME)),
+            time: Some(time),
             nemesis: Some(NemesisDraft::only([])),
+            injections: None,
             ..self.scenario.clone()
         };
-        let changed =
-            draft.change_keys(|keys| (keys.triggers, keys.updates_until) = (vec![], None));
-        let is_due = is_open && changed.is_ok() && !self.usual.lab_kind().is_simulated();
-        is_due.then_some(draft)
+        let changed = draft.change_keys(|keys| {
+            keys.triggers.clear();
+            keys.updates_until = None;
+        });
+        changed.ok()?;
+        Some(draft)
     }
 
     /// A brief run of transactions, if real servers get them only from some seeds. It suits a hunt

@@ -248,3 +248,28 @@ fn a_setting_that_needs_clocks_is_never_drawn_under_skewed_ones() {
         [(false, false), (false, true), (true, false)].into()
     );
 }
+
+#[test]
+fn every_scenario_has_a_control_run_without_faults() {
+    let listed = "injections = [{ at = '9s', duration = '1s', kind = 'kill-one', \
+                  fault = { do = 'kill', nodes = ['n1'] } }]";
+    let calls = "script.calls = [{ at = '9s', client = 0, node = 'n1', f = 'read', key = '1' }]";
+    let triggers = "triggers = [{ on = 'answer', strike = 'kill' }]";
+    for (scenario, seconds, is_first_run) in [
+        ("lab = 'sim'", 3, false),
+        (listed, 3, false),
+        (calls, 30, false),
+        (triggers, 3, true),
+    ] {
+        let mut target = target();
+        target.labs.push("sim".into());
+        let hunt = Hunt::new(Draft::from_toml(scenario).unwrap(), target, Choices::new()).unwrap();
+        let draft = hunt.control_run(4).unwrap();
+        let first_run = is_first_run.then(|| draft.clone());
+        assert_eq!(hunt.first_run_without_faults(4), first_run, "{scenario}");
+        let plan = RunSpec::of(&Plan::resolve(draft, hunt.target()).unwrap());
+        assert_eq!(plan.fault_kinds().count(), 0, "{scenario}");
+        assert_eq!(plan.time.as_secs(), seconds, "{scenario}");
+        assert_eq!(plan.script.is_some(), scenario == calls);
+    }
+}
