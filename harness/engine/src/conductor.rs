@@ -83,7 +83,7 @@ pub struct Conductor {
     healed_at: Option<Nanos>,
     /// The nodes that led to a completed update since, or a read where there are none.
     served: BTreeSet<NodeName>,
-    /// When each node was first asked for one since.
+    /// When each node got its first update after the last heal, or its first call that failed.
     asked: BTreeMap<NodeName, Nanos>,
     /// The final reads, once the workload's last calls have ended.
     final_reads: Option<FinalReads>,

@@ -18,6 +18,7 @@ pub mod hunt;
 pub mod labs;
 pub mod nemesis;
 pub mod plan;
+pub mod proof;
 mod recording;
 pub mod scenario;
 pub mod target;

@@ -106,6 +106,8 @@ pub(super) struct Injections {
     lag: Option<Lag>,
     /// Since when a majority that has to make progress has completed no update.
     pub(super) stalled_since: Option<Nanos>,
+    /// Whether the planned faults wait, because the cluster has stopped serving by itself.
+    pub(super) is_held: bool,
     /// Absent if every fault keeps its planned length.
     pacing: Option<tempo::Pacing>,
     strikes: Strikes,
@@ -133,6 +135,7 @@ impl Injections {
             closing: false,
             lag: Lag::of_simulation(plan),
             stalled_since: None,
+            is_held: false,
             pacing: None,
             strikes: Strikes::new(plan),
             declared: plan.declared_faults(),
@@ -211,7 +214,9 @@ impl Injections {
             commands.extend(match injection.struck {
                 _ if injection.state != State::Waiting => None,
                 Some(_) if injection.at <= now => self.begin_strike(index, now),
-                None if self.is_due(injection, now) => self.begin(index, now, status),
+                None if self.is_due(injection, now) && !self.is_held => {
+                    self.begin(index, now, status)
+                }
                 _ => None,
             });
         }

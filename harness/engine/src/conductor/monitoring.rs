@@ -40,8 +40,8 @@ impl Conductor {
     pub fn awaited_nodes(&self) -> Vec<NodeName> {
         match self.phase {
             Phase::Healing if self.healed_at.is_some() => self.silent(),
-            Phase::Done => self.remaining(),
-            _ => self.monitor.majority().to_vec(),
+            Phase::FinalReads | Phase::Done => self.remaining(),
+            _ => self.monitor.majority(self.now),
         }
     }
 
@@ -74,6 +74,7 @@ impl Conductor {
             Signal::Status(status) => self.monitor.status(self.now, status),
             _ => {}
         }
+        self.injections.is_held = self.monitor.holds_faults(self.now);
         self.injections.restart_patience = self.monitor.restart_patience();
         // A simulation goes on, since its bytes depend on its plan alone.
         if self.real_time.is_some() && self.monitor.has_seen_enough() {
@@ -85,8 +86,18 @@ impl Conductor {
         for command in commands {
             match command {
                 Command::Inject {
-                    injection, action, ..
-                } => self.monitor.injecting(self.now, *injection, action),
+                    injection,
+                    kind,
+                    action,
+                } => {
+                    self.monitor.injecting(self.now, *injection, action);
+                    if kind.is_for_good() {
+                        self.monitor.never_heals(*injection);
+                    }
+                }
+                Command::Invoke { call, .. } if self.shows_service(call) => {
+                    self.monitor.called(self.now, self.draws());
+                }
                 Command::Heal { injection } => self.monitor.healing(self.now, *injection),
                 _ => {}
             }
@@ -94,6 +105,13 @@ impl Conductor {
     }
 
     pub(super) fn monitor_call(&mut self, process: ProcessId, open: &OpenCall, ending: &Ending) {
+        // Clients whose reads hang cannot call an update.
+        let is_after_heal = self.healed_at.is_some_and(|heal| open.invoked_at >= heal);
+        if is_after_heal && !matches!(ending, Ending::Ok(_)) {
+            self.asked
+                .entry(open.node.clone())
+                .or_insert(open.invoked_at);
+        }
         if !self.shows_service(&open.call) {
             return;
         }

@@ -1,5 +1,7 @@
 //! The healing phase: every fault is undone, and then every node that is left has to serve again.
 
+use std::time::Duration;
+
 use testimony_history::Call;
 
 use super::signal::{Command, Phase};
@@ -8,6 +10,9 @@ use crate::cluster::node::NodeName;
 use crate::plan::CALL_GRACE;
 use crate::recording::summary::Recovery;
 use crate::workload::{is_update, steps};
+
+/// A run that has not asked every node yet looks again after this time.
+const ASKING_STEP: Duration = Duration::from_secs(1);
 
 impl Conductor {
     pub(super) fn heal(&mut self) -> Vec<Command> {
@@ -59,6 +64,10 @@ impl Conductor {
             self.last_calls(Recovery::Recovered { after });
         } else if self.is_late() {
             silent.retain(|name| self.had_time(name));
+            if silent.is_empty() && self.may_ask_longer() {
+                self.deadline = self.now + ASKING_STEP;
+                return;
+            }
             if let Some(longer) = self.patience_for(&silent) {
                 self.deadline = self.now + longer;
                 return;
@@ -69,6 +78,13 @@ impl Conductor {
                 false => Recovery::NotRecovered { silent },
             });
         }
+    }
+
+    /// Whether the run goes on until its clients get round to every node. A simulation keeps its
+    /// planned times.
+    fn may_ask_longer(&self) -> bool {
+        let is_patient = self.monitor.is_patient_after_heal(self.now);
+        self.real_time.is_some() && is_patient && !self.summary.interrupted
     }
 
     fn last_calls(&mut self, recovery: Recovery) {

@@ -6,10 +6,11 @@ use std::time::Duration;
 
 use super::faults::{Faults, reaches, removes};
 use super::output::{gist, is_panic, printable, reason, without_numbers};
-use super::record::{Finding, FindingKind, Severity, listed};
+use super::record::{Finding, FindingKind, listed};
 use super::rules::{ExpectedExit, FindingRules};
 use crate::cluster::node::NodeName;
 use crate::fault::action::Action;
+use crate::proof::{Blame, Excuse};
 use crate::units::nanos::Nanos;
 
 /// SIGHUP, SIGINT, SIGQUIT, SIGKILL and SIGTERM, which another process sends, and SIGXCPU and
@@ -23,44 +24,22 @@ const NOT_EXECUTED: [i32; 2] = [126, 127];
 /// How long a server may take to exit on a signal.
 const SHUTDOWN: Duration = Duration::from_secs(10);
 
-/// Words in a log, in lower case, that blame the machine, and what they say about it.
-const OF_THE_MACHINE: [(&[&str], &str); 6] = [
-    (
-        &["address already in use", "eaddrinuse", "addrinuse"],
-        "A port was in use",
-    ),
-    (
-        &["no space left on device", "disk quota exceeded", "enospc"],
-        "A disk was full",
-    ),
-    (
-        &[
-            "out of memory",
-            "outofmemoryerror",
-            "memoryerror",
-            "cannot allocate memory",
-            "memory allocation of",
-            "bad_alloc",
-        ],
-        "Memory ran out",
-    ),
-    (
-        &[
-            "too many open files",
-            "can't start new thread",
-            "failed to spawn thread",
-            "failed to create new os thread",
-            "pthread_create failed",
-            "fork: retry",
-        ],
-        "The machine had no more files or threads",
-    ),
-    (&["cannot execute "], "Its program could not be started"),
-    (
-        &["sigterm", "sigint"],
-        "Another process seems to have stopped it",
-    ),
-];
+/// A server that handles one of these signals exits with code 0, and the kernel does not tell its
+/// parent of the signal. Only its own last words do. They can leave a proof open, but no more.
+pub(super) const STOP_SIGNALS: [&str; 2] = ["SIGTERM", "SIGINT"];
+const SIGKILL: i32 = 9;
+
+/// What the lab has measured of the machine when a node ended.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Shortage {
+    /// Whether the kernel has killed a process for lack of memory since the last measurement.
+    pub has_oom_kill: bool,
+    /// Whether hardly any memory is available.
+    pub lacks_memory: bool,
+    /// Whether hardly any room is left on the disk of the run's folder.
+    pub lacks_disk: bool,
+}
 
 /// How a process ended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -69,6 +48,13 @@ pub struct Exit {
     pub code: Option<i32>,
     /// The signal that ended it, if one did.
     pub signal: Option<i32>,
+}
+
+impl Exit {
+    /// Whether a shell says by it that it could not start a program.
+    pub fn is_of_unstarted_program(self) -> bool {
+        self.code.is_some_and(|code| NOT_EXECUTED.contains(&code))
+    }
 }
 
 impl fmt::Display for Exit {
@@ -90,7 +76,7 @@ pub(super) struct Ended {
     pub(super) exit: Option<Exit>,
     pub(super) lines: Vec<String>,
     /// Why it is no violation, if it is none.
-    pub(super) excuse: Option<(Severity, String)>,
+    pub(super) excuse: Option<Excuse>,
 }
 
 /// The state of the run when a node exited.
@@ -101,107 +87,109 @@ pub(super) struct Circumstances<'a> {
     pub(super) faults: &'a Faults,
     /// A fault that was in effect at this time or later can explain the exit.
     pub(super) since: Nanos,
-    /// Whether the lab has restarted the node after an explained exit since then.
-    pub(super) is_retry: bool,
+    /// The texts that can explain an exit, and that the node has logged in its last seconds.
+    pub(super) said: &'a [String],
+    pub(super) shortage: Shortage,
     /// Whether a fault of the scenario says that it ends the node.
     pub(super) is_declared: bool,
 }
 
 impl Ended {
-    /// Why this exit is no violation, and what it is instead.
-    pub(super) fn excuse_in(&self, it: &Circumstances<'_>) -> Option<(Severity, String)> {
-        if let Some(why) = self.explanation(it) {
-            return Some((
-                Severity::Warning,
-                format!("That is no crash, because {why}."),
-            ));
+    /// Why this exit is no violation, if it is none.
+    pub(super) fn excuse_in(&self, run: &Circumstances<'_>) -> Option<Excuse> {
+        let excuse = self.declared_excuse(run).or_else(|| self.doubt(run));
+        if excuse.is_none() && !run.rules.crash {
+            return Some(Excuse::SwitchedOff);
         }
-        let why = match self.blames_the_machine() {
-            Some(why) => format!("{why}, so the system may not be at fault."),
-            None if it.faults.has_survived_a_kill(&self.node) => {
-                "The lab's kill had failed, so its earlier process may be in the way.".to_owned()
-            }
-            None if it.rules.crash => return None,
-            None => "The scenario does not count crashes as findings.".to_owned(),
-        };
-        Some((Severity::Broken, why))
+        excuse
+    }
+
+    /// Whether the scenario or the definition of a fault expects this exit.
+    pub(super) fn is_expected(&self) -> bool {
+        self.excuse.map(Excuse::blame) == Some(Blame::Declared)
     }
 
     /// A server may exit cleanly on the signal that interrupts the run at this time.
     pub(super) fn doubt_near(&mut self, interrupt: Nanos) {
         let apart = self.time.since(interrupt).max(interrupt.since(self.time));
         if apart <= SHUTDOWN && self.exit.is_some_and(|exit| exit.code == Some(0)) {
-            let why = "The run was interrupted at that time, perhaps by the same signal.";
-            self.excuse
-                .get_or_insert((Severity::Broken, why.to_owned()));
+            self.excuse.get_or_insert(Excuse::Interrupted);
         }
     }
 
-    fn explanation(&self, it: &Circumstances<'_>) -> Option<&'static str> {
-        let is_deliberate = self.exit.is_some_and(|exit| {
-            let has_code = exit.code.is_some_and(|code| code < SIGNAL_BASE);
-            has_code && !self.lines.iter().any(|line| is_panic(line))
-        });
-        let is_clean = is_deliberate && self.exit.is_some_and(|exit| exit.code == Some(0));
-        let removes = |it: &Action| removes(it, &self.node);
-        if it.rules.expected_exits.iter().any(|rule| self.fits(rule)) {
-            Some("the scenario expects this exit")
-        } else if it.is_declared {
-            Some("a fault with `exits = true` had struck it")
+    fn declared_excuse(&self, run: &Circumstances<'_>) -> Option<Excuse> {
+        let expected = &run.rules.expected_exits;
+        let is_removal = |action: &Action| removes(action, &self.node);
+        if expected.iter().any(|rule| self.fits(rule, run.said)) {
+            Some(Excuse::ExpectedExit)
+        } else if run.is_declared {
+            Some(Excuse::ExitingFault)
         } else if self.exit.is_none() {
             None
-        } else if it.faults.damaged.contains(&self.node) {
-            Some("a fault had damaged its data")
-        } else if it.faults.has_failed_disk(&self.node, it.since) {
-            Some("a fault had made its disk fail")
-        } else if is_deliberate && it.faults.since(it.since).any(removes) {
-            Some("a fault had removed it from the members")
-        } else if (is_clean || (is_deliberate && it.is_retry)) && self.is_cut_off(it) {
-            Some("a fault had cut it off")
+        } else if run.faults.damaged.contains(&self.node) {
+            Some(Excuse::DamagedData)
+        } else if run.faults.has_failed_disk(&self.node, run.since) {
+            Some(Excuse::FailedDisk)
+        } else if self.deliberate_code().is_some() && run.faults.since(run.since).any(is_removal) {
+            Some(Excuse::Removed)
         } else {
             None
         }
     }
 
-    fn fits(&self, rule: &ExpectedExit) -> bool {
-        let (code, signal) = self.exit.map_or((None, None), |it| (it.code, it.signal));
-        let is_logged = |text: &String| self.lines.iter().any(|line| line.contains(text));
-        rule.code.is_none_or(|it| Some(it) == code)
-            && rule.signal.is_none_or(|it| Some(it) == signal)
-            && rule.log.as_ref().is_none_or(is_logged)
-    }
-
-    /// Whether the node could not reach its leader or a majority.
-    fn is_cut_off(&self, it: &Circumstances<'_>) -> bool {
-        let is_reached = |other: &NodeName| reaches(it.faults.since(it.since), &self.node, other);
-        let reached = it.nodes.iter().filter(|other| is_reached(other)).count();
-        reached * 2 <= it.nodes.len() || it.leader.is_some_and(|leader| !is_reached(leader))
-    }
-
-    fn blames_the_machine(&self) -> Option<&'static str> {
+    /// Why a correct program may have ended like this, although nothing has declared it.
+    fn doubt(&self, run: &Circumstances<'_>) -> Option<Excuse> {
         let exit = self.exit?;
         let signal = exit.signal.or(exit.code.map(|code| code - SIGNAL_BASE));
-        if signal.is_some_and(|signal| SIGNALS_FROM_OUTSIDE.contains(&signal)) {
-            return Some("That signal comes from outside, for example when memory runs out");
+        let is_clean = self.deliberate_code() == Some(0);
+        let names_a_signal = run.said.iter().any(|text| STOP_SIGNALS.contains(&&**text));
+        let is_from_outside = signal.is_some_and(|signal| SIGNALS_FROM_OUTSIDE.contains(&signal))
+            || exit.is_of_unstarted_program()
+            || (is_clean && names_a_signal);
+        if run.shortage.lacks_memory || (run.shortage.has_oom_kill && signal == Some(SIGKILL)) {
+            Some(Excuse::OutOfMemory)
+        } else if run.shortage.lacks_disk {
+            Some(Excuse::DiskFull)
+        } else if run.faults.has_survived_a_kill(&self.node) {
+            Some(Excuse::FailedKill)
+        } else if is_from_outside {
+            Some(Excuse::EndedFromOutside)
+        } else if is_clean && self.is_cut_off(run) {
+            Some(Excuse::CutOff)
+        } else {
+            None
         }
-        if exit.code.is_some_and(|code| NOT_EXECUTED.contains(&code)) {
-            return Some("Its program could not be started");
-        }
-        lacks_resources(&self.lines)
+    }
+
+    /// The exit code, unless a signal or a panic has ended the node.
+    fn deliberate_code(&self) -> Option<i32> {
+        let code = self.exit?.code?;
+        let has_panicked = self.lines.iter().any(|line| is_panic(line));
+        (code < SIGNAL_BASE && !has_panicked).then_some(code)
+    }
+
+    fn fits(&self, rule: &ExpectedExit, said: &[String]) -> bool {
+        let code = self.exit.and_then(|exit| exit.code);
+        let signal = self.exit.and_then(|exit| exit.signal);
+        (rule.code.is_none() || rule.code == code)
+            && (rule.signal.is_none() || rule.signal == signal)
+            && rule.log.as_ref().is_none_or(|text| said.contains(text))
+    }
+
+    /// Whether the node could not reach its leader or a majority. Its own kill or pause does not
+    /// cut it off.
+    fn is_cut_off(&self, run: &Circumstances<'_>) -> bool {
+        let on_others = |action: &&Action| !action.lives().contains(&self.node);
+        let actions = run.faults.since(run.since).filter(on_others);
+        let is_reached = |other: &NodeName| reaches(actions.clone(), &self.node, other);
+        let reached = run.nodes.iter().filter(|other| is_reached(other)).count();
+        reached * 2 <= run.nodes.len() || run.leader.is_some_and(|leader| !is_reached(leader))
     }
 
     pub(super) fn cause(&self) -> String {
         let parts = [self.exit.map(|exit| exit.to_string()), gist(&self.lines)];
         Vec::from_iter(parts.into_iter().flatten()).join(": ")
     }
-}
-
-/// The machine's shortage of resources that the lines report, if any.
-pub(super) fn lacks_resources(lines: &[String]) -> Option<&'static str> {
-    let text = lines.join("\n").to_lowercase();
-    let mut known = OF_THE_MACHINE.iter();
-    let found = known.find(|(words, _)| words.iter().any(|word| text.contains(word)));
-    found.map(|(_, why)| *why)
 }
 
 /// One finding for all nodes that ended alike, in the order of the first of them.
@@ -221,8 +209,8 @@ pub(super) fn findings(ended: &[Ended]) -> Vec<Finding> {
         let text = sentence(&nodes, &alike);
         let mut finding = Finding::new(FindingKind::Crash, alike[0].time, nodes, text);
         finding.lines.clone_from(&alike[0].lines);
-        match &alike[0].excuse {
-            Some((severity, why)) => finding.because(&cause).excused(*severity, why),
+        match alike[0].excuse {
+            Some(excuse) => finding.because(&cause).with_excuse(excuse),
             None => finding.because(&cause),
         }
     };

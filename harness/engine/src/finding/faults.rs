@@ -10,8 +10,6 @@ use crate::units::nanos::Nanos;
 
 /// How many healed faults are remembered.
 const RECENT_MAX: usize = 64;
-/// A deposed leader may not have heard of its successor for so long after a heal.
-const DEPOSED_FOR: Duration = Duration::from_secs(1);
 
 /// The faults that the lab was asked to inject.
 #[derive(Clone, Debug, Default)]
@@ -22,11 +20,10 @@ pub(super) struct Faults {
     recent: VecDeque<(Nanos, Action)>,
     /// The nodes that lost synced data. Such a node may refuse to work at any later time.
     pub(super) damaged: BTreeSet<NodeName>,
-    /// The nodes whose removal was not confirmed. It may take effect after its heal.
-    pub(super) unsure_members: BTreeSet<NodeName>,
-    /// The nodes whose latest return to the members was confirmed beside another fault. A deposed
-    /// leader that has missed the removal says that the node is a member already, and adds nothing.
-    pub(super) unsure_returns: BTreeSet<NodeName>,
+    /// The injections that take their nodes for good.
+    pub(super) lasting: BTreeSet<u64>,
+    /// When a fault last began or ended.
+    pub(super) last_change: Option<Nanos>,
     pub(super) declared: DeclaredFaults,
     /// The latest declared fault that may end each node, and the cause of the exit once it has.
     exiting: BTreeMap<NodeName, (Action, Option<String>)>,
@@ -67,9 +64,6 @@ impl Faults {
     /// The heal begins. Returns the fault, unless an earlier attempt has failed.
     pub(super) fn healing(&mut self, now: Nanos, injection: u64) -> Option<&Action> {
         let open = self.open.get_mut(&injection)?;
-        if let (Action::Remove { node }, false) = (&open.action, open.is_verified) {
-            self.unsure_members.insert(node.clone());
-        }
         let is_first = open.healing_since.is_none();
         open.healing_since.get_or_insert(now);
         is_first.then_some(&open.action)
@@ -84,28 +78,29 @@ impl Faults {
             _ => Duration::ZERO,
         };
         let lasted = now.since(open.asked_at).max(jump);
-        self.note_return(&open);
         self.remember(now, open.action);
         Some([now.since(open.healing_since?), lasted])
     }
 
-    fn note_return(&mut self, healed: &Open) {
-        let (Action::Remove { node } | Action::Replace { node }) = &healed.action else {
-            return;
-        };
-        let is_near = |(end, _): &(Nanos, Action)| *end + DEPOSED_FOR >= healed.asked_at;
-        if self.open.is_empty() && !self.recent.back().is_some_and(is_near) {
-            self.unsure_returns.remove(node);
-        } else {
-            self.unsure_returns.insert(node.clone());
-        }
+    /// Whether a fault is in effect that should have been healed.
+    pub(super) fn has_unhealed(&self) -> bool {
+        let is_lasting = |injection| self.lasting.contains(injection);
+        !self.open.keys().all(is_lasting)
     }
 
-    /// Whether a fault may have left the node outside the members.
-    pub(super) fn may_be_removed(&self, node: &NodeName) -> bool {
-        self.unsure_members.contains(node)
-            || self.unsure_returns.contains(node)
-            || self.in_effect().any(|it| removes(it, node))
+    /// Whether a fault has damaged the node's data, or has taken the node for good.
+    pub(super) fn has_spoilt(&self, node: &NodeName) -> bool {
+        let mut lasting = self.lasting.iter().filter_map(|id| self.open.get(id));
+        self.damaged.contains(node) || lasting.any(|open| open.action.lives().contains(node))
+    }
+
+    /// The nodes that an injection has paused, and since when.
+    pub(super) fn paused_by(&self, injection: u64) -> Option<(&BTreeSet<NodeName>, Nanos)> {
+        let open = self.open.get(&injection)?;
+        match &open.action {
+            Action::Pause { nodes } => Some((nodes, open.asked_at)),
+            _ => None,
+        }
     }
 
     fn remember(&mut self, now: Nanos, action: Action) {
@@ -130,11 +125,12 @@ impl Faults {
     pub(super) fn explains_exit(
         &mut self,
         node: &NodeName,
-        (cause, lines): (&str, &[String]),
+        cause: &str,
+        said: &[String],
         since: Nanos,
     ) -> bool {
         let is_armed = self.is_armed(node, since);
-        let is_logged = self.has_exit_log(node, lines).unwrap_or(true);
+        let is_logged = self.has_exit_log(node, said).unwrap_or(true);
         let first = self.exiting.get_mut(node).filter(|_| is_armed && is_logged);
         first.is_some_and(|(_, first)| first.get_or_insert_with(|| cause.to_owned()) == cause)
     }

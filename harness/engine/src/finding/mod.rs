@@ -1,8 +1,8 @@
 //! Finds what no history shows: crashes, stalls, replicas that differ, two leaders in one term.
 //!
 //! A lab tells the [`Monitor`] what a supervisor sees of any server: exits, log lines, status
-//! answers and digests. The monitor decides what is a [`Finding`]. If the machine, the lab or an
-//! injected fault can explain what it saw, the run is broken or gets a warning instead.
+//! answers and digests. The monitor turns each symptom into a [`Finding`], and names the
+//! [excuse](crate::proof::Excuse) for it if there is one. The outcome of a run is not its matter.
 
 mod exits;
 mod faults;
@@ -17,11 +17,11 @@ mod replicas;
 mod rules;
 mod stalls;
 
-pub use exits::{Exit, in_sentences};
+pub use exits::{Exit, Shortage, in_sentences};
 pub use monitor::Monitor;
 pub use output::{Stream, printable, without_numbers};
-pub use patience::Scheduling;
-pub use record::{Finding, FindingKind, Severity};
+pub use patience::{PATIENCE, Scheduling};
+pub use record::{Finding, FindingKind, Severity, Symptom};
 pub use replicas::{Convergence, ReplicaState};
 pub(crate) use rules::Required;
 pub use rules::{ExpectedExit, FindingRules, PanicRule};

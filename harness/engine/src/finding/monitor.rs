@@ -1,29 +1,34 @@
 //! Collects what a run shows of its nodes, and turns it into findings.
 
-use std::collections::BTreeMap;
+mod ending;
+mod members;
+
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use super::exits::{self, Circumstances, Ended, Exit};
+use super::exits::{self, Circumstances, Ended, Exit, STOP_SIGNALS, Shortage};
 use super::faults::{Faults, restarted};
 use super::leaders::Leaders;
-use super::output::{LINE_MAX, Stream, Tail, is_unfinished, shortened};
+use super::output::{LINE_MAX, Stream, Tail, is_unfinished, shortened, without_numbers};
 use super::panics::Panics;
 use super::patience::{Patience, Scheduling, Wait};
-use super::record::{Finding, FindingKind, Severity, listed, rounded};
-use super::replicas::{Convergence, ReplicaState, Replicas, Settling};
+use super::record::{Finding, FindingKind, Severity, Symptom};
+use super::replicas::{ReplicaState, Replicas};
 use super::rules::{FindingRules, PanicRule, Required};
-use super::stalls::{Progress, STARVED, Service, Silence};
+use super::stalls::outages::{FROZEN_FOR, Outage};
+use super::stalls::{Progress, Service};
 use crate::cluster::node::NodeName;
 use crate::cluster::status::{ClusterStatus, NodeStatus};
 use crate::fault::DeclaredFaults;
 use crate::fault::action::Action;
+use crate::proof::EndRecord;
 use crate::units::nanos::Nanos;
-use crate::units::span;
+use members::Members;
 
 /// How long the lab waits before it restarts a node that exits again and again.
 const RESTART_DELAY: Duration = Duration::from_millis(200);
-/// The lab reports a wait for the replicas that takes longer.
-const NOTICE_AFTER: Duration = Duration::from_secs(5);
+/// How many different greetings are kept.
+const GREETINGS_MAX: usize = 1_000;
 
 /// The findings of one run. The [`Conductor`](crate::Conductor) tells it of faults and calls, and
 /// the lab tells it of the nodes.
@@ -38,6 +43,9 @@ pub struct Monitor {
     leader: Option<NodeName>,
     leaders: Leaders,
     tails: BTreeMap<NodeName, Tail>,
+    /// The lines that name a sign of an exit, but that a node logged before it first served. The
+    /// node went on after them, so they explain nothing.
+    greetings: BTreeSet<String>,
     ended: Vec<Ended>,
     /// The nodes to start again after an explained exit, and when.
     restarts: BTreeMap<NodeName, Nanos>,
@@ -48,6 +56,10 @@ pub struct Monitor {
     last_event: Option<Nanos>,
     service: Service,
     progress: Option<Progress>,
+    /// Whether a client has called an update, from when on the cluster has to make progress.
+    has_called: bool,
+    outage: Option<Outage>,
+    members: Members,
     /// The wait for recovery, from the last heal on.
     recovery: Option<Wait>,
     replicas: Replicas,
@@ -56,6 +68,7 @@ pub struct Monitor {
     notice: Option<(String, bool)>,
     /// The findings that no later event changes.
     found: Vec<Finding>,
+    end: EndRecord,
 }
 
 /// The lab's interface to the monitor.
@@ -98,6 +111,7 @@ impl Monitor {
             finding.lines.push(shortened(line, LINE_MAX));
             self.report(finding.because(&pattern.to_string()));
         }
+        self.note_signs(now, node, line);
         let tail = self.tails.entry(node.clone()).or_default();
         let Some(lines) = tail.push(now, stream, line).filter(|it| !is_unfinished(it)) else {
             return;
@@ -115,6 +129,17 @@ impl Monitor {
     /// A node has ended by itself after its last [`logged`](Self::logged) line. A simulated node
     /// has no `exit`. Returns whether the scenario or a fault explains it.
     pub fn exited(&mut self, now: Nanos, node: &NodeName, exit: Option<Exit>) -> bool {
+        self.exited_with(now, node, exit, Shortage::default())
+    }
+
+    /// The same, where the lab has measured the machine.
+    pub fn exited_with(
+        &mut self,
+        now: Nanos,
+        node: &NodeName,
+        exit: Option<Exit>,
+        shortage: Shortage,
+    ) -> bool {
         let since = now - self.patience.aftermath();
         let tail = self.tails.remove(node).unwrap_or_default();
         let mut ended = Ended {
@@ -124,11 +149,10 @@ impl Monitor {
             lines: tail.last_lines(since),
             excuse: None,
         };
-        let earlier = self.ended.iter().rfind(|it| it.node == *node);
-        let is_retry = earlier.is_some_and(|it| it.time >= since && is_explained(it));
+        let said = tail.signs_since(since);
         let is_declared = self
             .faults
-            .explains_exit(node, (&ended.cause(), &ended.lines), since);
+            .explains_exit(node, &ended.cause(), &said, since);
         ended.excuse = ended.excuse_in(&Circumstances {
             is_declared,
             rules: &self.rules,
@@ -136,11 +160,16 @@ impl Monitor {
             leader: self.leader.as_ref(),
             faults: &self.faults,
             since,
-            is_retry,
+            said: &said,
+            shortage,
         });
-        self.interrupted_at.inspect(|at| ended.doubt_near(*at));
-        let is_explained = is_explained(&ended);
-        if is_explained && !self.faults.damaged.contains(node) {
+        if let Some(interrupt) = self.interrupted_at {
+            ended.doubt_near(interrupt);
+        }
+        let is_expected = ended.is_expected();
+        if is_expected && !self.faults.damaged.contains(node) {
+            let earlier = self.ended.iter().rfind(|earlier| earlier.node == *node);
+            let is_retry = earlier.is_some_and(|earlier| earlier.time >= since);
             let delay = RESTART_DELAY * u32::from(is_retry);
             self.restarts.insert(node.clone(), now + delay);
         }
@@ -148,7 +177,30 @@ impl Monitor {
         self.panics.restarted(node);
         self.leaders.end_claim(node);
         self.progress = None;
-        is_explained
+        self.outage = None;
+        is_expected
+    }
+
+    /// Notes which of the texts that can explain an exit a line has.
+    fn note_signs(&mut self, now: Nanos, node: &NodeName, line: &str) {
+        let expected = self.rules.expected_exits.iter();
+        let expected = expected.filter_map(|exit| exit.log.as_deref());
+        let declared = self.faults.declared.iter();
+        let declared = declared.filter_map(|(_, fault)| fault.exit_log.as_deref());
+        for text in expected.chain(declared).chain(STOP_SIGNALS) {
+            if !line.contains(text) {
+                continue;
+            }
+            let shape = without_numbers(&shortened(line, LINE_MAX));
+            if self.is_real && self.greetings.contains(&shape) {
+                return;
+            }
+            if !self.is_real && self.greetings.len() < GREETINGS_MAX {
+                self.greetings.insert(shape);
+            }
+            let tail = self.tails.entry(node.clone()).or_default();
+            tail.note_sign(now, text);
+        }
     }
 
     /// The nodes that the lab has to start now, as a supervisor would after an explained exit.
@@ -185,52 +237,6 @@ impl Monitor {
         if let Some(finding) = self.replicas.compare(now, &states, &self.patience) {
             self.report(finding);
         }
-    }
-
-    /// The same after the final reads, for the `nodes` that keep a replica. Returns whether the
-    /// comparison is over; until then the lab reads the states again.
-    pub fn settle(
-        &mut self,
-        now: Nanos,
-        mut nodes: BTreeMap<NodeName, Convergence>,
-        mut states: BTreeMap<NodeName, ReplicaState>,
-    ) -> bool {
-        let faults = &self.faults;
-        nodes.retain(|it, _| !faults.damaged.contains(it) && !faults.may_be_removed(it));
-        states.retain(|node, _| nodes.contains_key(node));
-        self.compare(now, states.clone());
-        if self.is_decided() || self.faults.in_effect().next().is_some() {
-            return true;
-        }
-        let limit = (&self.patience, self.patience.limit(self.rules.patience));
-        let compared = self.statuses.as_mut().unwrap_or(&mut self.replicas);
-        match compared.settle(now, (&nodes, &states), limit) {
-            Settling::Pending(waited) => {
-                if waited >= NOTICE_AFTER {
-                    let limit = span::format(limit.1);
-                    let notice = format!("the replicas are not equal yet; they get {limit}");
-                    self.notice.get_or_insert((notice, false));
-                }
-                false
-            }
-            Settling::Done(finding) => {
-                self.found.extend(finding);
-                true
-            }
-        }
-    }
-
-    /// From now on [`settle`](Self::settle) gets the fields that `findings.agree` lists.
-    pub fn turn_to_statuses(&mut self) {
-        self.statuses.get_or_insert_default().are_statuses = true;
-    }
-
-    /// The run has ended before [`settle`](Self::settle) came to a result.
-    pub fn leave_unsettled(&mut self, now: Nanos) {
-        let text = "The run ended before the replicas were seen to be equal.".to_owned();
-        let mut finding = Finding::new(FindingKind::Divergence, now, Vec::new(), text);
-        finding.severity = Severity::Broken;
-        self.report(finding.because("not compared"));
     }
 
     /// The lab is running at `now`. A long time without this call or a signal counts as starved.
@@ -271,7 +277,8 @@ impl Monitor {
     /// The nodes are real programs, which first served after this time.
     pub(crate) fn in_real_time(&mut self, first_start: Duration) {
         self.is_real = true;
-        self.patience.measure(first_start);
+        self.patience.measure_first_start(first_start);
+        self.tails.values_mut().for_each(Tail::forget_signs);
     }
 
     pub(crate) fn status(&mut self, now: Nanos, status: &ClusterStatus) {
@@ -282,6 +289,7 @@ impl Monitor {
             self.leader = leader.cloned();
             self.service.disturb();
         }
+        self.judge_outage(now, status);
         if !self.is_real && self.rules.two_leaders && self.faults.damaged.is_empty() {
             for (node, status) in &status.nodes {
                 self.leaders.seen_exactly(now, node, status);
@@ -291,7 +299,15 @@ impl Monitor {
 
     pub(crate) fn injecting(&mut self, now: Nanos, injection: u64, action: &Action) {
         self.faults.asked(now, injection, action);
+        if let Action::Remove { node } | Action::Replace { node } = action {
+            self.members.note_removal(node);
+        }
         self.disturb(now);
+    }
+
+    /// The injection takes its node for good.
+    pub(crate) fn never_heals(&mut self, injection: u64) {
+        self.faults.lasting.insert(injection);
     }
 
     pub(crate) fn injected(&mut self, now: Nanos, injection: u64) {
@@ -300,6 +316,13 @@ impl Monitor {
     }
 
     pub(crate) fn healing(&mut self, now: Nanos, injection: u64) {
+        if let Some((nodes, since)) = self.faults.paused_by(injection) {
+            let paused = self
+                .tails
+                .iter_mut()
+                .filter(|(node, _)| nodes.contains(node));
+            paused.for_each(|(_, tail)| tail.postpone_signs(now.since(since)));
+        }
         let action = self.faults.healing(now, injection);
         for node in action.map(restarted).unwrap_or_default() {
             self.tails.remove(node);
@@ -322,8 +345,21 @@ impl Monitor {
         self.ended.iter_mut().for_each(|it| it.doubt_near(now));
     }
 
+    /// A client has called an update. Only clients that draw their calls go on for as long as an
+    /// outage lasts, and so can show that it is a stall.
+    pub(crate) fn called(&mut self, now: Nanos, is_drawn: bool) {
+        if !std::mem::replace(&mut self.has_called, true) {
+            self.expect_progress(now);
+        }
+        let is_watched = is_drawn && self.is_real && self.rules.stall && self.recovery.is_none();
+        if is_watched && self.outage.is_none() && self.service.has_any_served() {
+            self.outage = Some(Outage::new(self.patience.begin(now)));
+        }
+    }
+
     /// An update through this node has completed.
     pub(crate) fn served(&mut self, now: Nanos, node: &NodeName) {
+        self.outage = None;
         self.service.served(node, self.nodes.len());
         self.panics.served(node);
         if let Some(last) = self.last_event.take() {
@@ -340,6 +376,9 @@ impl Monitor {
         if self.recovery.is_some() {
             self.service.refused(node, error);
         }
+        if let Some(outage) = &mut self.outage {
+            outage.note_failure();
+        }
         let (Some(progress), Some(limit)) = (&mut self.progress, self.required.progress) else {
             return;
         };
@@ -351,9 +390,53 @@ impl Monitor {
         }
     }
 
-    /// The majority that has to make progress now.
-    pub(crate) fn majority(&self) -> &[NodeName] {
-        self.progress.as_ref().map_or(&[], |it| &it.majority)
+    /// The nodes that have to serve now, in the time of faults.
+    pub(crate) fn majority(&self, now: Nanos) -> Vec<NodeName> {
+        if let Some(progress) = &self.progress {
+            return progress.majority.clone();
+        }
+        match self.long_outage(now) {
+            Some(_) => self
+                .faults
+                .connected_majority(&self.nodes)
+                .unwrap_or_default(),
+            None => Vec::new(),
+        }
+    }
+
+    /// Whether the cluster has stopped serving by itself, so that a fault could cure and hide that.
+    pub(crate) fn holds_faults(&self, now: Nanos) -> bool {
+        self.long_outage(now).is_some() && self.faults.in_effect().next().is_none()
+    }
+
+    /// The outage that may become a stall. Damage allows a cluster to refuse its service.
+    fn long_outage(&self, now: Nanos) -> Option<&Outage> {
+        let outage = self.outage.as_ref().filter(|outage| outage.is_long(now))?;
+        (self.faults.damaged.is_empty() && !self.is_decided()).then_some(outage)
+    }
+
+    fn judge_outage(&mut self, now: Nanos, status: &ClusterStatus) {
+        let Some(outage) = self.long_outage(now) else {
+            return;
+        };
+        let finding = if self.holds_faults(now) {
+            let finding = outage.judge_calm(now, self.limit(), &self.patience);
+            let are_all_mute = status.nodes.values().all(|node| !node.alive);
+            match self.service.lab_excuse(are_all_mute) {
+                Some(excuse) => finding.map(|finding| finding.with_excuse(excuse)),
+                None => finding,
+            }
+        } else {
+            let majority = self.faults.connected_majority(&self.nodes);
+            let limit = self.rules.patience.unwrap_or(FROZEN_FOR);
+            let outage = self.outage.as_mut().zip(majority);
+            outage.and_then(|(outage, majority)| {
+                outage.judge_majority(now, &majority, status, limit, &self.patience)
+            })
+        };
+        if let Some(finding) = finding {
+            self.report(finding);
+        }
     }
 
     /// Since when that majority has completed no update, while waiting may still show a stall.
@@ -369,11 +452,14 @@ impl Monitor {
         (self.required.progress, self.progress) = (None, None);
     }
 
-    /// Whether the node has ended by itself, and nothing explains that.
+    /// Whether the node has ended by itself, and nothing expects that.
     pub(crate) fn has_died(&self, node: &NodeName) -> bool {
-        self.ended
-            .iter()
-            .any(|it| it.node == *node && !is_explained(it))
+        let is_death = |ended: &Ended| ended.node == *node && !ended.is_expected();
+        self.ended.iter().any(is_death)
+    }
+
+    fn has_any_died(&self) -> bool {
+        !self.ended.iter().all(Ended::is_expected)
     }
 
     /// The real nodes that have exited after a fault damaged their data. They stay down.
@@ -404,98 +490,33 @@ impl Monitor {
 
     /// Whether further faults would only hide the cause of a violation.
     pub(crate) fn has_seen_enough(&self) -> bool {
-        self.found.iter().any(|it| it.kind.is_own())
+        let ends_faults = |finding: &Finding| {
+            let is_outage = matches!(finding.symptom(), Some(Symptom::Outage | Symptom::Frozen));
+            finding.kind.is_own() || is_outage
+        };
+        self.found.iter().any(ends_faults)
             || self.has_crash()
             || self.panics.all().iter().any(Finding::is_violation)
     }
 
-    /// The last heal is over, or was given up.
-    pub(crate) fn await_recovery(&mut self, now: Nanos) {
-        self.recovery = Some(self.patience.begin(now));
-        self.progress = None;
-    }
-
-    /// Every node serves again.
-    pub(crate) fn recovered(&mut self, now: Nanos) {
-        let wait = self.recovery.unwrap_or_default();
-        let after = now.since(wait.since);
-        self.patience.measure(after);
-        self.notice = None;
-        let is_whole = !self.nodes.iter().any(|node| self.has_died(node));
-        let Some(limit) = self.required.recovery.filter(|it| after > *it && is_whole) else {
-            return;
-        };
-        let (after, within) = (rounded(after), span::format(limit));
-        let text = format!("Every node served {after} after the last heal, not within {within}.");
-        let finding = Finding::new(FindingKind::Stall, now, Vec::new(), text).because("slow");
-        self.report(match self.patience.waited(wait, now) > limit {
-            true => finding,
-            false => finding.excused(Severity::Broken, STARVED),
-        });
-    }
-
-    /// The plan's time for recovery is over. Returns how much longer to wait for the silent nodes;
-    /// otherwise their silence is judged now.
-    pub(crate) fn not_recovered(&mut self, now: Nanos, silence: &Silence) -> Option<Duration> {
-        let has_died = self.nodes.iter().any(|node| self.has_died(node));
-        if has_died || !(self.rules.stall || self.required.recovery.is_some()) {
-            return None;
-        }
-        let all = self.nodes.len();
-        let (limit, nodes) = match self.required.recovery {
-            Some(limit) => (limit, silence.members(&self.faults, all)),
-            None if !self.is_real => (silence.recovery, silence.members(&self.faults, all)),
-            None if silence.is_interrupted || self.is_decided() => return None,
-            None => (
-                self.patience
-                    .limit(self.rules.patience)
-                    .max(silence.recovery),
-                self.service.suspects(silence, &self.faults, all),
-            ),
-        };
-        let wait = self.recovery.unwrap_or_default();
-        // A node with a dead thread often spins, and so makes the load that would excuse it.
-        let crash = self.panics.crash_among(&nodes).filter(|_| self.rules.crash);
-        let left = limit.saturating_sub(match crash {
-            Some(_) => now.since(wait.since),
-            None => self.patience.waited(wait, now),
-        });
-        if nodes.is_empty() || (silence.is_interrupted && !left.is_zero()) {
-            return None;
-        }
-        if !left.is_zero() && now < wait.end(limit) {
-            let (nodes, limit) = (listed(&nodes), span::format(limit));
-            let notice = format!("still waiting for {nodes} to serve again; the limit is {limit}");
-            self.notice.get_or_insert((notice, false));
-            // The lab's next report may show that a node is gone, or the user may interrupt.
-            return Some(left.min(Duration::from_secs(1)));
-        }
-        if let Some(crash) = crash {
-            self.report(crash);
-            return None;
-        }
-        let mut finding = Finding::of_silence(now, nodes, limit);
-        let symptoms = finding.nodes.iter();
-        finding.lines = symptoms
-            .map(|it| self.service.symptom(it, silence))
-            .collect();
-        self.report(match left.is_zero() {
-            true => finding,
-            false => finding.excused(Severity::Broken, STARVED),
-        });
-        None
-    }
-
     /// Whether the run cannot pass any more, so that no long wait is worth its time.
-    fn is_decided(&self) -> bool {
+    pub fn is_decided(&self) -> bool {
         let findings = self.findings();
-        findings.iter().any(|it| it.severity != Severity::Warning)
+        findings
+            .iter()
+            .any(|finding| finding.severity != Severity::Warning)
     }
 
     /// A fault begins or ends, so the cluster may need a new leader.
     fn disturb(&mut self, now: Nanos) {
         self.last_event = Some(now);
+        self.faults.last_change = Some(now);
         self.service.disturb();
+        self.outage = None;
+        self.expect_progress(now);
+    }
+
+    fn expect_progress(&mut self, now: Nanos) {
         let is_whole = self.ended.is_empty() && self.recovery.is_none();
         self.progress = None;
         if self.required.progress.is_some() && is_whole {
@@ -505,9 +526,7 @@ impl Monitor {
     }
 }
 
-fn is_explained(ended: &Ended) -> bool {
-    matches!(ended.excuse, Some((Severity::Warning, _)))
-}
-
+#[cfg(test)]
+mod cases;
 #[cfg(test)]
 mod tests;

@@ -1,6 +1,7 @@
 //! Reads the nodes' logs: their last lines, their panics, and the reason why a node ended.
 
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
+use std::time::Duration;
 
 use crate::units::nanos::Nanos;
 
@@ -43,6 +44,8 @@ pub(super) struct Tail {
     stderr: VecDeque<String>,
     /// The latest panic with the line after it. A stack trace pushes both out of the last lines.
     panic: Option<(Nanos, Stream, Vec<String>)>,
+    /// When it last logged each of the texts that can explain an exit.
+    signs: BTreeMap<String, Nanos>,
 }
 
 impl Tail {
@@ -66,6 +69,27 @@ impl Tail {
             _ => return None,
         }
         self.panic.as_ref().map(|(_, _, panic)| &panic[..])
+    }
+
+    pub(super) fn note_sign(&mut self, now: Nanos, text: &str) {
+        self.signs.insert(text.to_owned(), now);
+    }
+
+    /// The texts that can explain an exit, and that the node has logged at `since` or later.
+    pub(super) fn signs_since(&self, since: Nanos) -> Vec<String> {
+        let recent = self.signs.iter().filter(|(_, time)| **time >= since);
+        recent.map(|(text, _)| text.clone()).collect()
+    }
+
+    pub(super) fn forget_signs(&mut self) {
+        self.signs.clear();
+    }
+
+    /// The node was paused for so long, and could not carry out an exit that it had announced.
+    pub(super) fn postpone_signs(&mut self, pause: Duration) {
+        for time in self.signs.values_mut() {
+            *time = *time + pause;
+        }
     }
 
     /// The last lines, standard error last, after a panic that came at `since` or later.

@@ -2,9 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::exits::lacks_resources;
 use super::output::{gist, reason};
-use super::record::{Finding, FindingKind, Severity};
+use super::record::{Finding, FindingKind, Severity, Symptom, listed};
 use super::rules::PanicRule;
 use crate::cluster::node::NodeName;
 use crate::cluster::status::ClusterStatus;
@@ -12,7 +11,6 @@ use crate::units::nanos::Nanos;
 
 /// How many different panics are kept.
 const PANICS_MAX: usize = 10;
-const KEPT_RUNNING: &str = "logged a panic and kept running";
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct Panics {
@@ -36,19 +34,16 @@ impl Panics {
         rule: PanicRule,
     ) {
         let text = format!(
-            "{node} {KEPT_RUNNING}: {}.",
+            "{node} logged a panic and kept running: {}.",
             reason(lines).unwrap_or_default()
         );
         let mut panic = Finding::new(FindingKind::Panic, now, vec![node.clone()], text)
             .because(&gist(lines).unwrap_or_default());
         panic.lines = lines.to_vec();
-        let blames_the_machine = lacks_resources(lines).is_some();
-        if rule == PanicRule::Warning || blames_the_machine {
+        if rule == PanicRule::Warning {
             panic.severity = Severity::Warning;
         }
-        if !blames_the_machine {
-            self.unserved.entry(node.clone()).or_insert(panic.clone());
-        }
+        self.unserved.entry(node.clone()).or_insert(panic.clone());
         if self.all.len() < PANICS_MAX && self.all.iter().all(|it| it.cause != panic.cause) {
             self.all.push(panic);
         }
@@ -79,15 +74,19 @@ impl Panics {
 }
 
 impl Finding {
-    /// The crash that this panic is if its node never serves again. `None` for any other finding,
-    /// and for a panic that the machine has caused.
+    /// The crash that this panic is if its node never serves again. `None` for any other finding.
     pub fn as_crash(&self) -> Option<Finding> {
-        let is_own = self.kind == FindingKind::Panic && lacks_resources(&self.lines).is_none();
-        let text = self
-            .text
-            .replacen(KEPT_RUNNING, "logged a panic and never served again", 1);
+        if self.kind != FindingKind::Panic {
+            return None;
+        }
+        let text = format!(
+            "{} logged a panic and never served again: {}.",
+            listed(&self.nodes),
+            reason(&self.lines).unwrap_or_default()
+        );
         let mut crash = Finding::new(FindingKind::Crash, self.time, self.nodes.clone(), text);
         crash.lines.clone_from(&self.lines);
-        is_own.then(|| crash.because(&self.cause))
+        let crash = crash.showing(Symptom::SilenceAfterPanic);
+        Some(crash.because(&self.cause))
     }
 }

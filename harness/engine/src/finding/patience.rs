@@ -8,7 +8,10 @@ use crate::units::nanos::Nanos;
 const MULTIPLE: u32 = 10;
 /// The least patience, unless the scenario sets another. A run may never have measured a restart,
 /// and servers wait for leases and back off for tens of seconds.
-const LEAST: Duration = Duration::from_secs(60);
+pub const PATIENCE: Duration = Duration::from_secs(60);
+/// A heal or an outage counts as at most so long. It may be the very bug that the run looks for,
+/// and one outage of a minute must not make the run wait ten.
+const MEASURED_MAX: Duration = Duration::from_secs(12);
 /// A fault explains an exit for at least so long after its heal.
 const AFTERMATH: Duration = Duration::from_secs(5);
 /// The lab reports ten times a second, so after a longer silence it has not been running.
@@ -50,6 +53,10 @@ pub(super) struct Wait {
 
 impl Patience {
     pub(super) fn measure(&mut self, took: Duration) {
+        self.longest = self.longest.max(took.min(MEASURED_MAX));
+    }
+
+    pub(super) fn measure_first_start(&mut self, took: Duration) {
         self.longest = self.longest.max(took);
     }
 
@@ -73,7 +80,7 @@ impl Patience {
     pub(super) fn limit(&self, least: Option<Duration>) -> Duration {
         let measured = self.longest.saturating_mul(MULTIPLE);
         let measured = measured.max(self.longest_fault.saturating_mul(2)).as_secs();
-        least.unwrap_or(LEAST).max(Duration::from_secs(measured))
+        least.unwrap_or(PATIENCE).max(Duration::from_secs(measured))
     }
 
     /// How long after its heal a fault can explain an exit.

@@ -5,6 +5,7 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 
 use crate::cluster::node::NodeName;
+use crate::proof::{Blame, Excuse};
 use crate::units::nanos::Nanos;
 use crate::units::span;
 
@@ -27,6 +28,92 @@ pub struct Finding {
     /// The evidence, such as the last lines of a node's log.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub lines: Vec<String>,
+    /// Why it is no violation. The report of a run adds that to the text.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub excuse: Option<Excuse>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    symptom: Option<Symptom>,
+}
+
+/// What exactly a finding shows, where its kind does not say that. Later releases may add more.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+#[non_exhaustive]
+pub enum Symptom {
+    /// A node logged a panic, and never served again.
+    SilenceAfterPanic,
+    /// A node does not start from what a power loss has left.
+    NoStart,
+    /// Every node served again, but later than `require_recovery` allows.
+    SlowRecovery,
+    /// A connected majority completed no update within `require_progress`.
+    NoProgress,
+    /// Fewer calls completed than `require_availability` asks for.
+    LowAvailability,
+    /// The cluster completed no update while no fault was in effect.
+    Outage,
+    /// A connected majority answered nothing at all.
+    Frozen,
+    /// The workload program completed no operation after the last heal.
+    IdleWorkload,
+    /// A removed node was not confirmed as a member.
+    Outside,
+    /// A key could not be read at the end.
+    UnreadKey,
+    /// A replica could not be read at the end.
+    UnreadReplica,
+    /// The fields of `findings.agree` could not be read at the end.
+    UnreadStatus,
+    /// A simulation used up its events.
+    MessageLoop,
+    /// The simulator's audit saw an invariant violated.
+    Invariant {
+        /// Its name.
+        name: String,
+        /// The state that contradicts it.
+        seen: String,
+    },
+}
+
+impl Symptom {
+    /// The part of a finding's cause that stands for it.
+    fn cause(&self) -> &str {
+        match self {
+            Symptom::SilenceAfterPanic => "panic",
+            Symptom::NoStart => "no start after a power loss",
+            Symptom::SlowRecovery => "slow",
+            Symptom::NoProgress => "no progress",
+            Symptom::LowAvailability => "low availability",
+            Symptom::Outage => "outage without a fault",
+            Symptom::Frozen => "frozen majority",
+            Symptom::IdleWorkload => "no recovery of the workload",
+            Symptom::Outside => "no member",
+            Symptom::UnreadKey => "unread key",
+            Symptom::UnreadReplica => "no answer",
+            Symptom::UnreadStatus => "no status",
+            Symptom::MessageLoop => "loop of messages",
+            Symptom::Invariant { name, .. } => name,
+        }
+    }
+
+    /// Converts a finding of a release before 0.1.4, which stored its symptom only in words.
+    fn of_older(finding: &Finding) -> Option<Symptom> {
+        let (_, cause) = finding.cause.split_once(": ")?;
+        match finding.kind {
+            FindingKind::Crash if cause.starts_with("panic") => Some(Symptom::SilenceAfterPanic),
+            FindingKind::Stall => [Symptom::SlowRecovery, Symptom::NoProgress]
+                .into_iter()
+                .find(|symptom| symptom.cause() == cause),
+            FindingKind::Invariant => {
+                let (_, seen) = finding.text.split_once(": ")?;
+                Some(Symptom::Invariant {
+                    name: cause.to_owned(),
+                    seen: seen.trim_end_matches('.').to_owned(),
+                })
+            }
+            _ => None,
+        }
+    }
 }
 
 /// The ways in which nodes can be wrong. Later releases may add kinds.
@@ -85,6 +172,12 @@ impl FindingKind {
         }
     }
 
+    /// The kind of the findings that have this [cause](Finding::cause), which begins with its name.
+    pub fn of_cause(cause: &str) -> Option<Self> {
+        let name = cause.split(':').next()?;
+        serde_json::from_value(name.into()).ok()
+    }
+
     /// Whether the user has stated the invariant, in the scenario or in a program.
     pub fn is_own(self) -> bool {
         matches!(
@@ -116,6 +209,8 @@ impl Finding {
             cause: kind.name().to_owned(),
             text,
             lines: Vec::new(),
+            excuse: None,
+            symptom: None,
         }
     }
 
@@ -131,7 +226,11 @@ impl Finding {
     /// The simulator's audit has seen `seen`, which contradicts `invariant`.
     pub fn of_invariant(time: Nanos, invariant: &str, seen: &str) -> Self {
         let text = format!("{invariant} did not hold at {time}: {seen}.");
-        Finding::new(FindingKind::Invariant, time, Vec::new(), text).because(invariant)
+        let symptom = Symptom::Invariant {
+            name: invariant.to_owned(),
+            seen: seen.trim_end_matches('.').to_owned(),
+        };
+        Finding::new(FindingKind::Invariant, time, Vec::new(), text).showing(symptom)
     }
 
     /// These nodes did not serve `within` this time of the last heal.
@@ -149,7 +248,31 @@ impl Finding {
         self
     }
 
-    /// The same finding with a milder severity, and a sentence that gives the reason.
+    /// The same finding with a more exact symptom, which is its cause too.
+    #[must_use]
+    pub fn showing(self, symptom: Symptom) -> Self {
+        let mut finding = self.because(symptom.cause());
+        finding.symptom = Some(symptom);
+        finding
+    }
+
+    /// What exactly it shows, if its kind does not say that.
+    pub fn symptom(&self) -> Option<Symptom> {
+        self.symptom.clone().or_else(|| Symptom::of_older(self))
+    }
+
+    /// The same finding with the reason why it is no violation.
+    #[must_use]
+    pub fn with_excuse(mut self, excuse: Excuse) -> Self {
+        self.severity = match excuse.blame() {
+            Blame::Declared => Severity::Warning,
+            _ => Severity::Broken,
+        };
+        self.excuse = Some(excuse);
+        self
+    }
+
+    /// The same finding with a milder severity, and a reason for which there is no [`Excuse`].
     #[must_use]
     pub fn excused(mut self, severity: Severity, why: &str) -> Self {
         self.severity = self.severity.max(severity);

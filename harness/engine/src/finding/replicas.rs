@@ -5,8 +5,9 @@ use std::time::Duration;
 
 use super::output::shortened;
 use super::patience::{Patience, Wait};
-use super::record::{Finding, FindingKind, Severity, listed};
+use super::record::{Finding, FindingKind, Symptom, listed};
 use crate::cluster::node::NodeName;
+use crate::proof::Excuse;
 use crate::units::nanos::Nanos;
 use crate::units::span;
 
@@ -14,7 +15,7 @@ use crate::units::span;
 /// different at equal positions. A server may read its position and its state at different moments.
 const MISMATCHES: u32 = 3;
 const MISMATCH_TIME: Duration = Duration::from_secs(2);
-/// So long a node that serves gets to report its state at the end.
+/// The timeout for reading a replica's final state.
 const ANSWER_TIME: Duration = Duration::from_secs(10);
 /// How many letters of a digest or a value are shown.
 const VALUE_MAX: usize = 80;
@@ -94,13 +95,16 @@ pub(super) struct Replicas {
     pub(super) equal_after: Option<Duration>,
     /// Whether the states are the fields that `findings.agree` lists.
     pub(super) are_statuses: bool,
+    /// Whether a replica that cannot be read would be a violation, and so gets the whole patience.
+    pub(super) is_repeat: bool,
 }
 
 /// How the comparison after a run stands.
 pub(super) enum Settling {
     /// It has taken so long, and goes on.
     Pending(Duration),
-    Done(Option<Finding>),
+    Equal,
+    Failed(Finding),
 }
 
 impl Replicas {
@@ -133,10 +137,12 @@ impl Replicas {
     pub(super) fn settle(
         &mut self,
         now: Nanos,
-        (nodes, states): (&BTreeMap<NodeName, Convergence>, &States),
-        (it, limit): (&Patience, Duration),
+        nodes: &BTreeMap<NodeName, Convergence>,
+        states: &States,
+        patience: &Patience,
+        limit: Duration,
     ) -> Settling {
-        let begun = it.begin(now);
+        let begun = patience.begin(now);
         let (latest, quiet, first) = self.latest.get_or_insert((States::new(), begun, begun));
         for (node, state) in states {
             let before = latest.insert(node.clone(), state.clone());
@@ -147,11 +153,15 @@ impl Replicas {
         let is_given_up = now >= first.end(limit);
         let mute = Vec::from_iter(nodes.keys().filter(|it| !latest.contains_key(*it)).cloned());
         if !mute.is_empty() {
-            let is_late = is_given_up || it.waited(*first, now) >= limit.min(ANSWER_TIME);
-            return match is_late {
-                true => Settling::Done(Some(unanswered(now, mute, self.are_statuses))),
-                false => Settling::Pending(now.since(first.since)),
+            let timeout = if self.is_repeat {
+                limit
+            } else {
+                limit.min(ANSWER_TIME)
             };
+            if is_given_up || patience.waited(*first, now) >= timeout {
+                return Settling::Failed(unanswered(now, mute, self.are_statuses));
+            }
+            return Settling::Pending(now.since(first.since));
         }
         let mut converging = latest.clone();
         converging.retain(|node, _| nodes.get(node) == Some(&Convergence::Eventually));
@@ -160,11 +170,11 @@ impl Replicas {
         let are_compared = converging.len() > 1 || level.peek().is_some();
         if !is_split && level.all(|(one, other)| latest[one] == latest[other]) {
             self.equal_after = are_compared.then(|| now.since(first.since));
-            return Settling::Done(None);
+            return Settling::Equal;
         }
         // A node that has stopped answering may have caught up since its last answer.
         let is_current = converging.keys().all(|node| states.contains_key(node));
-        if is_split && is_current && it.waited(*quiet, now) >= limit {
+        if is_split && is_current && patience.waited(*quiet, now) >= limit {
             let when = format!("{} after the last change", span::format(limit));
             let finding = differing(now, &converging, &when);
             let cause = if self.are_statuses {
@@ -172,15 +182,13 @@ impl Replicas {
             } else {
                 "no convergence"
             };
-            return Settling::Done(Some(finding.because(cause)));
+            return Settling::Failed(finding.because(cause));
         }
         if !is_given_up {
             return Settling::Pending(now.since(first.since));
         }
-        let why = "The replicas kept changing or did not answer, or the machine was too busy, so \
-                   the system may not be at fault.";
         let finding = differing(now, latest, "at the end of the run");
-        Settling::Done(Some(finding.excused(Severity::Broken, why)))
+        Settling::Failed(finding.with_excuse(Excuse::Restless))
     }
 }
 
@@ -222,16 +230,17 @@ fn differing(now: Nanos, states: &States, when: &str) -> Finding {
 }
 
 fn unanswered(now: Nanos, nodes: Vec<NodeName>, are_statuses: bool) -> Finding {
-    if are_statuses {
-        let text = format!(
-            "The status of {} lacks a field of `findings.agree`, or could not be read.",
-            listed(&nodes)
-        );
-        return Finding::untested(FindingKind::Divergence, now, text);
-    }
-    let text = format!("The replica of {} could not be read.", listed(&nodes));
-    let why = "So the replicas were not compared: check the request for it, or set \
-               `findings.divergence = false`.";
-    let finding = Finding::new(FindingKind::Divergence, now, nodes, text).because("no answer");
-    finding.excused(Severity::Broken, why)
+    let names = listed(&nodes);
+    let text = if are_statuses {
+        format!("The status of {names} lacks a field of `findings.agree`, or could not be read.")
+    } else {
+        format!("The replica of {names} could not be read.")
+    };
+    let finding = Finding::new(FindingKind::Divergence, now, nodes, text);
+    let symptom = if are_statuses {
+        Symptom::UnreadStatus
+    } else {
+        Symptom::UnreadReplica
+    };
+    finding.showing(symptom).with_excuse(Excuse::Unread)
 }

@@ -5,6 +5,7 @@ use std::time::Duration;
 use serde::de::Error;
 use serde::{Deserialize, Deserializer, Serialize};
 
+use crate::proof::Proof;
 use crate::units::pattern::LinePattern;
 use crate::units::span;
 
@@ -46,6 +47,10 @@ pub struct FindingRules {
     /// The exits that are no crash. The lab restarts the node after each.
     #[serde(skip_serializing_if = "Vec::is_empty", deserialize_with = "exits")]
     pub expected_exits: Vec<ExpectedExit>,
+    /// The proofs that an earlier run of this plan has left open. If one stays open again, that
+    /// is a finding. A hunt sets this when it repeats a run.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub recurred: Vec<Proof>,
 }
 
 /// How to treat a panic in the log of a living node.
@@ -71,7 +76,7 @@ pub struct ExpectedExit {
     /// The number of the signal that ends the node.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub signal: Option<i32>,
-    /// A text in one of the node's last lines.
+    /// A text that the node has logged in its last seconds.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub log: Option<String>,
 }
@@ -99,6 +104,7 @@ impl Default for FindingRules {
             log: Vec::new(),
             agree: Vec::new(),
             expected_exits: Vec::new(),
+            recurred: Vec::new(),
         }
     }
 }

@@ -1,21 +1,21 @@
 //! Decides whether nodes have stalled: after the last heal, or as a majority during a fault.
 
+pub(super) mod outages;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use super::faults::Faults;
 use super::output::shortened;
 use super::patience::{Patience, Wait};
-use super::record::{Finding, FindingKind, Severity, listed};
+use super::record::{Finding, FindingKind, Symptom, listed};
 use crate::cluster::node::NodeName;
 use crate::cluster::status::ClusterStatus;
 use crate::fault::action::Action;
+use crate::proof::Excuse;
 use crate::units::nanos::Nanos;
 use crate::units::number::counted;
 use crate::units::span;
-
-pub(super) const STARVED: &str = "The machine was too busy in that time to blame the system: \
-     repeat the run with less other load.";
 
 /// How many letters of an error are shown.
 const ERROR_MAX: usize = 200;
@@ -29,15 +29,6 @@ pub(crate) struct Silence {
     /// The plan's `recovery`.
     pub(crate) recovery: Duration,
     pub(crate) is_interrupted: bool,
-}
-
-impl Silence {
-    /// The silent nodes without those that may still be removed while others serve. If none of
-    /// `all` nodes serves, that is why a node could not be added again, and all of them count.
-    pub(super) fn members(&self, faults: &Faults, all: usize) -> Vec<NodeName> {
-        let counts = |node: &&NodeName| self.nodes.len() == all || !faults.may_be_removed(node);
-        self.nodes.iter().filter(counts).cloned().collect()
-    }
 }
 
 /// The service that the nodes have demonstrated in this run. Only the loss of that is a stall: a
@@ -84,33 +75,52 @@ impl Service {
         self.serving.clear();
     }
 
-    /// The silent nodes whose silence nothing but the system explains.
-    pub(super) fn suspects(&self, silence: &Silence, faults: &Faults, all: usize) -> Vec<NodeName> {
+    /// Why something else than the system may have silenced a real node.
+    pub(super) fn excuse_of(
+        &self,
+        node: &NodeName,
+        silence: &Silence,
+        faults: &Faults,
+        all: usize,
+    ) -> Option<Excuse> {
         // The heal of a kill or a pause fails if the node does not come back, which is the stall.
         let is_unhealed = |action: &Action| {
-            let is_awaited = action.lives().iter().any(|it| silence.nodes.contains(it));
+            let is_awaited = action
+                .lives()
+                .iter()
+                .any(|node| silence.nodes.contains(node));
             let is_of_disk = matches!(action, Action::LockDisk { .. });
             let is_stop = action.restarts() || matches!(action, Action::Pause { .. });
             !is_awaited || is_of_disk || !is_stop
         };
-        let is_lab_at_fault = match &self.absent {
-            Some(absent) => !absent.is_empty(),
-            // The way from here to the cluster may be down.
-            None => silence.unanswering.len() == all,
+        let could_serve = if silence.nodes.len() == all {
+            self.has_any_served
+        } else {
+            self.have_all_served
         };
-        let is_crippled = !faults.damaged.is_empty() || !faults.unsure_members.is_empty();
-        if is_lab_at_fault || is_crippled || faults.in_effect().any(is_unhealed) {
-            return Vec::new();
+        if let Some(excuse) = self.lab_excuse(silence.unanswering.len() == all) {
+            Some(excuse)
+        } else if !faults.damaged.is_empty() {
+            Some(Excuse::AfterDamage)
+        } else if faults.in_effect().any(is_unhealed) {
+            Some(Excuse::Unhealed)
+        } else if !could_serve && !silence.unanswering.contains(node) {
+            Some(Excuse::NeverServed)
+        } else {
+            None
         }
-        let could_serve = match silence.nodes.len() == all {
-            true => self.has_any_served,
-            false => self.have_all_served,
-        };
-        let members = silence.members(faults, all);
-        let is_suspect = |node: &&NodeName| {
-            (could_serve && members.contains(node)) || silence.unanswering.contains(node)
-        };
-        silence.nodes.iter().filter(is_suspect).cloned().collect()
+    }
+
+    /// Why the lab may be the cause of a silence, in which all nodes may be mute.
+    pub(super) fn lab_excuse(&self, are_all_mute: bool) -> Option<Excuse> {
+        match &self.absent {
+            Some(absent) => (!absent.is_empty()).then_some(Excuse::NoProcess),
+            None => are_all_mute.then_some(Excuse::OutOfReach),
+        }
+    }
+
+    pub(super) fn has_any_served(&self) -> bool {
+        self.has_any_served
     }
 
     /// Describes how a silent node failed to serve.
@@ -178,10 +188,11 @@ impl Progress {
             counted(self.attempts, "attempt")
         );
         let finding = Finding::new(FindingKind::Stall, now, self.majority.clone(), text);
-        let finding = finding.because("no progress");
-        Some(match it.waited(self.wait, self.tried_at) >= limit {
-            true => finding,
-            false => finding.excused(Severity::Broken, STARVED),
-        })
+        let finding = finding.showing(Symptom::NoProgress);
+        if it.waited(self.wait, self.tried_at) >= limit {
+            Some(finding)
+        } else {
+            Some(finding.with_excuse(Excuse::Starved))
+        }
     }
 }

@@ -28,6 +28,10 @@ pub struct Virtual {
     /// stored without this keeps its run.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub lean: Option<bool>,
+    /// Whether the lab writes `ending.json`. A plan that was stored without this would make another
+    /// run with it, since the fingerprint covers the lab's own calls.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub ending: bool,
     /// The environment of the programs.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub environment: BTreeMap<String, String>,

@@ -95,11 +95,15 @@ impl Injections {
         let next_step = self.list.iter().filter_map(Injection::next_step).min();
         let position = next_step.map_or(unhindered, |step| step.min(unhindered));
         let position = position.max(lag.position);
-        if position > lag.position || self.list.iter().any(Injection::is_under_way) {
+        let is_busy = self.is_held || self.list.iter().any(Injection::is_under_way);
+        if position > lag.position || is_busy {
             lag.idle_since = now;
         }
         let lost = unhindered.since(position);
         lag.behind += lost;
+        if self.is_held {
+            lag.limit += lost;
+        }
         lag.position = position;
         lost
     }

@@ -60,30 +60,6 @@ fn exit(monitor: &mut Monitor, time: u64, node: u32, code: i32, log: &str) {
 }
 
 #[test]
-fn an_exit_is_a_crash_unless_the_machine_explains_it() {
-    for (code, log, severity) in [
-        (-6, "", Violation),
-        (0, "bye", Violation),
-        (
-            101,
-            "thread 'a' panicked at a.rs:1:1:\nno leader",
-            Violation,
-        ),
-        (-9, "", Broken),
-        (143, "", Broken),
-        (127, "sh: ./node: not found", Broken),
-        (1, "bind: Address already in use", Broken),
-        (1, "write: no space left on device", Broken),
-        (2, "fatal error: runtime: out of memory", Broken),
-        (0, "Received SIGTERM scheduling shutdown...", Broken),
-    ] {
-        let mut monitor = usual();
-        exit(&mut monitor, 3, 2, code, log);
-        assert_eq!(severities(&monitor), [severity], "{code} {log}");
-    }
-}
-
-#[test]
 fn nodes_that_ended_alike_share_a_finding_and_its_cause() {
     let mut monitor = usual();
     exit(&mut monitor, 3, 3, 1, "Traceback\n  x.pop()\nKeyError: 71");
@@ -96,44 +72,6 @@ fn nodes_that_ended_alike_share_a_finding_and_its_cause() {
     );
     let text = "n2 and n3 ended by themselves: KeyError: ... (exit code 1).";
     assert_eq!((both.text.as_str(), &both.cause), (text, &alone.cause));
-}
-
-#[test]
-fn a_fault_explains_only_the_exits_that_it_can_cause() {
-    let nodes = [n(2)].into();
-    let (disk, removal) = (Action::FailDisk { nodes }, Action::Remove { node: n(2) });
-    for (action, code, log, severity) in [
-        (&isolate(2), 0, "", Warning),
-        (&isolate(2), 1, "", Violation),
-        (&isolate(3), 0, "", Violation),
-        (&removal, 1, "removed", Warning),
-        (&removal, 2, "panic: no such member", Violation),
-        (&disk, 2, "panic: cannot sync", Warning),
-    ] {
-        let mut monitor = usual();
-        inject(&mut monitor, action);
-        exit(&mut monitor, 3, 2, code, log);
-        assert_eq!(severities(&monitor), [severity], "{action} {code}");
-    }
-    for (time, severity) in [(6, Warning), (60, Violation)] {
-        let mut monitor = usual();
-        inject(&mut monitor, &isolate(2));
-        monitor.healed(at(4), 1);
-        exit(&mut monitor, time, 2, 0, "");
-        assert_eq!(severities(&monitor), [severity]);
-    }
-}
-
-#[test]
-fn an_exit_after_a_failed_kill_or_at_an_interrupt_accuses_nothing() {
-    let (mut monitor, nodes) = (usual(), [n(2)].into());
-    monitor.injecting(at(2), 1, &Action::Kill { nodes });
-    monitor.healing(at(2), 1);
-    exit(&mut monitor, 3, 2, 1, "the database is locked");
-    exit(&mut monitor, 4, 1, 0, "");
-    monitor.interrupted(at(5));
-    exit(&mut monitor, 6, 3, 0, "");
-    assert_eq!(severities(&monitor), [Broken; 2]);
 }
 
 #[test]
@@ -242,7 +180,7 @@ fn a_stall_says_how_the_latest_status_request_failed() {
 }
 
 #[test]
-fn patience_follows_the_slowest_restart_and_skips_starved_time() {
+fn patience_follows_the_slowest_restart_up_to_a_bound_and_skips_starved_time() {
     let mut monitor = usual();
     assert_eq!(
         wait_for_n2(&mut monitor, true, |_| Scheduling::Unhindered),
@@ -255,7 +193,7 @@ fn patience_follows_the_slowest_restart_and_skips_starved_time() {
     monitor.healing(at(3), 1);
     monitor.healed(at(23), 1);
     let at_first = |second| [Scheduling::Unhindered, Scheduling::Starved][usize::from(second <= 7)];
-    assert_eq!(wait_for_n2(&mut monitor, true, at_first), 207);
+    assert_eq!(wait_for_n2(&mut monitor, true, at_first), 127);
 
     let mut monitor = usual();
     inject(&mut monitor, &isolate(2));
@@ -273,7 +211,7 @@ fn patience_follows_the_slowest_restart_and_skips_starved_time() {
 
 #[test]
 fn a_simulated_node_that_is_still_removed_stalls_only_with_all_others() {
-    for (silent, expected) in [(vec![n(2)], &[][..]), (vec![n(1), n(2)], &[Violation])] {
+    for (silent, expected) in [(vec![n(2)], [Broken]), (vec![n(1), n(2)], [Violation])] {
         let (rules, required) = (FindingRules::default(), Required::default());
         let mut monitor = Monitor::new(vec![n(1), n(2)], rules, required);
         inject(&mut monitor, &Action::Remove { node: n(2) });
@@ -284,48 +222,10 @@ fn a_simulated_node_that_is_still_removed_stalls_only_with_all_others() {
             recovery: SECOND,
             is_interrupted: false,
         };
-        monitor.not_recovered(at(200), &silence);
+        assert_eq!(monitor.not_recovered(at(200), &silence), Some(SECOND));
+        assert_eq!(monitor.take_member_requests(at(200)), [n(2)]);
+        assert_eq!(monitor.not_recovered(at(201), &silence), None);
         assert_eq!(severities(&monitor), expected);
-    }
-}
-
-#[test]
-fn a_node_that_a_deposed_leader_may_have_added_again_is_not_accused() {
-    for (removals, recovery, expected) in [
-        (&[3][..], None, &[][..]),
-        (&[3], Some(5 * SECOND), &[]),
-        (&[9], None, &[Violation]),
-        (&[9], Some(5 * SECOND), &[Violation]),
-        (&[3, 9], None, &[Violation]),
-    ] {
-        let progress = None;
-        let mut monitor = cluster("", Required { recovery, progress });
-        inject(&mut monitor, &isolate(1));
-        monitor.healing(at(3), 1);
-        monitor.healed(at(3), 1);
-        for &second in removals {
-            monitor.injecting(at(second), second, &Action::Remove { node: n(2) });
-            monitor.injected(at(second), second);
-            monitor.healing(at(second), second);
-            monitor.healed(at(second), second);
-        }
-        let mut silent = monitor.clone();
-        wait_for_n2(&mut silent, true, |_| Scheduling::Unhindered);
-        assert_eq!(severities(&silent), expected, "{removals:?}");
-
-        let nodes = [1, 2, 3].map(|it| (n(it), Convergence::Eventually));
-        let states = [(1, "new"), (2, "old"), (3, "new")].map(|(node, value)| {
-            (
-                n(node),
-                ReplicaState::of_values([("k".to_owned(), value.to_owned())]),
-            )
-        });
-        assert!((10..999).any(|it| monitor.settle(
-            at(it),
-            nodes.clone().into(),
-            states.clone().into()
-        )));
-        assert_eq!(severities(&monitor), expected, "{removals:?}");
     }
 }
 
@@ -355,7 +255,7 @@ fn silence_that_something_else_explains_is_no_stall() {
     }
     let mut never_started = usual();
     wait_for_n2(&mut never_started, false, |_| Scheduling::Absent);
-    assert_eq!(severities(&never_started), []);
+    assert_eq!(severities(&never_started), [Broken]);
 
     let (mut hangs, nodes) = (fresh(), [n(2)].into());
     inject(&mut hangs, &Action::Kill { nodes });

@@ -27,6 +27,8 @@ pub struct Assertions {
     all: BTreeMap<String, AssertionState>,
     #[serde(skip)]
     failures: usize,
+    #[serde(skip)]
+    hits: u64,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -103,6 +105,7 @@ impl Assertions {
     fn note(&mut self, assertion: &SdkAssertion) -> Result<(), String> {
         let met = assertion.hit
             && (assertion.condition || assertion.assert_type != AssertType::Sometimes);
+        self.hits += u64::from(met);
         if met || assertion.must_hit {
             let first = AssertionState {
                 place: assertion.place(),
@@ -131,6 +134,11 @@ impl Assertions {
     /// Whether no program has written any.
     pub fn is_empty(&self) -> bool {
         self.all.is_empty()
+    }
+
+    /// How many of the lines that were read say that an assertion was met.
+    pub fn hits(&self) -> u64 {
+        self.hits
     }
 
     /// How many were met.

@@ -5,6 +5,7 @@ mod assertions;
 use super::exits::Exit;
 use super::output::{shortened, without_numbers};
 use super::record::{Finding, FindingKind};
+use crate::proof::Excuse;
 use crate::scenario::own_test::TestProgram;
 use crate::units::nanos::Nanos;
 
@@ -43,18 +44,17 @@ pub fn of_exit(
             let text = format!("The {name} program reported a finding with {exit}.");
             Finding::new(kind, time, Vec::new(), text).because(&cause(exit, last_lines))
         }
-        Some(126 | 127) => {
+        _ if exit.is_of_unstarted_program() => {
             let text = format!(
                 "The {name} program could not be started: correct `command` in [system.{name}]."
             );
             Finding::untested(kind, time, text)
         }
         _ => {
-            let text = format!(
-                "The {name} program ended with {exit}. If that means that the system is wrong, \
-                 add the code to `finding_codes` in [system.{name}], which is {codes:?}."
-            );
-            Finding::untested(kind, time, text)
+            let text = format!("The {name} program ended with {exit}.");
+            let finding = Finding::new(kind, time, Vec::new(), text);
+            let finding = finding.because(&cause(exit, last_lines));
+            finding.with_excuse(Excuse::UnlistedExit)
         }
     };
     finding.lines = last_lines

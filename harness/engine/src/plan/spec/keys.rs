@@ -56,6 +56,9 @@ pub struct ScenarioKeys {
     /// From this time of the faults on, the clients only read.
     #[serde(with = "span::text_option", skip_serializing_if = "Option::is_none")]
     pub updates_until: Option<Duration>,
+    /// Whether `shrink` has written the plan. Its run needs no more calls than the plan makes.
+    #[serde(skip_serializing_if = "is_default")]
+    pub shrunk: bool,
     /// The rules that define a finding.
     #[serde(skip_serializing_if = "is_default")]
     pub findings: FindingRules,
@@ -94,6 +97,7 @@ impl ScenarioKeys {
         "kill_children",
         "disk",
         "updates_until",
+        "shrunk",
         "findings",
         "tempo",
         "server",

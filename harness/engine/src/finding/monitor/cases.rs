@@ -1,0 +1,190 @@
+//! Tells the monitor the events of each case in `cases.txt`, and compares its findings.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use crate::cluster::node::{Link, NodeName};
+use crate::cluster::status::ClusterStatus;
+use crate::fault::action::Action;
+use crate::fault::declared::DeclaredFaults;
+use crate::finding::*;
+use crate::units::nanos::Nanos;
+
+const SECOND: Duration = Duration::from_secs(1);
+
+fn nodes() -> Vec<NodeName> {
+    (1..=3).map(NodeName::numbered).collect()
+}
+
+/// The monitor as the lines without a second describe it, before its nodes serve.
+fn monitor(lines: &[(&str, &str)]) -> Monitor {
+    let setting = |name| Some(lines.iter().find(|(word, _)| *word == name)?.1);
+    let required = Required {
+        recovery: None,
+        progress: setting("progress").map(|seconds| SECOND * seconds.parse().unwrap()),
+    };
+    let rules = toml::from_str(setting("rules").unwrap_or("")).unwrap();
+    let test = setting("faults").map(|faults| format!("faults.{faults}"));
+    let test = toml::from_str(&test.unwrap_or_default()).unwrap();
+    Monitor::new(nodes(), rules, required).with_faults(DeclaredFaults::new(&test, None))
+}
+
+fn happen(monitor: &mut Monitor, second: u64, event: &str) {
+    let now = Nanos::from_secs(second);
+    let (word, rest) = event.split_once(' ').unwrap_or((event, ""));
+    let (number, what) = rest.split_once(' ').unwrap_or((rest, ""));
+    let mut inject = |action: Action| {
+        let injection = number.parse().unwrap();
+        monitor.injecting(now, injection, &action);
+        if word != "ask" {
+            monitor.injected(now, injection);
+        }
+        if word == "lose" {
+            monitor.never_heals(injection);
+        }
+    };
+    match word {
+        "ask" | "inject" => inject(serde_json::from_str(what).unwrap()),
+        "lose" => inject(Action::Kill {
+            nodes: [NodeName::new(what)].into(),
+        }),
+        "isolate" => {
+            let link = |other: &NodeName| Link::new(&NodeName::new(what), other);
+            let others = nodes().into_iter().filter(|other| other.as_str() != what);
+            let links = others.map(|other| link(&other)).collect();
+            inject(Action::Cut { links });
+        }
+        "heal" => {
+            let injection = number.parse().unwrap();
+            monitor.healing(now, injection);
+            // The heal of a kill that failed does not end while the old process is there.
+            if !monitor.faults.has_survived_a_kill(&nodes()[1]) {
+                monitor.healed(now, injection);
+            }
+        }
+        "interrupt" => monitor.interrupted(now),
+        "updates" => fail_updates(monitor, second, rest),
+        node => happen_to(monitor, now, &NodeName::new(node), rest),
+    }
+}
+
+fn fail_updates(monitor: &mut Monitor, first: u64, words: &str) {
+    let last: u64 = words.rsplit(' ').next().unwrap().parse().unwrap();
+    let mut status = ClusterStatus::default();
+    for node in nodes() {
+        status.nodes.entry(node).or_default().alive = !words.contains("no node answers");
+    }
+    let node = NodeName::numbered(2);
+    for now in (first..=last).map(Nanos::from_secs) {
+        monitor.scheduled(Duration::ZERO, &BTreeMap::new());
+        monitor.called(now, true);
+        monitor.refused([now, now], [&node, &node], "timeout");
+        monitor.status(now, &status);
+    }
+}
+
+fn happen_to(monitor: &mut Monitor, now: Nanos, node: &NodeName, event: &str) {
+    match event.split_once(' ').unwrap() {
+        ("logs", "50 lines") => {
+            (0..50).for_each(|_| monitor.logged(now, node, Stream::Stderr, "  at a frame"));
+        }
+        ("logs", line) => monitor.logged(now, node, Stream::Stderr, line),
+        ("exits", words) => {
+            // A negative code stands for a signal.
+            let code: i32 = words.split(' ').next().unwrap().parse().unwrap();
+            let exit = Exit {
+                code: (code >= 0).then_some(code),
+                signal: (code < 0).then_some(-code),
+            };
+            let shortage = Shortage {
+                has_oom_kill: words.ends_with("oom kill"),
+                lacks_memory: words.ends_with("memory"),
+                lacks_disk: words.ends_with("disk"),
+            };
+            monitor.exited_with(now, node, Some(exit), shortage);
+        }
+        ("is", "a member") => monitor.member_answered(now, node, true),
+        ("is", "behind") => stay_behind(monitor, now, node),
+        ("is", "silent") => stay_silent(monitor, now, node, Scheduling::Unhindered),
+        ("is", "silent and starved") => stay_silent(monitor, now, node, Scheduling::Starved),
+        ("is", "silent and absent") => stay_silent(monitor, now, node, Scheduling::Absent),
+        _ => panic!("cases.txt has the unknown event `{event}`"),
+    }
+}
+
+fn stay_silent(monitor: &mut Monitor, mut now: Nanos, node: &NodeName, how: Scheduling) {
+    let silence = Silence {
+        nodes: vec![node.clone()],
+        unanswering: Vec::new(),
+        recovery: SECOND,
+        is_interrupted: false,
+    };
+    monitor.await_recovery(now);
+    loop {
+        now = now + SECOND;
+        monitor.scheduled(SECOND, &[(node.clone(), how)].into());
+        if monitor.not_recovered(now, &silence).is_none() {
+            return;
+        }
+    }
+}
+
+fn stay_behind(monitor: &mut Monitor, mut now: Nanos, behind: &NodeName) {
+    let mut promises = BTreeMap::new();
+    let mut states = BTreeMap::new();
+    for node in nodes() {
+        let digest = if node == *behind { "old" } else { "new" };
+        states.insert(node.clone(), ReplicaState::of_digest(digest.into(), None));
+        promises.insert(node, Convergence::Eventually);
+    }
+    monitor.await_recovery(now);
+    while !monitor.settle(now, promises.clone(), states.clone()) {
+        now = now + SECOND;
+    }
+}
+
+fn in_brief(findings: &[Finding]) -> String {
+    let brief = |finding: &Finding| {
+        let excuse = serde_json::json!(finding.excuse);
+        let words = format!("{} {}", finding.kind.name(), excuse.as_str().unwrap_or(""));
+        words.trim_end().to_owned()
+    };
+    match findings {
+        [] => "nothing".to_owned(),
+        _ => Vec::from_iter(findings.iter().map(brief)).join("; "),
+    }
+}
+
+#[test]
+fn every_case_gets_its_findings() {
+    let mut wrong = Vec::new();
+    let cases = Vec::from_iter(include_str!("cases.txt").split("\ncase ").skip(1));
+    assert!(cases.len() > 30);
+    for text in cases {
+        let (claim, text) = text.split_once('\n').unwrap();
+        let (events, expected) = text.split_once("=> ").unwrap();
+        let words = |line: &'static str| line.split_once(' ').unwrap_or((line, ""));
+        let lines = Vec::from_iter(events.lines().map(words));
+        let mut monitor = monitor(&lines);
+        let timed = lines.iter();
+        let timed = timed.filter_map(|(second, event)| Some((second.parse().ok()?, *event)));
+        let (early, late): (Vec<(u64, &str)>, Vec<_>) = timed.partition(|(second, _)| *second == 0);
+        for (second, event) in early {
+            happen(&mut monitor, second, event);
+        }
+        monitor.in_real_time(SECOND);
+        if !lines.contains(&("fresh", "")) {
+            for node in nodes() {
+                monitor.served(Nanos::from_secs(1), &node);
+            }
+        }
+        for (second, event) in late {
+            happen(&mut monitor, second, event);
+        }
+        let actual = in_brief(&monitor.findings());
+        if Some(&*actual) != expected.lines().next() {
+            wrong.push(format!("{claim}: {actual}"));
+        }
+    }
+    assert!(wrong.is_empty(), "{}", wrong.join("\n"));
+}

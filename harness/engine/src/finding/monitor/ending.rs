@@ -1,0 +1,339 @@
+//! The end of a run: whether the members are back, the nodes serve and the replicas are equal.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use super::Monitor;
+use crate::cluster::node::NodeName;
+use crate::finding::record::{Finding, FindingKind, Symptom, listed, rounded};
+use crate::finding::replicas::{Convergence, ReplicaState, Settling};
+use crate::finding::stalls::Silence;
+use crate::proof::{EndRecord, Excuse, Proof};
+use crate::units::nanos::Nanos;
+use crate::units::span;
+
+/// The lab reports a wait for the replicas that takes longer.
+const NOTICE_AFTER: Duration = Duration::from_secs(5);
+/// The end of a run is starved if it has lost one in so many parts of its time.
+const STARVED_PARTS: u32 = 4;
+
+/// The lab's interface to the end of a run.
+impl Monitor {
+    /// The nodes that the lab has to add to the members now, although they may be members. It
+    /// reports each result to [`member_answered`](Self::member_answered).
+    pub fn take_member_requests(&mut self, now: Nanos) -> Vec<NodeName> {
+        self.members.take_requests(now)
+    }
+
+    /// The cluster has confirmed that the node is a member, or has failed to.
+    pub fn member_answered(&mut self, now: Nanos, node: &NodeName, is_member: bool) {
+        self.members.answered(now, node, is_member);
+    }
+
+    /// Returns whether every removed node is confirmed as a member, which is that proof.
+    pub fn has_all_members(&mut self) -> bool {
+        let has_all = self.outsiders().is_empty();
+        if has_all {
+            self.saw(Proof::Members);
+        }
+        has_all
+    }
+
+    /// Returns whether it is no use to wait longer for the others.
+    pub fn give_up_members(&mut self, now: Nanos) -> bool {
+        if self.is_decided() || self.faults.has_unhealed() {
+            return true;
+        }
+        if self.is_patient_after_heal(now) {
+            return false;
+        }
+        let outside = self.outsiders();
+        let text = format!("{} may have stayed outside the members.", listed(&outside));
+        let finding = Finding::new(FindingKind::Stall, now, outside, text);
+        self.report(
+            finding
+                .showing(Symptom::Outside)
+                .with_excuse(Excuse::NoMember),
+        );
+        true
+    }
+
+    /// Compares the states of the `nodes` that keep a replica, after the final reads. Returns
+    /// whether the comparison is over; until then the lab reads the states again.
+    pub fn settle(
+        &mut self,
+        now: Nanos,
+        mut nodes: BTreeMap<NodeName, Convergence>,
+        mut states: BTreeMap<NodeName, ReplicaState>,
+    ) -> bool {
+        let left_out = nodes.extract_if(.., |node, _| self.faults.has_spoilt(node));
+        self.end.left_out.extend(left_out.map(|(node, _)| node));
+        states.retain(|node, _| nodes.contains_key(node));
+        self.compare(now, states.clone());
+        if self.is_decided() || self.faults.has_unhealed() {
+            return true;
+        }
+        let limit = self.limit();
+        let (compared, proof) = match &mut self.statuses {
+            Some(statuses) => (statuses, Proof::Agreement),
+            None => (&mut self.replicas, Proof::Replicas),
+        };
+        compared.is_repeat = self.rules.recurred.contains(&proof);
+        match compared.settle(now, &nodes, &states, &self.patience, limit) {
+            Settling::Pending(waited) => {
+                self.members.begin_to_ask();
+                if waited >= NOTICE_AFTER {
+                    let limit = span::format(limit);
+                    let notice = format!("the replicas are not equal yet; they get {limit}");
+                    self.notice.get_or_insert((notice, false));
+                }
+                return false;
+            }
+            Settling::Equal => self.saw(proof),
+            Settling::Failed(finding) => {
+                let is_outside = |node| self.members.may_be_outside(node);
+                if finding.nodes.iter().all(is_outside) {
+                    self.found.push(finding.with_excuse(Excuse::NoMember));
+                } else {
+                    self.found.push(finding);
+                }
+            }
+        }
+        true
+    }
+
+    /// From now on [`settle`](Self::settle) gets the fields that `findings.agree` lists.
+    pub fn turn_to_statuses(&mut self) {
+        self.statuses.get_or_insert_default().are_statuses = true;
+    }
+
+    /// The run has ended before [`settle`](Self::settle) came to a result.
+    pub fn leave_unsettled(&mut self, now: Nanos) {
+        let text = "The run ended before the replicas were seen to be equal.".to_owned();
+        let finding = Finding::untested(FindingKind::Divergence, now, text);
+        self.report(finding.because("not compared"));
+    }
+
+    /// No operation of the workload program has completed after the last heal. That `was_awaited`
+    /// if the lab could follow the program's operations, and gave them the whole patience.
+    pub fn workload_stalled(&mut self, now: Nanos, was_awaited: bool) {
+        if self.has_any_died() {
+            return;
+        }
+        let mut text = "The workload program completed no operation".to_owned();
+        if was_awaited {
+            text += &format!(
+                " within {} of the last heal.",
+                span::format(self.limit_after_heal())
+            );
+        } else {
+            text += " after the last heal.";
+        }
+        let finding = Finding::new(FindingKind::Stall, now, Vec::new(), text);
+        let finding = finding.showing(Symptom::IdleWorkload);
+        let waited = self.patience.waited(self.recovery.unwrap_or_default(), now);
+        let excuse = if !self.rules.stall && self.required.recovery.is_none() {
+            Excuse::SwitchedOff
+        } else if !self.faults.damaged.is_empty() {
+            Excuse::AfterDamage
+        } else if self.faults.in_effect().next().is_some() {
+            Excuse::Unhealed
+        } else if !was_awaited {
+            Excuse::NotAwaited
+        } else if waited < self.limit_after_heal() {
+            Excuse::Starved
+        } else {
+            return self.report(finding);
+        };
+        self.report(finding.with_excuse(excuse));
+    }
+
+    /// The lab has carried the step that gives this proof out to its end.
+    pub fn saw(&mut self, proof: Proof) {
+        self.end.seen.insert(proof);
+    }
+
+    /// How long a real cluster gets to recover, and its replicas to become equal.
+    pub(super) fn limit(&self) -> Duration {
+        self.patience.limit(self.rules.patience)
+    }
+
+    /// Whether that time is still running, counted from the last heal and without starved time.
+    pub fn is_patient_after_heal(&self, now: Nanos) -> bool {
+        let wait = self.recovery.unwrap_or_default();
+        let limit = self.limit_after_heal();
+        self.patience.waited(wait, now) < limit && now < wait.end(limit)
+    }
+
+    /// When the time of faults was over and all of them were healed, if that has happened.
+    pub fn healed_at(&self) -> Option<Nanos> {
+        Some(self.recovery?.since)
+    }
+
+    /// When a fault last began or ended, if there was any.
+    pub fn last_fault_at(&self) -> Option<Nanos> {
+        self.faults.last_change
+    }
+
+    /// What the end of the run has shown until `now`.
+    pub fn end_record(&self, now: Nanos) -> EndRecord {
+        let mut record = self.end.clone();
+        if let Some(wait) = self.recovery {
+            let passed = now.since(wait.since);
+            let lost = passed - self.patience.waited(wait, now);
+            record.starved = lost * STARVED_PARTS > passed;
+        }
+        record
+    }
+
+    fn limit_after_heal(&self) -> Duration {
+        self.required.recovery.unwrap_or(self.limit())
+    }
+
+    fn outsiders(&self) -> Vec<NodeName> {
+        let mut nodes = self.nodes.clone();
+        nodes.retain(|node| self.members.may_be_outside(node) && !self.faults.has_spoilt(node));
+        nodes
+    }
+}
+
+/// The conductor's interface to the end of a run.
+impl Monitor {
+    /// The last heal is over, or was given up.
+    pub(crate) fn await_recovery(&mut self, now: Nanos) {
+        self.recovery = Some(self.patience.begin(now));
+        self.progress = None;
+        self.outage = None;
+        // A simulation asks only about a node that is silent or behind, since each request would
+        // change the bytes of a run.
+        if self.is_real {
+            self.members.begin_to_ask();
+        }
+    }
+
+    /// Every node serves again.
+    pub(crate) fn recovered(&mut self, now: Nanos) {
+        let wait = self.recovery.unwrap_or_default();
+        let after = now.since(wait.since);
+        self.patience.measure(after);
+        self.notice = None;
+        let Some(limit) = self.required.recovery else {
+            return;
+        };
+        if after <= limit || self.has_any_died() {
+            return;
+        }
+        let text = format!(
+            "Every node served {} after the last heal, not within {}.",
+            rounded(after),
+            span::format(limit)
+        );
+        let finding = Finding::new(FindingKind::Stall, now, Vec::new(), text);
+        let mut finding = finding.showing(Symptom::SlowRecovery);
+        if self.patience.waited(wait, now) <= limit {
+            finding = finding.with_excuse(Excuse::Starved);
+        }
+        self.report(finding);
+    }
+
+    /// The plan's time for recovery is over. Returns how much longer to wait for the silent nodes;
+    /// otherwise their silence is judged now.
+    pub(crate) fn not_recovered(&mut self, now: Nanos, silence: &Silence) -> Option<Duration> {
+        let is_required = self.required.recovery.is_some();
+        if silence.nodes.is_empty() || self.has_any_died() || !(self.rules.stall || is_required) {
+            return None;
+        }
+        let may_be_outside = |node| self.members.may_be_outside(node);
+        if silence.nodes.iter().any(may_be_outside) && self.members.begin_to_ask() {
+            self.recovery = Some(self.patience.begin(now));
+            return Some(silence.recovery);
+        }
+        let limit = match self.required.recovery {
+            Some(limit) => limit,
+            None if !self.is_real => silence.recovery,
+            None if silence.is_interrupted || self.is_decided() => return None,
+            None => self.limit().max(silence.recovery),
+        };
+        let mut nodes = silence.nodes.clone();
+        let mut excuse = self.excuse_of(&nodes[0], silence);
+        if nodes
+            .iter()
+            .any(|node| self.excuse_of(node, silence).is_none())
+        {
+            nodes.retain(|node| self.excuse_of(node, silence).is_none());
+            excuse = None;
+        }
+        // Only a wait that can end in a violation is worth the whole patience.
+        let is_repeat = self.rules.recurred.contains(&Proof::Service);
+        if excuse.is_some_and(|excuse| !(is_repeat && excuse.is_of_a_wait())) {
+            self.report_silence(now, nodes, silence.recovery, excuse, silence);
+            return None;
+        }
+
+        let wait = self.recovery.unwrap_or_default();
+        // A node with a dead thread often spins, and so makes the load that would excuse it.
+        let crash = if self.rules.crash {
+            self.panics.crash_among(&nodes)
+        } else {
+            None
+        };
+        let waited = match crash {
+            Some(_) => now.since(wait.since),
+            None => self.patience.waited(wait, now),
+        };
+        let left = limit.saturating_sub(waited);
+        if silence.is_interrupted && !left.is_zero() {
+            return None;
+        }
+        if !left.is_zero() && now < wait.end(limit) {
+            let notice = format!(
+                "still waiting for {} to serve again; the limit is {}",
+                listed(&nodes),
+                span::format(limit)
+            );
+            self.notice.get_or_insert((notice, false));
+            // The lab's next report may show that a node is gone, or the user may interrupt.
+            return Some(left.min(Duration::from_secs(1)));
+        }
+        if let Some(crash) = crash {
+            self.report(crash);
+            return None;
+        }
+        if !left.is_zero() {
+            excuse = Some(Excuse::Starved);
+        }
+        self.report_silence(now, nodes, limit, excuse, silence);
+        None
+    }
+
+    /// Why something else than the system may have silenced this node.
+    fn excuse_of(&self, node: &NodeName, silence: &Silence) -> Option<Excuse> {
+        let all = self.nodes.len();
+        // If no node serves, that is why a node could not be added again.
+        if silence.nodes.len() < all && self.members.may_be_outside(node) {
+            return Some(Excuse::NoMember);
+        }
+        if !self.is_real || self.required.recovery.is_some() {
+            return None;
+        }
+        self.service.excuse_of(node, silence, &self.faults, all)
+    }
+
+    fn report_silence(
+        &mut self,
+        now: Nanos,
+        nodes: Vec<NodeName>,
+        limit: Duration,
+        excuse: Option<Excuse>,
+        silence: &Silence,
+    ) {
+        let symptom = |node| self.service.symptom(node, silence);
+        let lines = nodes.iter().map(symptom).collect();
+        let mut finding = Finding::of_silence(now, nodes, limit);
+        finding.lines = lines;
+        self.report(match excuse {
+            Some(excuse) => finding.with_excuse(excuse),
+            None => finding,
+        });
+    }
+}
