@@ -4,7 +4,6 @@ pub(crate) mod consistency;
 pub(crate) mod errors;
 pub(crate) mod file;
 pub mod order;
-pub mod outcome;
 pub(crate) mod property;
 pub(crate) mod report;
 pub(crate) mod run;

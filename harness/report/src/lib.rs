@@ -7,6 +7,7 @@
 
 mod blame;
 mod compat;
+mod decision;
 pub mod evidence;
 mod findings;
 mod formats;
@@ -16,8 +17,11 @@ mod scene;
 mod words;
 
 pub use blame::{behind, denied, power};
-pub use findings::file::{MANY, NO_WRITE_READ, completes_too_few};
-pub use findings::outcome::RunOutcome;
+pub use decision::outcome::RunOutcome;
+pub use decision::{
+    Decision, Evidence, NO_WRITE_READ, ProofState, decide, outcome, own_fault_name,
+};
+pub use findings::file::{MANY, completes_too_few};
 pub use findings::property::verdict_name;
 pub use findings::report::{Detail, Report, Timings};
 pub use findings::run::RunFacts;
@@ -25,7 +29,7 @@ pub use findings::run::logs::{LogFile, LogLine};
 pub use findings::run::stops::NumberedOperation;
 pub use findings::stopped_early::StoppedEarly;
 pub use findings::understanding::Tally;
-pub use findings::{order, outcome, stopped_early, understanding};
+pub use findings::{order, stopped_early, understanding};
 pub use formats::junit;
 pub use formats::quotation;
 pub use overview::harm::HarmKind;
@@ -45,7 +49,7 @@ pub mod campaign {
 /// Output for GitHub Actions: annotations on standard output, and a step summary in Markdown.
 pub mod github {
     pub use crate::compat::github::{annotations, summary};
-    pub use crate::formats::github::{Annotations, Page, summary_of_lost, warning};
+    pub use crate::formats::github::{Annotations, Page, of_hunt, summary_of_lost, warning};
 }
 
 /// Verdicts as JSON.

@@ -25,9 +25,6 @@ const LINES_MAX: usize = 3;
 /// Paths that a sentence names for one rule of a disk.
 const PATHS_MAX: usize = 3;
 
-/// The first words of [`unavailable`], by which a report tells it from a slow recovery.
-pub(crate) const OPENING: &str = "After a power loss";
-
 /// If a power loss separates an acknowledged update of the contradiction from its last operation,
 /// names the update and says what the nodes had synced or forgot.
 pub fn explain(
@@ -162,7 +159,7 @@ pub fn unavailable(failed: &[FailedRestart], outages: &[Outage]) -> Option<Strin
         others,
     ) = failed.split_first()?;
     let mut text = format!(
-        "{OPENING} (injection {injection}), {node} does not start from what it had \
+        "After a power loss (injection {injection}), {node} does not start from what it had \
          synced: it {failure}. It does start from its folder as it was before the loss."
     );
     if !others.is_empty() {

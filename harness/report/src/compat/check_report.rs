@@ -5,9 +5,9 @@ use testimony_checker::examination::Examination;
 use testimony_history::{Model, Recording, Value};
 
 use crate::compat::promise::detail;
+use crate::decision::outcome::RunOutcome;
 pub use crate::findings::file::MANY;
 use crate::findings::file::completes_too_few;
-use crate::findings::outcome::RunOutcome;
 use crate::findings::report::Report;
 pub use crate::findings::report::Timings;
 use crate::formats::junit::Case;

@@ -8,7 +8,7 @@ use testimony_engine::{InjectionRecord, Moment, Plan, RunSummary, StatusSample};
 use testimony_history::Recording;
 
 use crate::compat::promise::detail;
-use crate::findings::outcome::RunOutcome;
+use crate::decision::outcome::RunOutcome;
 use crate::findings::report::{Report, Timings};
 use crate::findings::run::RunFacts;
 use crate::findings::stopped_early::StoppedEarly;

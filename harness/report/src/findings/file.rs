@@ -1,5 +1,6 @@
 //! When a history that comes without its run has tested too little, and the title of its report.
 
+use crate::decision::NO_WRITE_READ;
 use testimony_checker::Standing;
 use testimony_history::{Model, Warning};
 
@@ -8,9 +9,6 @@ use crate::words::phrase;
 
 /// From so many calls on, a tenth of them has to complete, and one has to get an answer.
 pub const MANY: u64 = 20;
-
-/// Why transactions have tested nothing that are legal only because all their writes may be lost.
-pub const NO_WRITE_READ: &str = "No read shows any write, so nothing was tested.";
 
 /// Whether too few of the called operations completed for a pass. `least` is the share that has to
 /// complete, in millionths, if not a tenth.

@@ -2,15 +2,17 @@
 
 use std::borrow::Cow;
 
+use crate::decision::ProofState;
 use testimony_checker::examination::Examination;
 use testimony_checker::promises::Undelivered;
 use testimony_checker::promises::losses::Losses;
 use testimony_checker::promises::one_pass::Census;
 use testimony_checker::transactions::Assessment;
 use testimony_checker::{Counterexample, Exhausted, Judgement, Standing, Verdict};
+use testimony_engine::proof::Proof;
 use testimony_history::{Model, Promise, Property, Recording, Value};
 
-use crate::findings::outcome::RunOutcome;
+use crate::decision::outcome::RunOutcome;
 use crate::findings::property;
 use crate::findings::run::RunFacts;
 use crate::findings::run::finding;
@@ -110,16 +112,14 @@ impl<'a> Report<'a> {
 
     /// The outcome, which gives the exit code.
     pub fn outcome(&self) -> RunOutcome {
-        self.given_outcome.unwrap_or_else(|| {
-            let standing = self
-                .verdict()
-                .map_or(Standing::Undecided, Verdict::standing);
-            RunOutcome::of(
-                standing,
-                self.finding().is_some(),
-                self.untested().is_some(),
-            )
-        })
+        let standing = self
+            .verdict()
+            .map_or(Standing::Undecided, Verdict::standing);
+        match (self.given_outcome, &self.run) {
+            (Some(outcome), _) => outcome,
+            (None, Some(run)) => run.decision_with(standing).outcome,
+            (None, None) => RunOutcome::of(standing, false, self.untested_file().is_some()),
+        }
     }
 
     /// Why it is no pass, for a list of many runs: a kind such as `linearizability`, `invariant` or
@@ -167,8 +167,10 @@ impl<'a> Report<'a> {
         let Some(run) = &self.run else {
             return self.untested_file();
         };
-        let shortcoming = || Some(run.shortcomings().first()?.to_string());
-        run.spoilers().next().or_else(shortcoming)
+        let mut gaps = run.gaps();
+        // A thin run says less than one with a symptom.
+        gaps.sort_by_key(|gap| gap.state == ProofState::Thin && gap.proof != Proof::Recording);
+        Some(gaps.first()?.reason.to_string())
     }
 
     /// Whether too little was tested to say that any level or promise holds.

@@ -4,11 +4,14 @@ pub(crate) mod finding;
 pub(crate) mod logs;
 pub(crate) mod stops;
 
+use std::borrow::Cow;
 use std::collections::BTreeSet;
 
+use testimony_checker::Standing;
 use testimony_engine::finding::own::Assertions;
 use testimony_engine::finding::{Finding, FindingKind, Severity};
 use testimony_engine::power::RuleEffect;
+use testimony_engine::proof::{EndRecord, Proof};
 use testimony_engine::trigger::{StrikeLog, Trigger};
 use testimony_engine::{
     ClientPlace, FaultKind, InjectionRecord, InjectionTrouble, Moment, Nanos, Plan, Recovery,
@@ -16,8 +19,9 @@ use testimony_engine::{
 };
 
 use crate::blame::power;
+use crate::decision::outcome::RunOutcome;
+use crate::decision::{Decision, Evidence, Gap, ProofState, Reason, decide};
 use crate::findings::errors::Errors;
-use crate::findings::outcome::RunOutcome;
 use crate::findings::report::Report;
 use crate::findings::stopped_early::StoppedEarly;
 use crate::findings::virtual_lab::Repetition;
@@ -74,6 +78,10 @@ pub struct RunFacts<'a> {
     pub assertions: Option<&'a Assertions>,
     /// The declared faults that the run has not tried.
     pub untried_faults: Vec<String>,
+    /// What the lab saw at the end, if it wrote that down.
+    pub ending: Option<&'a EndRecord>,
+    /// Without it, the run is decided by the facts above.
+    pub(crate) decision: Option<&'a Decision>,
 }
 
 impl Report<'_> {
@@ -106,7 +114,9 @@ impl Report<'_> {
 
     /// Nodes that ended by themselves come first, because the rest mostly follows from that.
     pub(super) fn shortcomings_of_run(&self, run: &RunFacts<'_>) -> Vec<String> {
-        let mut said = Vec::from_iter(run.spoilers());
+        let follows = |gap: &Gap| matches!(gap.reason, Reason::Shortcoming(_) | Reason::Unseen(_));
+        let (effects, causes): (Vec<Gap>, Vec<Gap>) = run.gaps().into_iter().partition(follows);
+        let mut said = Vec::from_iter(causes.iter().map(|gap| gap.reason.to_string()));
         // Skipped faults and missing reads follow from these, and advice on them would mislead.
         let is_explained = run
             .found(FindingKind::Crash)
@@ -119,7 +129,7 @@ impl Report<'_> {
         }
         // A run that its first violation ended early does not have to be complete.
         if run.stopped_early.is_none() && !is_explained {
-            said.extend(run.shortcomings().iter().map(|it| format!("{it}.")));
+            said.extend(effects.iter().map(|gap| format!("{}.", gap.reason)));
         }
         Vec::from_iter(
             said.iter()
@@ -186,7 +196,44 @@ impl<'a> RunFacts<'a> {
             search: None,
             assertions: None,
             untried_faults: Vec::new(),
+            ending: None,
+            decision: None,
         }
+    }
+
+    /// The same run with the decision that all its evidence gave, and with the findings of that.
+    #[must_use]
+    pub fn decided(mut self, decision: &'a Decision) -> Self {
+        self.findings.clone_from(&decision.findings);
+        self.decision = Some(decision);
+        self
+    }
+
+    pub(super) fn decision_with(&self, history: Standing) -> Cow<'a, Decision> {
+        if let Some(decision) = self.decision {
+            return Cow::Borrowed(decision);
+        }
+        let mut evidence = Evidence::new(&self.spec, history, self.summary);
+        evidence.findings = &self.findings;
+        evidence.remarks = self.deaths;
+        evidence.ending = self.ending;
+        Cow::Owned(decide(&evidence))
+    }
+
+    /// Why proofs are open or thin, whatever the history says.
+    pub(super) fn gaps(&self) -> Vec<Gap> {
+        self.decision_with(Standing::Holds).gaps.clone()
+    }
+
+    /// How many of the report's shortcomings are about the run as a whole, and so lead it.
+    pub(crate) fn leading_shortcomings(&self) -> usize {
+        let leads = |gap: &&Gap| {
+            !matches!(
+                gap.reason,
+                Reason::Symptom(_) | Reason::Shortcoming(_) | Reason::Unseen(_)
+            )
+        };
+        self.gaps().iter().filter(leads).count()
     }
 
     /// A short description of the run: `raft, 5 nodes, 10 clients, seed 42`.
@@ -278,26 +325,15 @@ impl<'a> RunFacts<'a> {
         Some(&finding.text)
     }
 
-    /// Why the run cannot pass whatever its summary says, in sentences.
-    pub(crate) fn spoilers(&self) -> impl Iterator<Item = String> {
-        let doubts = self
-            .findings
-            .iter()
-            .filter(|it| it.severity == Severity::Broken);
-        let doubts = doubts.map(|it| &it.text);
-        self.deaths.iter().chain(doubts).cloned()
-    }
-
-    /// Why its summary says that it tested too little.
-    pub(crate) fn shortcomings(&self) -> Vec<Shortcoming> {
-        self.summary.shortcomings_of(self.plan)
-    }
-
     /// Whether a person ended it early, and nothing else is wrong with it.
     fn lacks_its_end_only(&self) -> bool {
-        let shortcomings = self.shortcomings();
-        self.spoilers().next().is_none()
-            && matches!(shortcomings[..], [Shortcoming::Interrupted { .. }])
+        let is_of_the_end = |gap: &Gap| match gap.reason {
+            Reason::Shortcoming(Shortcoming::Interrupted { .. }) => true,
+            Reason::Unseen(_) => self.summary.interrupted,
+            _ => false,
+        };
+        let gaps = self.gaps();
+        !gaps.is_empty() && gaps.iter().all(is_of_the_end)
     }
 
     /// The injections, counted, in one line: `14 planned, 13 verified, 13 healed, 1 skipped`.
@@ -339,15 +375,20 @@ impl<'a> RunFacts<'a> {
     /// How the run ended, in one line: recovery and final reads.
     pub(crate) fn end_in_words(&self) -> String {
         let summary = self.summary;
+        let has_program = self.spec.workload_program().is_some();
+        let served = if has_program { "answered" } else { "served" };
         let recovery = match &summary.recovery {
             Recovery::NotReached => "the run ended before the cluster was healed".to_owned(),
             Recovery::NotAsked => "recovery was not checked".to_owned(),
             Recovery::Recovered { after } => {
                 let after = phrase::duration(Nanos::from(*after).0);
                 match &self.left_down()[..] {
-                    [] => format!("every node served {after} after the last heal"),
+                    [] => format!("every node {served} {after} after the last heal"),
+                    down if down.len() == self.plan.node_names().len() => {
+                        format!("{} did not come back", down.join(", "))
+                    }
                     down => format!(
-                        "{} did not come back; the other nodes served {after} after the last heal",
+                        "{} did not come back; the other nodes {served} {after} after the last heal",
                         down.join(", ")
                     ),
                 }
@@ -359,17 +400,43 @@ impl<'a> RunFacts<'a> {
         let (read, keys) = (summary.final_reads.keys_read, summary.final_reads.keys);
         let is_excused = read < keys && summary.final_reads.missing.is_empty();
         let rest = is_excused.then_some(" (no call had completed on the rest)");
-        let replicas = self.stretch.and_then(|it| it.replicas_equal_after);
-        let replicas = replicas.map_or("", |_| "; the replicas were equal");
-        if self.spec.workload_program().is_some() {
-            return recovery.replace("served", "answered") + replicas;
+        let last_steps = self.last_steps_in_words();
+        if has_program {
+            return recovery + &last_steps;
         }
         format!(
-            "{recovery}; {} of {} read at the end{}{replicas}",
+            "{recovery}; {} of {} read at the end{}{last_steps}",
             phrase::count(read),
             phrase::counted(keys, "key"),
             rest.unwrap_or_default(),
         )
+    }
+
+    /// What became of the replicas and of the check, each after a semicolon.
+    fn last_steps_in_words(&self) -> String {
+        let mut words = String::new();
+        let equal_after = self
+            .stretch
+            .and_then(|stretch| stretch.replicas_equal_after);
+        if equal_after.is_some() {
+            words += "; the replicas were equal";
+        }
+        let Some(ending) = self.ending else {
+            return words;
+        };
+        if equal_after.is_some() && !ending.left_out.is_empty() {
+            let nodes = Vec::from_iter(ending.left_out.iter().map(|node| node.as_str()));
+            words += &format!(", without {}, which a fault had spoilt", nodes.join(", "));
+        }
+        let has_failed = |finding: &Finding| finding.kind == FindingKind::Check;
+        let decision = self.decision_with(Standing::Holds);
+        words += match decision.proofs.get(&Proof::Check) {
+            None => "",
+            Some(ProofState::Seen) => "; the check passed",
+            Some(_) if self.findings.iter().any(has_failed) => "; the check did not pass",
+            Some(_) => "; the check did not run",
+        };
+        words
     }
 
     /// The nodes that died, that a fault took for good, or whose heal failed. A summary may say

@@ -8,7 +8,7 @@ use testimony_history::compact::{Action, Fate};
 use testimony_history::recording::Counted;
 use testimony_history::{CompactHistory, Contents, Model, Recording, Transactions, Warning};
 
-use crate::findings::outcome::RunOutcome;
+use crate::decision::outcome::RunOutcome;
 use crate::findings::report::Report;
 use crate::words::phrase;
 

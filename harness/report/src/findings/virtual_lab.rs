@@ -6,7 +6,7 @@ use serde::Serialize;
 use testimony_engine::RunSpec;
 use testimony_engine::plan::virtual_lab::Fingerprint;
 
-use crate::findings::outcome::RunOutcome;
+use crate::decision::outcome::RunOutcome;
 
 const UNEXPLORED: &str = "code between two system calls of a thread is not interleaved";
 

@@ -9,9 +9,9 @@ use std::fmt::Write as _;
 use testimony_checker::Standing;
 use testimony_checker::examination::Examination;
 
+use crate::decision::outcome::RunOutcome;
 use crate::findings::consistency::{not_examined, promises, staleness, word};
 use crate::findings::errors::HEADS;
-use crate::findings::outcome::RunOutcome;
 use crate::findings::report::Report;
 use crate::findings::run::RunFacts;
 use crate::findings::run::finding::in_words;
@@ -62,6 +62,15 @@ impl Report<'_> {
         let _ = writeln!(out, "Recording: {}", code(&self.name));
         out
     }
+}
+
+/// The annotation and the step summary of a hunt that has neither passed nor found anything.
+pub fn of_hunt(outcome: RunOutcome, summary: &str) -> (String, String) {
+    let title = format!("the hunt is {outcome}");
+    let annotation = annotations::command("error", &format!("Testimony: {title}"), summary);
+    let heading = phrase::sentence(&title);
+    let section = format!("## ⚠️ {heading}\n\n{}\n", block("text", summary));
+    (annotation, section)
 }
 
 /// The step summary of a run that broke off before there was anything to judge.

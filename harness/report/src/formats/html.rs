@@ -11,7 +11,7 @@ mod run;
 use maud::{Markup, html};
 use testimony_checker::promises::one_pass::Spread;
 
-use crate::findings::outcome::RunOutcome;
+use crate::decision::outcome::RunOutcome;
 use crate::findings::report::Report;
 use crate::findings::run::finding::{in_words, way_out};
 use crate::formats::text::{judged, shrunk, took};
@@ -38,7 +38,7 @@ fn banner(report: &Report<'_>) -> Banner {
     // The reason of a broken run begins with its deaths anyway.
     let deaths = report.run.as_ref().filter(|_| !report.is_broken());
     let mut meaning = report.shortcomings();
-    meaning.truncate(deaths.map_or(0, |run| run.deaths.len()));
+    meaning.truncate(deaths.map_or(0, |run| run.leading_shortcomings()));
     meaning.push(report.reason());
     let advice = report
         .exhausted()

@@ -12,8 +12,8 @@ use testimony_checker::{
 use testimony_history::{Event, Property, Recording};
 
 use crate::blame::denied;
+use crate::decision::outcome::RunOutcome;
 use crate::findings::consistency::Consistency;
-use crate::findings::outcome::RunOutcome;
 use crate::findings::property::verdict_name;
 use crate::findings::report::{Report, Timings};
 use crate::findings::understanding::Understood;

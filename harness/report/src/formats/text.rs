@@ -15,7 +15,7 @@ pub use layout::Layout;
 pub use shrinking::shrinking;
 pub(crate) use verdict::{judged, shrunk, took};
 
-use crate::findings::outcome::RunOutcome;
+use crate::decision::outcome::RunOutcome;
 use crate::findings::report::Report;
 use crate::findings::understanding;
 use crate::overview::coverage::Coverage;
@@ -34,7 +34,10 @@ impl Report<'_> {
         run::findings(page, self);
         let mut shortcomings = self.shortcomings();
         shortcomings.retain(|it| !self.has_said(it));
-        let deaths = self.run.as_ref().map_or(0, |run| run.deaths.len());
+        let deaths = self
+            .run
+            .as_ref()
+            .map_or(0, |run| run.leading_shortcomings());
         for death in shortcomings.drain(..deaths.min(shortcomings.len())) {
             page.sentences(&death);
             page.gap();

@@ -5,7 +5,7 @@ use serde::Serialize;
 use testimony_checker::promises::losses::{Losses, Updates};
 use testimony_engine::{Action, FaultKind, InjectionRecord, Stretch};
 
-use crate::findings::outcome::RunOutcome;
+use crate::decision::outcome::RunOutcome;
 use crate::findings::report::Report;
 use crate::findings::run::RunFacts;
 use crate::overview::harm::{noun, share, unknown};

@@ -1,8 +1,7 @@
 //! A run's findings about its nodes, in the words that all formats share.
 
-use testimony_engine::finding::{Finding, FindingKind, Severity};
+use testimony_engine::finding::{Finding, FindingKind, Severity, Symptom};
 
-use crate::blame::power;
 use crate::findings::property;
 use crate::findings::report::Report;
 use crate::words::phrase;
@@ -60,21 +59,26 @@ impl Report<'_> {
 
 /// The finding as a phrase to follow the system's name in a title.
 pub(crate) fn claim(finding: Option<&Finding>) -> &'static str {
-    match finding.map(|it| (it.kind, it.cause.as_str())) {
-        Some((FindingKind::Crash, _)) => "crashed",
-        Some((FindingKind::Panic, _)) => "panicked",
-        Some((FindingKind::Assertion, _)) => "failed an assertion",
-        Some((FindingKind::Log, _)) => "logged a forbidden line",
-        Some((FindingKind::Workload, _)) => "failed its workload",
-        Some((FindingKind::Check, _)) => "failed its check",
-        Some((FindingKind::TwoLeaders, _)) => "had two leaders in one term",
-        Some((FindingKind::Divergence, _)) => "let its replicas diverge",
-        Some((FindingKind::Invariant, _)) => "violated an invariant of its own",
-        Some((FindingKind::Stall, cause)) if cause.ends_with("no progress") => "stalled",
-        Some((FindingKind::Stall, cause)) if cause.ends_with("availability") => {
-            "completed too few calls"
-        }
-        // The facade lets a program call a run a violation without a finding.
+    // The facade lets a program call a run a violation without a finding.
+    let Some(finding) = finding else {
+        return "did not recover";
+    };
+    match (finding.kind, finding.symptom()) {
+        (_, Some(Symptom::NoProgress | Symptom::Outage | Symptom::Frozen)) => "stalled",
+        (_, Some(Symptom::LowAvailability)) => "completed too few calls",
+        (_, Some(Symptom::UnreadKey)) => "left a key unreadable",
+        (_, Some(Symptom::UnreadReplica)) => "left a replica unreadable",
+        (_, Some(Symptom::UnreadStatus)) => "left its status unreadable",
+        (_, Some(Symptom::MessageLoop)) => "sent messages without end",
+        (FindingKind::Crash, _) => "crashed",
+        (FindingKind::Panic, _) => "panicked",
+        (FindingKind::Assertion, _) => "failed an assertion",
+        (FindingKind::Log, _) => "logged a forbidden line",
+        (FindingKind::Workload, _) => "failed its workload",
+        (FindingKind::Check, _) => "failed its check",
+        (FindingKind::TwoLeaders, _) => "had two leaders in one term",
+        (FindingKind::Divergence, _) => "let its replicas diverge",
+        (FindingKind::Invariant, _) => "violated an invariant of its own",
         _ => "did not recover",
     }
 }
@@ -89,21 +93,26 @@ pub(crate) fn in_words(finding: &Finding) -> String {
 
 /// The finding for a list of many runs. An invariant is named first.
 pub(crate) fn brief(finding: &Finding) -> String {
-    let name = finding.cause.strip_prefix("invariant: ");
-    match name.zip(finding.text.split_once(": ")) {
-        Some((name, (_, seen))) => format!("{name}: {}", seen.trim_end_matches('.')),
-        None => finding.text.clone(),
+    match finding.symptom() {
+        Some(Symptom::Invariant { name, seen }) => format!("{name}: {seen}"),
+        _ => finding.text.clone(),
     }
 }
 
 /// The scenario setting for a system that does not make the promise that a violation assumes.
 pub(crate) fn way_out(finding: &Finding) -> Option<&'static str> {
-    let is_required = finding.cause.ends_with("no progress") || finding.cause.ends_with("slow");
+    let may_need_longer = match finding.symptom() {
+        Some(Symptom::SilenceAfterPanic) => return None,
+        Some(symptom) => matches!(
+            symptom,
+            Symptom::Outage | Symptom::Frozen | Symptom::IdleWorkload
+        ),
+        None => !finding.lines.is_empty(),
+    };
     match finding.kind {
-        _ if !finding.is_violation() || finding.text.starts_with(power::OPENING) => None,
-        FindingKind::Crash if finding.cause.starts_with("crash: panic") => None,
+        _ if !finding.is_violation() => None,
         FindingKind::Crash => Some("If it exits on purpose, see `findings.expected_exits`."),
-        FindingKind::Stall if !is_required && !finding.lines.is_empty() => Some(
+        FindingKind::Stall if may_need_longer => Some(
             "If it needs longer or an operator's help, see `findings.patience` and \
              `findings.stall`.",
         ),

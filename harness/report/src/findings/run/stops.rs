@@ -2,7 +2,7 @@
 
 use testimony_history::{Function, Outcome};
 
-use crate::findings::outcome::RunOutcome;
+use crate::decision::outcome::RunOutcome;
 use crate::findings::report::Report;
 use crate::scene::Shown;
 

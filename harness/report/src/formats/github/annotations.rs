@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use crate::findings::outcome::RunOutcome;
+use crate::decision::outcome::RunOutcome;
 use crate::findings::report::Report;
 
 /// Errors of a step that GitHub shows; it only logs the later ones (`_maxCountPerIssueType` in
@@ -95,7 +95,7 @@ pub fn warning(message: &str) -> String {
     command("warning", "Testimony", message)
 }
 
-fn command(name: &str, title: &str, message: &str) -> String {
+pub(super) fn command(name: &str, title: &str, message: &str) -> String {
     format!("::{name} title={}::{}\n", property(title), data(message))
 }
 

@@ -8,7 +8,7 @@ use maud::{Markup, PreEscaped, html};
 use testimony_engine::scenario::secrets::percent_encoded;
 
 use super::page::{self, Banner, command, section, tiles};
-use crate::findings::outcome::RunOutcome;
+use crate::decision::outcome::RunOutcome;
 use crate::words::phrase::{self, counted};
 
 /// Only the page of a campaign has this.
@@ -59,6 +59,8 @@ pub struct CauseEntry {
 pub struct RunEntry {
     /// Its seed.
     pub seed: u64,
+    /// Its name, if it is none of the seeds but comes before them.
+    pub name: Option<String>,
     /// How many operations it completed, if that is known.
     pub operations: Option<u64>,
     /// A description of the result.
@@ -262,7 +264,8 @@ fn cause_row(kind: usize, cause: &CauseEntry) -> Markup {
 }
 
 fn run_line(run: &RunEntry) -> Markup {
-    let seed = format!("seed {}", run.seed);
+    let seed = run.name.clone();
+    let seed = seed.unwrap_or_else(|| format!("seed {}", run.seed));
     html! {
         @if let Some(page) = &run.page { a href=(address(page)) { (seed) } } @else { (seed) }
         @if let Some(operations) = run.operations { ", " (counted(operations, "operation")) }

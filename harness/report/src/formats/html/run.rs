@@ -3,8 +3,8 @@
 use maud::{Markup, html};
 use testimony_engine::InjectionRecord;
 
+use crate::decision::outcome::RunOutcome;
 use crate::findings::errors::HEADS;
-use crate::findings::outcome::RunOutcome;
 use crate::findings::report::Report;
 use crate::findings::run::RunFacts;
 use crate::formats::html::page::{command, legend, section, tiles};

@@ -8,8 +8,8 @@ use testimony_engine::RunSummary;
 use testimony_engine::finding::{Finding, FindingKind};
 
 use super::{Judged, isolation, judged, warnings};
+use crate::decision::outcome::RunOutcome;
 use crate::findings::errors::Errors;
-use crate::findings::outcome::RunOutcome;
 use crate::findings::property;
 use crate::findings::report::Report;
 use crate::findings::run::RunFacts;

@@ -1,6 +1,6 @@
 //! Colour for a terminal, where it is wanted.
 
-use crate::findings::outcome::RunOutcome;
+use crate::decision::outcome::RunOutcome;
 
 /// Paints, or leaves text as it is.
 #[derive(Clone, Copy, Debug)]

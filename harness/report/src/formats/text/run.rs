@@ -3,8 +3,8 @@
 use testimony_engine::RunSummary;
 use testimony_engine::finding::{FindingKind, Severity};
 
+use crate::decision::outcome::RunOutcome;
 use crate::findings::errors::HEADS;
-use crate::findings::outcome::RunOutcome;
 use crate::findings::report::Report;
 use crate::findings::run::RunFacts;
 use crate::findings::run::finding::{in_words, way_out};

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use testimony_checker::{ConfirmedBy, Counterexample, Judgement};
 use testimony_history::{Function, Model};
 
-use crate::findings::outcome::RunOutcome;
+use crate::decision::outcome::RunOutcome;
 use crate::findings::report::{Report, Timings};
 use crate::formats::text::blocks::{Screen, contradiction};
 use crate::formats::text::consistency::consistency;

@@ -1,0 +1,190 @@
+//! Decides a run. A run owes a list of proofs, which follows from its plan, and passes only if each
+//! was seen. An excuse may leave a proof open, but only one that is declared lets the run pass.
+//!
+//! [`decide`] serves every lab and command, a run in memory and a stored one. It is pure, its
+//! reasons are typed, and their sentences are made last. `decision/cases.txt` has a case for each
+//! rule.
+
+mod findings;
+mod gaps;
+pub mod outcome;
+mod owed;
+mod reason;
+
+use std::collections::BTreeMap;
+
+use testimony_checker::Standing;
+use testimony_engine::finding::Finding;
+use testimony_engine::power::{FailedRestart, Outage};
+use testimony_engine::proof::{Blame, BreakOff, EndRecord, Proof};
+use testimony_engine::{InjectionRecord, NodeName, RunSpec, RunSummary};
+use testimony_history::{Event, Warning};
+
+pub use gaps::own_fault_name;
+use outcome::RunOutcome;
+pub use reason::NO_WRITE_READ;
+pub(crate) use reason::Reason;
+
+/// All that is known of a run. Start from [`Evidence::new`], and set what else is known.
+#[derive(Clone, Copy, Debug)]
+#[non_exhaustive]
+pub struct Evidence<'a> {
+    /// The plan of the run.
+    pub plan: &'a RunSpec,
+    /// The checker's verdict on its history.
+    pub history: Standing,
+    /// The summary of the run.
+    pub summary: &'a RunSummary,
+    /// The findings as the lab wrote them down.
+    pub findings: &'a [Finding],
+    /// What the lab saw at the end. A lab before 0.1.4 wrote down only the steps that it missed.
+    pub ending: Option<&'a EndRecord>,
+    /// The lab's sentences about why the run broke off.
+    pub remarks: &'a [String],
+    /// The kind of that reason, if it is known.
+    pub broke_off: Option<BreakOff>,
+    /// The node that used up the real time of a run in the virtual lab.
+    pub spinning: Option<&'a NodeName>,
+    /// The faults that were injected.
+    pub injections: &'a [InjectionRecord],
+    /// The losses of power.
+    pub outages: &'a [Outage],
+    /// The nodes that did not start after one.
+    pub failed_restarts: &'a [FailedRestart],
+    /// The events of the history. Only those of a `spinning` node are looked at.
+    pub events: &'a [Event],
+    /// How many operations the history has completed, if they were counted.
+    pub completed: Option<u64>,
+    /// The reader's warnings about the history.
+    pub warnings: &'a [Warning],
+    /// Whether the history is one of transactions.
+    pub has_transactions: bool,
+}
+
+/// What a run came to, and why.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct Decision {
+    /// The outcome, which gives the exit code.
+    pub outcome: RunOutcome,
+    /// The findings as a report shows them.
+    pub findings: Vec<Finding>,
+    /// Each proof that the run owes, and what became of it.
+    pub proofs: BTreeMap<Proof, ProofState>,
+    /// Why proofs are open or thin. The later reasons mostly follow from the earlier ones.
+    pub(crate) gaps: Vec<Gap>,
+}
+
+/// What became of a proof.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum ProofState {
+    /// The run has shown it.
+    Seen,
+    /// The run had too few calls or faults to show it, but no symptom.
+    Thin,
+    /// The run had a symptom that has an excuse.
+    Open(Blame),
+    /// The run has shown that the system is wrong.
+    Failed,
+}
+
+/// One reason why a proof is open or thin.
+#[derive(Clone, Debug)]
+pub(crate) struct Gap {
+    pub(crate) proof: Proof,
+    pub(crate) state: ProofState,
+    pub(crate) reason: Reason,
+}
+
+impl<'a> Evidence<'a> {
+    /// A run of which only the plan, the verdict on its history and the summary are known.
+    pub fn new(plan: &'a RunSpec, history: Standing, summary: &'a RunSummary) -> Self {
+        Evidence {
+            plan,
+            history,
+            summary,
+            findings: &[],
+            ending: None,
+            remarks: &[],
+            broke_off: None,
+            spinning: None,
+            injections: &[],
+            outages: &[],
+            failed_restarts: &[],
+            events: &[],
+            completed: None,
+            warnings: &[],
+            has_transactions: false,
+        }
+    }
+
+    /// Whether the run was in the virtual lab, and that did not behave as Linux does.
+    fn lab_differed(&self) -> bool {
+        let fingerprint = self.plan.virtual_lab().ran.as_ref();
+        fingerprint.is_some_and(|ran| !ran.unknown_calls.is_empty() || !ran.differences.is_empty())
+    }
+
+    /// Whether the machine starved the end of the run.
+    fn was_starved(&self) -> bool {
+        self.ending.is_some_and(|ending| ending.starved)
+    }
+}
+
+impl Decision {
+    /// The proof that the run's first symptom has left open, with what that is blamed on. `None`
+    /// for a run that is only thin.
+    pub fn first_open(&self) -> Option<(Proof, Blame)> {
+        self.gaps.iter().find_map(|gap| match gap.state {
+            ProofState::Open(blame) => Some((gap.proof, blame)),
+            _ => None,
+        })
+    }
+}
+
+/// Decides a run.
+pub fn decide(evidence: &Evidence<'_>) -> Decision {
+    let mut findings = findings::weighed(evidence);
+    let mut gaps = gaps::of(evidence, &findings);
+    findings::accuse_recurrence(evidence, &mut findings, &mut gaps);
+
+    let has_violation = findings.iter().any(Finding::is_violation);
+    let mut proofs = BTreeMap::new();
+    let mut unseen = Vec::new();
+    for proof in owed::by(evidence.plan) {
+        match owed::gap_in(proof, evidence) {
+            Some(gap) => unseen.push(gap),
+            None => drop(proofs.insert(proof, ProofState::Seen)),
+        }
+    }
+    for gap in gaps.iter().chain(&unseen).rev() {
+        let state = proofs.entry(gap.proof).or_insert(gap.state);
+        if gap.state != ProofState::Thin || *state == ProofState::Seen {
+            *state = gap.state;
+        }
+    }
+    for finding in findings.iter().filter(|finding| finding.is_violation()) {
+        proofs.insert(owed::contradicted_by(finding), ProofState::Failed);
+    }
+    match evidence.history {
+        Standing::Broken => proofs.insert(Proof::History, ProofState::Failed),
+        Standing::Undecided => proofs.insert(Proof::History, ProofState::Thin),
+        Standing::Holds => None,
+    };
+
+    // A lab skips the rest of the ending once a run cannot pass, which needs no words of its own.
+    let is_explained = |gap: &Gap| gap.state != ProofState::Thin || gap.proof == Proof::Recording;
+    if !has_violation && evidence.history != Standing::Broken && !gaps.iter().any(is_explained) {
+        gaps.extend(unseen);
+    }
+    let is_unproven = proofs.values().any(|state| *state != ProofState::Seen);
+    Decision {
+        outcome: RunOutcome::of(evidence.history, has_violation, is_unproven),
+        findings: findings.into_iter().map(findings::in_words).collect(),
+        proofs,
+        gaps,
+    }
+}
+
+#[cfg(test)]
+mod tests;

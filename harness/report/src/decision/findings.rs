@@ -1,0 +1,177 @@
+//! The rules that make a finding from what only the whole run shows, or change the weight of one.
+
+use testimony_engine::finding::{Finding, FindingKind, Severity, Symptom};
+use testimony_engine::proof::{Blame, Excuse};
+use testimony_engine::{Nanos, NodeName, Shortcoming};
+use testimony_history::{Event, Kind};
+
+use super::{Evidence, Gap, ProofState, Reason};
+use crate::blame::power;
+use crate::words::phrase::counted;
+
+/// The rules in their order. A later one sees the work of the earlier ones.
+const RULES: [fn(&Evidence<'_>, &mut Vec<Finding>); 5] = [
+    crash_of_a_spinning_node,
+    low_availability,
+    doubt_of_the_lab,
+    starved_wait,
+    no_start_after_power_loss,
+];
+const SECOND: u64 = 1_000_000_000;
+
+/// The lab's findings, with all rules applied.
+pub(super) fn weighed(evidence: &Evidence<'_>) -> Vec<Finding> {
+    let mut findings = evidence.findings.to_vec();
+    for rule in RULES {
+        rule(evidence, &mut findings);
+    }
+    findings
+}
+
+/// The finding with the sentence of its excuse.
+pub(super) fn in_words(mut finding: Finding) -> Finding {
+    if let Some(excuse) = finding.excuse {
+        finding.text = format!("{} {excuse}", finding.text);
+    }
+    finding
+}
+
+/// A node whose thread has died may spin, and so use up the virtual lab's time before the monitor
+/// has seen that it never serves again.
+fn crash_of_a_spinning_node(evidence: &Evidence<'_>, findings: &mut Vec<Finding>) {
+    let Some(node) = evidence.spinning else {
+        return;
+    };
+    for finding in findings {
+        if finding.nodes.contains(node)
+            && has_not_served(evidence.events, node, finding.time)
+            && let Some(crash) = finding.as_crash()
+        {
+            *finding = crash;
+        }
+    }
+}
+
+/// Whether a node has completed no call in the second or more that the run went on `since`. The
+/// lab reads a log up to a tenth of a second late, so an answer that was under way is earlier.
+fn has_not_served(events: &[Event], node: &NodeName, since: Nanos) -> bool {
+    let is_later = |event: &&Event| event.time > Some(since.0);
+    let is_served =
+        |event: &Event| event.kind == Kind::Ok && event.node.as_deref() == Some(node.as_str());
+    let end = events.last().and_then(|event| event.time);
+    end >= Some(since.0 + SECOND) && !events.iter().rev().take_while(is_later).any(is_served)
+}
+
+/// Fewer calls completed than the plan requires.
+fn low_availability(evidence: &Evidence<'_>, findings: &mut Vec<Finding>) {
+    let Some(required) = evidence.plan.keys().require_availability else {
+        return;
+    };
+    let completed = evidence.summary.completed();
+    let invoked = evidence.summary.invoked();
+    if evidence.summary.finished && (completed as f64) < required * invoked as f64 {
+        let text = format!(
+            "Only {completed} of {} completed, but the run requires {}% of them.",
+            counted(invoked, "call"),
+            (required * 1e6).round() / 1e4
+        );
+        let finding = Finding::new(FindingKind::Stall, Nanos::ZERO, Vec::new(), text);
+        findings.push(finding.showing(Symptom::LowAvailability));
+    }
+}
+
+/// A correct program may crash or hang where the box does not behave like Linux.
+fn doubt_of_the_lab(evidence: &Evidence<'_>, findings: &mut Vec<Finding>) {
+    if !evidence.lab_differed() {
+        return;
+    }
+    for finding in findings {
+        let may_be_caused = matches!(
+            finding.kind,
+            FindingKind::Crash | FindingKind::Panic | FindingKind::Stall
+        );
+        if may_be_caused && finding.is_violation() {
+            *finding = finding.clone().with_excuse(Excuse::LabDiffered);
+        }
+    }
+}
+
+/// A program that ran out of time on a starved machine may only have been slow.
+fn starved_wait(evidence: &Evidence<'_>, findings: &mut Vec<Finding>) {
+    for finding in findings {
+        if evidence.was_starved() && finding.excuse.is_some_and(Excuse::is_of_a_wait) {
+            finding.excuse = Some(Excuse::Starved);
+        }
+    }
+}
+
+/// The lab has shown by two trials that a node does not start after a power loss. That is the
+/// reason for the run's crashes and stalls.
+fn no_start_after_power_loss(evidence: &Evidence<'_>, findings: &mut Vec<Finding>) {
+    let Some(text) = power::unavailable(evidence.failed_restarts, evidence.outages) else {
+        return;
+    };
+    let failed = evidence.failed_restarts.iter();
+    let nodes = failed.map(|restart| restart.node.clone()).collect();
+    let time = evidence.outages.last().map_or(Nanos::ZERO, |last| last.at);
+    findings.retain(|finding| !matches!(finding.kind, FindingKind::Crash | FindingKind::Stall));
+    let finding = Finding::new(FindingKind::Stall, time, nodes, text);
+    findings.insert(0, finding.showing(Symptom::NoStart));
+}
+
+/// The first symptom of a run is a violation if it has recurred, and if neither the machine, the
+/// lab nor the test is to blame. Later symptoms mostly follow from the first.
+pub(super) fn accuse_recurrence(
+    evidence: &Evidence<'_>,
+    findings: &mut Vec<Finding>,
+    gaps: &mut Vec<Gap>,
+) {
+    let is_open = |gap: &Gap| matches!(gap.state, ProofState::Open(_));
+    let Some(place) = gaps.iter().position(is_open) else {
+        return;
+    };
+    let first = &gaps[place];
+    let has_recurred = evidence
+        .plan
+        .keys()
+        .findings
+        .recurred
+        .contains(&first.proof);
+    let is_suspect = first.state == ProofState::Open(Blame::Unknown);
+    if !has_recurred || !is_suspect || evidence.summary.interrupted {
+        return;
+    }
+    let end = evidence.events.last().and_then(|event| event.time);
+    let stall = |text| {
+        Finding::new(
+            FindingKind::Stall,
+            Nanos(end.unwrap_or(0)),
+            Vec::new(),
+            text,
+        )
+    };
+    let mut finding = match gaps.remove(place).reason {
+        Reason::Symptom(symptom) => {
+            findings.retain(|finding| *finding != *symptom);
+            *symptom
+        }
+        Reason::Shortcoming(Shortcoming::FinalReadsMissing { keys, missing }) => {
+            let text = format!(
+                "{} of {} could not be read after the last heal, the first of them {}.",
+                missing.len(),
+                counted(keys, "key"),
+                missing.first().map_or("", String::as_str)
+            );
+            stall(text).showing(Symptom::UnreadKey)
+        }
+        _ => {
+            let text = "The simulation used up its events, as it does in a loop of messages.";
+            stall(text.to_owned()).showing(Symptom::MessageLoop)
+        }
+    };
+    finding.severity = Severity::Violation;
+    finding.excuse = None;
+    finding.text += " That is a finding, because an earlier run of this plan showed it too.";
+    let after_violations = findings.partition_point(Finding::is_violation);
+    findings.insert(after_violations, finding);
+}

@@ -1,0 +1,195 @@
+//! The rules that leave a proof open, or find it thin.
+
+use std::collections::BTreeMap;
+
+use testimony_engine::finding::{Finding, Severity};
+use testimony_engine::proof::{Blame, BreakOff, Excuse, Proof};
+use testimony_engine::{Action, FaultKind, InjectionRecord, RunSpec, Shortcoming};
+use testimony_history::Warning;
+
+use super::{Evidence, Gap, ProofState, Reason, owed};
+
+/// The rules in the order of their sentences, which is that from causes to their effects.
+const RULES: [fn(&Evidence<'_>, &[Finding]) -> Vec<Gap>; 7] = [
+    broken_off,
+    unstarted_command,
+    recording_differs,
+    nothing_told,
+    faults_in_vain,
+    excused_symptoms,
+    shortcomings,
+];
+
+/// All gaps that the evidence shows by itself.
+pub(super) fn of(evidence: &Evidence<'_>, findings: &[Finding]) -> Vec<Gap> {
+    let mut gaps = Vec::from_iter(RULES.iter().flat_map(|rule| rule(evidence, findings)));
+    // Whatever else may be the cause, a box that differed from Linux may be too.
+    if evidence.lab_differed() {
+        for gap in gaps.iter_mut().filter(|gap| gap.state != ProofState::Thin) {
+            gap.state = ProofState::Open(Blame::Lab);
+        }
+    }
+    gaps
+}
+
+/// The name of the fault, if commands or requests of the user's carry this action out.
+pub fn own_fault_name(plan: &RunSpec, action: &Action) -> Option<String> {
+    if let Some((name, ..)) = plan.declared_faults().of(action) {
+        return Some(name.to_owned());
+    }
+    let is_own_removal = matches!(action, Action::Remove { .. }) && plan.system.is_some();
+    is_own_removal.then(|| FaultKind::Membership.name().to_owned())
+}
+
+fn broken_off(evidence: &Evidence<'_>, _: &[Finding]) -> Vec<Gap> {
+    let blame = match evidence.broke_off {
+        Some(BreakOff::EventLimit) => Blame::Unknown,
+        Some(BreakOff::VirtualLab) => Blame::Lab,
+        _ => Blame::Test,
+    };
+    let gap = |remark: &String| Gap {
+        proof: Proof::Recording,
+        state: ProofState::Open(blame),
+        reason: Reason::Remark(remark.clone()),
+    };
+    evidence.remarks.iter().map(gap).collect()
+}
+
+/// A misspelt command fails like one that the cluster has refused, but it does so in every run.
+fn unstarted_command(evidence: &Evidence<'_>, _: &[Finding]) -> Vec<Gap> {
+    let command = evidence.ending.and_then(|ending| ending.unstarted.clone());
+    Vec::from_iter(command.map(|command| Gap {
+        proof: Proof::Faults,
+        state: ProofState::Open(Blame::Test),
+        reason: Reason::Unstarted(command),
+    }))
+}
+
+/// A history that was cut may lack the wrong answer.
+fn recording_differs(evidence: &Evidence<'_>, _: &[Finding]) -> Vec<Gap> {
+    let counted = evidence.summary.completed();
+    let recorded = evidence.completed.unwrap_or(counted);
+    if recorded == counted || !evidence.summary.finished || !evidence.plan.has_history() {
+        return Vec::new();
+    }
+    vec![Gap {
+        proof: Proof::Recording,
+        state: ProofState::Open(Blame::Test),
+        reason: Reason::CountDiffers { recorded, counted },
+    }]
+}
+
+/// A history in which no answer shows an update keeps every property.
+fn nothing_told(evidence: &Evidence<'_>, _: &[Finding]) -> Vec<Gap> {
+    let tells_nothing = evidence.warnings.contains(&Warning::NothingTold);
+    let has_no_update = evidence.warnings.contains(&Warning::NoUpdateCompleted);
+    let reason = if evidence.plan.keys().shrunk {
+        return Vec::new();
+    } else if evidence.has_transactions && tells_nothing {
+        Reason::NoWriteRead
+    } else if evidence.plan.workload_program().is_some() && (tells_nothing || has_no_update) {
+        Reason::NothingTold
+    } else {
+        return Vec::new();
+    };
+    vec![thin(Proof::Calls, reason)]
+}
+
+/// A fault of the user's that was tried has to take effect, since its commands may be wrong.
+fn faults_in_vain(evidence: &Evidence<'_>, findings: &[Finding]) -> Vec<Gap> {
+    let plan = evidence.plan;
+    // The chains of a hunt aim a fault behind a cut on purpose, so the whole hunt owes this proof.
+    let mut triggers = plan.keys().triggers.iter();
+    let has_chains = triggers.any(|trigger| trigger.episode.is_some());
+    // A fault fails on a node that has crashed, and is not to blame for that.
+    if has_chains || findings.iter().any(Finding::is_violation) {
+        return Vec::new();
+    }
+    let mut tries: BTreeMap<String, Vec<&InjectionRecord>> = BTreeMap::new();
+    for record in evidence.injections {
+        if let Some(name) = own_fault_name(plan, &record.action) {
+            tries.entry(name).or_default().push(record);
+        }
+    }
+    let mut gaps = Vec::new();
+    for (name, records) in tries {
+        if !records.iter().any(|record| record.verified) {
+            let note = records[0].note.clone();
+            gaps.push(thin(Proof::Faults, Reason::FaultInVain { name, note }));
+        }
+    }
+    gaps
+}
+
+fn excused_symptoms(_: &Evidence<'_>, findings: &[Finding]) -> Vec<Gap> {
+    let gap = |finding: &Finding| Gap {
+        proof: owed::contradicted_by(finding),
+        state: ProofState::Open(finding.excuse.map_or(Blame::Test, Excuse::blame)),
+        reason: Reason::Symptom(Box::new(finding.clone())),
+    };
+    let is_open = |finding: &&Finding| finding.severity == Severity::Broken;
+    findings.iter().filter(is_open).map(gap).collect()
+}
+
+fn shortcomings(evidence: &Evidence<'_>, _: &[Finding]) -> Vec<Gap> {
+    let plan = evidence.plan;
+    // The shrinker leaves only the calls that the bug needs, and a correct system may refuse them.
+    let needs_no_more_calls = plan.keys().shrunk && evidence.summary.completed() > 0;
+    let mut gaps = Vec::new();
+    for shortcoming in evidence.summary.shortcomings_of(plan) {
+        let open = ProofState::Open(Blame::Test);
+        let (proof, state) = match shortcoming {
+            Shortcoming::FewCompleted { .. }
+            | Shortcoming::FewListedCompleted { .. }
+            | Shortcoming::FewCommitted { .. }
+            | Shortcoming::FunctionMissing { .. }
+            | Shortcoming::NoCasSwapped { .. }
+            | Shortcoming::NothingDuringFaults => {
+                if needs_no_more_calls {
+                    continue;
+                }
+                (Proof::Calls, ProofState::Thin)
+            }
+            Shortcoming::NoFaultTookEffect { .. }
+            | Shortcoming::FewFaultsTookEffect { .. }
+            | Shortcoming::FaultsOutOfTime { .. } => (Proof::Faults, ProofState::Thin),
+            Shortcoming::Interrupted { .. } => (Proof::Recording, ProofState::Thin),
+            Shortcoming::Unfinished => (Proof::Recording, open),
+            Shortcoming::NothingCompleted { .. } | Shortcoming::Misread { .. } => {
+                (Proof::Calls, open)
+            }
+            Shortcoming::HealFailed { .. } => (Proof::Heals, open),
+            Shortcoming::NotRecovered { .. } => (Proof::Service, open),
+            Shortcoming::FinalReadsMissing { .. } => (
+                Proof::Keys,
+                ProofState::Open(blame_for_unread_keys(evidence)),
+            ),
+        };
+        gaps.push(Gap {
+            proof,
+            state,
+            reason: Reason::Shortcoming(shortcoming),
+        });
+    }
+    gaps
+}
+
+/// A node may refuse to read what a fault has damaged.
+fn blame_for_unread_keys(evidence: &Evidence<'_>) -> Blame {
+    let damages = |record: &InjectionRecord| !record.action.damaged().is_empty();
+    if evidence.was_starved() {
+        Blame::Machine
+    } else if !evidence.plan.keys().findings.stall || evidence.injections.iter().any(damages) {
+        Blame::Test
+    } else {
+        Blame::Unknown
+    }
+}
+
+fn thin(proof: Proof, reason: Reason) -> Gap {
+    Gap {
+        proof,
+        state: ProofState::Thin,
+        reason,
+    }
+}

@@ -1,0 +1,81 @@
+//! The reasons why a proof is open or thin, and their sentences.
+
+use std::fmt;
+
+use testimony_engine::Shortcoming;
+use testimony_engine::finding::Finding;
+use testimony_engine::proof::Proof;
+
+use super::findings;
+
+/// Why transactions have tested nothing that are legal only because all their writes may be lost.
+pub const NO_WRITE_READ: &str = "No read shows any write, so nothing was tested.";
+
+#[derive(Clone, Debug)]
+pub(crate) enum Reason {
+    /// The lab's own sentence about why the run broke off.
+    Remark(String),
+    /// How a command failed that its shell could not start.
+    Unstarted(String),
+    CountDiffers {
+        recorded: u64,
+        counted: u64,
+    },
+    NoWriteRead,
+    NothingTold,
+    FaultInVain {
+        name: String,
+        /// Why its first try failed.
+        note: Option<String>,
+    },
+    /// A finding with an excuse.
+    Symptom(Box<Finding>),
+    Shortcoming(Shortcoming),
+    /// The step that gives the proof was not carried out.
+    Unseen(Proof),
+}
+
+impl fmt::Display for Reason {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Reason::Remark(remark) => f.write_str(remark),
+            Reason::Unstarted(failure) => write!(
+                f,
+                "A command of the scenario could not be started, so correct it: {failure}"
+            ),
+            Reason::CountDiffers { recorded, counted } => write!(
+                f,
+                "The recording has {recorded} completed operations, but the run counted \
+                 {counted}: it was changed or cut."
+            ),
+            Reason::NoWriteRead => f.write_str(NO_WRITE_READ),
+            Reason::NothingTold => f.write_str(
+                "The history has no completed update, or no answer that could be wrong.",
+            ),
+            Reason::FaultInVain { name, note } => {
+                let why = note.as_deref().unwrap_or("the run ended first");
+                let why = why.trim_end_matches([':', ' ']);
+                write!(f, "The fault `{name}` never took effect: {why}.")
+            }
+            Reason::Symptom(finding) => f.write_str(&findings::in_words(*finding.clone()).text),
+            Reason::Shortcoming(shortcoming) => shortcoming.fmt(f),
+            Reason::Unseen(proof) => f.write_str(unseen(*proof)),
+        }
+    }
+}
+
+fn unseen(proof: Proof) -> &'static str {
+    match proof {
+        Proof::Members => "the run ended before the removed nodes were confirmed as members",
+        Proof::Service => {
+            "not every node was asked to serve after the last heal: increase `recovery` or `rate`"
+        }
+        Proof::Replicas => "the run ended before its replicas were compared",
+        Proof::Agreement => "the run ended before the fields of `findings.agree` were compared",
+        Proof::Logs => "the run ended before the nodes' logs were searched to their end",
+        Proof::Assertions => "the run ended before the assertions were read to their end",
+        Proof::Workload => "the run ended before its workload program did",
+        Proof::Check => "the run ended before its check",
+        _ => "the run did not come to its end",
+    }
+}
