@@ -7,6 +7,7 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 use testimony_consensus::replica::StartError;
 use testimony_engine::hunt::Served;
+use testimony_engine::proof::{BreakOff, EndRecord};
 use testimony_engine::trigger::StrikeLog;
 use testimony_engine::{Nanos, RunSummary, Site, finding};
 use thiserror::Error;
@@ -32,6 +33,10 @@ pub struct SimRun {
     pub strikes: Option<StrikeLog>,
     /// For how much of it the cluster served.
     pub served: Served,
+    /// What the simulator saw at its end.
+    pub ending: EndRecord,
+    /// Why the simulator ended it early, if it did.
+    pub broke_off: Option<BreakOff>,
 }
 
 /// A simulated run that came to its end.

@@ -17,6 +17,7 @@ use testimony_consensus::bug::Bug;
 use testimony_consensus::replica::{Breach, Role, Setup, View};
 use testimony_engine::finding::{self, FindingKind, Stream};
 use testimony_engine::hunt::Served;
+use testimony_engine::proof::{BreakOff, Proof};
 use testimony_engine::trigger::NodeEvent;
 use testimony_engine::{
     Chance, ClusterStatus, Command, Conductor, Happening, Moments, Nanos, NodeName, NodeStatus,
@@ -84,6 +85,7 @@ pub(super) struct World<'a> {
     until_breach: bool,
     /// After so many events the run is ended and judged.
     events_max: Option<u64>,
+    broke_off: Option<BreakOff>,
     breakpoint: Option<Breakpoint>,
     standstill: Option<Standstill>,
 }
@@ -180,6 +182,7 @@ impl<'a> World<'a> {
             finished: false,
             until_breach: options.until_breach,
             events_max: plan.keys().sim.events,
+            broke_off: None,
             breakpoint: None,
             standstill: None,
         };
@@ -197,6 +200,8 @@ impl<'a> World<'a> {
         self.compare_states();
         if catches_up {
             self.catch_up();
+        } else {
+            self.conductor.monitor().saw(Proof::Replicas);
         }
         self.close()
     }
@@ -213,6 +218,7 @@ impl<'a> World<'a> {
             self.costs.events += 1;
             if let Some(most) = self.events_max.filter(|most| self.costs.events > *most) {
                 self.deaths.push(SimError::Endless(most).to_string());
+                self.broke_off = Some(BreakOff::EventLimit);
                 break;
             }
             if self.costs.events > EVENTS_MAX {
@@ -319,6 +325,7 @@ impl<'a> World<'a> {
             nodes: sample.nodes,
         };
         self.measure(&status);
+        self.confirm_members();
         if self.started {
             self.signals.push_back(Signal::Status(status));
         } else if self.serves(&status) {
@@ -490,6 +497,8 @@ impl<'a> World<'a> {
             findings,
             strikes,
             served: self.served,
+            ending: self.conductor.monitor().end_record(self.now),
+            broke_off: self.broke_off,
         })
     }
 

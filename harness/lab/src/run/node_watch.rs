@@ -1,11 +1,15 @@
 //! Tells the monitor what the nodes do by themselves, and writes its findings down.
 
+mod machine;
+mod members;
+
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
-use testimony_engine::finding::{Convergence, Finding, FindingKind, Scheduling};
+use testimony_engine::finding::{Convergence, Finding, FindingKind, Scheduling, Shortage};
+use testimony_engine::proof::Proof;
 use testimony_engine::{Conductor, Nanos, NodeName, NodeStatus, Phase, RunSpec};
 use tokio::task::JoinSet;
 
@@ -17,6 +21,8 @@ use crate::lab::death::Death;
 use crate::lab::error::LabError;
 use crate::os::process::starvation::CpuTimes;
 use crate::recording::folder::Folder;
+use machine::MachineWatch;
+use members::MemberRequests;
 
 /// How often the lab looks whether the awaited nodes are starved.
 const WINDOW: Duration = Duration::from_millis(500);
@@ -33,8 +39,13 @@ pub(super) struct NodeWatch {
     /// Whether time is virtual, so that the load of the machine cannot matter.
     is_virtual: bool,
     sees_processes: bool,
+    /// Absent in virtual time, where no byte of a run may depend on the machine.
+    machine: Option<MachineWatch>,
+    members: MemberRequests,
     /// When the present window began, and the awaited nodes' times then.
     window: (Nanos, BTreeMap<NodeName, CpuTimes>),
+    /// The process of the workload program or the check, while the run waits for its end.
+    pub(super) program: Option<u32>,
     /// The nodes that keep a replica which is compared.
     replicas: BTreeMap<NodeName, Convergence>,
     reader: Option<ReplicaReader>,
@@ -48,6 +59,7 @@ impl NodeWatch {
     pub(super) fn new(lab: &Arc<dyn Lab>, folder: &Folder, plan: &RunSpec) -> Self {
         let (nodes, rules) = (&plan.node_names(), &plan.keys().findings);
         let mut logs = LogFollower::new(folder, nodes);
+        let is_virtual = plan.lab_kind().row().repeatable;
         if !rules.log.is_empty() {
             logs.chunk_max = SEARCHED_CHUNK_MAX;
         }
@@ -66,10 +78,13 @@ impl NodeWatch {
                 .filter(|_| !rules.log.is_empty())
                 .cloned()
                 .collect(),
-            is_virtual: plan.lab_kind().row().repeatable,
+            is_virtual,
+            machine: (!is_virtual).then(|| MachineWatch::new(folder.nodes())),
+            members: MemberRequests::default(),
             sees_processes: nodes.iter().all(|node| lab.processes(node).is_some()),
             window: (Nanos::ZERO, BTreeMap::new()),
             replicas: nodes.iter().filter_map(promise).collect(),
+            program: None,
             reader: None,
             is_settling: false,
             restarts: JoinSet::new(),
@@ -81,6 +96,7 @@ impl NodeWatch {
     /// The clients begin.
     pub(super) fn begin(&mut self, conductor: &mut Conductor) {
         if !conductor.monitor().rules().divergence || self.replicas.len() < 2 {
+            conductor.monitor().saw(Proof::Replicas);
             return self.replicas.clear();
         }
         let nodes = self.replicas.keys().cloned().collect();
@@ -110,7 +126,9 @@ impl NodeWatch {
     pub(super) fn begin_to_agree(&mut self, conductor: &mut Conductor) {
         self.agreeing
             .retain(|node| conductor.awaited_nodes().contains(node));
-        if conductor.has_recovered() && !self.agreeing.is_empty() {
+        if self.agreeing.is_empty() {
+            conductor.monitor().saw(Proof::Agreement);
+        } else if conductor.has_recovered() {
             conductor.monitor().turn_to_statuses();
             let nodes = self.agreeing.clone();
             self.replicas = nodes
@@ -142,6 +160,11 @@ impl NodeWatch {
         self.read_logs(now, conductor, None);
         self.look_at_scheduling(now, conductor);
         let is_running = conductor.phase() != Phase::Starting;
+        if let Some(stretch) = conductor.stretch() {
+            let limit = stretch.verify_timeout;
+            self.members
+                .look(now, conductor.monitor(), &self.lab, limit);
+        }
         let monitor = conductor.monitor();
         let target = self.lab.target();
         if is_running && target.is_some_and(|(target, _)| target.has_one_leader_per_term()) {
@@ -178,7 +201,9 @@ impl NodeWatch {
     pub(super) fn died(&mut self, now: Nanos, conductor: &mut Conductor, death: &Death) -> bool {
         self.read_logs(now, conductor, Some(&death.node));
         let monitor = conductor.monitor();
-        let is_explained = monitor.exited(now, &death.node, Some(death.exit));
+        let machine = self.machine.as_ref();
+        let shortage = machine.map_or(Shortage::default(), MachineWatch::measure);
+        let is_explained = monitor.exited_with(now, &death.node, Some(death.exit), shortage);
         self.restart_nodes(now, conductor);
         is_explained
     }
@@ -192,9 +217,18 @@ impl NodeWatch {
         if self.is_settling {
             conductor.monitor().leave_unsettled(now);
         }
+        conductor.monitor().saw(Proof::Logs);
         conductor.monitor().finish();
         self.reader = None;
         self.restarts.abort_all();
+        self.members = MemberRequests::default();
+        self.write(conductor)
+    }
+
+    /// All programs have ended, so a line of assertions that has no end will not get one.
+    pub(super) fn close(&mut self, now: Nanos, conductor: &mut Conductor) -> Result<(), LabError> {
+        self.assertions.finish(now, conductor.monitor())?;
+        conductor.monitor().saw(Proof::Assertions);
         self.write(conductor)
     }
 
@@ -225,8 +259,17 @@ impl NodeWatch {
         }
         let (before, mut all) = (std::mem::take(&mut self.window.1), BTreeMap::new());
         self.window.0 = now;
+        let mut awaited = BTreeMap::new();
         for node in conductor.awaited_nodes() {
             let processes = self.lab.processes(&node).unwrap_or_default();
+            awaited.insert(node, processes);
+        }
+        // A starved program loses the run's time as a starved node does.
+        awaited.extend(
+            self.program
+                .map(|process| (NodeName::new("program"), vec![process])),
+        );
+        for (node, processes) in awaited {
             let mut how = Scheduling::Unhindered;
             if processes.is_empty() {
                 how = Scheduling::Absent;

@@ -6,3 +6,4 @@ pub(super) mod faults;
 mod history;
 mod program;
 pub(super) mod programs;
+mod service;

@@ -1,5 +1,6 @@
 //! The loop of a run: it passes signals to the conductor and carries out the conductor's commands.
 
+mod ending;
 mod held_calls;
 
 use std::fs::File;
@@ -7,10 +8,12 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
+use crate::run::host::command::Shell;
 use futures_util::StreamExt;
 use futures_util::stream::FuturesUnordered;
 use testimony_engine::finding::printable;
 use testimony_engine::journal::Journal;
+use testimony_engine::proof::EndRecord;
 use testimony_engine::trigger::StrikeLog;
 use testimony_engine::{
     Action, BoxFuture, ClusterStatus, Command, Conductor, FaultKind, Nanos, NodeName, NodeStatus,
@@ -55,6 +58,8 @@ pub(super) struct RunLoop {
     folder: Folder,
     options: LabOptions,
     lab: Arc<dyn Lab>,
+    /// Runs the commands of the user, if there are any.
+    shell: Option<Arc<Shell>>,
     injections: Injections,
     held_calls: Option<HeldCalls>,
     works: FuturesUnordered<BoxFuture<'static, FaultReport>>,
@@ -71,6 +76,8 @@ pub(super) struct RunLoop {
     death_notes: mpsc::UnboundedReceiver<Death>,
     breaks: mpsc::UnboundedReceiver<LabError>,
     deaths: Vec<Death>,
+    /// Only an older plan of the virtual lab does not.
+    writes_ending: bool,
     tally: Tally,
     wake: Option<Nanos>,
     ticks: Interval,
@@ -121,7 +128,9 @@ impl RunLoop {
         };
         let (lab, shell) = build(plan, options.launcher.clone(), &folder, notes).await?;
         let guard = DestroyOnDrop(Arc::clone(&lab));
-        let context = TestContext::of(plan, &lab, &folder, shell, options.launcher.clone())?;
+        let context =
+            TestContext::of(plan, &lab, &folder, shell.clone(), options.launcher.clone())?;
+        let shell = shell.or(context.as_ref().map(|context| Arc::clone(&context.shell)));
         let recording = Recording::create(&folder, plan, clock)?;
         let journal_path = folder.file("injections.jsonl");
         let out = File::create(&journal_path).map_err(LabError::write(&journal_path))?;
@@ -161,10 +170,12 @@ impl RunLoop {
             node_names,
             folder,
             lab,
+            shell,
             signals,
             death_notes,
             breaks,
             deaths: Vec::new(),
+            writes_ending: plan.virtual_lab().ending || !plan.lab_kind().row().has_interleavings,
             tally: Tally::default(),
             wake: None,
             ticks,
@@ -175,7 +186,11 @@ impl RunLoop {
     pub(super) async fn perform(mut self) -> Result<Ended, LabError> {
         let performed = self.play().await;
         self.held_calls = None;
-        let watched = self.finish_watching().await;
+        while let Ok(death) = self.death_notes.try_recv() {
+            self.died(death);
+        }
+        let ended_at = self.clock.now();
+        let watched = self.finish_watching(ended_at).await;
         let performed = self.unless_explained(performed);
         let is_finished = performed.is_ok() && self.conductor.summary().finished;
         let RunLoop {
@@ -217,8 +232,16 @@ impl RunLoop {
         let written = self.journal.finish().and_then(|out| out.sync_all());
         let written = written.map_err(LabError::write(&self.journal_path));
         let written = written.and(self.recording.finish()).and(watched);
+        let written = written.and(self.watch.close(ended_at, &mut self.conductor));
+        let mut ending = self.conductor.monitor().end_record(ended_at);
+        ending.unstarted = self.shell.and_then(|shell| shell.take_unstarted());
         let written = written.and(record(&self.folder, &self.conductor));
-        let written = written.and(self.watch.assertions.finish());
+        let path = self.folder.file(EndRecord::FILE);
+        let written = written.and(if self.writes_ending {
+            std::fs::write(&path, ending.to_json()).map_err(LabError::write(&path))
+        } else {
+            Ok(())
+        });
         let written = written.and(self.programs.map_or(Ok(()), |it| it.record(&mut finished)));
         performed.map_err(|error| match error {
             // A client often dies because its node did.
@@ -237,15 +260,12 @@ impl RunLoop {
     }
 
     /// Takes in the last findings, before the lab stops the nodes.
-    async fn finish_watching(&mut self) -> Result<(), LabError> {
-        while let Ok(death) = self.death_notes.try_recv() {
-            self.died(death);
-        }
-        let (now, monitor) = (self.clock.now(), self.conductor.monitor());
+    async fn finish_watching(&mut self, now: Nanos) -> Result<(), LabError> {
+        let monitor = self.conductor.monitor();
         if let Some(programs) = &mut self.programs {
             programs.abandon(now, monitor).await;
             self.watch.assertions.read(now, monitor);
-            programs.collect(now, &self.watch.assertions.seen, monitor);
+            programs.collect(now, &self.watch.assertions, &mut self.conductor);
         }
         self.watch.finish(now, &mut self.conductor)
     }
@@ -316,6 +336,10 @@ impl RunLoop {
     }
 
     async fn conduct(&mut self) -> Result<(), LabError> {
+        // A command of the set-up may have waited for its program to be ready.
+        if let Some(shell) = &self.shell {
+            shell.take_unstarted();
+        }
         self.watch.begin(&mut self.conductor);
         if let Some(programs) = &mut self.programs {
             programs.start_workload(self.clock.now());
@@ -356,60 +380,6 @@ impl RunLoop {
             self.conductor.end_faults();
         }
         self.deaths.push(death);
-    }
-
-    /// After the last heal: lets the workload program finish, compares the nodes, and runs the
-    /// check.
-    async fn examine(&mut self) -> Result<(), LabError> {
-        if !self.conductor.summary().finished {
-            return Ok(());
-        }
-        self.observe_while(|it| {
-            it.programs
-                .as_ref()
-                .is_some_and(|programs| programs.awaits_leader(it.clock.now(), &mut it.conductor))
-        })
-        .await?;
-        if let Some(programs) = &mut self.programs {
-            programs.stop_workload(self.clock.now())?;
-        }
-        self.await_program().await?;
-        self.watch.begin_to_settle(&self.conductor);
-        self.observe_while(|it| it.watch.is_settling()).await?;
-        if self.watch.is_settling() {
-            return Ok(());
-        }
-        self.watch.begin_to_agree(&mut self.conductor);
-        self.observe_while(|it| it.watch.is_settling()).await?;
-        if let Some(programs) = self.programs.as_mut().filter(|_| !self.watch.is_settling()) {
-            programs.start_check(self.clock.now(), &mut self.conductor);
-        }
-        self.await_program().await
-    }
-
-    async fn await_program(&mut self) -> Result<(), LabError> {
-        self.observe_while(|it| it.programs.as_ref().is_some_and(TestPrograms::is_running))
-            .await?;
-        if let Some(programs) = &mut self.programs {
-            programs
-                .abandon(self.clock.now(), self.conductor.monitor())
-                .await;
-        }
-        Ok(())
-    }
-
-    /// Goes on watching the nodes while the condition holds, or until an interrupt.
-    async fn observe_while(&mut self, holds: fn(&mut Self) -> bool) -> Result<(), LabError> {
-        while holds(self) {
-            match self.next_event().await {
-                LoopEvent::Tick => drop(self.observe(self.clock.now())?),
-                LoopEvent::Death(death) => self.died(death),
-                LoopEvent::Break(error) => return Err(error),
-                LoopEvent::Interrupt => break,
-                _ => {}
-            }
-        }
-        Ok(())
     }
 
     /// Waits until every node answers and one leads.
@@ -499,6 +469,10 @@ impl RunLoop {
     fn observe(&mut self, now: Nanos) -> Result<ClusterStatus, LabError> {
         let status = self.observer.sample(now)?;
         let answers = self.observer.new_answers();
+        self.watch.program = self
+            .programs
+            .as_ref()
+            .and_then(TestPrograms::awaited_process);
         self.watch.look(now, &mut self.conductor, &answers)?;
         if let Some(programs) = &mut self.programs {
             programs.look(now, &status, &mut self.conductor);

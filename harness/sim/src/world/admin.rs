@@ -17,6 +17,8 @@ use crate::translation::{Reply, Request};
 const ADMIN_PAUSE: Duration = Duration::from_millis(50);
 /// How long an operator waits for an answer.
 const ADMIN_PATIENCE: Duration = Duration::from_millis(500);
+/// The number of the task that confirms the first node as a member. No injection has one so high.
+const CONFIRMATIONS: u64 = 1 << 63;
 
 /// Something that an operator wants.
 #[derive(Clone, Debug)]
@@ -66,6 +68,23 @@ impl World<'_> {
         };
         self.faults.admin_tasks.insert(injection, task);
         self.agenda.put(self.now, Event::Admin { injection });
+    }
+
+    /// Asks the cluster to add the nodes that the monitor wants confirmed at the end of the run.
+    pub(super) fn confirm_members(&mut self) {
+        for node in self.conductor.monitor().take_member_requests(self.now) {
+            let place = self.place(&node);
+            let what = What::Add(self.nodes[place].setup.id);
+            let task = CONFIRMATIONS + place as u64;
+            self.send_for(task, &Action::Remove { node }, what, true);
+        }
+    }
+
+    pub(super) fn is_of_an_operator(&self, ticket: u64) -> bool {
+        let asker = usize::try_from(ticket)
+            .ok()
+            .and_then(|ticket| self.askers.get(ticket));
+        matches!(asker, Some(Asker::Injection(_)))
     }
 
     /// Asks, unless it took too long already.
@@ -127,6 +146,10 @@ impl World<'_> {
         let Some(task) = self.faults.admin_tasks.remove(&injection) else {
             return;
         };
+        if let (CONFIRMATIONS.., Action::Remove { node }) = (injection, &task.action) {
+            let monitor = self.conductor.monitor();
+            return monitor.member_answered(self.now, node, seen.is_ok());
+        }
         if !task.heals {
             if let (Action::Replace { node }, Ok(_)) = (&task.action, &seen) {
                 self.replace(self.place(node));

@@ -38,11 +38,16 @@ impl World<'_> {
             };
             self.now = at;
             match event {
-                Event::Arrives { .. } | Event::Tick { .. } | Event::Synced { .. } => {
-                    self.happen(event);
-                }
+                Event::Arrives { .. }
+                | Event::Tick { .. }
+                | Event::Synced { .. }
+                | Event::Admin { .. } => self.happen(event),
+                Event::Heard { ticket, .. } if self.is_of_an_operator(ticket) => self.happen(event),
                 Event::Look if self.is_settled() => return true,
-                Event::Look => self.agenda.put(at + super::LOOK_EVERY, Event::Look),
+                Event::Look => {
+                    self.confirm_members();
+                    self.agenda.put(at + super::LOOK_EVERY, Event::Look);
+                }
                 _ => {}
             }
         }

@@ -3,8 +3,8 @@
 use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use rustix::process::{Pid, Signal, kill_process_group};
@@ -24,6 +24,8 @@ pub(crate) struct Shell {
     pub(crate) spawner: Spawner,
     folder: PathBuf,
     commands: AtomicU64,
+    /// How the first command failed that the shell could not start.
+    unstarted: Mutex<Option<String>>,
 }
 
 /// A command that runs. When it is dropped, whatever it started is killed.
@@ -36,6 +38,7 @@ impl Shell {
             spawner,
             folder: folder.file("commands"),
             commands: AtomicU64::new(1),
+            unstarted: Mutex::default(),
         })
     }
 
@@ -61,10 +64,25 @@ impl Shell {
             None => running.0.ended().await.map_err(broken)?,
         };
         let said = said(&path, heading.len() as u64);
-        match exit {
-            Exit { code: Some(0), .. } => Ok((!said.is_empty()).then_some(said)),
-            exit => Err(format!("`{text}` ended with {exit}: {said}")),
+        if exit.code == Some(0) {
+            return Ok((!said.is_empty()).then_some(said));
         }
+        let failure = format!("`{text}` ended with {exit}: {said}");
+        if exit.is_of_unstarted_program() {
+            self.unstarted().get_or_insert_with(|| failure.clone());
+        }
+        Err(failure)
+    }
+
+    /// How the first command since the last call failed that the shell could not start.
+    pub(crate) fn take_unstarted(&self) -> Option<String> {
+        self.unstarted().take()
+    }
+
+    fn unstarted(&self) -> MutexGuard<'_, Option<String>> {
+        self.unstarted
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner)
     }
 }
 

@@ -22,17 +22,20 @@ const OPEN_MAX: usize = 4;
 
 pub(in crate::run) struct AssertionWatch {
     writers: Vec<AssertingProgram>,
-    pub(in crate::run) seen: Assertions,
+    seen: Assertions,
     secrets: Secrets,
     summary: PathBuf,
     /// Whether any program has written a line, as an SDK does when it starts.
     has_sdk: bool,
+    last_met_by_test: Option<Nanos>,
 }
 
 /// A node or another program, with the files of its latest starts.
 struct AssertingProgram {
     name: String,
     node: Option<NodeName>,
+    /// Whether it is the workload program or the check.
+    is_of_test: bool,
     output: PathBuf,
     starts: u64,
     files: VecDeque<AssertionFile>,
@@ -47,45 +50,16 @@ struct AssertionFile {
 
 impl AssertionWatch {
     pub(in crate::run) fn new(plan: &RunSpec, folder: &Folder) -> Self {
-        let mut writers = Vec::new();
-        let mut add = |is_there: bool, name: &str, node: Option<&NodeName>, output| {
-            writers.extend(
-                (is_there && plan.reads_assertions()).then(|| AssertingProgram {
-                    name: name.to_owned(),
-                    node: node.cloned(),
-                    output,
-                    starts: 0,
-                    files: VecDeque::new(),
-                }),
-            );
+        let writers = if plan.reads_assertions() {
+            AssertingProgram::all_of(plan, folder)
+        } else {
+            Vec::new()
         };
-        let has_client = plan.description().is_some_and(|it| it.client.is_some());
-        let are_beside = has_client && plan.clients_at == Some(ClientPlace::Beside);
-        for node in &plan.node_names() {
-            add(true, node.as_str(), Some(node), folder.node(node));
-            add(
-                are_beside,
-                "The client program",
-                None,
-                folder.file("client").join(node.as_str()),
-            );
-        }
-        for (name, is_there) in [
-            ("client", has_client),
-            ("workload", plan.workload_program().is_some()),
-            ("check", plan.keys().own_test.check.is_some()),
-        ] {
-            add(
-                is_there,
-                &format!("The {name} program"),
-                None,
-                folder.file(name),
-            );
-        }
         AssertionWatch {
             writers,
             seen: Assertions::default(),
             has_sdk: false,
+            last_met_by_test: None,
             secrets: secrets_of(plan).unwrap_or_default(),
             summary: folder.file(Assertions::FILE),
         }
@@ -93,31 +67,57 @@ impl AssertionWatch {
 
     /// Reports the failures that were written since the last call.
     pub(in crate::run) fn read(&mut self, now: Nanos, monitor: &mut Monitor) {
+        self.take_in(now, monitor, AssertingProgram::fresh_lines);
+    }
+
+    /// When the workload program or the check last met an assertion. One that a node meets does
+    /// not show that the workload works.
+    pub(in crate::run) fn last_met_by_test(&self) -> Option<Nanos> {
+        self.last_met_by_test
+    }
+
+    fn take_in(
+        &mut self,
+        now: Nanos,
+        monitor: &mut Monitor,
+        lines_of: fn(&mut AssertingProgram) -> Result<String, String>,
+    ) {
         for writer in &mut self.writers {
-            let (text, name) = (writer.fresh_lines(), writer.name.as_str());
+            let lines = lines_of(writer);
+            let name = writer.name.as_str();
             let unread = |why: String| {
                 let text = format!(
                     "{name} wrote assertions that cannot be read ({why}). To run without them, \
                      set `findings.assertions = false`."
                 );
-                vec![Finding::untested(FindingKind::Assertion, now, text)]
+                Finding::untested(FindingKind::Assertion, now, text)
             };
-            let mut report =
-                |findings: Vec<Finding>| findings.into_iter().for_each(|it| monitor.report(it));
-            let text = text.map_err(|why| report(unread(why))).unwrap_or_default();
+            let text = lines.unwrap_or_else(|why| {
+                monitor.report(unread(why));
+                String::new()
+            });
             self.has_sdk |= !text.is_empty();
+            let hits = self.seen.hits();
             for line in self.secrets.redact(&text).lines() {
-                report(
-                    self.seen
-                        .read(now, (name, writer.node.as_ref()), line)
-                        .unwrap_or_else(unread),
-                );
+                let read = self.seen.read(now, (name, writer.node.as_ref()), line);
+                for finding in read.unwrap_or_else(|why| vec![unread(why)]) {
+                    monitor.report(finding);
+                }
+            }
+            if writer.is_of_test && self.seen.hits() > hits {
+                self.last_met_by_test = Some(now);
             }
         }
     }
 
-    /// Writes down which assertions were met, once the programs have ended.
-    pub(in crate::run) fn finish(self) -> Result<(), LabError> {
+    /// Reads the lines that had no end, and writes down which assertions were met. The programs
+    /// have ended.
+    pub(in crate::run) fn finish(
+        &mut self,
+        now: Nanos,
+        monitor: &mut Monitor,
+    ) -> Result<(), LabError> {
+        self.take_in(now, monitor, AssertingProgram::last_lines);
         self.writers
             .iter()
             .for_each(|it| assertion_files::remove_empty(&it.output));
@@ -130,6 +130,52 @@ impl AssertionWatch {
 }
 
 impl AssertingProgram {
+    fn all_of(plan: &RunSpec, folder: &Folder) -> Vec<Self> {
+        let program = |name: &str, output: PathBuf| AssertingProgram {
+            name: format!("The {name} program"),
+            node: None,
+            is_of_test: false,
+            output,
+            starts: 0,
+            files: VecDeque::new(),
+        };
+        let of_test = |name: &str| AssertingProgram {
+            is_of_test: true,
+            ..program(name, folder.file(name))
+        };
+        let has_client = plan.description().is_some_and(|own| own.client.is_some());
+        let mut all = Vec::new();
+        for node in plan.node_names() {
+            all.push(AssertingProgram {
+                name: node.to_string(),
+                node: Some(node.clone()),
+                ..program("", folder.node(&node))
+            });
+            if has_client && plan.clients_at == Some(ClientPlace::Beside) {
+                all.push(program("client", folder.file("client").join(node.as_str())));
+            }
+        }
+        if has_client {
+            all.push(program("client", folder.file("client")));
+        }
+        if plan.workload_program().is_some() {
+            all.push(of_test("workload"));
+        }
+        if plan.keys().own_test.check.is_some() {
+            all.push(of_test("check"));
+        }
+        all
+    }
+
+    /// The lines that had no end when the run was over. What follows them does not count, since
+    /// the lab was stopping the programs by then.
+    fn last_lines(&mut self) -> Result<String, String> {
+        self.files
+            .iter_mut()
+            .map(AssertionFile::last_line)
+            .collect()
+    }
+
     fn fresh_lines(&mut self) -> Result<String, String> {
         while let Ok(file) = File::open(assertion_files::path(&self.output, self.starts + 1)) {
             self.starts += 1;
@@ -139,18 +185,32 @@ impl AssertingProgram {
                 rest: Vec::new(),
             });
         }
-        let lines = self
-            .files
-            .iter_mut()
-            .map(AssertionFile::fresh_lines)
-            .collect();
-        self.files
-            .drain(..self.files.len().saturating_sub(OPEN_MAX));
-        lines
+        let mut lines = String::new();
+        while self.files.len() > OPEN_MAX
+            && let Some(mut oldest) = self.files.pop_front()
+        {
+            lines += &oldest.fresh_lines()?;
+            lines += &oldest.last_line()?;
+        }
+        for file in &mut self.files {
+            lines += &file.fresh_lines()?;
+        }
+        Ok(lines)
     }
 }
 
 impl AssertionFile {
+    /// The line that had no end at the last look, as far as it was written. One that is torn cannot
+    /// be read, and so breaks the run: it may be that of a failed assertion.
+    fn last_line(&mut self) -> Result<String, String> {
+        if self.rest.is_empty() {
+            return Ok(String::new());
+        }
+        let completed = self.fresh_lines()?;
+        let rest = String::from_utf8_lossy(&self.rest);
+        Ok(format!("{}\n", completed.lines().next().unwrap_or(&rest)))
+    }
+
     fn fresh_lines(&mut self) -> Result<String, String> {
         let length = self
             .file

@@ -1,6 +1,7 @@
 //! The shell of the user's faults and programs, and the values of their placeholders.
 
 use std::collections::BTreeMap;
+use std::sync::atomic::AtomicU32;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use testimony_engine::{NodeName, RunSpec};
@@ -14,11 +15,13 @@ use crate::run::host::command::Shell;
 pub(crate) struct TestContext {
     pub(super) plan: RunSpec,
     pub(super) lab: Arc<dyn Lab>,
-    pub(super) shell: Arc<Shell>,
+    pub(in crate::run) shell: Arc<Shell>,
     pub(super) folder: Folder,
     /// With the secrets.
     pub(super) variables: BTreeMap<String, String>,
     leader: Mutex<Option<NodeName>>,
+    /// The process of the latest start of the workload program or the check.
+    pub(super) program_process: AtomicU32,
 }
 
 impl TestContext {
@@ -48,6 +51,7 @@ impl TestContext {
             variables: plan.variables_with(shell.spawner.secrets()),
             shell,
             leader: Mutex::default(),
+            program_process: AtomicU32::default(),
         })))
     }
 

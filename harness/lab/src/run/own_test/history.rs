@@ -241,14 +241,17 @@ fn check_length(bytes: u64) -> Result<(), String> {
 }
 
 /// Checks the history of a program that ran during `life`, which ends now, and returns a reader at
-/// its first event.
+/// its first event. It shows each event to `note`.
 pub(super) fn of_program(
     context: &TestContext,
     life: Range<Nanos>,
+    mut note: impl FnMut(&Event),
 ) -> Result<HistoryReader, String> {
     let mut reader = HistoryReader::new(context, life.start, life.end);
     reader.note_end_of_program()?;
-    while reader.next_event(life.end)?.is_some() {}
+    while let Some(event) = reader.next_event(life.end)? {
+        note(&event);
+    }
     reader.rewind();
     Ok(reader)
 }

@@ -3,6 +3,7 @@
 use std::ffi::OsString;
 use std::path::PathBuf;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 use std::{fs, io};
 
@@ -40,6 +41,8 @@ impl TestContext {
         loop {
             let running = self.start_program(kind, &program, seed).await;
             let running = running.map_err(|error| format!("could not be started: {error}"))?;
+            self.program_process
+                .store(running.0.pid(), Ordering::Relaxed);
             let exit = running.ended_within(&self.output(kind), OUTPUT_MAX).await?;
             if !repeats || exit.code != Some(0) || self.folder.file(STOP).exists() {
                 return Ok(exit);

@@ -3,19 +3,32 @@
 use std::fs;
 use std::ops::Range;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 
-use testimony_engine::finding::own::{Assertions, of_exit};
-use testimony_engine::finding::{Finding, FindingKind, Monitor, Severity};
+use testimony_engine::finding::own::of_exit;
+use testimony_engine::finding::{Finding, FindingKind, Monitor};
+use testimony_engine::proof::{Excuse, Proof};
 use testimony_engine::scenario::own_test::TestProgram;
 use testimony_engine::{ClusterStatus, Conductor, Nanos, OperationCounts, Phase, RunSummary, span};
 use tokio::task::JoinSet;
 
+use super::assertions::AssertionWatch;
 use super::context::TestContext;
 use super::history::{self, HistoryReader};
 use super::program::{HISTORY, STOP};
+use super::service::{LastCalls, ServiceAtEnd};
 use crate::lab::death::{last_lines, tail_within};
 use crate::lab::error::LabError;
 use crate::os::process::Exit;
+
+/// A program whose operations cannot be followed goes on for this part of `recovery` after the last
+/// fault, so that it can complete some.
+const BLIND_WAIT_PARTS: u32 = 5;
+/// So many events of a running program's history are read between two looks at the nodes.
+const EVENTS_AT_ONCE: usize = 20_000;
+const NO_SIGN_OF_WORK: &str = "No operation completed, and the workload program met no assertion: \
+     let it record a history, or set `completed` in [system.workload] to a pattern for the lines \
+     that it prints after a success.";
 
 /// The workload program and the check of a run. At most one of them runs at a time.
 pub(in crate::run) struct TestPrograms {
@@ -28,6 +41,27 @@ pub(in crate::run) struct TestPrograms {
     completed_lines: u64,
     /// How much the workload program had written before the faults.
     early_bytes: u64,
+    /// How much it had written when the last heal was over.
+    bytes_before_end: Option<u64>,
+    /// Its history as far as it was read while the run waited for an operation.
+    followed: Option<FollowedHistory>,
+    /// Whether the run has waited the whole patience for that.
+    has_used_patience: bool,
+    was_told_to_stop: bool,
+}
+
+struct FollowedHistory {
+    reader: HistoryReader,
+    calls: LastCalls,
+}
+
+/// What the run sees of the operations of a workload program that still runs.
+#[derive(Clone, Copy, PartialEq)]
+enum Activity {
+    Served,
+    Unserved,
+    /// The program has not written any operation yet.
+    Hidden,
 }
 
 struct RunningProgram {
@@ -35,14 +69,6 @@ struct RunningProgram {
     program: TestProgram,
     task: JoinSet<Result<Exit, String>>,
     deadline: Option<Nanos>,
-}
-
-/// Whether the run may still pass, as far as its findings go.
-fn is_open(monitor: &Monitor) -> bool {
-    monitor
-        .findings()
-        .iter()
-        .all(|it| it.severity == Severity::Warning)
 }
 
 impl TestPrograms {
@@ -55,6 +81,10 @@ impl TestPrograms {
             recorded: None,
             completed_lines: 0,
             early_bytes: 0,
+            bytes_before_end: None,
+            followed: None,
+            has_used_patience: false,
+            was_told_to_stop: false,
         }
     }
 
@@ -71,29 +101,77 @@ impl TestPrograms {
         }
     }
 
-    /// Whether the cluster has yet to elect a leader after the last heal. In a run without clients
-    /// of the lab's own, no completed call has shown one.
-    pub(in crate::run) fn awaits_leader(&self, now: Nanos, conductor: &mut Conductor) -> bool {
-        let context = &self.context;
-        let is_due =
-            self.started_at.is_some() && conductor.has_recovered() && is_open(conductor.monitor());
-        if !is_due || context.lab.is_leaderless() || context.leader().is_some() {
+    /// The process of the program whose end the run waits for.
+    pub(in crate::run) fn awaited_process(&self) -> Option<u32> {
+        self.running.as_ref()?.deadline?;
+        Some(self.context.program_process.load(Ordering::Relaxed))
+    }
+
+    /// Whether the workload program has to go on, because it has not yet shown that the cluster
+    /// serves after the last heal. The run has no clients of its own that could show that.
+    pub(in crate::run) fn awaits_service(
+        &mut self,
+        now: Nanos,
+        assertions: &AssertionWatch,
+        conductor: &mut Conductor,
+    ) -> bool {
+        let is_due = self.running.is_some() && conductor.has_recovered();
+        let Some(stretch) = conductor.stretch() else {
+            return false;
+        };
+        let monitor = conductor.monitor();
+        let Some(healed_at) = monitor.healed_at() else {
+            return false;
+        };
+        if !is_due || monitor.is_decided() {
             return false;
         }
-        // The heals may have taken one such time themselves.
-        let limit = conductor
-            .stretch()
-            .map(|it| it.recovery * 2)
-            .unwrap_or_default();
-        if self.faults.as_ref().is_some_and(|it| now < it.end + limit) {
-            return true;
+        let activity = self.activity(now, healed_at, assertions);
+        if activity == Activity::Served {
+            return false;
         }
-        let text =
-            "No node led after the last heal: check the nodes' output, or increase `recovery`.";
-        conductor
-            .monitor()
-            .report(Finding::untested(FindingKind::Stall, now, text.to_owned()));
-        false
+        let is_repeat = monitor.rules().recurred.contains(&Proof::Service);
+        if (activity == Activity::Unserved && monitor.rules().stall) || is_repeat {
+            self.has_used_patience = !monitor.is_patient_after_heal(now);
+            return !self.has_used_patience;
+        }
+        let lacks_leader = !self.context.lab.is_leaderless() && self.context.leader().is_none();
+        let wait = (stretch.recovery / BLIND_WAIT_PARTS).max(stretch.first_start * 2);
+        let has_just_healed = monitor
+            .last_fault_at()
+            .is_some_and(|time| now < time + wait);
+        has_just_healed || (lacks_leader && now < healed_at + stretch.recovery)
+    }
+
+    fn activity(&mut self, now: Nanos, healed_at: Nanos, assertions: &AssertionWatch) -> Activity {
+        if !self.context.plan.has_history() {
+            return match self.completed_at_end() {
+                Some(1..) => Activity::Served,
+                Some(0) if self.completed_after(0) > Some(0) => Activity::Unserved,
+                None if assertions.last_met_by_test() >= Some(healed_at) => Activity::Served,
+                _ => Activity::Hidden,
+            };
+        }
+        let start = self.started_at.unwrap_or_default();
+        let followed = self.followed.get_or_insert_with(|| FollowedHistory {
+            reader: HistoryReader::new(&self.context, start, now),
+            calls: LastCalls::default(),
+        });
+        for _ in 0..EVENTS_AT_ONCE {
+            match followed.reader.next_event(now) {
+                Ok(Some(event)) => followed.calls.add(&event),
+                Ok(None) => break,
+                // The whole file is read when the program has ended, and its mistake told then.
+                Err(_) => return Activity::Hidden,
+            }
+        }
+        if followed.calls.has_served_since(healed_at) {
+            Activity::Served
+        } else if followed.calls.has_completed() {
+            Activity::Unserved
+        } else {
+            Activity::Hidden
+        }
     }
 
     /// Tells the workload program that the faults are healed, and that it has to finish.
@@ -102,25 +180,18 @@ impl TestPrograms {
             return Ok(());
         };
         running.deadline = Some(now + running.program.timeout());
+        self.was_told_to_stop = true;
         let path = self.context.folder.file(STOP);
         fs::write(&path, "").map_err(LabError::write(&path))
     }
 
     /// A check of a cluster that is not whole would only fail because of that.
     pub(in crate::run) fn start_check(&mut self, now: Nanos, conductor: &mut Conductor) {
-        let check = self.context.plan.keys().own_test.check.clone();
-        let Some(check) = check.filter(|_| is_open(conductor.monitor())) else {
-            return;
-        };
-        let summary = conductor.summary();
-        if conductor.has_recovered() && summary.all_injections().heal_failed == 0 {
+        let is_healed = conductor.summary().all_injections().heal_failed == 0;
+        let is_whole = is_healed && conductor.has_recovered() && !conductor.monitor().is_decided();
+        if is_whole && let Some(check) = self.context.plan.keys().own_test.check.clone() {
             let deadline = now + check.timeout();
             self.start(FindingKind::Check, check, false, Some(deadline));
-        } else if summary.interrupted && summary.left_out.is_zero() {
-            let text = "The run ended before its check.".to_owned();
-            conductor
-                .monitor()
-                .report(Finding::untested(FindingKind::Check, now, text));
         }
     }
 
@@ -162,20 +233,19 @@ impl TestPrograms {
         let Some(running) = &mut self.running else {
             return;
         };
+        let monitor = conductor.monitor();
+        let workload = self.context.plan.workload_program();
+        let counts_lines = workload.is_some_and(|workload| workload.completed.is_some());
+        if counts_lines && self.bytes_before_end.is_none() && monitor.healed_at().is_some() {
+            let output = self.context.output(FindingKind::Workload).metadata();
+            self.bytes_before_end = output.ok().map(|output| output.len());
+        }
         let ended = match running.task.try_join_next() {
             Some(ended) => {
                 ended.unwrap_or_else(|error| Err(format!("could not be awaited: {error}")))
             }
-            None if running.deadline.is_none_or(|it| now < it) => return,
-            None => {
-                let advice = (running.kind == FindingKind::Workload)
-                    .then_some(", or let it finish once the file $TESTIMONY_STOP exists");
-                let timeout = span::format(running.program.timeout());
-                Err(format!(
-                    "still ran {timeout} after the last heal, and was killed: increase its `timeout`{}",
-                    advice.unwrap_or_default()
-                ))
-            }
+            None if running.deadline.is_none_or(|deadline| now < deadline) => return,
+            None => return self.time_out(now, monitor),
         };
         let is_early = self.is_early(now, conductor.phase());
         let ended = ended.and_then(|exit| match exit.code {
@@ -187,6 +257,24 @@ impl TestPrograms {
             _ => Ok(exit),
         });
         self.end(now, ended, conductor.monitor());
+    }
+
+    /// Kills the program, which has run past its `timeout`.
+    fn time_out(&mut self, now: Nanos, monitor: &mut Monitor) {
+        let Some(RunningProgram { kind, program, .. }) = self.running.take() else {
+            return;
+        };
+        let since = match kind {
+            FindingKind::Workload => "the file $TESTIMONY_STOP had appeared",
+            _ => "its start",
+        };
+        let text = format!(
+            "The {} program still ran {} after {since}, and was killed.",
+            kind.name(),
+            span::format(program.timeout())
+        );
+        let finding = Finding::new(kind, now, Vec::new(), text).because("timeout");
+        monitor.report(finding.with_excuse(Excuse::Timeout));
     }
 
     fn is_early(&self, now: Nanos, phase: Phase) -> bool {
@@ -216,13 +304,17 @@ impl TestPrograms {
                 format!("The {} program {why}.", kind.name()),
             )),
         };
-        let Some(mut finding) = finding else { return };
-        if finding.is_violation()
-            && kind == FindingKind::Workload
-            && self.completed_after(0) == Some(0)
-        {
-            let why = "No line of its output matches `completed`, so it may never have worked.";
-            finding = finding.excused(Severity::Broken, why);
+        let Some(mut finding) = finding else {
+            return monitor.saw(match kind {
+                FindingKind::Workload => Proof::Workload,
+                _ => Proof::Check,
+            });
+        };
+        if kind == FindingKind::Workload && self.completed_after(0) == Some(0) {
+            let is_suspect = finding.is_violation() || finding.excuse.is_some();
+            if is_suspect {
+                finding = finding.with_excuse(Excuse::NeverWorked);
+            }
         }
         monitor.report(finding);
     }
@@ -240,6 +332,11 @@ impl TestPrograms {
         )
     }
 
+    /// How many lines match `completed` that were written after the last heal, if that is set.
+    fn completed_at_end(&self) -> Option<u64> {
+        self.completed_after(self.bytes_before_end?)
+    }
+
     /// Kills a program that still runs.
     pub(in crate::run) async fn abandon(&mut self, now: Nanos, monitor: &mut Monitor) {
         if let Some(running) = &mut self.running {
@@ -252,40 +349,91 @@ impl TestPrograms {
         }
     }
 
-    /// Reads the operations of the workload program, and reports a run that has tested nothing.
+    /// Reads the operations of the workload program, which has ended, and tells the monitor whether
+    /// they show that it worked, and that the cluster served after the last heal.
     pub(in crate::run) fn collect(
         &mut self,
         now: Nanos,
-        assertions: &Assertions,
-        monitor: &mut Monitor,
+        assertions: &AssertionWatch,
+        conductor: &mut Conductor,
     ) {
-        let context = &self.context;
         let Some(start) = self.started_at else { return };
         self.completed_lines = self.completed_after(0).unwrap_or(0);
-        let problem = if context.plan.has_history() {
-            match history::of_program(context, start..now) {
-                Ok(recording) => return self.recorded = Some(recording),
-                Err(why) => &format!("The history in {HISTORY} cannot be judged: {why}."),
-            }
-        } else if context.folder.file(HISTORY).exists() {
-            "The workload program has recorded a history, which nothing judges: add `model` or \
-             `model_program` to [system.workload]."
-        } else if self.completed_after(self.early_bytes) == Some(0) {
-            "No line in workload/output matches `completed`, or none since the faults began."
-        } else if self.completed_lines == 0 && assertions.met() == 0 {
-            "No operation completed and no assertion was met: let the workload program record a \
-             history, or set `completed` in [system.workload] to a pattern for the lines that it \
-             prints after a success."
+        let has_recovered = conductor.has_recovered();
+        let monitor = conductor.monitor();
+        let service = if self.context.plan.has_history() {
+            self.service_in_history(start..now, monitor)
         } else {
-            return;
+            self.service_in_output(assertions, monitor)
         };
-        if is_open(monitor) {
-            monitor.report(Finding::untested(
-                FindingKind::Workload,
-                now,
-                problem.to_owned(),
-            ));
+        let problem = match service {
+            Ok(ServiceAtEnd::Served) => return monitor.saw(Proof::Service),
+            Ok(_) if !has_recovered => return,
+            Ok(ServiceAtEnd::Refused) => {
+                return monitor.workload_stalled(now, self.has_used_patience);
+            }
+            Ok(ServiceAtEnd::NotAsked) => {
+                "The workload program showed no operation after the last heal: let it work until \
+                 the file $TESTIMONY_STOP exists, and then complete one or meet an assertion."
+                    .to_owned()
+            }
+            Err(problem) => problem,
+        };
+        if !monitor.is_decided() {
+            monitor.report(Finding::untested(FindingKind::Workload, now, problem));
         }
+    }
+
+    /// # Errors
+    /// Why the history shows nothing.
+    fn service_in_history(
+        &mut self,
+        life: Range<Nanos>,
+        monitor: &Monitor,
+    ) -> Result<ServiceAtEnd, String> {
+        let healed_at = monitor.healed_at().unwrap_or(life.end);
+        let mut calls = LastCalls::default();
+        let recorded = history::of_program(&self.context, life, |event| calls.add(event));
+        let unreadable = |why| format!("The history in {HISTORY} cannot be judged: {why}.");
+        self.recorded = Some(recorded.map_err(unreadable)?);
+        if !calls.has_completed() {
+            return Err(format!("No operation in {HISTORY} has completed."));
+        }
+        Ok(calls.at_end(monitor.last_fault_at().unwrap_or_default(), healed_at))
+    }
+
+    /// # Errors
+    /// Why the output and the assertions of the program do not show that it worked.
+    fn service_in_output(
+        &self,
+        assertions: &AssertionWatch,
+        monitor: &Monitor,
+    ) -> Result<ServiceAtEnd, String> {
+        if self.context.folder.file(HISTORY).exists() {
+            let problem = "The workload program has recorded a history, which nothing judges: add \
+                           `model` or `model_program` to [system.workload].";
+            return Err(problem.to_owned());
+        }
+        let last_fault = monitor.last_fault_at();
+        let Some(completed) = self.completed_after(self.early_bytes) else {
+            return match assertions.last_met_by_test() {
+                Some(met) if Some(met) >= last_fault => Ok(ServiceAtEnd::Served),
+                Some(_) => Ok(ServiceAtEnd::NotAsked),
+                None => Err(NO_SIGN_OF_WORK.to_owned()),
+            };
+        };
+        if completed == 0 {
+            let problem =
+                "No line in workload/output matches `completed`, or none since the faults began.";
+            return Err(problem.to_owned());
+        }
+        Ok(match self.bytes_before_end {
+            Some(_) if self.completed_at_end() > Some(0) => ServiceAtEnd::Served,
+            Some(_) if self.was_told_to_stop => ServiceAtEnd::Refused,
+            // The program has ended by itself, which it may in a run without faults.
+            _ if last_fault.is_none() => ServiceAtEnd::Served,
+            _ => ServiceAtEnd::NotAsked,
+        })
     }
 
     /// Adds those operations to the summary, and to the history once the lab has closed that.

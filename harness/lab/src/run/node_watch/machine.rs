@@ -1,0 +1,53 @@
+//! Measures whether the machine lacks memory or room when a node ends.
+
+use std::fs;
+use std::path::PathBuf;
+
+use testimony_engine::finding::Shortage;
+
+/// With less than so many bytes of memory or of disk, one segment of a log may not fit.
+const SCARCE: u64 = 64 << 20;
+
+pub(super) struct MachineWatch {
+    folder: PathBuf,
+    oom_kills: Option<u64>,
+}
+
+impl MachineWatch {
+    /// The nodes keep their data below `folder`.
+    pub(super) fn new(folder: PathBuf) -> Self {
+        MachineWatch {
+            folder,
+            oom_kills: oom_kills(),
+        }
+    }
+
+    pub(super) fn measure(&self) -> Shortage {
+        let available = number_in("/proc/meminfo", "MemAvailable:").map(|kib| kib << 10);
+        let disk = rustix::fs::statvfs(&self.folder);
+        let mut shortage = Shortage::default();
+        shortage.has_oom_kill = oom_kills() > self.oom_kills;
+        shortage.lacks_memory = available.is_some_and(|bytes| bytes < SCARCE);
+        shortage.lacks_disk =
+            disk.is_ok_and(|disk| disk.f_bavail.saturating_mul(disk.f_frsize) < SCARCE);
+        shortage
+    }
+}
+
+/// Linux counts the kills for the limit of a control group here too; see `__oom_kill_process` in
+/// mm/oom_kill.c. Other systems have no such file.
+fn oom_kills() -> Option<u64> {
+    number_in("/proc/vmstat", "oom_kill")
+}
+
+/// The number after the word that begins a line.
+fn number_in(path: &str, word: &str) -> Option<u64> {
+    let text = fs::read_to_string(path).ok()?;
+    text.lines().find_map(|line| {
+        let mut words = line.split_whitespace();
+        if words.next()? != word {
+            return None;
+        }
+        words.next()?.parse().ok()
+    })
+}
