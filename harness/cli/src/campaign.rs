@@ -6,6 +6,7 @@
 pub(crate) mod account;
 #[cfg(feature = "cli")]
 pub(crate) mod cluster;
+pub(crate) mod decision;
 #[cfg(feature = "cli")]
 pub(crate) mod merging;
 #[cfg(feature = "cli")]

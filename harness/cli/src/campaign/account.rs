@@ -6,7 +6,7 @@ use std::fmt;
 use serde::{Deserialize, Serialize};
 use testimony_report::RunOutcome;
 
-use crate::campaign::schedule::Part;
+use crate::campaign::schedule::{FirstRun, Part, RunId};
 use crate::judge::own_coverage::OwnCoverage;
 
 /// The runs of one shard.
@@ -37,6 +37,12 @@ pub(crate) struct Account {
     /// Whether its hunt may use faults, but has only made runs that were to have none.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) lacks_faults: bool,
+    /// What became of a hunt's first runs. Those that did not pass have a cause too.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub(crate) first_runs: BTreeMap<FirstRun, RunOutcome>,
+    /// The seeds whose runs the end of a hunt has cut short before they showed any symptom.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub(crate) unfinished: BTreeSet<u64>,
 }
 
 /// The runs that did not pass for one reason.
@@ -49,6 +55,12 @@ pub(crate) struct Cause {
     pub(crate) count: u64,
     /// The seed of each run. Older files name only their first broken and undecided ones.
     pub(crate) seeds: Vec<u64>,
+    /// The first runs of a hunt that are among them.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub(crate) first_runs: BTreeSet<FirstRun>,
+    /// Whether its runs had a symptom that nothing has explained. A hunt forgives none of those.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) open: bool,
     /// The run with the fewest operations.
     pub(crate) smallest: Found,
 }
@@ -66,6 +78,12 @@ pub(crate) struct Found {
     pub(crate) folder: String,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) interleaving: Option<u64>,
+    /// Present if it is none of the campaign's seeds, but comes before them.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) first_run: Option<FirstRun>,
+    /// Its lab, if that is not the campaign's.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) lab: Option<String>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) operations: Option<u64>,
     /// Where the recording of its shrunk plan is.
@@ -88,6 +106,8 @@ impl Account {
             panics: BTreeMap::new(),
             known: BTreeMap::new(),
             lacks_faults: false,
+            first_runs: BTreeMap::new(),
+            unfinished: BTreeSet::new(),
             coverage: OwnCoverage::default(),
         }
     }
@@ -97,6 +117,19 @@ impl Account {
         let causes = self.causes.iter().filter(|it| it.outcome == outcome);
         let passed = u64::from(outcome == RunOutcome::Pass) * self.passed;
         causes.fold(passed, |sum, it| sum.saturating_add(it.count))
+    }
+
+    /// How many broken runs have an open proof.
+    pub(crate) fn open_runs(&self) -> u64 {
+        let is_open = |cause: &&Cause| cause.open && cause.outcome == RunOutcome::Broken;
+        let open = self.causes.iter().filter(is_open);
+        open.fold(0, |sum, cause| sum.saturating_add(cause.count))
+    }
+
+    /// How many of a hunt's first runs passed, or else did not.
+    pub(crate) fn first_runs_that(&self, have_passed: bool) -> u64 {
+        let counts = |outcome: &&RunOutcome| (**outcome == RunOutcome::Pass) == have_passed;
+        self.first_runs.values().filter(counts).count() as u64
     }
 
     /// Adds runs to the cause that they belong to, and returns that.
@@ -109,8 +142,9 @@ impl Account {
         &self.causes[known.unwrap_or(self.causes.len() - 1)]
     }
 
-    /// One account of several attempts at a shard, in which each seed counts once. A violation or
-    /// an undecided run of any attempt stands. A broken run gives way to a pass of the same seed.
+    /// One account of several attempts at a shard, in which each seed counts once. A violation,
+    /// an undecided or an open run of any attempt stands. A thin run gives way to a pass of the same
+    /// seed.
     pub(crate) fn of_attempts(mut attempts: Vec<Account>) -> Option<Account> {
         if attempts.len() > 1 {
             // The text only settles ties, so that the order of the files changes nothing.
@@ -122,9 +156,13 @@ impl Account {
             best.panics.extend(other.panics.clone());
             best.coverage.assertions.extend(&other.coverage.assertions);
         }
-        for outcome in [RunOutcome::Violation, RunOutcome::Undecided] {
+        for outcome in [
+            RunOutcome::Violation,
+            RunOutcome::Undecided,
+            RunOutcome::Broken,
+        ] {
             let causes = attempts.iter().rev().flat_map(|it| &it.causes);
-            for cause in causes.filter(|it| it.outcome == outcome) {
+            for cause in causes.filter(|cause| cause.outcome == outcome && cause.stands()) {
                 best.adopt(cause);
             }
         }
@@ -133,13 +171,13 @@ impl Account {
     }
 
     fn clear_broken_runs(&mut self, other: &Account) {
-        let names_all = |it: &Cause| it.seeds.len() as u64 == it.count;
+        let names_all = |it: &Cause| (it.seeds.len() + it.first_runs.len()) as u64 == it.count;
         if !other.finished || other.runs != self.runs || !other.causes.iter().all(names_all) {
             return;
         }
         let failed = BTreeSet::from_iter(other.causes.iter().flat_map(|it| &it.seeds));
         for cause in &mut self.causes {
-            if cause.outcome == RunOutcome::Broken {
+            if !cause.stands() {
                 self.passed += cause.drop_seeds(|seed| !failed.contains(&seed));
             }
         }
@@ -147,20 +185,26 @@ impl Account {
 
     /// Gives the seeds of another attempt's cause that outcome, unless theirs is as bad.
     fn adopt(&mut self, cause: &Cause) {
-        let as_bad = self.causes.iter().filter(|it| it.outcome >= cause.outcome);
-        let known = BTreeSet::from_iter(as_bad.flat_map(|it| &it.seeds));
-        let new = cause.seeds.iter().filter(|it| !known.contains(it));
+        let is_as_bad = |known: &&Cause| known.outcome >= cause.outcome && known.stands();
+        let as_bad = self.causes.iter().filter(is_as_bad);
+        let known = BTreeSet::from_iter(as_bad.clone().flat_map(|known| &known.seeds));
+        let new = cause.seeds.iter().filter(|seed| !known.contains(seed));
         let new = BTreeSet::from_iter(new.copied());
-        if new.is_empty() {
+        let mut first_runs = cause.first_runs.clone();
+        first_runs.retain(|name| !as_bad.clone().any(|known| known.first_runs.contains(name)));
+        if new.is_empty() && first_runs.is_empty() {
             return;
         }
+        self.first_runs
+            .extend(first_runs.iter().map(|name| (*name, cause.outcome)));
         let milder = self.causes.iter_mut();
         let moved: u64 = milder.map(|it| it.drop_seeds(|it| new.contains(&it))).sum();
         let count = new.len() as u64;
         self.passed = self.passed.saturating_sub(count.saturating_sub(moved));
         self.note(Cause {
-            count,
+            count: count + first_runs.len() as u64,
             seeds: Vec::from_iter(new),
+            first_runs,
             ..cause.clone()
         });
     }
@@ -173,21 +217,33 @@ impl Cause {
             outcome,
             signature: signature.unwrap_or_else(|| gist(&found.what)),
             count: 1,
-            seeds: vec![found.seed],
+            seeds: Vec::from_iter(found.first_run.is_none().then_some(found.seed)),
+            first_runs: BTreeSet::from_iter(found.first_run),
+            open: false,
             smallest: found,
         }
     }
 
-    pub(crate) fn key(&self) -> (RunOutcome, &str, &str) {
-        (self.outcome, &self.smallest.finding, &self.signature)
+    pub(crate) fn key(&self) -> (RunOutcome, bool, &str, &str) {
+        (
+            self.outcome,
+            self.open,
+            &self.smallest.finding,
+            &self.signature,
+        )
+    }
+
+    /// Whether no pass of another attempt outweighs its runs.
+    fn stands(&self) -> bool {
+        self.outcome > RunOutcome::Broken || self.open
     }
 
     /// Joins those with the same key. The worst come first, and of them the most frequent.
     pub(crate) fn grouped(causes: impl IntoIterator<Item = Cause>) -> Vec<Cause> {
         let mut groups: BTreeMap<_, Cause> = BTreeMap::new();
         for cause in causes {
-            let (outcome, kind, signature) = cause.key();
-            let key = (outcome, kind.to_owned(), signature.to_owned());
+            let (outcome, open, kind, signature) = cause.key();
+            let key = (outcome, open, kind.to_owned(), signature.to_owned());
             match groups.get_mut(&key) {
                 Some(known) => known.absorb(cause),
                 None => drop(groups.insert(key, cause)),
@@ -195,13 +251,14 @@ impl Cause {
         }
         let mut groups = Vec::from_iter(groups.into_values());
         groups.iter_mut().for_each(|it| it.seeds.sort_unstable());
-        groups.sort_by_key(|it| std::cmp::Reverse((it.outcome, it.count)));
+        groups.sort_by_key(|it| std::cmp::Reverse((it.outcome, it.open, it.count)));
         groups
     }
 
     fn absorb(&mut self, other: Cause) {
         self.count = self.count.saturating_add(other.count);
         self.seeds.extend(other.seeds);
+        self.first_runs.extend(other.first_runs);
         if other.smallest.size() < self.smallest.size() {
             self.smallest = other.smallest;
         }
@@ -218,6 +275,14 @@ impl Cause {
 }
 
 impl Found {
+    pub(crate) fn id(&self) -> RunId {
+        RunId {
+            seed: self.seed,
+            interleaving: self.interleaving,
+            first_run: self.first_run,
+        }
+    }
+
     /// Older files have no sizes, and of their runs one with a recording is the best example.
     fn size(&self) -> (u64, bool, u64) {
         let operations = self.operations.unwrap_or(u64::MAX);
@@ -233,8 +298,9 @@ impl Found {
 
 impl fmt::Display for Found {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let (seed, kind, what) = (self.seed, &self.finding, self.what.trim_end_matches('.'));
-        write!(f, "seed {seed}: {kind}: {what}; again: {}", self.command)?;
+        let kind = &self.finding;
+        let what = self.what.trim_end_matches('.');
+        write!(f, "{}: {kind}: {what}; again: {}", self.id(), self.command)?;
         if !self.folder.is_empty() {
             write!(f, " (recorded in {})", self.folder)?;
         }

@@ -55,7 +55,10 @@ fn page(results: &Results, out: &Path) -> CampaignPage {
         page.notes.push(format!("`testimony merge` lists {more}"));
     }
     page.shards = Vec::from_iter(results.accounts.iter().map(shard_entry));
-    let listed = results.findings.values();
+    let listed = results
+        .findings
+        .values()
+        .filter(|found| found.first_run.is_none());
     let listed = BTreeMap::from_iter(listed.map(|it| (it.seed, it)));
     let entry = |cause| cause_entry(cause, &listed, out);
     page.causes = Vec::from_iter(causes.iter().take(CAUSES_SHOWN).map(entry));
@@ -66,7 +69,8 @@ fn shard_entry(account: &Account) -> ShardEntry {
     use RunOutcome::{Broken, Pass, Undecided, Violation};
     let mut entry = ShardEntry::default();
     entry.name = account.part.to_string();
-    (entry.runs, entry.is_finished) = (account.runs, account.finished);
+    entry.runs = account.runs + account.first_runs_that(false);
+    entry.is_finished = account.finished;
     (entry.operations, entry.faults) = (account.operations, account.faults);
     entry.outcomes = [Pass, Violation, Undecided, Broken].map(|it| account.count(it));
     entry
@@ -76,6 +80,7 @@ fn cause_entry(cause: &Cause, listed: &BTreeMap<u64, &Found>, out: &Path) -> Cau
     let run_entry = |found: &Found| {
         let mut entry = RunEntry::default();
         (entry.seed, entry.operations) = (found.seed, found.operations);
+        entry.name = found.first_run.map(|name| name.to_string());
         (entry.what, entry.command) = (found.what.clone(), found.command.clone());
         entry.page = link(out, &found.folder);
         entry.shrunk_page = found.shrunk.as_ref().and_then(|it| link(out, it));
@@ -83,7 +88,8 @@ fn cause_entry(cause: &Cause, listed: &BTreeMap<u64, &Found>, out: &Path) -> Cau
     };
     let kind = cause.smallest.finding.clone();
     let mut entry = CauseEntry::new(cause.outcome, kind, cause.count, run_entry(&cause.smallest));
-    let others = cause.seeds.iter().filter(|it| **it != cause.smallest.seed);
+    let is_smallest = |seed: u64| cause.smallest.first_run.is_none() && seed == cause.smallest.seed;
+    let others = cause.seeds.iter().filter(|seed| !is_smallest(**seed));
     let is_recorded = |seed: &&u64| listed.get(seed).is_some_and(|it| !it.folder.is_empty());
     let recorded = others.clone().filter(is_recorded);
     for seed in recorded

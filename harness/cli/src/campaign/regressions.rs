@@ -121,6 +121,9 @@ impl Regressions<'_> {
         };
         let repeated = repetition.until(Goal::Passes(runs))?;
         let Some(red) = &repeated.red else {
+            if repeated.has_open_run && !repeated.is_interrupted {
+                return Err(Failure::Broken(anyhow!("{}", repeated.remarks().trim())));
+            }
             return match repeated.is_interrupted {
                 true => Err(Failure::Broken(anyhow!("interrupted"))),
                 false if repeated.rate.runs < runs => Err(Failure::Broken(anyhow!(
@@ -137,7 +140,7 @@ impl Regressions<'_> {
         RunFolder::open(red.folder())?.point_latest_here(self.out);
         let id = RunId {
             seed: red.plan().seed,
-            interleaving: None,
+            ..RunId::default()
         };
         Ok(Some(RunResult {
             is_extra: true,

@@ -10,11 +10,13 @@ use std::time::Duration;
 
 use anyhow::anyhow;
 use testimony_engine::finding::FindingKind;
+use testimony_engine::proof::{Blame, Proof};
 use testimony_engine::{RunSpec, Shortcoming};
 use testimony_report::{RunOutcome, counted};
 use testimony_sim::Simulator;
 
-use crate::campaign::results::{Results, TROUBLED_SHARE};
+use crate::campaign::decision::FORGIVEN_SHARE;
+use crate::campaign::results::Results;
 use crate::campaign::run_result::RunResult;
 use crate::campaign::schedule::{RunId, Seeds};
 use crate::campaign::subject::{Method, Subject};
@@ -34,6 +36,8 @@ use crate::shell::stopwatch::Stopwatch;
 
 /// So many runs may test nothing, beyond the share that a hunt allows.
 const UNTESTED_SPARE: u64 = 3;
+const NO_SDK: &str =
+    "no program wrote to its file for assertions: build with the SDK, and initialise it";
 
 /// A plan that is to be repeated.
 pub(crate) struct Repetition<'a> {
@@ -79,6 +83,8 @@ pub(crate) struct Repeated {
     /// The red run that ended it.
     pub(crate) red: Option<JudgedRun>,
     pub(crate) is_interrupted: bool,
+    /// Whether a run had a symptom that nothing explains. No number of passes outweighs that.
+    pub(crate) has_open_run: bool,
     /// How many runs have tested nothing, and why the last did not.
     untested: (u64, String),
     /// How many runs count although too few of their listed calls have completed.
@@ -135,8 +141,7 @@ impl Repetition<'_> {
             };
             let mut results = Results::new(Subject::here(Method::Run, spec, None), &sweep.seeds);
             let mut failure = None;
-            let swept = sweep.run(&mut results, &make, &mut |results, mut run| {
-                self.require_sdk(&mut run);
+            let swept = sweep.run(&mut results, &make, &mut |results, run| {
                 results.add(&run);
                 if jobs == 1 {
                     console::progress(&format!("run {}: {}", repeated.made + 1, run.in_brief()));
@@ -156,25 +161,19 @@ impl Repetition<'_> {
     }
 
     /// A build without the SDK passes every run, and has not fixed a failed assertion.
-    fn require_sdk(&self, run: &mut RunResult) {
-        let is_assertion = self
-            .finding
-            .is_some_and(|it| it.starts_with(FindingKind::Assertion.name()));
-        if is_assertion && run.outcome == RunOutcome::Pass && !run.coverage.has_sdk {
-            let why = "no program wrote to its file for assertions: build with the SDK, and initialise it";
-            run.outcome = RunOutcome::Broken;
-            run.cause = Some((run.outcome.name().to_owned(), why.to_owned()));
-        }
+    fn lacks_sdk(&self, run: &RunResult) -> bool {
+        let kind = self.finding.and_then(FindingKind::of_cause);
+        let needs_sdk = kind == Some(FindingKind::Assertion);
+        needs_sdk && run.outcome == RunOutcome::Pass && !run.coverage.has_sdk
     }
 
     /// Whether all that is wrong with a run is that too few of its listed calls have completed.
     fn is_only_unserved(&self, run: &RunResult) -> bool {
-        let why = run.cause.as_ref().map_or("", |it| &it.1);
         let shortcomings = run.summary.shortcomings_of(self.plan);
-        let [few @ Shortcoming::FewListedCompleted { .. }] = &shortcomings[..] else {
-            return false;
-        };
-        run.outcome == RunOutcome::Broken && why.starts_with(&few.to_string())
+        let is_unserved = matches!(shortcomings[..], [Shortcoming::FewListedCompleted { .. }]);
+        let has_faults =
+            run.proofs.seen.contains(&Proof::Faults) || self.plan.injections.is_empty();
+        run.outcome == RunOutcome::Broken && !run.is_open() && is_unserved && has_faults
     }
 
     /// Counts a run, and removes its folder unless it ends the repetition.
@@ -194,12 +193,20 @@ impl Repetition<'_> {
         // a run was judged whole, but a system that serves in fewer than half is not tested.
         let is_unserved = self.is_only_unserved(run) && 2 * repeated.unserved < repeated.rate.runs;
         repeated.unserved += u64::from(is_unserved);
-        if run.outcome == RunOutcome::Pass || is_unserved || (is_red && !is_hidden) {
+        if self.lacks_sdk(run) {
+            repeated.untested = (repeated.untested.0 + 1, NO_SDK.to_owned());
+        } else if run.outcome == RunOutcome::Pass || is_unserved || (is_red && !is_hidden) {
             repeated.rate.runs += 1;
             repeated.rate.hits += u64::from(is_hit);
         } else if !run.is_interrupted {
-            let why = run.cause.as_ref().map(|it| it.1.clone());
-            repeated.untested = (repeated.untested.0 + 1, why.unwrap_or_default());
+            repeated.untested.0 += 1;
+            // The reason that keeps the goal from being reached is the one to tell.
+            if !repeated.has_open_run {
+                repeated.untested.1 = run.cause.clone().unwrap_or_default().1;
+            }
+            // The further runs are the repeats of one that a measurement blames on the machine.
+            let blame = run.proofs.open.map(|open| open.blame);
+            repeated.has_open_run |= run.is_open() && blame != Some(Blame::Machine);
         }
         let Some(folder) = run.folder().map(Path::new) else {
             return Ok(());
@@ -219,6 +226,9 @@ impl Repeated {
     /// How many passes show that the rate `was` has fallen. `None` if the runs that tested nothing
     /// could hide it.
     pub(crate) fn passes_needed(&self, was: Rate) -> Option<u64> {
+        if self.has_open_run {
+            return None;
+        }
         was.passes_needed_beside(self.untested.0)
     }
 
@@ -260,7 +270,7 @@ impl Repeated {
     }
 
     fn is_hopeless(&self) -> bool {
-        self.untested.0 > UNTESTED_SPARE + self.made / TROUBLED_SHARE
+        self.untested.0 > UNTESTED_SPARE + self.made / FORGIVEN_SHARE
     }
 }
 

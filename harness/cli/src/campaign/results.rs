@@ -6,6 +6,7 @@ mod known;
 use std::collections::BTreeMap;
 use std::fmt::Write;
 
+use crate::campaign::decision::{Ruling, RunCounts};
 use testimony_report::{RunOutcome, counted};
 
 use crate::campaign::account::{Account, Cause, Found};
@@ -14,8 +15,6 @@ use crate::campaign::schedule::{Part, RunId, Seeds};
 use crate::campaign::subject::{Method, Subject};
 use crate::judge::own_coverage::OwnCoverage;
 
-/// A hunt passes only if at most one in so many runs is broken or undecided.
-pub(crate) const TROUBLED_SHARE: u64 = 5;
 /// So many violations are listed one by one. The causes count all, and have all their seeds.
 const LISTED: usize = 100_000;
 /// So many runs that were broken or undecided are told one by one.
@@ -62,7 +61,15 @@ impl Results {
     pub(crate) fn add(&mut self, run: &RunResult) -> Option<&Cause> {
         self.note(run);
         let account = self.own();
-        account.runs += u64::from(!run.is_extra);
+        if let Some(name) = run.id.first_run {
+            account.first_runs.insert(name, run.counts_as());
+            // Every shard makes these runs, so their sums would depend on the number of shards.
+            if run.counts_as() == RunOutcome::Pass && run.known_cause.is_none() {
+                return None;
+            }
+        } else {
+            account.runs += u64::from(!run.is_extra);
+        }
         account.operations += run.summary.completed();
         account.faults += run.summary.all_injections().verified;
         account.virtual_micros += run.virtual_micros;
@@ -75,9 +82,11 @@ impl Results {
         };
         match run.outcome {
             RunOutcome::Violation => self.list(found.clone()),
+            _ if found.first_run.is_some() => {}
             _ => self.list_trouble(found.seed, format!("{}: {}", found.finding, found.what)),
         }
-        let cause = Cause::of(run.outcome, run.signature.clone(), found);
+        let mut cause = Cause::of(run.counts_as(), run.signature.clone(), found);
+        cause.open = run.is_open();
         Some(self.own().note(cause))
     }
 
@@ -90,10 +99,10 @@ impl Results {
             .iter()
             .take(PANICS_KEPT.saturating_sub(known.len()))
         {
-            let (text, seed) = (text.trim_end_matches('.'), run.id.seed);
+            let text = text.trim_end_matches('.');
             known
                 .entry(cause.clone())
-                .or_insert(format!("{text} (seed {seed})"));
+                .or_insert(format!("{text} ({})", run.id));
         }
     }
 
@@ -138,11 +147,18 @@ impl Results {
 
     /// What is kept of a run, unless it passed.
     pub(crate) fn found(&self, run: &RunResult) -> Option<Found> {
-        if run.outcome == RunOutcome::Pass {
+        if run.counts_as() == RunOutcome::Pass {
             return None;
         }
         let unnamed = || (run.outcome.name().to_owned(), String::new());
-        let (finding, what) = run.cause.clone().unwrap_or_else(unnamed);
+        let (mut finding, mut what) = run.cause.clone().unwrap_or_else(unnamed);
+        if let Some(settlement) = run.settlement {
+            let (first, rest) = what.split_once('\n').unwrap_or((&what, ""));
+            let settled = format!("{}. {settlement}\n{rest}", first.trim_end_matches('.'));
+            what = settled.trim_end().to_owned();
+            finding = settlement.outcome().name().to_owned();
+        }
+        let lab = run.plan.as_ref().map(|plan| plan.lab.clone());
         let mut found = Found {
             seed: run.id.seed,
             finding,
@@ -150,6 +166,8 @@ impl Results {
             command: String::new(),
             folder: run.folder().unwrap_or_default().to_owned(),
             interleaving: run.id.interleaving,
+            first_run: run.id.first_run,
+            lab: lab.filter(|lab| *lab != self.subject.lab),
             operations: Some(run.summary.completed()),
             shrunk: None,
         };
@@ -159,8 +177,7 @@ impl Results {
 
     /// Lists a violation. Of two with one seed, that with a recording stays.
     pub(crate) fn list(&mut self, found: Found) {
-        let (seed, interleaving) = (found.seed, found.interleaving);
-        let id = RunId { seed, interleaving };
+        let id = found.id();
         let is_late = |(last, _): (&RunId, _)| id > *last;
         if self.findings.len() >= LISTED && self.findings.last_key_value().is_some_and(is_late) {
             return;
@@ -182,15 +199,15 @@ impl Results {
         }
     }
 
-    /// Changes what is kept of the run of a seed.
-    pub(crate) fn change_run(&mut self, seed: u64, change: &dyn Fn(&mut Found)) {
-        let causes = self.accounts.iter_mut().flat_map(|it| &mut it.causes);
-        let examples = causes.map(|it| &mut it.smallest);
-        let listed = self.findings.get_mut(&RunId {
-            seed,
-            interleaving: None,
-        });
-        for found in examples.filter(|it| it.seed == seed).chain(listed) {
+    /// Changes what is kept of a run.
+    pub(crate) fn change_run(&mut self, id: RunId, change: &dyn Fn(&mut Found)) {
+        let causes = self
+            .accounts
+            .iter_mut()
+            .flat_map(|account| &mut account.causes);
+        let examples = causes.map(|cause| &mut cause.smallest);
+        let listed = self.findings.get_mut(&id);
+        for found in examples.filter(|found| found.id() == id).chain(listed) {
             change(found);
             found.command = self.subject.again(found);
         }
@@ -237,28 +254,25 @@ impl Results {
         Cause::grouped(self.accounts.iter().flat_map(|it| it.causes.clone()))
     }
 
-    /// What it came to as a whole. Runs that are missing are never a pass.
+    /// What its runs come to. Runs that are missing are never a pass.
+    pub(crate) fn ruling(&self) -> Ruling {
+        let open = self.sum(Account::open_runs);
+        Ruling::of(RunCounts {
+            passed: self.count(RunOutcome::Pass),
+            first_passed: self.sum(|account| account.first_runs_that(true)),
+            violations: self.count(RunOutcome::Violation),
+            undecided: self.count(RunOutcome::Undecided),
+            open,
+            thin: self.count(RunOutcome::Broken).saturating_sub(open),
+            lacks_runs: !self.missing().is_empty(),
+            forgives: self.subject.method == Method::Hunt,
+        })
+    }
+
+    /// The same with the outcomes of shards that left no results.
     pub(crate) fn outcome(&self) -> RunOutcome {
-        let [undecided, broken] =
-            [RunOutcome::Undecided, RunOutcome::Broken].map(|it| self.count(it));
-        let (is_troubled, is_undecided) = match self.subject.method {
-            // Harsh faults leave some runs with too little to judge.
-            Method::Hunt => (
-                undecided.saturating_add(broken) > self.runs() / TROUBLED_SHARE,
-                undecided >= broken,
-            ),
-            Method::Run | Method::Simulate => (undecided > 0 || broken > 0, undecided > 0),
-        };
-        let outcome = if self.count(RunOutcome::Violation) > 0 {
-            RunOutcome::Violation
-        } else if is_troubled && is_undecided {
-            RunOutcome::Undecided
-        } else if is_troubled || self.count(RunOutcome::Pass) == 0 || !self.missing().is_empty() {
-            RunOutcome::Broken
-        } else {
-            RunOutcome::Pass
-        };
-        self.doubts.iter().fold(outcome, |all, it| all.worse(it.0))
+        let doubts = self.doubts.iter().map(|(outcome, _)| *outcome);
+        doubts.fold(self.ruling().outcome(), RunOutcome::worse)
     }
 
     /// The shards that are absent or unfinished, in sentences.
@@ -348,11 +362,15 @@ impl Results {
                 )
             }
         };
+        let mut runs = counted(self.runs(), unit);
+        let first_runs = self.sum(|account| account.first_runs_that(false));
+        if first_runs > 0 {
+            runs += &format!(" and {}", counted(first_runs, "first run"));
+        }
         format!(
-            "{}  {}: {}, {} passed, {}, {} undecided, {} broken; {} {effort}",
+            "{}  {}: {runs}, {} passed, {}, {} undecided, {} broken; {} {effort}",
             self.outcome().name().to_uppercase(),
             self.subject.system(),
-            counted(self.runs(), unit),
             self.count(RunOutcome::Pass),
             counted(self.count(RunOutcome::Violation), "finding"),
             self.count(RunOutcome::Undecided),
@@ -381,26 +399,7 @@ fn absence(any: Part, before: u64, last: u64) -> Option<String> {
 
 #[cfg(test)]
 mod tests {
-    use RunOutcome::{Broken, Pass, Undecided, Violation};
-
     use super::*;
-
-    fn outcome_of(method: Method, runs: &[(RunOutcome, u64)]) -> RunOutcome {
-        let subject = Subject {
-            method,
-            ..Subject::default()
-        };
-        let mut results = Results::new(subject, &Seeds::of(&(0..10), None));
-        results.own().finished = true;
-        for (outcome, count) in runs {
-            let mut run = RunResult::lost(RunId::default(), String::new());
-            run.outcome = *outcome;
-            for _ in 0..*count {
-                results.add(&run);
-            }
-        }
-        results.outcome()
-    }
 
     #[test]
     fn merged_shards_of_a_hunt_pass_only_if_one_had_a_fault() {
@@ -420,17 +419,5 @@ mod tests {
         };
         assert!(has_gap(vec![shard(1, true), shard(0, false)]));
         assert!(!has_gap(vec![shard(1, true), shard(1, false)]));
-    }
-
-    #[test]
-    fn a_few_troubled_runs_leave_a_pass_to_a_hunt_only() {
-        let few = [(Pass, 8), (Broken, 1), (Undecided, 1)];
-        assert_eq!(outcome_of(Method::Run, &few), Undecided);
-        let hunted = |runs: &[(RunOutcome, u64)]| outcome_of(Method::Hunt, runs);
-        assert_eq!(hunted(&few), Pass);
-        assert_eq!(hunted(&[(Pass, 7), (Broken, 2)]), Broken);
-        assert_eq!(hunted(&[(Pass, 7), (Undecided, 2)]), Undecided);
-        assert_eq!(hunted(&[(Broken, 9), (Violation, 1)]), Violation);
-        assert_eq!(hunted(&[]), Broken);
     }
 }

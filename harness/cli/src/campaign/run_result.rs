@@ -2,6 +2,8 @@
 
 use std::time::Duration;
 
+use crate::campaign::decision::repeats::Settlement;
+use crate::judge::judged_run::proofs::Proofs;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use testimony_engine::finding::FindingKind;
@@ -25,7 +27,13 @@ pub(crate) struct RunResult {
     pub(crate) id: RunId,
     /// Whether it is none of the campaign's seeds, like the run that measures the failover.
     pub(crate) is_extra: bool,
+    /// Whether the end of its hunt has cut it short before it showed any symptom. It is not counted.
+    pub(crate) is_unfinished: bool,
+    /// The outcome of the run by itself. Among many it [counts as](Self::counts_as) another.
     pub(crate) outcome: RunOutcome,
+    pub(crate) proofs: Proofs,
+    /// What a hunt's repeats have made of its open proof.
+    pub(crate) settlement: Option<Settlement>,
     /// See [`testimony_report::Report::cause`].
     pub(crate) cause: Option<(String, String)>,
     /// See [`testimony_report::Report::signature`].
@@ -63,7 +71,10 @@ impl RunResult {
         RunResult {
             id,
             is_extra: false,
+            is_unfinished: false,
             outcome: RunOutcome::Broken,
+            proofs: Proofs::of_lost_run(),
+            settlement: None,
             cause: Some((RunOutcome::Broken.name().to_owned(), why)),
             signature: None,
             violations: Vec::new(),
@@ -81,6 +92,35 @@ impl RunResult {
             rendered: None,
             plan: None,
         }
+    }
+
+    /// A seed whose draws gave no plan that could test anything. It is thin, and has no symptom.
+    pub(crate) fn without_plan(id: RunId, why: String) -> Self {
+        RunResult {
+            proofs: Proofs::default(),
+            ..RunResult::lost(id, why)
+        }
+    }
+
+    /// The outcome with which it is counted among many runs.
+    pub(crate) fn counts_as(&self) -> RunOutcome {
+        if self.known_cause.is_some() {
+            return RunOutcome::Pass;
+        }
+        self.settlement.map_or(self.outcome, Settlement::outcome)
+    }
+
+    /// Whether it had a symptom that nothing has explained, so that it may hide a bug.
+    pub(crate) fn is_open(&self) -> bool {
+        let is_untested = matches!(self.outcome, RunOutcome::Broken | RunOutcome::Undecided);
+        let is_forgiven = self.settlement == Some(Settlement::Forgiven);
+        is_untested && self.proofs.open.is_some() && !is_forgiven
+    }
+
+    /// Whether the system ran at all. A workload program may pass by its assertions alone.
+    pub(crate) fn has_answered(&self) -> bool {
+        self.summary.completed() > 0
+            || matches!(self.outcome, RunOutcome::Pass | RunOutcome::Violation)
     }
 
     /// Simulates a plan in memory. Only a run that `measures` looks for its failover.
@@ -105,6 +145,7 @@ impl RunResult {
                 result.served = run.served;
                 let assessed = simulation::judge(&plan, run, limits);
                 result.violations = assessed.violations;
+                result.proofs = assessed.proofs;
                 (result.outcome, result.signature) = (assessed.outcome, assessed.signature);
                 result.cause = assessed.cause.map(|(kind, what)| (kind.to_owned(), what));
             }
@@ -127,7 +168,8 @@ impl RunResult {
             panics: panics
                 .map(|it| (it.cause.clone(), it.text.clone()))
                 .collect(),
-            outcome: judged.outcome,
+            outcome: judged.outcome(),
+            proofs: Proofs::of(&judged.decision),
             cause: report.cause().map(|(kind, what)| (kind.to_owned(), what)),
             signature: report.signature(),
             violations: report.violations(),

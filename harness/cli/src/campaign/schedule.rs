@@ -27,6 +27,59 @@ pub(crate) struct Part {
 pub(crate) struct RunId {
     pub(crate) seed: u64,
     pub(crate) interleaving: Option<u64>,
+    /// Present if it is none of the campaign's seeds, but comes before them.
+    pub(crate) first_run: Option<FirstRun>,
+}
+
+/// The runs with which a hunt begins.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub(crate) enum FirstRun {
+    WithoutFaults,
+    /// It measures the failover.
+    Failover,
+    /// It does so with a longer fault, because no node took over in the first.
+    LongFailover,
+    /// It has no faults, and is in real time although the hunt is in virtual time.
+    RealTime,
+}
+
+impl RunId {
+    pub(crate) fn of_first(name: FirstRun, seed: u64) -> Self {
+        RunId {
+            seed,
+            interleaving: None,
+            first_run: Some(name),
+        }
+    }
+}
+
+impl fmt::Display for RunId {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self.first_run {
+            Some(name) => name.fmt(f),
+            None => write!(f, "seed {}", self.seed),
+        }
+    }
+}
+
+impl FirstRun {
+    pub(crate) const MEASURING: [FirstRun; 2] = [FirstRun::Failover, FirstRun::LongFailover];
+
+    pub(crate) fn is_without_faults(self) -> bool {
+        !FirstRun::MEASURING.contains(&self)
+    }
+}
+
+impl fmt::Display for FirstRun {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            FirstRun::WithoutFaults => "the run without faults",
+            FirstRun::Failover => "the failover run",
+            FirstRun::LongFailover => "the long failover run",
+            FirstRun::RealTime => "the first run in real time",
+        })
+    }
 }
 
 /// The runs of one shard. Those of the whole campaign are numbered, seed by seed and within a seed
@@ -133,6 +186,7 @@ impl Seeds {
         Some(RunId {
             seed: self.first.wrapping_add(number / each),
             interleaving: interleavings.map(|it| it.start + number % each),
+            first_run: None,
         })
     }
 }

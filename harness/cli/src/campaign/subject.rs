@@ -11,7 +11,7 @@ use crate::campaign::account::Found;
 use crate::shell::program;
 
 /// The options that say which runs are made and where they go, but not what a run is.
-const WITH_A_VALUE: [&str; 12] = [
+const WITH_A_VALUE: [&str; 13] = [
     "--color",
     "--for",
     "--interleavings",
@@ -24,6 +24,7 @@ const WITH_A_VALUE: [&str; 12] = [
     "--seed",
     "--seeds",
     "--shard",
+    "--weaker-lab",
 ];
 const SWITCHES: [&str; 11] = [
     "--inside",
@@ -93,7 +94,8 @@ impl Subject {
 
     /// The command that repeats a run.
     pub(crate) fn again(&self, found: &Found) -> String {
-        let (seed, lab) = (found.seed, &self.lab);
+        let seed = found.seed;
+        let lab = found.lab.as_ref().unwrap_or(&self.lab);
         let own = match (self.method, found.interleaving) {
             (Method::Simulate, _) => format!("--seeds {seed}..{}", seed.saturating_add(1)),
             _ if !found.folder.is_empty() => {

@@ -197,7 +197,7 @@ impl Shared<'_, '_> {
 
     fn finish(&mut self, ticket: u64, result: Result<RunResult, Failure>) {
         self.running -= 1;
-        let stops = |run: &RunResult| self.sweep.stops_at.is_some_and(|it| run.outcome >= it);
+        let stops = |run: &RunResult| self.sweep.stops_at.is_some_and(|it| run.counts_as() >= it);
         let is_last = result.as_ref().map_or(true, stops);
         for result in self.schedule.finish(ticket, result, is_last) {
             match result {
@@ -209,7 +209,8 @@ impl Shared<'_, '_> {
     }
 
     fn count(&mut self, run: RunResult) {
-        let (is_interrupted, is_red) = (run.is_interrupted, run.outcome == RunOutcome::Violation);
+        let (is_interrupted, is_red) =
+            (run.is_interrupted, run.counts_as() == RunOutcome::Violation);
         let causes = self.results.own().causes.len();
         if !(self.count)(self.results, run) || is_interrupted {
             self.schedule.close();

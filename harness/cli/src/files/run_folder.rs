@@ -8,8 +8,10 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context, ensure};
 use serde::{Deserialize, Serialize};
+use testimony_engine::Recovery;
 use testimony_engine::finding::Finding;
 use testimony_engine::power::{FailedRestart, Outage, RuleEffect};
+use testimony_engine::proof::{BreakOff, EndRecord};
 use testimony_engine::trigger::StrikeLog;
 use testimony_engine::{
     InjectionRecord, Moment, NodeName, Plan, RunSpec, RunSummary, StatusSample,
@@ -53,6 +55,12 @@ pub(crate) struct RunEnd {
     pub(crate) findings: Vec<Finding>,
     /// What else makes the run worthless. Runs before 0.1.2 have their crashes here.
     pub(crate) deaths: Vec<String>,
+    /// The kind of reason that `deaths` gives, if it is known.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) broke_off: Option<BreakOff>,
+    /// What the lab saw at the end. That has a file of its own too.
+    #[serde(skip)]
+    pub(crate) ending: Option<EndRecord>,
     /// The violation that ended it before its time.
     #[serde(default)]
     pub(crate) stopped_early: Option<StoppedEarly>,
@@ -62,8 +70,8 @@ pub(crate) struct RunEnd {
     /// What it took, where a simulation counted.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) costs: Option<Costs>,
-    /// Whether a simulation has silent nodes that its monitor did not accuse. Without this mark
-    /// it would look like one from before 0.1.2, whose silent nodes are its finding.
+    /// Whether a simulation of 0.1.3 has silent nodes that its monitor did not accuse. Without this
+    /// mark it would look like one from before 0.1.2, whose silent nodes are its finding.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) silence_is_excused: bool,
     /// The node that used up the real time of a run in the virtual lab.
@@ -75,6 +83,29 @@ pub(crate) struct RunEnd {
 }
 
 impl RunEnd {
+    /// The findings of a simulated run from before 0.1.2, which stored no list of them.
+    fn findings_of_older_simulation(&self, plan: &RunSpec) -> Vec<Finding> {
+        if self.silence_is_excused {
+            return Vec::new();
+        }
+        let mut findings = Vec::new();
+        if let Some(breach) = &self.breach {
+            findings.push(Finding::of_invariant(
+                breach.time,
+                &breach.invariant,
+                &breach.seen,
+            ));
+        }
+        if let Recovery::NotRecovered { silent } = &self.summary.recovery
+            && let Some(costs) = &self.costs
+            && plan.keys().findings.stall
+        {
+            let silent = silent.iter().map(|name| NodeName::new(name)).collect();
+            findings.push(Finding::of_silence(costs.length, silent, plan.recovery));
+        }
+        findings
+    }
+
     /// The text of such a file without the folder of its user; `None` if it names none.
     pub(crate) fn for_others(file: &Path) -> Option<Vec<u8>> {
         let mut end: RunEnd = serde_json::from_slice(&fs::read(file).ok()?).ok()?;
@@ -238,8 +269,15 @@ impl RunFolder {
             if run_end.findings.is_empty() {
                 run_end.findings = self.findings()?;
             }
+            if run_end.ending.is_none() {
+                run_end.ending = self.ending()?;
+            }
+            let plan = self.plan()?;
+            if run_end.findings.is_empty() && run_end.ending.is_none() {
+                run_end.findings = run_end.findings_of_older_simulation(&plan);
+            }
             Ok(RunArtifacts {
-                plan: self.plan()?,
+                plan,
                 run_end,
                 injections: self.lines("injections.jsonl", |line| serde_json::from_slice(line))?,
                 status: self.lines("status.jsonl", |line| serde_json::from_slice(line))?,
@@ -279,6 +317,14 @@ impl RunFolder {
         }
     }
 
+    fn ending(&self) -> anyhow::Result<Option<EndRecord>> {
+        match fs::read(self.file(EndRecord::FILE)) {
+            Ok(bytes) => serde_json::from_slice(&bytes).context(EndRecord::FILE),
+            Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
+            Err(error) => Err(error).context(EndRecord::FILE),
+        }
+    }
+
     pub(crate) fn findings(&self) -> anyhow::Result<Vec<Finding>> {
         self.lines(Finding::FILE, |line| serde_json::from_slice(line))
     }
@@ -287,9 +333,13 @@ impl RunFolder {
     /// run has no counterexample, so `shrink` works on its plan.
     pub(crate) fn has_only_a_finding(&self) -> bool {
         let is_found = |findings: Vec<Finding>| findings.iter().any(Finding::is_violation);
-        self.findings().is_ok_and(is_found)
+        let Ok(plan) = self.plan() else {
+            return false;
+        };
+        let is_repeat = !plan.keys().findings.recurred.is_empty();
+        (is_repeat || self.findings().is_ok_and(is_found))
             && !self.file("counterexample.jsonl").exists()
-            && self.plan().is_ok_and(|plan| plan.external.is_none())
+            && plan.external.is_none()
     }
 
     /// One object a line; a last line that a crash tore is left out.

@@ -1,19 +1,21 @@
 //! Judges a run from its folder, and writes its evidence and its report there.
 
 mod node_logs;
+pub(crate) mod proofs;
 
 use std::fs;
 use std::path::Path;
 
+use serde_json::json;
 use testimony_checker::Verdict;
 use testimony_engine::finding::own::Assertions;
-use testimony_engine::finding::{Finding, FindingKind};
 use testimony_engine::trigger::StrikeLog;
 use testimony_engine::{
     InjectionRecord, LabKind, Moment, Nanos, NodeSource, Plan, RunSpec, RunSummary, Stretch, story,
 };
 use testimony_history::{Event, Kind};
 use testimony_report::junit::Case;
+use testimony_report::{Decision, decide};
 use testimony_report::{LogFile, Report, RunOutcome, power, recap};
 use testimony_sim::Simulator;
 
@@ -33,7 +35,7 @@ pub(crate) const REPLAY: &str = "TESTIMONY_REPLAY";
 /// A run that has been judged.
 pub(crate) struct JudgedRun {
     pub(crate) checked: Checked,
-    pub(crate) outcome: RunOutcome,
+    pub(crate) decision: Decision,
     pub(crate) coverage: OwnCoverage,
     folder: RunFolder,
     artifacts: RunArtifacts,
@@ -45,6 +47,14 @@ pub(crate) struct JudgedRun {
     pub(crate) strike_log: Option<StrikeLog>,
     #[cfg(feature = "cli")]
     traffic: Option<testimony_lab::maelstrom::MessageCounts>,
+}
+
+/// Why a run does not pass although its history does.
+pub(crate) struct Objection {
+    /// It has the run's report as its text.
+    pub(crate) case: Case,
+    /// The run's verdict.
+    pub(crate) json: String,
 }
 
 impl JudgedRun {
@@ -88,12 +98,7 @@ impl JudgedRun {
             end.summary.interrupted = interrupted;
         }
         let (plan, faults) = (&artifacts.plan, &artifacts.injections);
-        run_facts::compare(plan, end, file);
         let coverage = OwnCoverage::of(plan, faults, json_in(&folder, Assertions::FILE));
-        // A fault fails on a node that has crashed, and is not to blame for that.
-        if !end.findings.iter().any(Finding::is_violation) {
-            end.deaths.extend(coverage.faults_in_vain(plan, faults));
-        }
         if let Some(stopped) = end
             .stopped_early
             .as_ref()
@@ -107,11 +112,16 @@ impl JudgedRun {
         date_restarts(&mut artifacts.injections, events);
         losses::count(&mut checked, &end.summary, &artifacts.injections);
 
+        let mut evidence = run_facts::evidence(&artifacts.plan, end, &checked);
+        evidence.injections = &artifacts.injections;
+        evidence.outages = &artifacts.outages;
+        evidence.failed_restarts = &artifacts.failed_restarts;
+        let decision = decide(&evidence);
         let mut run = JudgedRun {
             #[cfg(feature = "cli")]
             traffic: json_in(&folder, testimony_lab::maelstrom::MessageCounts::FILE),
             coverage,
-            outcome: RunOutcome::Broken,
+            decision,
             has_page: folder.file(PAGE).is_file(),
             recap: Vec::new(),
             logs: node_logs::files(folder.path(), &artifacts.plan),
@@ -124,37 +134,47 @@ impl JudgedRun {
         let report = run.report_here();
         let log =
             |node: &str, from, to| node_logs::lines(run.folder(), &run.logs, node, (from, to));
-        (run.outcome, run.recap) = (report.outcome(), recap::story(&report, &log));
+        run.recap = recap::story(&report, &log);
         Ok(run)
     }
 
     /// The history in a run's folder may pass although the run tested nothing or found something
-    /// else. Then this is the run's result, with its report as the text.
-    pub(crate) fn objection(path: &Path, checked: Checked) -> Option<Case> {
-        let passes = checked.report().outcome() == RunOutcome::Pass;
-        if !passes || checked.file.key.is_some() || !path.join("plan.toml").exists() {
+    /// else. Then this is the run's result.
+    pub(crate) fn objection(path: &Path, checked: Checked) -> Option<Objection> {
+        let of_history = checked.report().outcome();
+        let is_wrong = of_history == RunOutcome::Violation;
+        if is_wrong || checked.file.key.is_some() || !path.join("plan.toml").exists() {
             return None;
         }
-        let of_history = checked.report().to_junit();
+        let mut case = checked.report().to_junit();
         let run = RunFolder::open(path).and_then(|folder| {
             let artifacts = folder.artifacts()?;
             JudgedRun::of_checked(folder, artifacts, checked)
         });
-        let (outcome, why, text) = match run {
-            Ok(run) => (run.outcome, run.report().in_a_sentence(), run.text()),
-            Err(failure) => (
-                RunOutcome::Broken,
-                failure.to_string(),
-                format!("BROKEN  {failure}\n"),
-            ),
+        let (why, json) = match run {
+            Ok(run) => {
+                case.outcome = run.outcome();
+                case.text = run.text();
+                (run.report().in_a_sentence(), run.report().to_json())
+            }
+            Err(failure) => {
+                case.outcome = RunOutcome::Broken;
+                case.text = format!("BROKEN  {failure}\n");
+                let json =
+                    json!({ "outcome": case.outcome, "shortcomings": [failure.to_string()] });
+                (failure.to_string(), json.to_string())
+            }
         };
         let path = path.display();
-        (outcome != RunOutcome::Pass).then(|| Case {
-            outcome,
-            message: format!("{path}: its history passes, but the run does not: {why}"),
-            text,
-            ..of_history
-        })
+        case.message = match of_history {
+            RunOutcome::Pass => format!("{path}: its history passes, but the run does not: {why}"),
+            _ => format!("{path}: {why}"),
+        };
+        (case.outcome > of_history).then_some(Objection { case, json })
+    }
+
+    pub(crate) fn outcome(&self) -> RunOutcome {
+        self.decision.outcome
     }
 
     /// The report for the run's files. That of a run in virtual time is the same wherever it lies.
@@ -164,7 +184,7 @@ impl JudgedRun {
             return report;
         }
         report.command = match is_simulated(plan) {
-            true if plan.target == Simulator::OWN_TARGET => self.replay("FOLDER", self.outcome),
+            true if plan.target == Simulator::OWN_TARGET => self.replay("FOLDER", self.outcome()),
             true => "testimony run plan.toml   (in this folder: the same bytes again)".to_owned(),
             false => self.replay(".", report.outcome()),
         };
@@ -175,21 +195,7 @@ impl JudgedRun {
     /// The report with the folder as it is called on this machine.
     pub(crate) fn report_here(&self) -> Report<'_> {
         let (it, mut report) = (&self.artifacts, self.checked.report());
-        let mut run = run_facts::of(&it.plan, &it.run_end);
-        // A node that does not start again is the reason why the cluster did not recover.
-        if let Some(sentence) = power::unavailable(&it.failed_restarts, &it.outages) {
-            let nodes = it
-                .failed_restarts
-                .iter()
-                .map(|it| it.node.clone())
-                .collect();
-            let time = it.outages.last().map(|it| it.at).unwrap_or_default();
-            let is_part = |it: &Finding| matches!(it.kind, FindingKind::Crash | FindingKind::Stall);
-            run.findings.retain(|it| !is_part(it));
-            let finding = Finding::new(FindingKind::Stall, time, nodes, sentence);
-            run.findings
-                .insert(0, finding.because("no start after a power loss"));
-        }
+        let mut run = run_facts::of(&it.plan, &it.run_end, &self.decision);
         (run.injections, run.status, run.story) = (&it.injections, &it.status, &it.story);
         (run.recap, run.logs, run.stretch) = (&self.recap, &self.logs, self.stretch.as_ref());
         #[cfg(feature = "cli")]
@@ -226,7 +232,7 @@ impl JudgedRun {
     pub(crate) fn complete(&mut self, plan: RunSpec) {
         let (it, events) = (&mut self.artifacts, &self.checked.file.recording.events);
         let mut messages = std::mem::take(&mut it.story);
-        if self.outcome == RunOutcome::Violation {
+        if self.decision.outcome == RunOutcome::Violation {
             messages.extend(node_logs::remarks(self.folder.path(), &self.logs, &plan));
         }
         it.story = story::of_recording(events, &it.injections, &it.status, messages);
@@ -295,7 +301,7 @@ impl JudgedRun {
         let lab = plan.lab_kind().row();
         let fits =
             !lab.has_interleavings && (lab.nodes == NodeSource::Started || plan.system.is_none());
-        let can = self.outcome == RunOutcome::Violation && fits;
+        let can = self.outcome() == RunOutcome::Violation && fits;
         (can && testimony_systems::targets().iter().any(has_it)).then(|| {
             self.with_limits(format!(
                 "testimony replay {} --interleavings 0..200",

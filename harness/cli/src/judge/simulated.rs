@@ -1,8 +1,11 @@
 //! Judges one of many simulated runs in memory. It gets the outcome that its folder would get, but
 //! no evidence: that is made when the run is kept.
 
+use super::judged_run::proofs::Proofs;
+use testimony_engine::InjectionRecord;
 use testimony_engine::RunSpec;
 use testimony_history::Event;
+use testimony_report::decide;
 use testimony_report::{HarmKind, RunOutcome};
 use testimony_sim::Simulated;
 
@@ -23,6 +26,7 @@ pub(crate) struct Assessed {
     pub(crate) signature: Option<String>,
     /// See [`testimony_report::Report::violations`].
     pub(crate) violations: Vec<String>,
+    pub(crate) proofs: Proofs,
 }
 
 impl Assessed {
@@ -34,6 +38,7 @@ impl Assessed {
             cause,
             signature: None,
             violations: Vec::new(),
+            proofs: Proofs::of_lost_run(),
         }
     }
 }
@@ -54,20 +59,22 @@ fn history_of(plan: &RunSpec, run: &Simulated) -> Option<HistoryFile> {
 pub(crate) fn harm(plan: &RunSpec, run: &Simulated, limits: &Limits) -> Option<HarmKind> {
     let mut checked = Checked::of_run(history_of(plan, run)?, limits).ok()?;
     checked.file.recall_all().ok()?;
-    let faults = serde_json::Deserializer::from_slice(&run.injections).into_iter();
-    losses::count(
-        &mut checked,
-        &run.summary,
-        &Vec::from_iter(faults.map_while(Result::ok)),
-    );
+    losses::count(&mut checked, &run.summary, &injections(run));
     checked.report().harm()
+}
+
+/// The faults that the run injected.
+pub(crate) fn injections(run: &Simulated) -> Vec<InjectionRecord> {
+    let records = serde_json::Deserializer::from_slice(&run.injections).into_iter();
+    records.map_while(Result::ok).collect()
 }
 
 /// The result is the same on every machine, because no clock limits it.
 pub(crate) fn judge(
     plan: &RunSpec,
     history: Vec<u8>,
-    mut end: RunEnd,
+    end: &RunEnd,
+    injections: &[InjectionRecord],
     limits: &Limits,
 ) -> Assessed {
     let (name, source) = (format!("seed {}", plan.seed), Source::of_bytes(history));
@@ -76,11 +83,14 @@ pub(crate) fn judge(
         Ok(checked) => checked,
         Err(failure) => return Assessed::broken(&failure),
     };
-    run_facts::compare(plan, &mut end, &checked.file);
+    let mut evidence = run_facts::evidence(plan, end, &checked);
+    evidence.injections = injections;
+    let decision = decide(&evidence);
     let mut report = checked.report();
-    report.run = Some(run_facts::of(plan, &end));
+    report.run = Some(run_facts::of(plan, end, &decision));
     Assessed {
-        outcome: report.outcome(),
+        outcome: decision.outcome,
+        proofs: Proofs::of(&decision),
         cause: report.cause(),
         signature: report.signature(),
         violations: report.violations(),

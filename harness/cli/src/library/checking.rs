@@ -79,8 +79,8 @@ fn judge(path: &Path, options: &CheckOptions) -> Result<Report, Failure> {
         report.outcome(),
         report.to_text(console::installed().layout()),
     );
-    let (outcome, text) =
-        JudgedRun::objection(path, checked).map_or(of_history, |run| (run.outcome, run.text));
+    let (outcome, text) = JudgedRun::objection(path, checked)
+        .map_or(of_history, |run| (run.case.outcome, run.case.text));
     Ok(Report {
         outcome,
         text,

@@ -33,7 +33,7 @@ impl Report {
 
     pub(super) fn of_run(run: &JudgedRun) -> Self {
         Report {
-            outcome: run.outcome,
+            outcome: run.outcome(),
             text: run.text(),
             folder: Some(run.folder().to_owned()),
         }

@@ -4,6 +4,7 @@ use std::env;
 use std::path::Path;
 use std::time::Duration;
 
+use crate::campaign::account::Found;
 use anyhow::{Context, anyhow};
 use testimony_consensus::Replica;
 use testimony_consensus::machine::store::Store;
@@ -129,14 +130,14 @@ fn test(protocol: Protocol, method: Method, options: &Options) -> Result<Report,
 
 fn search(protocol: Protocol, setup: &mut HuntSetup<'_>) -> Result<Report, Failure> {
     setup.announce();
-    let mut hunted = search::hunt::run(setup)?;
+    let mut hunted = search::hunt::run(setup, &Vec::new)?;
     let first = hunted.keep_findings(&setup.options);
     let mut report = Report {
         outcome: hunted.results.outcome(),
         text: hunted.tally.to_text(&hunted.results),
         folder: None,
     };
-    let Some((seed, run)) = first else {
+    let Some((Found { seed, .. }, run)) = first else {
         let troubled = hunted.results.troubles.keys().next();
         if let Some(&seed) = troubled.filter(|_| report.outcome != RunOutcome::Pass)
             && let Ok(run) = setup

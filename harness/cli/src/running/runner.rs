@@ -97,7 +97,7 @@ impl<'a> Runner<'a> {
         let mut judged = perform(self, &folder);
         let outcome = judged.as_mut().map_or(RunOutcome::Broken, |judged| {
             judged.write();
-            judged.outcome
+            judged.outcome()
         });
         self.runs.end(&folder, outcome);
         judged

@@ -1,10 +1,11 @@
 //! One run in the simulated lab, and the files that it leaves.
 
 use anyhow::anyhow;
+use testimony_engine::RunSpec;
 use testimony_engine::finding::Finding;
+use testimony_engine::proof::EndRecord;
 use testimony_engine::trigger::StrikeLog;
-use testimony_engine::{Recovery, RunSpec};
-use testimony_sim::{SimError, SimOptions, SimRun, Simulated, Simulator};
+use testimony_sim::{SimError, SimOptions, SimRun, Simulator};
 
 use crate::files::run_folder::{RunEnd, RunFolder};
 use crate::judge::judged_run::REPLAY;
@@ -33,9 +34,10 @@ pub(crate) fn perform(
         )),
         error => Failure::Broken(error.into()),
     })?;
-    let ended = run.simulated;
+    let ended = &run.simulated;
     folder.write("history.jsonl", &ended.history)?;
-    if let Some(strikes) = run.strikes {
+    console::survive(folder.write(EndRecord::FILE, run.ending.to_json().as_bytes()));
+    if let Some(strikes) = &run.strikes {
         console::survive(folder.write(StrikeLog::FILE, strikes.to_json().as_bytes()));
     }
     if !run.findings.is_empty() {
@@ -44,27 +46,27 @@ pub(crate) fn perform(
     console::survive(folder.write("injections.jsonl", &ended.injections));
     console::survive(folder.write("status.jsonl", &ended.status));
     console::survive(folder.write("story.jsonl", &ended.story));
-    Ok(run_end(ended, run.findings))
+    Ok(run_end(run))
 }
 
 /// Judges a simulated run that has no folder.
 pub(crate) fn judge(plan: &RunSpec, mut run: SimRun, limits: &Limits) -> Assessed {
     let history = std::mem::take(&mut run.simulated.history);
-    simulated::judge(plan, history, run_end(run.simulated, run.findings), limits)
+    let injections = simulated::injections(&run.simulated);
+    simulated::judge(plan, history, &run_end(run), &injections, limits)
 }
 
 /// What the harness knows of a simulated run.
-fn run_end(ended: Simulated, findings: Vec<Finding>) -> RunEnd {
-    let has_silence = matches!(ended.summary.recovery, Recovery::NotRecovered { .. });
+fn run_end(run: SimRun) -> RunEnd {
+    let ended = run.simulated;
     RunEnd {
-        silence_is_excused: has_silence && findings.is_empty(),
         summary: ended.summary,
-        findings,
+        findings: run.findings,
         deaths: ended.deaths,
-        stopped_early: None,
-        spinning: None,
-        called_in: None,
+        broke_off: run.broke_off,
+        ending: Some(run.ending),
         breach: ended.breach,
         costs: Some(ended.costs),
+        ..RunEnd::default()
     }
 }

@@ -16,6 +16,7 @@ use std::process::Command;
 use anyhow::{Context, anyhow};
 use testimony_box::{Account, Ending, Order, paths};
 use testimony_engine::plan::virtual_lab::Fingerprint;
+use testimony_engine::proof::BreakOff;
 use testimony_engine::scenario::secrets::Secrets;
 use testimony_engine::{NodeName, RunSpec};
 use testimony_report::RunOutcome;
@@ -92,7 +93,7 @@ impl VirtualRun {
         }
         let run_end = secrets::redact(run_end(folder, &account, &error), &self.secrets)?;
         let mut judged = judge(run_end)?;
-        if judged.outcome == RunOutcome::Violation && !self.was_interrupted() {
+        if judged.outcome() == RunOutcome::Violation && !self.was_interrupted() {
             if repeats_findings {
                 fingerprint.repeated = self.repeats(folder, &fingerprint);
             }
@@ -250,6 +251,7 @@ fn run_end(folder: &RunFolder, account: &Account, error: &str) -> Result<RunEnd,
             let deaths = vec![why.clone()];
             return Ok(RunEnd {
                 deaths,
+                broke_off: Some(BreakOff::VirtualLab),
                 ..RunEnd::default()
             });
         }
@@ -263,6 +265,7 @@ fn run_end(folder: &RunFolder, account: &Account, error: &str) -> Result<RunEnd,
                 let (deaths, spinning) = (vec![why], Some(node));
                 return Ok(RunEnd {
                     deaths,
+                    broke_off: Some(BreakOff::VirtualLab),
                     spinning,
                     ..RunEnd::default()
                 });

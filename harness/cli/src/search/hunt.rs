@@ -2,13 +2,16 @@
 
 mod first_runs;
 mod reach;
+pub(crate) mod real_time;
 mod remembered;
+mod repeating;
 mod runs;
 pub(crate) mod setup;
 mod tally;
 
 use std::time::Duration;
 
+use crate::campaign::account::Found;
 use testimony_engine::hunt::Hunt;
 use testimony_engine::span;
 use testimony_report::RunOutcome;
@@ -27,6 +30,7 @@ use crate::shell::failure::Failure;
 use crate::shell::interrupts::{self, Second};
 use crate::shell::stopwatch::Stopwatch;
 use crate::shell::{chance, console, limits};
+use real_time::FindLabs;
 use runs::HuntRuns;
 use setup::{HuntOptions, HuntSetup};
 use tally::Tally;
@@ -46,9 +50,12 @@ pub(crate) struct Hunted<'a> {
     pub(crate) is_regression: bool,
 }
 
-pub(crate) fn run<'a>(setup: &mut HuntSetup<'a>) -> Result<Hunted<'a>, Failure> {
+pub(crate) fn run<'a>(
+    setup: &mut HuntSetup<'a>,
+    real_time: &FindLabs<'a>,
+) -> Result<Hunted<'a>, Failure> {
     let mut hunted = Hunted::new(setup)?;
-    let runs = HuntRuns::new(setup.options, &hunted.sweep);
+    let runs = HuntRuns::new(setup.options, &hunted.sweep, real_time);
     if hunted.sweep.place == Place::Workers {
         interrupts::listen(Second::IsCounted);
     }
@@ -73,35 +80,11 @@ pub(crate) fn run<'a>(setup: &mut HuntSetup<'a>) -> Result<Hunted<'a>, Failure> 
         "seeds from {first_seed}, with faults timed for a failover of {failover}"
     ));
     let setup = &*setup;
-    let make = |id: RunId| {
-        let mut run = match setup.draft(id.seed) {
-            Ok(draft) => runs.perform(setup, id, draft, false)?,
-            Err(error) => RunResult::lost(id, error.to_string()),
-        };
-        mark_if_cut_short(&mut run, &runs);
-        Ok(run)
-    };
+    let make = |id: RunId| runs.perform_seed(setup, id);
     let swept = sweep.run(results, &make, &mut |results, run| {
-        if run.is_extra {
-            tally.add_unfinished(results, &run);
-            return true;
-        }
-        let (line, is_recorded) = (in_a_line(setup, &run), run.rendered.is_some());
-        if setup.options.method == Method::Hunt {
-            tally.reach.add(setup, &run);
-            results.own().lacks_faults = tally.reach.lacks_all_faults();
-        }
-        if tally.add(results, run) {
-            // A hunt may take hours and be killed: what it has found by then is known.
-            console::tell(&line);
-        } else if is_recorded || results.count(RunOutcome::Pass) == 0 {
-            console::progress(&line);
-        } else {
-            console::detail(&line);
-        }
+        count(setup, tally, results, run);
         !tally.is_hopeless(results)
     });
-
     tally.dropped = runs.dropped();
     tally.is_interrupted |= swept.is_interrupted;
     if let Some(failure) = swept.failure {
@@ -142,6 +125,7 @@ impl<'a> Hunted<'a> {
         let subject = Subject::here(options.method, &setup.usual, setup.scenario.as_deref());
         let mut tally = Tally::default();
         tally.first_seed = sweep.seeds.first;
+        tally.weaker_lab.clone_from(&setup.weaker_lab);
         Ok(Hunted {
             results: Results::new(subject, &sweep.seeds),
             sweep,
@@ -150,8 +134,8 @@ impl<'a> Hunted<'a> {
         })
     }
 
-    /// Records the smallest run of each cause, and returns that of the first with its seed.
-    pub(crate) fn keep_findings(&mut self, options: &HuntOptions<'_>) -> Option<(u64, Rendered)> {
+    /// Records the smallest run of each cause, and returns that of the first.
+    pub(crate) fn keep_findings(&mut self, options: &HuntOptions<'_>) -> Option<(Found, Rendered)> {
         let (mut runner, mut first) = (options.runner(), None);
         let mut causes = self.results.own().causes.clone();
         causes.retain(|it| it.outcome == RunOutcome::Violation);
@@ -165,10 +149,10 @@ impl<'a> Hunted<'a> {
                     Some(Rendered::of(&judged.ok()?))
                 })
             });
-            first = recorded.map(|it| (cause.smallest.seed, it));
-            if let Some((seed, run)) = &first {
+            first = recorded.map(|run| (cause.smallest.clone(), run));
+            if let Some((smallest, run)) = &first {
                 self.results
-                    .change_run(*seed, &|found| found.folder.clone_from(&run.folder));
+                    .change_run(smallest.id(), &|found| found.folder.clone_from(&run.folder));
             }
         }
         if let Ok(recorded) = RunFolder::open(first.as_ref()?.1.folder.as_ref()) {
@@ -202,19 +186,37 @@ impl<'a> Hunted<'a> {
     }
 }
 
-fn in_a_line(setup: &HuntSetup<'_>, run: &RunResult) -> String {
-    let (seed, result) = (run.id.seed, run.in_brief());
-    match setup.options.method {
-        Method::Hunt => format!("seed {seed} ({}): {result}", setup.hunt.describe(seed)),
-        _ => format!("seed {seed}: {result}"),
+/// Counts one of the hunt's runs, and tells what became of it.
+fn count(setup: &HuntSetup<'_>, tally: &mut Tally, results: &mut Results, run: RunResult) {
+    if run.is_unfinished {
+        return tally.add_unfinished(results, &run);
     }
-}
-
-/// A run that the hunt's time has ended is none of its seeds, unless it has found something.
-fn mark_if_cut_short(run: &mut RunResult, runs: &HuntRuns<'_>) {
-    if runs.is_too_late() && interrupts::count() == 0 {
-        let is_cut_short = std::mem::take(&mut run.is_interrupted) || run.rendered.is_none();
-        run.is_extra = is_cut_short && run.outcome == RunOutcome::Broken;
+    let is_hunt = setup.options.method == Method::Hunt;
+    let mut name = run.id.to_string();
+    if run
+        .plan
+        .as_ref()
+        .is_some_and(|plan| plan.lab_kind() != setup.lab)
+    {
+        tally.real_time_runs += u64::from(run.has_answered());
+        name.extend(run.id.first_run.is_none().then_some(", in real time"));
+    } else if is_hunt && run.id.first_run.is_none() {
+        name += &format!(" ({})", setup.hunt.describe(run.id.seed));
+    }
+    let line = format!("{name}: {}", run.in_brief());
+    let is_first = results.count(RunOutcome::Pass) == 0 && run.id.first_run.is_none();
+    let is_told = run.rendered.is_some() || is_first;
+    if is_hunt {
+        tally.reach.add(setup, &run);
+        results.own().lacks_faults = tally.reach.lacks_all_faults();
+    }
+    if tally.add(results, run) {
+        // A hunt may take hours and be killed: what it has found by then is known.
+        console::tell(&line);
+    } else if is_told {
+        console::progress(&line);
+    } else {
+        console::detail(&line);
     }
 }
 

@@ -97,7 +97,7 @@ fn conclude(
     let mut runner = Runner::new(Runs::usual(&options.out), &options.limits);
     runner.simulator = options.simulator;
     let again = runner.repeat(shrunk, earlier)?;
-    if again.outcome != RunOutcome::Violation {
+    if again.outcome() != RunOutcome::Violation {
         let why = anyhow!(
             "the shrunk plan did not reproduce the finding; this is a bug in \
             Testimony, please report it"

@@ -25,6 +25,9 @@ pub(crate) struct HuntArguments {
     /// In the sim lab: do not look inside the nodes, and find only what a real run could show.
     #[arg(long, help_heading = heading::SEARCH)]
     pub(crate) no_audit: bool,
+    /// Why the hunt has started itself again in a weaker lab.
+    #[arg(long, hide = true, value_name = "SENTENCE")]
+    pub(crate) weaker_lab: Vec<String>,
     #[command(flatten)]
     pub(crate) shared: SharedArguments,
 }
@@ -54,7 +57,10 @@ fn with_help_of_hunt(option: Arg) -> Arg {
             "A scenario, which the options override. The hunt draws what both leave open. \
              [default: scenario.toml, unless a target or bug is named]"
         }
-        "lab" => "The lab. [default: the first of sim, virtual, netns and process that fits]",
+        "lab" => {
+            "The lab. [default: the first of sim, virtual, netns and process that fits; \
+                  beside the virtual lab, some runs are in real time]"
+        }
         "seed" => "The first seed; the others follow it. [default: random; 0 with --shard]",
         "bug" => "Plant a bug. The hunt is the same as without it",
         "time" => "The time under faults of each run. [default: 30s or more]",

@@ -5,6 +5,8 @@ mod lab;
 use std::os::unix::process::CommandExt;
 use std::path::PathBuf;
 
+use crate::campaign::account::Found;
+use crate::search::hunt::setup::HuntSetup;
 use anyhow::Context;
 use testimony_engine::{LabKind, RunSpec, quoted};
 use testimony_report::RunOutcome;
@@ -42,27 +44,30 @@ pub(crate) fn run(arguments: &HuntArguments, inside: bool) -> Result<u8, Failure
     if setup.lab.row().has_addresses && !inside {
         return match arguments.lab {
             Some(_) => namespaces::enter(),
-            None => start_again_in(setup.lab),
+            None => start_again_in(&setup),
         };
     }
     setup.announce();
-    let mut hunted = hunt::run(&mut setup)?;
+    let usual = setup.usual.clone();
+    let mut hunted = hunt::run(&mut setup, &|| choice.in_real_time(&usual))?;
     if let Some(why) = hunted.tally.why_nothing_ran(&hunted.results)
-        && let Some(lab) = choice.after(setup.lab)
+        && let Some(next) = choice.after(&setup, why)
     {
-        let failed = setup.lab;
         console::tell(&format!(
-            "the system does not run in the {failed} lab, so the hunt moves to the {lab} lab: {why}"
+            "the system does not run in the {} lab, so the hunt moves to the {} lab: {why}",
+            setup.lab, next.lab
         ));
-        return start_again_in(lab);
+        return start_again_in(&next);
     }
     let seconds = hunted.results.seconds;
     let first = hunted.keep_findings(&setup.options);
     // The finding is in the files also if the hunt is killed while it shrinks.
     hunted.sweep.save(&mut hunted.results);
-    first
-        .iter()
-        .for_each(|(seed, run)| output.annotate(*seed, run));
+    if let Some((found, run)) = &first {
+        output.annotate(found.seed, run);
+    } else if hunted.tally.why_no_pass(&hunted.results).is_some() {
+        output.annotate_doubt(&hunted.results, &hunted.tally.to_text(&hunted.results));
+    }
     output.add(case(&hunted, first.as_ref().map(|it| &it.1)));
     output.close();
     let next = first.map(|first| tell_and_shrink(arguments, &mut hunted, &first));
@@ -101,20 +106,21 @@ fn case(hunted: &Hunted<'_>, finding: Option<&Rendered>) -> Case {
 fn tell_and_shrink(
     arguments: &HuntArguments,
     hunted: &mut Hunted<'_>,
-    (seed, first): &(u64, Rendered),
+    (found, first): &(Found, Rendered),
 ) -> String {
     match arguments.json {
         true => console::tell(&format!("the finding is recorded in {}", first.folder)),
         false => terminal::verdict(&format!("{}\n", first.text)),
     }
     let Hunted { sweep, results, .. } = hunted;
-    let is_repeatable = LabKind::of(&results.subject.lab).row().repeatable;
+    let lab = found.lab.as_ref().unwrap_or(&results.subject.lab);
+    let is_repeatable = LabKind::of(lab).row().repeatable;
     let shrunk = is_repeatable.then(|| shrink(arguments, sweep, &first.folder));
     let Some(Shrunk { folder, text }) = shrunk.flatten() else {
         return shrink_run::next_after(&first.folder);
     };
     let folder = folder.display().to_string();
-    results.change_run(*seed, &|found| found.shrunk = Some(folder.clone()));
+    results.change_run(found.id(), &|kept| kept.shrunk = Some(folder.clone()));
     sweep.save(results);
     if !arguments.json {
         terminal::verdict(&format!("{text}\n"));
@@ -151,12 +157,20 @@ pub(crate) fn sample(arguments: &HuntArguments) -> Result<(RunSpec, Option<PathB
 
 /// Replaces this process by the same command in another lab. A process that has had threads cannot
 /// enter namespaces.
-fn start_again_in(lab: LabKind) -> Result<u8, Failure> {
+fn start_again_in(setup: &HuntSetup<'_>) -> Result<u8, Failure> {
     let mut words = program::words();
     let end_of_options = words.iter().position(|word| word == "--");
-    words.insert(
-        end_of_options.unwrap_or(words.len()),
-        format!("--lab={lab}").into(),
+    let end_of_options = end_of_options.unwrap_or(words.len());
+    let mut options = vec![format!("--lab={}", setup.lab)];
+    options.extend(
+        setup
+            .weaker_lab
+            .iter()
+            .map(|why| format!("--weaker-lab={why}")),
+    );
+    words.splice(
+        end_of_options..end_of_options,
+        options.into_iter().map(Into::into),
     );
     #[expect(clippy::disallowed_methods, reason = "it is this program")]
     let error = std::process::Command::new(program::path()?)

@@ -4,6 +4,7 @@ use std::fs::OpenOptions;
 use std::io::{self, Write};
 use std::path::{Path, PathBuf};
 
+use crate::campaign::results::Results;
 use serde_json::json;
 use testimony_report::RunOutcome;
 use testimony_report::github::{self, Annotations, Page};
@@ -80,6 +81,15 @@ impl Output {
                 command(&github::warning(warning));
             }
             step.append(&run.markdown);
+        }
+    }
+
+    /// Shows in the step of a job on GitHub why a hunt without a finding has not passed.
+    pub(crate) fn annotate_doubt(&mut self, results: &Results, summary: &str) {
+        if let Some(step) = &mut self.step {
+            let (annotation, section) = github::of_hunt(results.outcome(), summary);
+            command(&annotation);
+            step.append(&section);
         }
     }
 

@@ -44,9 +44,9 @@ pub(crate) fn run(arguments: &ReplayArguments) -> Result<RunOutcome, Failure> {
             .map(|_| plan.interleaved(number));
         let judged = runner.repeat(interleaved.as_ref().unwrap_or(&plan), &earlier)?;
         runs += 1;
-        outcome = outcome.worse(judged.outcome);
+        outcome = outcome.worse(judged.outcome());
         terminal::verdict(&judged.text());
-        if judged.outcome == RunOutcome::Violation {
+        if judged.outcome() == RunOutcome::Violation {
             red = Some(judged.folder().display().to_string());
             break;
         }

@@ -20,5 +20,5 @@ pub(crate) fn run(arguments: &ReportArguments) -> Result<RunOutcome, Failure> {
     if let Some(page) = judged.page().filter(|_| arguments.open) {
         browser::open(page.as_ref());
     }
-    Ok(judged.outcome)
+    Ok(judged.outcome())
 }

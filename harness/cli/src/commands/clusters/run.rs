@@ -76,7 +76,7 @@ pub(crate) fn sweep(
     let (seeds, out) = (seeds(arguments, draft), &arguments.storage.out);
     let first = RunId {
         seed: seeds.first,
-        interleaving: None,
+        ..RunId::default()
     };
     let usual = plan(arguments, draft, scenario, first)?;
     warn_of_unused_keys(&usual, draft);
@@ -139,7 +139,9 @@ fn show_each(
         results.add(&run);
         let faults = run.summary.injections.iter();
         tried.extend(faults.filter(|it| it.1.verified > 0).map(|it| *it.0));
-        let RunId { seed, interleaving } = run.id;
+        let RunId {
+            seed, interleaving, ..
+        } = run.id;
         let Some(rendered) = run.rendered else {
             let failure = Failure::Broken(anyhow!(run.cause.unwrap_or_default().1));
             output.lose(seed, interleaving, &failure);

@@ -165,9 +165,13 @@ fn keep(
     let interrupts = interrupts::count();
     for &seed in red.iter().take(most).chain(others) {
         let judged = runner.perform(&plan(seed)?)?;
-        if judged.outcome == RunOutcome::Violation {
+        if judged.outcome() == RunOutcome::Violation {
             let folder = judged.folder().display().to_string();
-            results.change_run(seed, &|found| {
+            let id = RunId {
+                seed,
+                ..RunId::default()
+            };
+            results.change_run(id, &|found| {
                 (found.folder, found.what) = (folder.clone(), judged.report().in_a_sentence());
             });
         }

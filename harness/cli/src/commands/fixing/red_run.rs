@@ -35,9 +35,9 @@ impl RedRun {
         let report = judged.report();
         let found = report.signature().zip(report.cause());
         let Some((signature, (_, what))) =
-            found.filter(|_| judged.outcome == RunOutcome::Violation)
+            found.filter(|_| judged.outcome() == RunOutcome::Violation)
         else {
-            let (path, outcome) = (folder.path().display(), judged.outcome.name());
+            let (path, outcome) = (folder.path().display(), judged.outcome().name());
             let why = anyhow!("{path} has no finding: its outcome is {outcome}");
             return Err(Failure::usage_with_hint(why, Some("name a red run")));
         };

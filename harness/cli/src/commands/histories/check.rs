@@ -5,6 +5,7 @@ use std::io::Write;
 use std::path::Path;
 
 use anyhow::{Context, anyhow};
+use serde_json::{Map, Value as Json};
 use testimony_history::Place;
 use testimony_history::intake::read_account;
 use testimony_report::junit::Case;
@@ -22,7 +23,7 @@ use crate::files::reading::{ReadSettings, toml_file};
 use crate::files::source::Source;
 use crate::judge::ambiguity;
 use crate::judge::checked::Checked;
-use crate::judge::judged_run::JudgedRun;
+use crate::judge::judged_run::{JudgedRun, Objection};
 use crate::shell::console;
 use crate::shell::failure::Failure;
 
@@ -146,8 +147,12 @@ impl Answers {
         let (mut text, mut case) = (self.answer(&report, arguments), report.to_junit());
         leave_evidence(&checked, &report, arguments);
         if let Some(run) = JudgedRun::objection(path, checked) {
-            console::tell(&run.message);
-            (text, case) = (run.text.clone(), run);
+            console::tell(&run.case.message);
+            if let Some(object) = self.objects.last_mut() {
+                *object = with_outcome_of(&run, object);
+            }
+            text.clone_from(&run.case.text);
+            case = run.case;
         }
         let can_replay = path.join("plan.toml").exists() && !arguments.reading.names_a_property();
         if can_replay && case.outcome == RunOutcome::Violation {
@@ -202,6 +207,20 @@ impl Answers {
             .reduce(RunOutcome::worse)
             .unwrap_or(RunOutcome::Pass)
     }
+}
+
+/// The JSON of a history, with the outcome of its run and the reasons for that.
+fn with_outcome_of(run: &Objection, history: &str) -> String {
+    let parse = |json| serde_json::from_str::<Map<String, Json>>(json).unwrap_or_default();
+    let mut object = parse(history);
+    let mut of_run = parse(&run.json);
+    for field in ["outcome", "finding", "findings", "shortcomings"] {
+        object.extend(of_run.remove_entry(field));
+    }
+    if let Some(valid) = object.get_mut("valid?") {
+        *valid = elle::validity_in_json(run.case.outcome);
+    }
+    Json::Object(object).to_string()
 }
 
 fn leave_evidence(checked: &Checked, report: &Report<'_>, arguments: &CheckArguments) {

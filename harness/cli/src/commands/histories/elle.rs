@@ -50,7 +50,11 @@ pub(super) fn with_validity(report: &Report<'_>) -> String {
         #[serde(flatten)]
         report: &'a Report<'a>,
     }
-    let word = validity(report.outcome());
-    let valid = word.parse().map_or(word.into(), Json::Bool);
+    let valid = validity_in_json(report.outcome());
     serde_json::to_string(&WithValidity { valid, report }).expect("a report is JSON")
+}
+
+pub(super) fn validity_in_json(outcome: RunOutcome) -> Json {
+    let word = validity(outcome);
+    word.parse().map_or(word.into(), Json::Bool)
 }

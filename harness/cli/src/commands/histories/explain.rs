@@ -35,7 +35,7 @@ pub(crate) fn run(arguments: &ExplainArguments) -> Result<RunOutcome, Failure> {
         let object = to_json(&run.report_here(), &run.checked, arguments);
         (
             object.unwrap_or_else(|| run.text()),
-            run.outcome,
+            run.outcome(),
             run.checked,
         )
     } else {

@@ -27,13 +27,14 @@ const WRITTEN_LATER: [&str; 8] = [
 ];
 
 /// What else a run without a list may hold at its top. It was killed, or an older version made it.
-const USUAL: [&str; 21] = [
+const USUAL: [&str; 22] = [
     "plan.toml",
     "history.jsonl",
     "injections.jsonl",
     "status.jsonl",
     "summary.json",
     "stretch.json",
+    "ending.json",
     "strikes.json",
     "output-sizes.jsonl",
     "findings.jsonl",

@@ -76,6 +76,7 @@ impl Surroundings {
             .get_or_insert_with(|| start_of(&here, &text));
         let mut project = project_at(&here, Path::new(start))?;
         if is_first {
+            virtual_lab.ending = true;
             virtual_lab.assertions = true;
             let written = std::mem::replace(
                 &mut virtual_lab.environment,

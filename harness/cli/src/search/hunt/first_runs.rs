@@ -1,5 +1,5 @@
-//! Makes the runs that come before the seeds: one without faults, and one that measures the
-//! failover.
+//! Makes the runs that come before the seeds: one without faults, those that measure the failover,
+//! and one in real time if the hunt is in virtual time.
 
 use std::sync::OnceLock;
 use std::time::Duration;
@@ -8,97 +8,149 @@ use testimony_engine::{Draft, span};
 use testimony_report::RunOutcome;
 
 use super::remembered::RememberedFailover;
+use super::repeating::FIRST_RUNS_SEED;
 use super::runs::HuntRuns;
 use super::setup::HuntSetup;
-use super::{Hunted, is_decided, mark_if_cut_short};
-use crate::campaign::schedule::RunId;
+use super::tally::NoFailover;
+use super::{Hunted, is_decided};
+use crate::campaign::run_result::RunResult;
+use crate::campaign::schedule::{FirstRun, RunId};
 use crate::shell::console::{self, TOLD_EVERY};
 use crate::shell::failure::Failure;
 use crate::shell::pool;
 use crate::shell::stopwatch::Stopwatch;
 
-/// The runs that measure the failover have this seed, so that a seed gives the same plan wherever
-/// the hunt begins.
-const MEASURING_SEED: u64 = 0;
-
 impl Hunted<'_> {
     pub(super) fn make_first_runs(
         &mut self,
         setup: &mut HuntSetup<'_>,
-        runs: &HuntRuns<'_>,
+        runs: &HuntRuns<'_, '_>,
     ) -> Result<(), Failure> {
-        let calm = setup.hunt.first_run_without_faults(MEASURING_SEED);
-        self.make_first_run(setup, runs, calm, "trying the full rate without faults")?;
-        let (drafts, memory) = (
-            setup.hunt.first_runs(MEASURING_SEED),
-            RememberedFailover::of(setup),
-        );
-        let remembered = memory.as_ref().and_then(RememberedFailover::read);
-        if let Some(failover) = remembered.filter(|_| !drafts.is_empty()) {
+        if let Some(draft) = setup.hunt.first_run_without_faults(FIRST_RUNS_SEED)
+            && let Some(run) = self.make_first_run(setup, runs, draft, FirstRun::WithoutFaults)?
+        {
+            runs.control.get_or_init(|| run.proofs.clone());
+            self.count(setup, run);
+        }
+        self.measure_failover(setup, runs)?;
+        if setup.covers_real_time {
+            self.try_real_time(setup, runs)?;
+        }
+        Ok(())
+    }
+
+    fn measure_failover(
+        &mut self,
+        setup: &mut HuntSetup<'_>,
+        runs: &HuntRuns<'_, '_>,
+    ) -> Result<(), Failure> {
+        let drafts = setup.hunt.first_runs(FIRST_RUNS_SEED);
+        let memory = RememberedFailover::of(setup);
+        if !drafts.is_empty()
+            && let Some(failover) = memory.as_ref().and_then(RememberedFailover::read)
+        {
             console::progress(
                 "taking the failover from an earlier hunt; `hunt.failover` sets another",
             );
             setup.hunt.set_failover(failover);
             return Ok(());
         }
-        let is_wanted = !drafts.is_empty();
-        for draft in drafts {
-            let what = "measuring how long the cluster takes to replace its leader";
-            if let Some(failover) = self.make_first_run(setup, runs, Some(draft), what)? {
+        let mut in_vain = None;
+        for (draft, name) in drafts.into_iter().zip(FirstRun::MEASURING) {
+            let faults = draft.injections.iter().flatten();
+            let waited = faults.map(|fault| fault.duration).max();
+            let Some(run) = self.make_first_run(setup, runs, draft, name)? else {
+                return Ok(());
+            };
+            let failover = run.failover;
+            let has_waited = run.summary.all_injections().healed > 0 && !run.is_unfinished;
+            in_vain = has_waited.then(|| NoFailover {
+                within: span::format(waited.unwrap_or(Duration::ZERO)),
+                folder: run.folder().map(str::to_owned),
+            });
+            self.count(setup, run);
+            if let Some(failover) = failover {
                 setup.hunt.set_failover(failover);
-                memory.inspect(|it| it.write(failover));
+                memory.inspect(|memory| memory.write(failover));
                 return Ok(());
             }
         }
-        if is_wanted
-            && !is_decided(setup.options, &self.results, &self.tally)
-            && !runs.is_too_late()
-        {
+        if in_vain.is_some() && self.results.count(RunOutcome::Violation) == 0 {
             console::progress(&format!(
                 "no other node was seen to take over, so the hunt assumes a failover of {}; set \
                  `hunt.failover` to give that time and to skip the measuring",
                 span::format(setup.hunt.failover())
             ));
+            self.tally.no_failover = in_vain;
         }
         Ok(())
     }
 
-    /// Returns the failover that the run shows. It is counted only if it decides something, since
-    /// it has too few faults to be a test.
-    fn make_first_run(
+    /// Finds the lab in real time in which the system runs. Only the run in that lab is counted.
+    fn try_real_time(
         &mut self,
         setup: &HuntSetup<'_>,
-        runs: &HuntRuns<'_>,
-        draft: Option<Draft>,
-        what: &str,
-    ) -> Result<Option<Duration>, Failure> {
-        let is_open = !is_decided(setup.options, &self.results, &self.tally);
-        let Some(draft) = draft.filter(|_| is_open && !runs.is_too_late()) else {
+        runs: &HuntRuns<'_, '_>,
+    ) -> Result<(), Failure> {
+        if is_decided(setup.options, &self.results, &self.tally) {
+            return Ok(());
+        }
+        for lab in runs.real_time.all(setup.hunt.failover()) {
+            let Some(draft) = lab.setup.hunt.control_run(FIRST_RUNS_SEED) else {
+                continue;
+            };
+            let Some(run) = self.make_first_run(&lab.setup, runs, draft, FirstRun::RealTime)?
+            else {
+                return Ok(());
+            };
+            let works = run.has_answered();
+            lab.control
+                .get_or_init(|| works.then(|| run.proofs.clone()));
+            if works || run.is_interrupted {
+                self.count(setup, run);
+                return Ok(());
+            }
+            let why = run.cause.map(|cause| cause.1).unwrap_or_default();
+            let name = lab.setup.lab;
+            console::tell(&format!("the system does not run in the {name} lab: {why}"));
+        }
+        Ok(())
+    }
+
+    /// `None` if the hunt is decided, or its time is over.
+    fn make_first_run(
+        &self,
+        setup: &HuntSetup<'_>,
+        runs: &HuntRuns<'_, '_>,
+        draft: Draft,
+        name: FirstRun,
+    ) -> Result<Option<RunResult>, Failure> {
+        if is_decided(setup.options, &self.results, &self.tally) || runs.is_too_late() {
             return Ok(None);
+        }
+        let what = match name {
+            FirstRun::WithoutFaults => "trying the full rate without faults".to_owned(),
+            FirstRun::RealTime => format!("trying real time, in the {} lab", setup.lab),
+            FirstRun::Failover | FirstRun::LongFailover => {
+                "measuring how long the cluster takes to replace its leader".to_owned()
+            }
         };
-        console::progress(what);
-        let (seed, interleaving) = (MEASURING_SEED, None);
-        let (made, mut silence) = (OnceLock::new(), Stopwatch::start());
-        let work = || {
-            drop(made.set(runs.perform(setup, RunId { seed, interleaving }, draft.clone(), true)));
-        };
+        console::progress(&what);
+        let id = RunId::of_first(name, FIRST_RUNS_SEED);
+        let made = OnceLock::new();
+        let mut silence = Stopwatch::start();
+        let work = || drop(made.set(runs.perform(setup, id, &draft)));
         pool::side_by_side(1, &work, &mut || {
             if silence.seconds() >= TOLD_EVERY {
                 silence = Stopwatch::start();
-                console::progress(&format!(
-                    "{:.0} s: still {what}",
-                    self.sweep.watch.seconds()
-                ));
+                let seconds = self.sweep.watch.seconds();
+                console::progress(&format!("{seconds:.0} s: still {what}"));
             }
         });
-        let mut run = made.into_inner().expect("the job has set it")?;
-        mark_if_cut_short(&mut run, runs);
-        let (failover, is_cut_short) = (run.failover, std::mem::replace(&mut run.is_extra, true));
-        self.tally.pass_over(&mut self.results, &run);
-        let is_dead = !self.tally.has_answered && !is_cut_short;
-        if run.outcome == RunOutcome::Violation || run.is_interrupted || is_dead {
-            self.tally.add(&mut self.results, run);
-        }
-        Ok(failover)
+        made.into_inner().expect("the job has set it").map(Some)
+    }
+
+    fn count(&mut self, setup: &HuntSetup<'_>, run: RunResult) {
+        super::count(setup, &mut self.tally, &mut self.results, run);
     }
 }

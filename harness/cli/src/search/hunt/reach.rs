@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use crate::campaign::schedule::RunId;
 use serde::Serialize;
 use testimony_engine::FaultKind;
 use testimony_report::{RunOutcome, counted};
@@ -22,13 +23,17 @@ pub(super) struct Reach {
     never_varied: BTreeMap<String, String>,
     /// The settings that differ from the scenario's, for the seed of each finding.
     #[serde(skip)]
-    drawn: BTreeMap<u64, String>,
+    drawn: BTreeMap<RunId, String>,
     #[serde(skip)]
     time: Duration,
     #[serde(skip)]
     outages: Duration,
     #[serde(skip)]
     has_run: bool,
+    #[serde(skip)]
+    has_seed: bool,
+    #[serde(skip)]
+    may_use_faults: bool,
     #[serde(skip)]
     has_planned_faults: bool,
 }
@@ -43,40 +48,46 @@ impl Reach {
         let settings = setup.hunt.settings_in(plan);
         if !std::mem::replace(&mut self.has_run, true) {
             self.never_injected.extend(setup.hunt.fault_kinds());
-            self.never_varied.clone_from(&settings);
+            self.may_use_faults = !self.never_injected.is_empty();
         }
-        self.never_varied
-            .retain(|name, value| settings.get(name) == Some(value));
+        // A first run has settings of its own, and too few faults to be a test of them.
+        if run.id.first_run.is_none() {
+            if !std::mem::replace(&mut self.has_seed, true) {
+                self.never_varied.clone_from(&settings);
+            }
+            self.never_varied
+                .retain(|name, value| settings.get(name) == Some(value));
+            self.has_planned_faults |= plan.fault_kinds().next().is_some();
+        }
         self.never_injected.retain(|kind| {
             run.summary
                 .injections
                 .get(kind)
                 .is_none_or(|it| it.verified == 0)
         });
-        self.has_planned_faults |= plan.fault_kinds().next().is_some();
         self.backlog = self.backlog.max(run.strikes.backlog.unwrap_or(0));
         self.time += run.served.length();
         self.outages += run.served.outages();
         let served = self.time.saturating_sub(self.outages);
         self.served_percent = (100 * served.as_millis()).checked_div(self.time.as_millis());
-        if run.outcome == RunOutcome::Violation {
+        if run.counts_as() == RunOutcome::Violation && run.id.first_run.is_none() {
             let usual = setup.hunt.settings_in(&setup.usual);
             let drawn = settings
                 .iter()
                 .filter(|(name, value)| usual.get(*name) != Some(value));
             let drawn = Vec::from_iter(drawn.map(|(name, value)| format!("{name} = {value}")));
-            self.drawn.insert(run.id.seed, drawn.join(", "));
+            self.drawn.insert(run.id, drawn.join(", "));
         }
     }
 
     /// Whether the hunt may use faults, and has only made runs that were to have none.
     pub(super) fn lacks_all_faults(&self) -> bool {
-        !self.never_injected.is_empty() && !self.has_planned_faults
+        self.has_seed && self.may_use_faults && !self.has_planned_faults
     }
 
     /// The settings that the hunt has drawn for a finding, which may depend on them.
-    pub(super) fn drawn_for(&self, seed: u64) -> Option<&String> {
-        self.drawn.get(&seed).filter(|it| !it.is_empty())
+    pub(super) fn drawn_for(&self, id: RunId) -> Option<&String> {
+        self.drawn.get(&id).filter(|it| !it.is_empty())
     }
 
     /// A hunt that `has_found` something claims nothing about the rest.
@@ -98,7 +109,7 @@ impl Reach {
         let advice = "; `testimony manual hunt` says how to let them vary";
         for (label, names, advice) in [("never had", missing, ""), ("never varied", fixed, advice)]
         {
-            if self.has_run && !has_found && !names.is_empty() {
+            if self.has_seed && !has_found && !names.is_empty() {
                 rows.push((label, names.join(", ") + advice));
             }
         }

@@ -5,12 +5,18 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Mutex, MutexGuard, OnceLock, PoisonError};
 use std::time::Duration;
 
+use super::real_time::{FindLabs, RealTimeLabs};
+use crate::campaign::decision::repeats::Settlement;
+use crate::campaign::subject::Method;
+use crate::judge::judged_run::proofs::Proofs;
+use crate::shell::interrupts;
+use anyhow::anyhow;
 use testimony_engine::{Draft, FaultKind, RunSpec};
 use testimony_report::RunOutcome;
 
 use super::setup::{HuntOptions, HuntSetup};
 use crate::campaign::run_result::RunResult;
-use crate::campaign::schedule::RunId;
+use crate::campaign::schedule::{FirstRun, RunId};
 use crate::campaign::sweep::Sweep;
 use crate::campaign::workers::{GRACE, Urge, Workers};
 use crate::shell::console;
@@ -21,8 +27,13 @@ use crate::shell::stopwatch::Stopwatch;
 /// to show another cause, but a long one would keep the report waiting for minutes.
 const AFTER_FINDING: Duration = Duration::from_secs(30);
 
-pub(super) struct HuntRuns<'a> {
+pub(super) struct HuntRuns<'a, 'b> {
     workers: Workers<'a>,
+    pub(super) real_time: RealTimeLabs<'a, 'b>,
+    /// The proofs of the scenario's run without faults.
+    pub(super) control: OnceLock<Proofs>,
+    /// Whether the system has answered a call in any run.
+    has_answered: AtomicBool,
     watch: Stopwatch,
     /// When the hunt's time, with its grace, is over.
     time_limit: Option<Duration>,
@@ -34,9 +45,12 @@ pub(super) struct HuntRuns<'a> {
     refuses_large_values: AtomicBool,
 }
 
-impl<'a> HuntRuns<'a> {
-    pub(super) fn new(options: HuntOptions<'a>, sweep: &Sweep<'_>) -> Self {
+impl<'a, 'b> HuntRuns<'a, 'b> {
+    pub(super) fn new(options: HuntOptions<'a>, sweep: &Sweep<'_>, find: &'b FindLabs<'a>) -> Self {
         HuntRuns {
+            real_time: RealTimeLabs::new(find),
+            control: OnceLock::new(),
+            has_answered: AtomicBool::new(false),
             workers: Workers::apart(options.runner(), None, sweep.jobs),
             watch: sweep.watch,
             time_limit: sweep.duration.map(|it| it.saturating_add(GRACE)),
@@ -64,59 +78,115 @@ impl<'a> HuntRuns<'a> {
         effects.iter().filter(|it| !it.1).map(|it| *it.0).collect()
     }
 
-    /// Makes a run, and looks past its violations if the scenario knows all of them.
+    /// Makes the run of a seed, in the hunt's lab or in real time.
+    pub(super) fn perform_seed(
+        &self,
+        setup: &HuntSetup<'_>,
+        id: RunId,
+    ) -> Result<RunResult, Failure> {
+        let lab = if setup.covers_real_time {
+            self.real_time.of_seed(id.seed)
+        } else {
+            None
+        };
+        let _turn = lab.and_then(|lab| lab.take_turn());
+        let setup = lab.map_or(setup, |lab| &lab.setup);
+        match setup.draft(id.seed) {
+            Ok(draft) => self.perform(setup, id, &draft),
+            Err(error) => Ok(RunResult::without_plan(id, error.to_string())),
+        }
+    }
+
+    /// Makes a run, repeats it if it leaves a proof open, and looks past its violations if the
+    /// scenario knows all of them.
     pub(super) fn perform(
         &self,
         setup: &HuntSetup<'_>,
         id: RunId,
-        draft: Draft,
-        measures: bool,
+        draft: &Draft,
     ) -> Result<RunResult, Failure> {
-        let mut run = self.judged(setup, id, draft, measures)?;
-        let known = |words: &String| setup.hunt.known_causes().iter().find(|it| it.is_in(words));
-        if run.violations.iter().all(|it| known(it).is_some())
-            && let Some(cause) = run.violations.first().and_then(known)
-        {
-            (run.known_cause, run.outcome) = (Some(cause.to_string()), RunOutcome::Pass);
+        let mut run = match self.plan(setup, draft.clone()) {
+            Ok(plan) => self.run(setup, id, plan)?,
+            Err(failure) if id.first_run.is_some() => return Err(failure),
+            Err(failure) => return Ok(RunResult::without_plan(id, failure.to_string())),
+        };
+        if self.is_too_late() && interrupts::count() == 0 {
+            self.note_end_of_time(&mut run);
         }
-        if run.outcome == RunOutcome::Violation && !setup.options.keep_going {
+        if self.needs_repeat(setup, &run) {
+            run = self.settled(setup, draft, run)?;
+        }
+        let known_causes = setup.hunt.known_causes();
+        let known = |words: &String| known_causes.iter().find(|cause| cause.is_in(words));
+        if run.violations.iter().all(|words| known(words).is_some()) {
+            run.known_cause = run
+                .violations
+                .first()
+                .and_then(known)
+                .map(ToString::to_string);
+        }
+        if run.counts_as() == RunOutcome::Violation && !setup.options.keep_going {
             self.stopped_at
                 .get_or_init(|| Duration::from_secs_f64(self.watch.seconds()));
         }
         Ok(run)
     }
 
-    /// A simulated run is recorded only later, if it is kept. Only one that `measures` looks for
-    /// its failover.
-    fn judged(
+    /// A run that the end of the hunt has cut short is none of its seeds, unless it had a symptom.
+    /// After a finding no such symptom matters.
+    fn note_end_of_time(&self, run: &mut RunResult) {
+        let is_cut_short = std::mem::take(&mut run.is_interrupted) || run.rendered.is_none();
+        if !is_cut_short || run.outcome != RunOutcome::Broken {
+            return;
+        }
+        if run.is_open() && self.stopped_at.get().is_none() {
+            run.settlement = Some(Settlement::CutShort);
+        } else {
+            run.is_unfinished = true;
+        }
+    }
+
+    fn needs_repeat(&self, setup: &HuntSetup<'_>, run: &RunResult) -> bool {
+        let has_answered = run.has_answered();
+        let had_answered = self.has_answered.fetch_or(has_answered, Ordering::Relaxed);
+        // A system that does not run in this lab at all would only make the user wait again.
+        let is_trial = run.id.first_run.is_some_and(FirstRun::is_without_faults);
+        let runs_here = has_answered || (had_answered && !is_trial);
+        let has_ended = !run.is_interrupted && !run.is_unfinished && run.settlement.is_none();
+        setup.options.method == Method::Hunt && run.is_open() && runs_here && has_ended
+    }
+
+    /// The plan of a draft, without the faults that cannot take effect on this server.
+    fn plan(&self, setup: &HuntSetup<'_>, draft: Draft) -> Result<RunSpec, Failure> {
+        let plan = setup.plan(draft)?;
+        let dropped = self.dropped();
+        if dropped.is_empty() || plan.injections.is_empty() {
+            return Ok(plan);
+        }
+        let mut plan = plan.into_plan();
+        plan.injections
+            .retain(|fault| !dropped.contains(&fault.kind));
+        let plan = RunSpec::try_from(plan)?;
+        if plan.fault_kinds().next().is_none() {
+            let why = anyhow!("none of its faults can take effect on this server");
+            return Err(Failure::Broken(why));
+        }
+        Ok(plan)
+    }
+
+    /// Runs a plan once. A simulated run is recorded only later, if it is kept.
+    pub(super) fn run(
         &self,
         setup: &HuntSetup<'_>,
         id: RunId,
-        draft: Draft,
-        measures: bool,
+        plan: RunSpec,
     ) -> Result<RunResult, Failure> {
-        let plan = match setup.plan(draft) {
-            Ok(plan) => plan,
-            // The draws of this seed gave no possible plan.
-            Err(failure) if !measures => return Ok(RunResult::lost(id, failure.to_string())),
-            Err(failure) => return Err(failure),
-        };
         if setup.lab.is_simulated() {
-            return Ok(RunResult::simulated(
-                setup.options.simulator,
-                id,
-                plan,
-                setup.options.limits,
-                measures,
-            ));
-        }
-        let (dropped, had_faults) = (self.dropped(), !plan.injections.is_empty());
-        let mut plan = plan.into_plan();
-        plan.injections.retain(|it| !dropped.contains(&it.kind));
-        let plan = RunSpec::try_from(plan)?;
-        if had_faults && plan.fault_kinds().next().is_none() {
-            let why = "none of its faults can take effect on this server";
-            return Ok(RunResult::lost(id, why.to_owned()));
+            let HuntOptions {
+                simulator, limits, ..
+            } = setup.options;
+            let measures = id.first_run.is_some();
+            return Ok(RunResult::simulated(simulator, id, plan, limits, measures));
         }
         let run = self.on_servers(setup, id, plan)?;
         self.note_effects(&run);

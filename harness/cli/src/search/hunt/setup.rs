@@ -49,6 +49,10 @@ pub(crate) struct HuntSetup<'a> {
     pub(crate) first_seed: Option<u64>,
     pub(crate) scenario: Option<PathBuf>,
     pub(crate) names_a_system: bool,
+    /// Whether some of its runs are in real time, because the hunt has chosen the virtual lab.
+    pub(crate) covers_real_time: bool,
+    /// For each stronger lab that the hunt has passed over: why, what is lost, and what helps.
+    pub(crate) weaker_lab: Vec<String>,
     unused_keys: Vec<String>,
     draft: Draft,
 }
@@ -91,6 +95,8 @@ impl<'a> HuntSetup<'a> {
             first_seed,
             scenario,
             names_a_system,
+            covers_real_time: false,
+            weaker_lab: Vec::new(),
         })
     }
 
@@ -105,6 +111,9 @@ impl<'a> HuntSetup<'a> {
         let file = file.map_or_else(String::new, |it| format!(" of {}", it.display()));
         let (name, lab) = (self.usual.system_name(), self.lab);
         console::progress(&format!("hunting {name}{file} in the {lab} lab"));
+        for sentence in &self.weaker_lab {
+            console::tell(&format!("warning: {sentence}"));
+        }
     }
 
     /// Whether its runs are in real time, and cannot meet if they go on at once. Outside of

@@ -4,14 +4,16 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write;
 
 use serde::Serialize;
-use testimony_engine::FaultKind;
 use testimony_engine::trigger::RareCounts;
+use testimony_engine::{FaultKind, LabKind};
 use testimony_report::{RunOutcome, counted};
 
 use super::reach::Reach;
 use crate::campaign::account::Cause;
-use crate::campaign::results::{Results, TROUBLED_SHARE};
+use crate::campaign::decision::{FORGIVEN_SHARE, Ruling};
+use crate::campaign::results::Results;
 use crate::campaign::run_result::RunResult;
+use crate::campaign::schedule::FirstRun;
 use crate::campaign::subject::Method;
 use crate::judge::own_coverage::OwnCoverage;
 
@@ -32,9 +34,14 @@ pub(crate) struct Tally {
     /// Whether `--for` has ended a run, or left no time for one.
     #[serde(skip)]
     pub(crate) is_out_of_time: bool,
-    /// The seeds whose runs were still going on when the hunt ended.
-    #[serde(skip)]
-    unfinished: BTreeSet<u64>,
+    /// Present if the scenario names a leader, and no node replaced one that a fault had deposed.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) no_failover: Option<NoFailover>,
+    /// How many runs of a hunt in virtual time were in real time.
+    pub(super) real_time_runs: u64,
+    /// For each stronger lab that the hunt has passed over: why, what is lost, and what helps.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub(super) weaker_lab: Vec<String>,
     /// The kinds of faults that could not take effect.
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     pub(crate) dropped: BTreeSet<FaultKind>,
@@ -57,6 +64,13 @@ pub(crate) struct Tally {
     smallest_runs: BTreeMap<(String, String), RunResult>,
 }
 
+/// The run in which a hunt has waited for a failover in vain.
+#[derive(Serialize)]
+pub(super) struct NoFailover {
+    pub(super) within: String,
+    pub(super) folder: Option<String>,
+}
+
 /// The object of `--json`.
 #[derive(Serialize)]
 struct TallyJson<'a> {
@@ -73,6 +87,10 @@ struct TallyJson<'a> {
     broken: u64,
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     known: BTreeMap<&'a str, u64>,
+    first_runs: BTreeMap<FirstRun, RunOutcome>,
+    unfinished: BTreeSet<u64>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    unexplored: Option<&'static str>,
     operations: u64,
     #[serde(flatten)]
     tally: &'a Tally,
@@ -88,6 +106,10 @@ struct CauseJson<'a> {
     kind: &'a str,
     what: &'a str,
     seeds: &'a [u64],
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    first_runs: &'a BTreeSet<FirstRun>,
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    open: bool,
     #[serde(skip_serializing_if = "str::is_empty")]
     folder: &'a str,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -125,28 +147,24 @@ impl Tally {
             }
             return false;
         }
-        if cause.smallest.seed == run.id.seed {
+        if cause.smallest.id() == run.id {
             self.smallest_runs.insert(key(cause), run);
         }
         cause.count == 1
     }
 
-    /// Keeps what matters of a run that is not counted.
-    pub(crate) fn pass_over(&mut self, results: &mut Results, run: &RunResult) {
-        self.note_answers(run);
-        results.note(run);
-    }
-
     /// Notes a run that the end of the hunt has cut short.
     pub(super) fn add_unfinished(&mut self, results: &mut Results, run: &RunResult) {
-        self.pass_over(results, run);
-        self.unfinished.insert(run.id.seed);
+        self.note_answers(run);
+        results.note(run);
+        if run.id.first_run.is_none() {
+            results.own().unfinished.insert(run.id.seed);
+        }
         self.is_out_of_time = true;
     }
 
-    /// A workload program may pass by its assertions alone.
     fn note_answers(&mut self, run: &RunResult) {
-        self.has_answered |= run.summary.completed() > 0 || run.outcome == RunOutcome::Pass;
+        self.has_answered |= run.has_answered();
     }
 
     pub(crate) fn take_smallest_run(&mut self, cause: &Cause) -> Option<RunResult> {
@@ -162,7 +180,7 @@ impl Tally {
 
     /// Whether further runs would only be broken too.
     pub(crate) fn is_hopeless(&self, results: &Results) -> bool {
-        let broken = results.count(RunOutcome::Broken);
+        let broken = results.count(RunOutcome::Broken) + results.count(RunOutcome::Undecided);
         let all_broken = broken >= HOPELESS_RUNS && broken == counts(results).iter().sum::<u64>();
         all_broken || self.why_nothing_ran(results).is_some()
     }
@@ -173,6 +191,8 @@ impl Tally {
                 kind: &it.smallest.finding,
                 what: &it.smallest.what,
                 seeds: &it.seeds,
+                first_runs: &it.first_runs,
+                open: it.open,
                 folder: &it.smallest.folder,
                 shrunk: it.smallest.shrunk.as_deref(),
             }))
@@ -190,6 +210,9 @@ impl Tally {
             violations,
             undecided,
             broken,
+            first_runs: first_runs(results),
+            unfinished: unfinished(results),
+            unexplored: self.unexplored(results),
             operations: results.sum(|it| it.operations),
             tally: self,
             findings: listed(true),
@@ -220,7 +243,7 @@ impl Tally {
         let finding = |it: &Cause| {
             (
                 "finding",
-                in_words(it, self.reach.drawn_for(it.smallest.seed)),
+                in_words(it, self.reach.drawn_for(it.smallest.id())),
             )
         };
         let mut rows = Vec::from_iter(causes(results, true).map(finding));
@@ -245,7 +268,11 @@ impl Tally {
                  {broken} broken{known}"
             ),
         ));
-        rows.extend(self.unfinished_row().filter(|_| violations == 0));
+        rows.extend(first_runs_row(results));
+        if violations == 0 {
+            rows.extend(unfinished_row(results));
+        }
+        rows.extend(self.no_failover_row());
         let mut operations = format!("{} completed", results.sum(|it| it.operations));
         if !self.workloads.is_empty() {
             operations += &format!("; workloads {}", names(&self.workloads));
@@ -258,35 +285,81 @@ impl Tally {
             rows.push(("rare events", self.rare_in_words()));
         }
         rows.extend(self.reach.rows(violations > 0));
-        let troubles = causes(results, false).take(SHOWN);
-        rows.extend(troubles.map(|it| ("untested", in_words(it, None))));
-        let reason = match results.outcome() {
-            RunOutcome::Pass | RunOutcome::Violation => return rows,
+        rows.extend(self.lab_rows(results));
+        let mut troubles = Vec::from_iter(causes(results, false));
+        troubles.sort_by_key(|cause| std::cmp::Reverse((cause.outcome, cause.open)));
+        for cause in troubles.into_iter().take(SHOWN) {
+            let label = if cause.open { "open" } else { "untested" };
+            rows.push((label, in_words(cause, None)));
+        }
+        rows.extend(self.why_no_pass(results).map(|reason| ("no pass", reason)));
+        rows
+    }
+
+    /// Why a hunt without a finding has not passed.
+    pub(crate) fn why_no_pass(&self, results: &Results) -> Option<String> {
+        let runs: u64 = counts(results).iter().sum();
+        let is_hunt = results.subject.method == Method::Hunt;
+        Some(match results.ruling() {
+            Ruling::Pass | Ruling::Violation => return None,
             _ if self.is_interrupted => "the hunt was interrupted".to_owned(),
             _ if runs == 0 && self.is_out_of_time => {
                 "no run came to its end in the time of --for; give more time".to_owned()
             }
             _ if runs == 0 => "it had no seed to run".to_owned(),
+            Ruling::Undecided | Ruling::Open if is_hunt => {
+                "a run is open or undecided, and may hide a bug".to_owned()
+            }
             _ if let Some((_, why)) = results.doubts.first() => why.clone(),
             _ if !results.gaps().is_empty() => results.gaps().join("; "),
-            _ if results.subject.method != Method::Hunt => {
-                "a run was broken or undecided".to_owned()
-            }
-            _ => format!("more than one run in {TROUBLED_SHARE} was broken or undecided"),
-        };
-        rows.push(("no pass", reason));
+            _ if !is_hunt => "a run was broken or undecided".to_owned(),
+            _ => format!("more than one run in {FORGIVEN_SHARE} had too few calls or faults"),
+        })
+    }
+
+    fn no_failover_row(&self) -> Option<(&str, String)> {
+        let NoFailover { within, folder } = self.no_failover.as_ref()?;
+        let mut words = format!(
+            "no node took over from a deposed leader within {within}, so the hunt assumed {}; \
+             if one has to, set `require_progress`",
+            self.failover
+        );
+        if let Some(folder) = folder {
+            words += &format!("\n{:15}recorded in {folder}", "");
+        }
+        Some(("failover", words))
+    }
+
+    fn lab_rows(&self, results: &Results) -> Vec<(&str, String)> {
+        let weaker = self.weaker_lab.iter();
+        let mut rows = Vec::from_iter(weaker.map(|sentence| ("weaker lab", sentence.clone())));
+        if self.real_time_runs > 0 {
+            let runs = counted(self.real_time_runs, "run");
+            rows.push((
+                "real time",
+                format!("{runs}, for races between system calls"),
+            ));
+        }
+        if results.count(RunOutcome::Violation) == 0 {
+            let unexplored = self.unexplored(results);
+            rows.extend(unexplored.map(|words| ("unexplored", words.to_owned())));
+        }
         rows
     }
 
-    /// A run in which a node hangs lasts longest, so a hunt without a finding has to name it.
-    fn unfinished_row(&self) -> Option<(&str, String)> {
-        let first = *self.unfinished.first()?;
-        let (seeds, next) = (seeds_in_words(&self.unfinished), first.saturating_add(1));
-        let words = format!(
-            "--for left no time to judge {seeds}; replace it by --seeds {first}..{next} to \
-             repeat seed {first}"
-        );
-        Some(("unfinished", words))
+    /// What no run of the hunt could show, because of its lab.
+    fn unexplored(&self, results: &Results) -> Option<&'static str> {
+        let lab = LabKind::of(&results.subject.lab);
+        if lab.is_simulated() {
+            Some("the simulator runs no server, so its threads, sockets and files are not tested")
+        } else if lab.row().has_interleavings && self.real_time_runs == 0 {
+            Some(
+                "the virtual lab does not interleave the code between two system calls, and no run \
+                 was in real time; hunt with --lab process too",
+            )
+        } else {
+            None
+        }
     }
 
     fn fault_rows(&self) -> Vec<(&str, String)> {
@@ -310,6 +383,37 @@ impl Tally {
         let kinds = counted(self.rare_events.len() as u64, "kind");
         format!("the nodes showed {kinds}, and a fault was aimed at {struck}; --json lists them")
     }
+}
+
+fn first_runs(results: &Results) -> BTreeMap<FirstRun, RunOutcome> {
+    let accounts = results.accounts.iter();
+    accounts
+        .flat_map(|account| account.first_runs.clone())
+        .collect()
+}
+
+fn first_runs_row(results: &Results) -> Option<(&'static str, String)> {
+    let in_words = |(name, outcome): (FirstRun, RunOutcome)| format!("{name}: {outcome}");
+    let runs = Vec::from_iter(first_runs(results).into_iter().map(in_words));
+    (!runs.is_empty()).then(|| ("first runs", runs.join("; ")))
+}
+
+fn unfinished(results: &Results) -> BTreeSet<u64> {
+    let accounts = results.accounts.iter();
+    accounts
+        .flat_map(|account| account.unfinished.clone())
+        .collect()
+}
+
+fn unfinished_row(results: &Results) -> Option<(&'static str, String)> {
+    let seeds = unfinished(results);
+    let first = *seeds.first()?;
+    let words = format!(
+        "--for left no time to judge {}; replace it by --seeds {first}..{} to repeat seed {first}",
+        seeds_in_words(&seeds),
+        first.saturating_add(1)
+    );
+    Some(("unfinished", words))
 }
 
 fn coverage_rows(coverage: &OwnCoverage) -> Vec<(&'static str, String)> {
@@ -360,8 +464,11 @@ fn causes(results: &Results, are_violations: bool) -> impl Iterator<Item = &Caus
 
 fn in_words(cause: &Cause, settings: Option<&String>) -> String {
     let run = &cause.smallest;
-    let (kind, what, seeds) = (&run.finding, run.brief(), seeds_in_words(&cause.seeds));
-    let mut words = format!("{kind}: {what} ({seeds})");
+    let mut names = Vec::from_iter(cause.first_runs.iter().map(FirstRun::to_string));
+    if !cause.seeds.is_empty() {
+        names.push(seeds_in_words(&cause.seeds));
+    }
+    let mut words = format!("{}: {} ({})", run.finding, run.brief(), names.join(", "));
     let folder = Some(&run.folder).filter(|it| !it.is_empty());
     for (label, more) in [
         ("drawn with", settings),

@@ -2,7 +2,7 @@
 
 use std::path::PathBuf;
 
-use testimony_engine::{Draft, LabKind, NodeSource};
+use testimony_engine::{Draft, LabKind, NodeSource, RunSpec, TargetInfo};
 use testimony_lab::netns;
 use testimony_sim::Simulator;
 use testimony_systems::bundled::promises;
@@ -21,6 +21,8 @@ pub(super) struct LabChoice<'a> {
     scenario: Option<PathBuf>,
     draft: Draft,
     is_open: bool,
+    /// Why an earlier start of this command has passed over stronger labs.
+    weaker_lab: &'a [String],
 }
 
 impl<'a> LabChoice<'a> {
@@ -55,32 +57,80 @@ impl<'a> LabChoice<'a> {
             scenario,
             is_open: draft.lab.is_none() && !inside,
             draft,
+            weaker_lab: &arguments.weaker_lab,
         })
     }
 
     /// The hunt in the lab that is named, or else in the strongest that can have it.
     pub(super) fn first(&self) -> Result<HuntSetup<'a>, Failure> {
+        if let Some(setup) = self.in_first_of(&strongest_first(), Vec::new()) {
+            return Ok(setup);
+        }
         // The target's usual lab says best what is wrong.
-        self.in_first_of(&strongest_first())
-            .map_or_else(|| self.setup(self.draft.clone()), Ok)
+        let mut setup = self.setup(self.draft.clone())?;
+        setup.weaker_lab = self.weaker_lab.to_vec();
+        Ok(setup)
     }
 
-    /// The lab to try if the system turns out not to run in this one. To see whether a lab works
-    /// here takes seconds, so this is asked only then.
-    pub(super) fn after(&self, lab: LabKind) -> Option<LabKind> {
+    /// The hunt to try if the system turns out not to run in the lab of this one. To see whether a
+    /// lab works here takes seconds, so this is asked only then.
+    pub(super) fn after(&self, failed: &HuntSetup<'_>, why: &str) -> Option<HuntSetup<'a>> {
         let labs = strongest_first();
-        let place = labs
-            .iter()
-            .position(|it| *it == lab && !lab.is_simulated())?;
-        Some(self.in_first_of(&labs[place + 1..])?.lab)
+        let place = labs.iter().position(|lab| *lab == failed.lab)?;
+        if failed.lab.is_simulated() {
+            return None;
+        }
+        let mut passed_over = failed.weaker_lab.clone();
+        passed_over.push(loss(failed.lab, &Obstacle::System(why)));
+        self.in_first_of(&labs[place + 1..], passed_over)
     }
 
-    fn in_first_of(&self, labs: &[LabKind]) -> Option<HuntSetup<'a>> {
-        labs.iter().filter(|_| self.is_open).find_map(|lab| {
-            let mut draft = self.draft.clone();
-            draft.lab = Some(lab.name().to_owned());
-            self.setup(draft).ok().filter(|_| is_available(*lab))
-        })
+    /// The hunt in each lab in real time that works here. A system that has no addresses of its own
+    /// in the virtual lab may listen on loopback only, so the lab without addresses comes first.
+    pub(super) fn in_real_time(&self, usual: &RunSpec) -> Vec<HuntSetup<'a>> {
+        let mut labs = strongest_first();
+        labs.retain(|lab| !lab.row().repeatable && machine_obstacle(*lab).is_none());
+        labs.sort_by_key(|lab| lab.row().has_addresses != usual.has_addresses());
+        labs.into_iter()
+            .filter_map(|lab| self.setup_in(lab).ok())
+            .collect()
+    }
+
+    fn in_first_of(&self, labs: &[LabKind], mut passed_over: Vec<String>) -> Option<HuntSetup<'a>> {
+        if !self.is_open {
+            return None;
+        }
+        for &lab in labs {
+            let mut setup = match self.setup_in(lab) {
+                Ok(setup) => setup,
+                Err(failure) => {
+                    if self.is_offered(lab) {
+                        passed_over.push(loss(lab, &Obstacle::Scenario(&failure.to_string())));
+                    }
+                    continue;
+                }
+            };
+            if let Some(why) = machine_obstacle(lab) {
+                passed_over.push(loss(lab, &Obstacle::Machine(&why)));
+                continue;
+            }
+            setup.covers_real_time = lab.row().has_interleavings;
+            setup.weaker_lab = passed_over;
+            return Some(setup);
+        }
+        None
+    }
+
+    /// Whether the system could run in this lab under another scenario.
+    fn is_offered(&self, lab: LabKind) -> bool {
+        let offers = |target: TargetInfo| target.labs.iter().any(|name| name == lab.name());
+        info(&self.draft).is_ok_and(offers)
+    }
+
+    fn setup_in(&self, lab: LabKind) -> Result<HuntSetup<'a>, Failure> {
+        let mut draft = self.draft.clone();
+        draft.lab = Some(lab.name().to_owned());
+        self.setup(draft)
     }
 
     fn setup(&self, draft: Draft) -> Result<HuntSetup<'a>, Failure> {
@@ -109,10 +159,48 @@ fn strongest_first() -> Vec<LabKind> {
     labs
 }
 
-fn is_available(lab: LabKind) -> bool {
-    let has_network =
-        |supports: Vec<netns::Support>| supports.first().is_some_and(|it| it.missing.is_none());
+/// Why this machine cannot have the lab.
+fn machine_obstacle(lab: LabKind) -> Option<String> {
+    if lab.row().has_interleavings {
+        return virtual_lab::obstacle();
+    }
+    if !lab.row().has_addresses {
+        return None;
+    }
+    match netns::try_from_outside() {
+        Ok(supports) => supports.into_iter().next()?.missing,
+        Err(missing) => Some(missing),
+    }
+}
+
+/// What keeps a hunt out of a lab, with its own words.
+enum Obstacle<'a> {
+    Scenario(&'a str),
+    Machine(&'a str),
+    /// The system answered no call there.
+    System(&'a str),
+}
+
+/// Says why the hunt is not in this lab, what it loses by that, and what would help.
+fn loss(lab: LabKind, obstacle: &Obstacle<'_>) -> String {
     let row = lab.row();
-    (!row.has_interleavings || virtual_lab::obstacle().is_none())
-        && (!row.has_addresses || netns::try_from_outside().is_ok_and(has_network))
+    let (why, cure) = match obstacle {
+        Obstacle::Scenario(why) => (why, "change that in the scenario".to_owned()),
+        Obstacle::System(why) => (
+            why,
+            format!("find the cause with `testimony run --lab {lab}`"),
+        ),
+        Obstacle::Machine(why) if row.has_interleavings => {
+            let cure = "use Linux on x86-64, and in a container `docker run --privileged`";
+            (why, format!("{cure}; `testimony doctor` checks that"))
+        }
+        Obstacle::Machine(why) => (why, "do what `testimony doctor` says".to_owned()),
+    };
+    let lost = if row.repeatable {
+        "exact replays and no quick shrinking"
+    } else {
+        "power losses and no faults of disks, clocks or packets"
+    };
+    let why = why.lines().next().unwrap_or_default().trim_end_matches('.');
+    format!("the hunt cannot use the {lab} lab ({why}), so it has no {lost}. To get them, {cure}")
 }

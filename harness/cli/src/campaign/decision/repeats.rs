@@ -1,0 +1,102 @@
+//! Says how a hunt repeats a run that has left a proof open, and what the repeats settle.
+
+use std::fmt;
+
+use serde::{Deserialize, Serialize};
+use testimony_engine::proof::{Blame, Proof};
+use testimony_report::RunOutcome;
+
+use crate::judge::judged_run::proofs::{OpenProof, Proofs};
+
+/// A plan is run at most so often: a repeat may be needed because the machine was to blame, and
+/// another to see the symptom recur.
+const RUNS_MAX: usize = 3;
+
+/// What a hunt does next with a plan whose first run has left a proof open.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Next {
+    Repeat(Repeat),
+    Settle(Settlement),
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct Repeat {
+    /// Whether it has to be in real time, because the virtual lab may have caused the symptom.
+    pub(crate) leaves_the_box: bool,
+    /// The proof that is a finding if it stays open again.
+    pub(crate) accuses: Option<Proof>,
+}
+
+/// What became of a run with an open proof, unless a repeat was a violation.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) enum Settlement {
+    /// A measurement blames the machine, and a repeat has seen the proof.
+    Forgiven,
+    /// The symptom recurred, but the test may be its cause.
+    Recurred,
+    /// A repeat has seen the proof, and nothing explains the symptom.
+    Unexplained,
+    /// The repeats neither showed the symptom nor saw the proof, or none could be made.
+    Unsettled,
+    /// The hunt's time ended while the run waited.
+    CutShort,
+}
+
+/// The next step after these runs of one plan, of which the first is open and none is a violation.
+///
+/// `has_control` says whether the scenario shows a proof in a run without faults. If it does not,
+/// a wrong path or a wrong check is as likely as a bug, however often the symptom recurs.
+pub(crate) fn next(runs: &[Proofs], has_control: &dyn Fn(Proof) -> bool) -> Next {
+    let symptoms = Vec::from_iter(runs.iter().filter_map(|run| run.open));
+    let (Some(last_run), Some(last)) = (runs.last(), symptoms.last()) else {
+        return Next::Settle(Settlement::Unsettled);
+    };
+    let blames_machine = |open: &OpenProof| open.blame == Blame::Machine;
+    let is_disproved = |open: &OpenProof| last_run.seen.contains(&open.proof);
+    if last_run.open.is_none() && symptoms.iter().all(is_disproved) {
+        if symptoms.iter().all(blames_machine) {
+            return Next::Settle(Settlement::Forgiven);
+        }
+        return Next::Settle(Settlement::Unexplained);
+    }
+    let is_alike = |open: &&OpenProof| open.proof == last.proof && !blames_machine(open);
+    if symptoms.iter().filter(is_alike).count() > 1 {
+        return Next::Settle(Settlement::Recurred);
+    }
+    if runs.len() >= RUNS_MAX {
+        return Next::Settle(Settlement::Unsettled);
+    }
+    let is_suspect = matches!(last.blame, Blame::Unknown | Blame::Lab);
+    Next::Repeat(Repeat {
+        leaves_the_box: symptoms.iter().any(|open| open.blame == Blame::Lab),
+        accuses: (is_suspect && has_control(last.proof)).then_some(last.proof),
+    })
+}
+
+impl Settlement {
+    /// What its run counts as.
+    pub(crate) fn outcome(self) -> RunOutcome {
+        match self {
+            Settlement::Forgiven | Settlement::Recurred => RunOutcome::Broken,
+            Settlement::Unexplained | Settlement::Unsettled | Settlement::CutShort => {
+                RunOutcome::Undecided
+            }
+        }
+    }
+}
+
+impl fmt::Display for Settlement {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            Settlement::Forgiven => "A repeat did not show that, so the hunt forgives the run.",
+            Settlement::Recurred => {
+                "A repeat showed that too, but the scenario or its programs may be the cause."
+            }
+            Settlement::Unexplained => {
+                "A repeat did not show that, and no measurement blames the machine."
+            }
+            Settlement::Unsettled => "No repeat could settle that.",
+            Settlement::CutShort => "The time of --for ended while the run waited.",
+        })
+    }
+}

@@ -1,0 +1,67 @@
+//! The runs in real time of a hunt in the virtual lab. They show races between two system calls,
+//! which the box cannot, and repeat a run in which the box differed from Linux.
+
+use std::sync::{Mutex, MutexGuard, OnceLock, PoisonError};
+use std::time::Duration;
+
+use super::setup::HuntSetup;
+use crate::judge::judged_run::proofs::Proofs;
+
+/// One seed in so many is run in real time. Such a run takes several times as long as a virtual one.
+const SEEDS_APART: u64 = 10;
+
+/// Finds the hunt's scenario in each lab in real time that works here, the likeliest first. To see
+/// whether a lab works takes seconds, so this is called only when one is needed.
+pub(crate) type FindLabs<'a> = dyn Fn() -> Vec<HuntSetup<'a>> + Sync + 'a;
+
+pub(super) struct RealTimeLabs<'a, 'b> {
+    find: &'b FindLabs<'a>,
+    labs: OnceLock<Vec<RealTimeLab<'a>>>,
+}
+
+pub(super) struct RealTimeLab<'a> {
+    pub(super) setup: HuntSetup<'a>,
+    /// The proofs of its run without faults; `None` if the system answered no call in this lab.
+    pub(super) control: OnceLock<Option<Proofs>>,
+    turn: Mutex<()>,
+}
+
+impl<'a, 'b> RealTimeLabs<'a, 'b> {
+    pub(super) fn new(find: &'b FindLabs<'a>) -> Self {
+        RealTimeLabs {
+            find,
+            labs: OnceLock::new(),
+        }
+    }
+
+    /// The labs, with their faults timed for this failover.
+    pub(super) fn all(&self, failover: Duration) -> &[RealTimeLab<'a>] {
+        let lab = |mut setup: HuntSetup<'a>| {
+            setup.hunt.set_failover(failover);
+            RealTimeLab {
+                setup,
+                control: OnceLock::new(),
+                turn: Mutex::default(),
+            }
+        };
+        self.labs
+            .get_or_init(|| (self.find)().into_iter().map(lab).collect())
+    }
+
+    /// The lab of this seed, if it is one in real time and the system was seen to run there.
+    pub(super) fn of_seed(&self, seed: u64) -> Option<&RealTimeLab<'a>> {
+        if seed % SEEDS_APART != SEEDS_APART / 2 {
+            return None;
+        }
+        let works = |lab: &&RealTimeLab<'a>| lab.control.get().is_some_and(Option::is_some);
+        self.labs.get()?.iter().find(works)
+    }
+}
+
+impl RealTimeLab<'_> {
+    /// Keeps other runs out of this lab if they could meet, for as long as the result lives.
+    pub(super) fn take_turn(&self) -> Option<MutexGuard<'_, ()>> {
+        let lock = || self.turn.lock().unwrap_or_else(PoisonError::into_inner);
+        (!self.setup.can_share_real_time()).then(lock)
+    }
+}

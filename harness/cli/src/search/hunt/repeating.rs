@@ -1,0 +1,136 @@
+//! Repeats a hunt's run that has left a proof open, as [`repeats::next`] says.
+
+use testimony_engine::finding::PATIENCE;
+use testimony_engine::proof::Proof;
+use testimony_engine::{Draft, RunSpec};
+use testimony_report::RunOutcome;
+
+use super::real_time::RealTimeLab;
+use super::runs::HuntRuns;
+use super::setup::HuntSetup;
+use crate::campaign::decision::repeats::{self, Next, Repeat, Settlement};
+use crate::campaign::run_result::RunResult;
+use crate::campaign::schedule::{FirstRun, RunId};
+use crate::judge::judged_run::proofs::Proofs;
+use crate::shell::failure::Failure;
+use crate::shell::{console, interrupts};
+
+/// The seed of the first runs, so that a seed gives the same plan wherever the hunt begins.
+pub(super) const FIRST_RUNS_SEED: u64 = 0;
+
+impl HuntRuns<'_, '_> {
+    /// The repeat that is a violation, or else the `first` run with what its repeats have settled.
+    pub(super) fn settled(
+        &self,
+        setup: &HuntSetup<'_>,
+        draft: &Draft,
+        mut first: RunResult,
+    ) -> Result<RunResult, Failure> {
+        let mut runs = vec![first.proofs.clone()];
+        let mut has_left_the_box = false;
+        // The run without faults is the control of the others, and has none itself.
+        let is_control = first.id.first_run.is_some_and(FirstRun::is_without_faults);
+        let has_control = |proof| !is_control && self.control(setup).seen.contains(&proof);
+        let settlement = loop {
+            let repeat = match repeats::next(&runs, &has_control) {
+                Next::Settle(settlement) => break settlement,
+                Next::Repeat(repeat) => repeat,
+            };
+            if self.is_too_late() || interrupts::count() > 0 {
+                break Settlement::Unsettled;
+            }
+            if !setup.lab.is_simulated() && !has_left_the_box {
+                console::progress(&format!("repeating {}: {}", first.id, first.in_brief()));
+            }
+            has_left_the_box |= repeat.leaves_the_box;
+            let Some(run) = self.repeat(setup, draft, &first, repeat)? else {
+                break Settlement::Unsettled;
+            };
+            if run.outcome == RunOutcome::Violation {
+                return Ok(run);
+            }
+            if run.is_interrupted || self.is_too_late() {
+                break Settlement::Unsettled;
+            }
+            runs.push(run.proofs);
+        };
+        first.settlement = Some(settlement);
+        Ok(first)
+    }
+
+    /// `None` if the repeat needs a lab in real time, and the system runs in none.
+    fn repeat(
+        &self,
+        setup: &HuntSetup<'_>,
+        draft: &Draft,
+        first: &RunResult,
+        repeat: Repeat,
+    ) -> Result<Option<RunResult>, Failure> {
+        if !repeat.leaves_the_box {
+            let plan = first.plan.clone().map(|plan| accusing(plan, repeat));
+            return plan.map(|plan| self.run(setup, first.id, plan)).transpose();
+        }
+        let labs = self.real_time.all(setup.hunt.failover());
+        let same_plan = |lab: &RealTimeLab<'_>| {
+            let mut draft = draft.clone();
+            draft.lab = Some(lab.setup.lab.name().to_owned());
+            lab.setup.plan(draft).ok()
+        };
+        // A lab without the plan's faults still gets the settings that the seed has drawn.
+        let same_seed =
+            |lab: &RealTimeLab<'_>| lab.setup.plan(lab.setup.draft(first.id.seed).ok()?).ok();
+        let same_plans = labs.iter().map(|lab| (lab, same_plan(lab)));
+        let same_seeds = labs.iter().map(|lab| (lab, same_seed(lab)));
+        for (lab, plan) in same_plans.chain(same_seeds) {
+            if let Some(plan) = plan
+                && self.works_in(lab)
+            {
+                let _turn = lab.take_turn();
+                return self
+                    .run(&lab.setup, first.id, accusing(plan, repeat))
+                    .map(Some);
+            }
+        }
+        Ok(None)
+    }
+
+    /// The proofs of the scenario's run without faults. That is made now if the hunt has none.
+    fn control(&self, setup: &HuntSetup<'_>) -> &Proofs {
+        self.control.get_or_init(|| {
+            let run = self.run_without_faults(setup);
+            run.map(|run| run.proofs).unwrap_or_default()
+        })
+    }
+
+    fn works_in(&self, lab: &RealTimeLab<'_>) -> bool {
+        let control = lab.control.get_or_init(|| {
+            let _turn = lab.take_turn();
+            let run = self.run_without_faults(&lab.setup)?;
+            run.has_answered().then_some(run.proofs)
+        });
+        control.is_some()
+    }
+
+    fn run_without_faults(&self, setup: &HuntSetup<'_>) -> Option<RunResult> {
+        let plan = setup.plan(setup.hunt.control_run(FIRST_RUNS_SEED)?).ok()?;
+        let id = RunId::of_first(FirstRun::WithoutFaults, FIRST_RUNS_SEED);
+        self.run(setup, id, plan).ok()
+    }
+}
+
+/// The plan of a repeat. It carries what the earlier run has shown, so that a replay, a shrunk plan
+/// and a regression are decided as the repeat is.
+fn accusing(mut plan: RunSpec, repeat: Repeat) -> RunSpec {
+    let Some(proof) = repeat.accuses else {
+        return plan;
+    };
+    plan.change_keys(|keys| keys.findings.recurred.push(proof));
+    if proof != Proof::Keys {
+        return plan;
+    }
+    // A key may only be slow to come back, so it gets the patience that a silent node gets.
+    let mut patient = plan.clone().into_plan();
+    let patience = plan.keys().findings.patience.unwrap_or(PATIENCE);
+    patient.final_reads = patient.final_reads.max(patience);
+    RunSpec::try_from(patient).unwrap_or(plan)
+}
