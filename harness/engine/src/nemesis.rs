@@ -8,4 +8,4 @@ mod schedule;
 pub(crate) use once::never_twice;
 pub use params::NemesisParams;
 pub use schedule::schedule;
-pub(crate) use schedule::{INJECTIONS_MAX, schedule_up_to};
+pub(crate) use schedule::{INJECTIONS_MAX, last_end, schedule_up_to};

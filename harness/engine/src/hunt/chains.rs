@@ -37,6 +37,9 @@ const BRIEF: Duration = Duration::from_secs(15);
 impl Run<'_> {
     /// The triggers of the run; none if it can have no strike at all.
     pub(super) fn chains(&self) -> Vec<Trigger> {
+        if self.has_only_planned_faults() {
+            return Vec::new();
+        }
         let chance = &mut self.chance("hunt chains");
         let allows = |strike: &Strike| self.allows(*strike);
         let (mut cuts, kills) = (cuts(allows, chance), kills(allows, chance));
@@ -66,6 +69,8 @@ impl Run<'_> {
             StrikeAt::Never => {}
         }
         triggers.retain(|trigger| !trigger.strike.is_empty() && trigger.percent > 0);
+        let bounds = &self.hunt.bounds;
+        bounds.fit_triggers(&mut triggers, &mut self.chance("hunt bounds"));
         triggers
     }
 
@@ -76,9 +81,16 @@ impl Run<'_> {
             StrikeAt::DiskCall => [Strike::Isolate, Strike::Pause, Strike::Kill],
             _ => [Strike::Kill, Strike::Isolate, Strike::Pause],
         };
-        preferred
-            .into_iter()
-            .find(|it| self.nodes >= 3 && self.allows(*it))
+        let millis = self.backlog_updates().saturating_mul(1_000) / u64::from(BACKLOG_RATE);
+        let needed = Duration::from_millis(millis).min(BACKLOG_TIME.max);
+        preferred.into_iter().find(|strike| {
+            let may_last = self.hunt.bounds.nearest(strike.kind(), needed) >= needed;
+            self.nodes >= 3 && self.allows(*strike) && may_last
+        })
+    }
+
+    fn backlog_updates(&self) -> u64 {
+        self.hunt.keys.backlog.unwrap_or(USUAL_BACKLOG)
     }
 
     /// The faults that a scenario declares are what its author cares about, so every run has them.
@@ -142,7 +154,7 @@ impl Run<'_> {
             times: Some(1),
             duration: BACKLOG_TIME,
             until: Some(Backlog {
-                updates: self.hunt.keys.backlog.unwrap_or(USUAL_BACKLOG),
+                updates: self.backlog_updates(),
                 rate: Some(BACKLOG_RATE),
             }),
             ..self.trigger(

@@ -1,39 +1,68 @@
 //! Measures the time that a cluster takes to replace its leader, in a run before the others.
 
+use std::cmp::Reverse;
 use std::time::Duration;
 
+use super::bounds::Bounds;
+use super::schedule::end_of;
 use crate::cluster::status::{ClusterStatus, StatusSample};
 use crate::fault::{Fault, FaultKind, PlannedInjection};
 use crate::plan::Plan;
 use crate::plan::draft::Draft;
 use crate::recording::record::InjectionRecord;
 
-/// How often each run deposes the leader, and for how many seconds.
-const ROUNDS: [(u32, u64); 2] = [(2, 2), (1, 30)];
+/// How long the last run waits for another leader.
+const PATIENT: Duration = Duration::from_secs(30);
+/// How often each run deposes the leader, and for how long.
+const ROUNDS: [(u32, Duration); 2] = [(2, Duration::from_secs(2)), (1, PATIENT)];
 /// The time after each of these faults.
 const GAP: Duration = Duration::from_secs(1);
 /// The status is polled ten times a second, so nothing shorter can be measured.
 const FAILOVER_MIN: Duration = Duration::from_millis(100);
 
-/// The scenario under a light load, and with no other faults than this one.
-pub(super) fn runs(scenario: &Draft, usual: &Plan, fault: &(FaultKind, Fault)) -> Vec<Draft> {
-    let run = |(times, seconds): (u32, u64)| {
-        let duration = Duration::from_secs(seconds);
+/// The scenario under a light load, and with no other fault than one of these. It is the first of
+/// those that the bounds let last the longest, up to the most patient round.
+pub(super) fn runs(
+    scenario: &Draft,
+    usual: &Plan,
+    bounds: &Bounds,
+    faults: &[(FaultKind, Fault)],
+) -> Vec<Draft> {
+    let patience = |kind: FaultKind| bounds.nearest(kind, PATIENT).min(PATIENT);
+    let best = faults
+        .iter()
+        .min_by_key(|(kind, _)| Reverse(patience(*kind)));
+    let Some((kind, fault)) = best else {
+        return Vec::new();
+    };
+    let gap = GAP.max(bounds.gap());
+    let mut runs = Vec::new();
+    let mut longest = Duration::ZERO;
+    for (times, wanted) in ROUNDS {
+        let duration = bounds.nearest(*kind, wanted);
+        // A round that may not be more patient than the one before would show nothing new.
+        if duration <= longest {
+            break;
+        }
+        longest = duration;
+        // A second measurement is not worth a long wait.
+        let times = if duration + gap < PATIENT { times } else { 1 };
         let injection = |number| PlannedInjection {
             id: 0,
-            at: GAP + (duration + GAP) * number,
+            at: GAP + (duration + gap) * number,
             duration,
-            kind: fault.0,
-            fault: fault.1.clone(),
+            kind: *kind,
+            fault: fault.clone(),
         };
-        Draft {
-            time: Some(GAP + (duration + GAP) * times),
+        let injections = Vec::from_iter((0..times).map(injection));
+        runs.push(Draft {
+            time: Some(end_of(&injections) + GAP),
             rate: scenario.rate.or(Some(usual.rate.div_ceil(4))),
-            injections: Some((0..times).map(injection).collect()),
+            injections: Some(injections),
             ..scenario.clone()
-        }
-    };
-    ROUNDS.map(run).into()
+        });
+    }
+    runs
 }
 
 /// The mean time from the start of an injection until another node led. `None` if no other node led

@@ -10,7 +10,7 @@ const CALM_TIME: Duration = Duration::from_secs(3);
 
 impl Hunt {
     /// The runs that measure the time to replace a leader, each more patient than the one before.
-    /// There are none if the scenario gives that time, or if no fault can depose a leader.
+    /// There are none if the scenario gives that time, or allows no fault that deposes a leader.
     pub fn first_runs(&self, seed: u64) -> Vec<Draft> {
         match self.keys.failover.is_none() && !self.target.leaderless {
             true => self.deposing_runs(seed),
@@ -66,7 +66,7 @@ impl Hunt {
     }
 
     fn deposing_runs(&self, seed: u64) -> Vec<Draft> {
-        let fault = self.repertoire.deposing(self.few_nodes);
+        let faults = self.repertoire.deposing(self.few_nodes);
         let mut scenario = Draft {
             seed: Some(seed),
             nodes: Some(self.few_nodes),
@@ -74,8 +74,8 @@ impl Hunt {
         };
         // `new` has read the same keys.
         let _ = scenario.change_keys(|keys| keys.triggers.clear());
-        fault.map_or_else(Vec::new, |fault| {
-            failover::runs(&scenario, &self.usual, &fault)
-        })
+        let mut runs = failover::runs(&scenario, &self.usual, &self.bounds, &faults);
+        runs.retain_mut(|run| self.keep_simulated_gaps(run).is_ok());
+        runs
     }
 }

@@ -1,8 +1,10 @@
 //! Draws the runs of a search that knows no bug.
 //!
 //! A seed is dealt a `recipe` of a few independent choices, and `run` fills what the scenario
-//! leaves open accordingly. What the scenario says stays as it is.
+//! leaves open accordingly. What the scenario says stays as it is: the `repertoire` has only the
+//! kinds of faults that it allows, and `bounds` keeps their times.
 
+mod bounds;
 mod chains;
 mod failover;
 mod first_runs;
@@ -15,12 +17,14 @@ mod settings;
 mod stages;
 mod style;
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use crate::fault::FaultKind;
 use crate::plan::draft::{Draft, NemesisDraft};
 use crate::plan::{Choices, HuntKeys, Plan, PlanError, RunProfile, RunSpec, TargetInfo};
 use crate::units::pattern::LinePattern;
+use bounds::Bounds;
 use load::Load;
 use repertoire::Repertoire;
 use run::Run;
@@ -45,6 +49,7 @@ pub struct Hunt {
     keys: HuntKeys,
     load: Load,
     repertoire: Repertoire,
+    bounds: Bounds,
     promises: Promises,
 }
 
@@ -82,14 +87,19 @@ impl Hunt {
         choices.append(&mut keys.settings);
         keys.settings = choices;
         let declared = keys.nodes.iter().copied().min_by_key(|it| it.abs_diff(3));
+        // Listed faults that take a minority of the usual nodes could take a majority of fewer.
+        let listed_for = scenario.injections.as_ref().map(|_| usual.nodes);
+        let given = scenario.nodes.or(declared).or(listed_for);
         let small = Draft {
-            nodes: scenario.nodes.or(declared).or(profile.nodes).or(Some(3)),
+            nodes: given.or(profile.nodes).or(Some(3)),
             ..scenario.clone()
         };
+        let repertoire = Repertoire::new(&scenario, &target, &usual);
         let hunt = Hunt {
             few_nodes: Plan::resolve(small, &target).map_or(usual.nodes, |plan| plan.nodes),
             load: Load::new(&scenario, &target, &usual),
-            repertoire: Repertoire::new(&scenario, &target, &usual),
+            bounds: Bounds::new(&scenario, &repertoire),
+            repertoire,
             scenario,
             target,
             usual,
@@ -154,6 +164,10 @@ impl Hunt {
 
     /// The kinds of faults that its runs may have.
     pub fn fault_kinds(&self) -> Vec<FaultKind> {
+        if let Some(listed) = &self.scenario.injections {
+            let kinds = BTreeSet::from_iter(listed.iter().map(|injection| injection.kind));
+            return Vec::from_iter(kinds);
+        }
         self.repertoire
             .kinds(self.sizes().into_iter().max().unwrap_or(1))
     }
@@ -187,6 +201,23 @@ impl Hunt {
             ],
             ref declared => declared.to_vec(),
         }
+    }
+
+    /// Whether the hunt may add triggers. Listed injections are all the faults that a scenario
+    /// wants. The episodes of a chain would begin the `times` of its own triggers anew, and the
+    /// strikes of a chain would end theirs.
+    fn may_add_triggers(&self) -> bool {
+        self.scenario.injections.is_none() && self.usual.keys().triggers.is_empty()
+    }
+
+    /// A simulated fault that waits for a leader or a vote ends late. Unless the rest of the
+    /// schedule waits too, the next fault would come too close to it.
+    fn keep_simulated_gaps(&self, draft: &mut Draft) -> Result<(), PlanError> {
+        let mut planned = draft.injections.iter().flatten();
+        if self.is_simulated() && self.bounds.keep_faults_apart() && planned.next().is_some() {
+            draft.change_keys(|keys| keys.sim.stretch = true)?;
+        }
+        Ok(())
     }
 
     fn is_simulated(&self) -> bool {

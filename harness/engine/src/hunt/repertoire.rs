@@ -9,11 +9,25 @@ use crate::plan::draft::Draft;
 use crate::plan::{Plan, TargetInfo};
 use crate::trigger::Strike;
 
+/// Kinds that do the same to a node, and differ in the nodes that they choose. The steps of
+/// flapping and of a rolling restart are far briefer than a strike, so those are like no other.
+const FAMILIES: [&[FaultKind]; 3] = [
+    &[
+        FaultKind::KillOne,
+        FaultKind::KillLeader,
+        FaultKind::KillMinority,
+    ],
+    &[FaultKind::PauseOne, FaultKind::PauseLeader],
+    &[FaultKind::Halves, FaultKind::IsolateLeader],
+];
+
 /// The kinds of faults of a hunt.
 #[derive(Clone, Debug)]
 pub(super) struct Repertoire {
     /// The kinds that the scenario or the target chooses.
     chosen: BTreeSet<FaultKind>,
+    /// The kinds to which the scenario gives the weight 0.
+    excluded: BTreeSet<FaultKind>,
     /// The kinds that a plan may have.
     supported: BTreeSet<FaultKind>,
     /// Whether a late message can arrive behind newer ones. On a TCP connection it cannot.
@@ -40,7 +54,12 @@ impl Repertoire {
             chosen.insert(FaultKind::PowerLoss);
         }
         chosen.retain(|it| supported.contains(it) && nemesis.weights.get(it) != Some(&0));
+        if scenario.injections.is_some() {
+            chosen.clear();
+        }
+        let weightless = named.weights.iter().filter(|(_, weight)| **weight == 0);
         Repertoire {
+            excluded: weightless.map(|(kind, _)| *kind).collect(),
             declared: &declared.kinds() & &chosen,
             commands: scenario.chosen_faults(),
             chosen,
@@ -52,24 +71,35 @@ impl Repertoire {
 
     /// Whether a strike does no more than some chosen kind of fault does.
     pub(super) fn allows(&self, strike: Strike, nodes: u32) -> bool {
-        use FaultKind::{
-            Flapping, IsolateLeader, KillLeader, KillMinority, PauseLeader, PowerLoss,
-            RollingRestart,
-        };
-        let alike: &[FaultKind] = match strike {
-            Strike::Kill => &[KillLeader, KillMinority, RollingRestart],
-            Strike::PowerLoss | Strike::PowerLossAll => &[PowerLoss],
-            Strike::Pause => &[PauseLeader],
-            Strike::Isolate => &[IsolateLeader, Flapping],
-            Strike::Delay | Strike::Duplicate if !self.reorders => return false,
-            _ => &[],
-        };
         let kind = strike.kind();
-        let is_chosen = alike
-            .iter()
-            .chain([&kind])
-            .any(|it| self.chosen.contains(it));
-        is_chosen && self.supported.contains(&kind) && kind.nodes_min() <= nodes
+        let is_chosen = match strike {
+            Strike::Delay | Strike::Duplicate if !self.reorders => false,
+            // It is counted as `halves`, but cuts off more nodes than `isolate-leader` does.
+            Strike::Split => self.chosen.contains(&kind),
+            _ => !self.licensing(kind).is_empty(),
+        };
+        is_chosen && self.may_record(kind) && kind.nodes_min() <= nodes
+    }
+
+    /// The chosen kinds that allow a fault which is counted as this kind: the kind itself, or else
+    /// those that do as much.
+    pub(super) fn licensing(&self, kind: FaultKind) -> Vec<FaultKind> {
+        if self.chosen.contains(&kind) {
+            return vec![kind];
+        }
+        let alike: &[FaultKind] = match kind {
+            FaultKind::PowerLossOne | FaultKind::PowerLossAll => &[FaultKind::PowerLoss],
+            _ => {
+                let family = FAMILIES.into_iter().find(|family| family.contains(&kind));
+                family.unwrap_or_default()
+            }
+        };
+        let chosen = alike.iter().filter(|other| self.chosen.contains(other));
+        chosen.copied().collect()
+    }
+
+    fn may_record(&self, kind: FaultKind) -> bool {
+        self.supported.contains(&kind) && !self.excluded.contains(&kind)
     }
 
     /// The chosen kinds that a cluster of this size can have.
@@ -116,8 +146,8 @@ impl Repertoire {
             .then_some(1)
     }
 
-    /// A fault after which another node should lead.
-    pub(super) fn deposing(&self, nodes: u32) -> Option<(FaultKind, Fault)> {
+    /// The faults after which another node should lead, the best first.
+    pub(super) fn deposing(&self, nodes: u32) -> Vec<(FaultKind, Fault)> {
         let leader = || vec![Selector::Leader];
         let groups = vec![leader(), (1..nodes).map(Selector::Follower).collect()];
         let faults = [
@@ -137,9 +167,12 @@ impl Repertoire {
                 Fault::Kill { nodes: leader() },
             ),
         ];
-        let (_, kind, fault) = faults.into_iter().find(|(strike, kind, _)| {
-            nodes > 1 && self.allows(*strike, nodes) && self.supported.contains(kind)
-        })?;
-        Some((kind, fault))
+        let mut allowed = Vec::new();
+        for (strike, kind, fault) in faults {
+            if nodes > 1 && self.allows(strike, nodes) && self.may_record(kind) {
+                allowed.push((kind, fault));
+            }
+        }
+        allowed
     }
 }

@@ -7,7 +7,7 @@ use super::schedule::end_of;
 use super::{Hunt, failover};
 use crate::chance::Chance;
 use crate::plan::draft::{Draft, NemesisDraft};
-use crate::plan::{PlanError, Until};
+use crate::plan::{Plan, PlanError, RunSpec, Until};
 use crate::trigger::Strike;
 use crate::units::span::SpanRange;
 
@@ -29,10 +29,8 @@ impl<'a> Run<'a> {
     /// A choice for which the scenario leaves no room gives way to the most common one.
     pub(super) fn new(hunt: &'a Hunt, seed: u64) -> Self {
         let recipe = RunRecipe::of(seed, hunt.is_simulated());
-        let time = hunt
-            .scenario
-            .time
-            .unwrap_or(time(recipe.length, hunt.failover()));
+        let drawn_time = time(recipe.length, hunt.failover()).max(hunt.bounds.time_needed());
+        let time = hunt.scenario.time.unwrap_or(drawn_time);
         let nodes = nodes(hunt, recipe.opening, &mut Chance::new(seed, "hunt nodes"));
         let mut run = Run {
             hunt,
@@ -58,12 +56,33 @@ impl<'a> Run<'a> {
         run.recipe.moment = run.moment();
         run.recipe.calls = hunt.load.nearest(recipe.calls);
         run.recipe = run.recipe.reconciled();
+        if run.has_only_planned_faults() {
+            run.recipe.opening = Opening::Schedule;
+            run.recipe.moment = StrikeAt::Never;
+        }
         run
     }
 
-    /// Where there are no leaders to depose one after the other, the disk gets those strikes.
+    /// Whether a schedule takes the place of the strikes that the recipe has. A planned fault ends
+    /// the strikes in its way and waits for none, so under bounds a run has only one of the two.
+    pub(super) fn has_only_planned_faults(&self) -> bool {
+        let needs_schedule = match self.recipe.opening {
+            Opening::Stages | Opening::Tour(_) | Opening::Usual | Opening::Nothing => return false,
+            Opening::Schedule => true,
+            Opening::Cut | Opening::Request | Opening::Backlog => {
+                self.recipe.calls == CallMix::Watches
+                    || self.hunt.usual.workload_program().is_some()
+                    || (self.needs_power_losses() && self.recipe.moment != StrikeAt::DiskCall)
+            }
+        };
+        !self.hunt.may_add_triggers() || (needs_schedule && !self.hunt.bounds.are_open())
+    }
+
+    /// Where there are no leaders to depose one after the other, the disk gets those strikes. So it
+    /// does under bounds, because each of them ends the one before.
     fn moment(&self) -> StrikeAt {
         let may_depose = self.nodes >= 3
+            && self.hunt.bounds.are_open()
             && !self.hunt.target.leaderless
             && self.allows(Strike::Isolate)
             && self.recipe.opening != Opening::Backlog;
@@ -101,7 +120,10 @@ impl<'a> Run<'a> {
             Opening::Backlog => {
                 let is_open = scenario.time.is_none() && scenario.rate.is_none();
                 let is_wanted = keys.backlog.map_or(is_open, |updates| updates > 0);
-                is_wanted && may_list && load.is_drawn && self.absence().is_some()
+                is_wanted
+                    && self.hunt.may_add_triggers()
+                    && load.is_drawn
+                    && self.absence().is_some()
             }
             Opening::Nothing => may_list && scenario.nemesis.is_none(),
         }
@@ -121,6 +143,7 @@ impl<'a> Run<'a> {
                 .or((recipe.length == Length::Short).then_some(SHORT_WARM_UP));
         }
         if recipe.opening == Opening::Usual {
+            self.fit_schedule(&mut draft)?;
             return Ok(draft);
         }
         draft.nodes = Some(self.nodes);
@@ -142,15 +165,34 @@ impl<'a> Run<'a> {
                 draft.change_keys(|keys| keys.triggers.extend(chains))?;
             }
         }
+        self.fit_schedule(&mut draft)?;
         self.draw_settings(&mut draft)?;
         Ok(draft)
+    }
+
+    /// Under bounds, lists the schedule that the draft's nemesis gives, and fits it. A nemesis
+    /// alone keeps them only roughly: a series has its own lengths, and `overlap` is a chance.
+    fn fit_schedule(&self, draft: &mut Draft) -> Result<(), PlanError> {
+        let bounds = &self.hunt.bounds;
+        if draft.injections.is_none() && !bounds.are_open() {
+            let plan = RunSpec::try_from(Plan::resolve(draft.clone(), &self.hunt.target)?)?;
+            draft.injections = Some(bounds.fit_injections(plan.injections.clone(), plan.time));
+            // Listed faults follow the failover only if their plan says so.
+            draft.change_keys(|keys| keys.tempo.clone_from(&plan.keys().tempo))?;
+        }
+        self.hunt.keep_simulated_gaps(draft)
     }
 
     fn add_stages(&self, draft: &mut Draft) -> Result<(), PlanError> {
         let usual = &self.hunt.usual;
         let has_reads =
             usual.can_only_read() && matches!(self.recipe.calls, CallMix::Appends | CallMix::Mixed);
-        let may_be_quiet = has_reads && !self.always_asks() && usual.keys().updates_until.is_none();
+        let bounds = &self.hunt.bounds;
+        // A quiet end needs a restart during a long cut, which bounds would part or shorten.
+        let may_be_quiet = has_reads
+            && !self.always_asks()
+            && usual.keys().updates_until.is_none()
+            && bounds.are_open();
         let mut stages = self.stages(may_be_quiet && self.chance("hunt end").percent(ENDS_QUIETLY));
         usual.name_nodes_of(&mut stages.injections);
         draft.time = self
@@ -164,7 +206,9 @@ impl<'a> Run<'a> {
             if keys.require_progress.is_some() && !self.hunt.is_simulated() {
                 let until = &mut keys.tempo.get_or_insert_default().until;
                 for injection in &stages.injections {
-                    until.entry(injection.kind).or_insert(Until::Progress);
+                    if !bounds.limit_length_of(injection.kind) {
+                        until.entry(injection.kind).or_insert(Until::Progress);
+                    }
                 }
             }
         })?;

@@ -15,6 +15,8 @@ use crate::trigger::Strike;
 const COMPACTION_WEIGHT: u32 = 10;
 /// The time that a tour gives to a series of faults, such as a rolling restart.
 const SERIES_TIME: Duration = Duration::from_millis(1_500);
+/// The most time that a tour may take because its scenario asks for long faults or gaps.
+const TOUR_MAX: Duration = Duration::from_secs(180);
 
 impl Run<'_> {
     /// The planned faults of a run whose triggers open its episodes, if it `has_strikes` at all.
@@ -46,7 +48,8 @@ impl Run<'_> {
                 ..it
             }));
         }
-        tour
+        let time = self.hunt.scenario.time.unwrap_or(TOUR_MAX);
+        self.hunt.bounds.fit_injections(tour, time)
     }
 
     /// The beginning of a schedule that has only this kind.
@@ -75,10 +78,15 @@ impl Run<'_> {
         injections
     }
 
-    /// There are none unless the run has a single node. That has no elections and no messages to
-    /// strike at. Its disk alone keeps its promises, and only a power loss tests that.
+    /// A single node has no elections and no messages to strike at. Its disk alone keeps its
+    /// promises, and only a power loss tests that.
+    pub(super) fn needs_power_losses(&self) -> bool {
+        self.nodes == 1 && self.may_have(FaultKind::PowerLoss)
+    }
+
+    /// There are none unless the run needs power losses, and may have both them and strikes.
     fn beside_strikes(&self) -> NemesisDraft {
-        if self.nodes > 1 || !self.may_have(FaultKind::PowerLoss) {
+        if !self.needs_power_losses() || !self.hunt.bounds.are_open() {
             return NemesisDraft::only([]);
         }
         let named = self.named_nemesis();
@@ -104,6 +112,9 @@ impl Run<'_> {
                 .into_iter()
                 .map(Strike::kind),
         );
+        if self.needs_power_losses() && self.has_only_planned_faults() {
+            kinds.push(FaultKind::PowerLoss);
+        }
         let mut around = |min, max| {
             let middle = chance.log_uniform(min, max);
             self.range(middle / 2, middle * 2)

@@ -83,6 +83,8 @@ impl Run<'_> {
             }
         }
         stages.injections.sort_by_key(|injection| injection.at);
+        let bounds = &self.hunt.bounds;
+        stages.injections = bounds.fit_injections(stages.injections, self.time);
         stages
     }
 

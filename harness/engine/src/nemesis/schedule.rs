@@ -62,6 +62,11 @@ pub(crate) fn schedule_up_to(
     None
 }
 
+/// When the last fault of a run with this time of faults is over at the latest.
+pub(crate) fn last_end(time: Duration) -> Duration {
+    whole_millis(time - (time * TAIL_PERCENT / 100).min(TAIL_MAX))
+}
+
 struct Drawing<'a> {
     seed: u64,
     params: &'a NemesisParams,
@@ -84,7 +89,7 @@ impl<'a> Drawing<'a> {
             seed,
             params,
             nodes,
-            end: whole_millis(time - (time * TAIL_PERCENT / 100).min(TAIL_MAX)),
+            end: last_end(time),
             rest: REST_MAX.min(params.gap.min),
             chance: Chance::new(seed, "nemesis"),
             weights: weights(seed, params, nodes),

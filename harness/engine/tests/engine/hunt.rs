@@ -1,5 +1,7 @@
 //! The runs that a hunt draws.
 
+mod bounds;
+
 use std::collections::BTreeSet;
 
 use testimony_engine::hunt::{Hunt, Promises, Style};

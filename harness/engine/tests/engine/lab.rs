@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use rand::{Rng, SeedableRng};
 use rand_chacha::ChaCha8Rng;
+use testimony_engine::trigger::NodeEvent;
 use testimony_engine::{
     Action, ClusterStatus, Command, Conductor, Link, Nanos, NodeName, NodeStatus, Phase, Plan,
     ProcessId, Role, RunSummary, Signal, Stretch,
@@ -322,6 +323,9 @@ impl<'a> Lab<'a> {
                 seen.ended = Some((self.now, ending.clone()));
                 let (process, call) = (seen.process, seen.call.clone());
                 self.calling.remove(&process);
+                if matches!(ending, Ending::Ok(_)) {
+                    self.show_answer(index);
+                }
                 self.tell(Signal::Replied {
                     process,
                     call,
@@ -336,6 +340,15 @@ impl<'a> Lab<'a> {
                 self.tell(Signal::Status(status));
             }
             Happening::Elect => self.elect(),
+        }
+    }
+
+    /// Shows the triggers that a node has answered. The nodes take turns in that.
+    fn show_answer(&mut self, call: usize) {
+        if self.conductor.wants_events() {
+            let node = call % self.nodes.len();
+            let event = NodeEvent::Answer;
+            self.tell(Signal::Observed { node, event });
         }
     }
 

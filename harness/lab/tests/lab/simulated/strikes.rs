@@ -205,3 +205,31 @@ fn a_replica_that_does_not_catch_up_after_the_run_has_diverged() {
     assert_eq!(findings("10s"), ["divergence: no convergence"]);
     assert!(findings("5m").is_empty());
 }
+
+#[test]
+fn a_simulated_hunt_keeps_the_durations_and_gaps_of_its_scenario() {
+    let longest = Duration::from_millis(300);
+    let gap = Duration::from_millis(100);
+    // The leader's faults often wait for an election here, and so end later than planned.
+    let scenario = "lab = 'sim'\nrate = 30\ntime = '4s'\nnodes = 3\n[nemesis]\n\
+                    kinds = ['kill-leader', 'isolate-leader', 'pause-one', 'one-way']\n\
+                    duration = '100ms..300ms'\ngap = '100ms'\noverlap = 0";
+    let raft = testimony_systems::bundled::raft::info();
+    let hunt = Hunt::new(Draft::from_toml(scenario).unwrap(), raft, Choices::new()).unwrap();
+    for seed in seeds(12) {
+        let run = run(&plan_of(&hunt, seed));
+        assert_eq!(run.summary.shortcomings(), [], "{seed}");
+        assert_eq!(run.breach, None, "{seed}");
+        let mut records: Vec<InjectionRecord> = lines(&run.injections);
+        records.sort_by_key(|record| record.requested_at);
+        assert!(records.len() >= 2, "{seed}: {records:?}");
+        for pair in records.windows(2) {
+            let healed = pair[0].ended_at.unwrap();
+            assert!(pair[1].requested_at >= healed + gap, "{seed}: {pair:?}");
+            // A killed node counts as healed only once it has started again.
+            let is_pause = pair[0].kind == FaultKind::PauseOne;
+            let lasted = healed.since(pair[0].started_at.unwrap());
+            assert!(!is_pause || lasted <= longest, "{seed}: {pair:?}");
+        }
+    }
+}

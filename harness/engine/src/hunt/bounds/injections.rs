@@ -1,0 +1,146 @@
+//! Fits planned injections into the bounds, and changes them as little as it can.
+
+use std::time::Duration;
+
+use super::Bounds;
+use crate::fault::draw::Recipe;
+use crate::fault::{Fault, PlannedInjection};
+use crate::nemesis;
+use crate::trigger::Overlaps;
+
+/// When an injection begins and ends.
+#[derive(Clone, Copy)]
+struct Interval {
+    start: Duration,
+    end: Duration,
+}
+
+/// An injection as it was drawn, and as it was fitted.
+#[derive(Clone, Copy)]
+struct Placed {
+    drawn: Interval,
+    fitted: Interval,
+}
+
+/// The injections that are fitted so far.
+#[derive(Default)]
+struct Timeline {
+    /// Those that the next one may have been drawn to overlap, in their order.
+    recent: Vec<Placed>,
+    /// When all others are over.
+    others_end: Duration,
+    overlaps: Overlaps,
+}
+
+impl Bounds {
+    /// The injections, which are sorted by their beginning, with the lengths and gaps that the
+    /// bounds allow. Two that were apart stay apart. Those that no longer fit into `time` are left
+    /// out, and the last may be cut short as in any schedule.
+    pub(in crate::hunt) fn fit_injections(
+        &self,
+        drawn: Vec<PlannedInjection>,
+        time: Duration,
+    ) -> Vec<PlannedInjection> {
+        if self.are_open() {
+            return drawn;
+        }
+        let mut timeline = Timeline::default();
+        let mut fitted: Vec<PlannedInjection> = Vec::new();
+        for injection in drawn {
+            let previous_kind = fitted.last().map(|previous| previous.kind);
+            let at = match timeline.recent.last() {
+                None => injection.at,
+                // A series, such as a rolling restart, is one fault with a rhythm of its own.
+                Some(previous)
+                    if is_series(&injection) && previous_kind == Some(injection.kind) =>
+                {
+                    previous.fitted.end + injection.at.saturating_sub(previous.drawn.end)
+                }
+                Some(previous) => self.start_after(*previous, injection.at, &timeline),
+            };
+            let length = self.length_of(&injection);
+            let room = nemesis::last_end(time).saturating_sub(at);
+            if room.is_zero() || (room < length / 3 && !fitted.is_empty()) {
+                break;
+            }
+            let moved = PlannedInjection {
+                id: 0,
+                at,
+                duration: length.min(room),
+                ..injection.clone()
+            };
+            timeline.add(Placed {
+                drawn: Interval::of(&injection),
+                fitted: Interval::of(&moved),
+            });
+            fitted.push(moved);
+        }
+        fitted
+    }
+
+    /// The steps of a series are brief by their nature, so they are only ever shortened.
+    fn length_of(&self, injection: &PlannedInjection) -> Duration {
+        let nearest = self.nearest(injection.kind, injection.duration);
+        let is_step = is_series(injection) && !matches!(injection.fault, Fault::Ambush { .. });
+        if is_step || injection.fault.is_instant() {
+            nearest.min(injection.duration)
+        } else {
+            nearest
+        }
+    }
+
+    /// When the injection begins that was drawn for `drawn_at`.
+    fn start_after(&self, previous: Placed, drawn_at: Duration, timeline: &Timeline) -> Duration {
+        let fitted_end = timeline.fitted_end();
+        if let Some(pause) = drawn_at.checked_sub(timeline.drawn_end()) {
+            return fitted_end + pause.max(self.gap);
+        }
+        let shifted = previous.fitted.start + drawn_at.saturating_sub(previous.drawn.start);
+        let start = shifted.max(timeline.fitted_end_of_those_over_at(drawn_at));
+        if start < fitted_end && timeline.overlaps.have_room_within(self.planned_overlap()) {
+            start
+        } else {
+            start.max(fitted_end + self.gap)
+        }
+    }
+}
+
+impl Interval {
+    fn of(injection: &PlannedInjection) -> Self {
+        Interval {
+            start: injection.at,
+            end: injection.at + injection.duration,
+        }
+    }
+}
+
+impl Timeline {
+    fn add(&mut self, placed: Placed) {
+        self.overlaps.count(placed.fitted.start < self.fitted_end());
+        self.others_end = self.fitted_end_of_those_over_at(placed.drawn.start);
+        self.recent
+            .retain(|earlier| earlier.drawn.end > placed.drawn.start);
+        self.recent.push(placed);
+    }
+
+    fn drawn_end(&self) -> Duration {
+        let ends = self.recent.iter().map(|placed| placed.drawn.end);
+        ends.max().unwrap_or_default()
+    }
+
+    fn fitted_end(&self) -> Duration {
+        self.fitted_end_of_those_over_at(Duration::MAX)
+    }
+
+    /// When the injections end that were drawn to be over at this time.
+    fn fitted_end_of_those_over_at(&self, drawn_at: Duration) -> Duration {
+        let recent = self.recent.iter();
+        let over = recent.filter(|placed| placed.drawn.end <= drawn_at);
+        over.map(|placed| placed.fitted.end)
+            .fold(self.others_end, Duration::max)
+    }
+}
+
+fn is_series(injection: &PlannedInjection) -> bool {
+    matches!(injection.kind.row().draw, Recipe::Series(..))
+}
