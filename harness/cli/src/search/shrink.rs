@@ -207,9 +207,14 @@ struct Size {
     operations: Option<usize>,
     injections: usize,
     nodes: u32,
-    processes: u32,
-    keys: usize,
+    /// Absent if a workload program makes the calls, with clients and keys of its own.
+    load: Option<ClientLoad>,
     length: Duration,
+}
+
+struct ClientLoad {
+    clients: u32,
+    keys: usize,
 }
 
 impl Size {
@@ -226,12 +231,15 @@ impl Size {
             keys.collect::<std::collections::BTreeSet<_>>().len()
         };
         let last = script.and_then(|script| script.calls.iter().map(|call| call.at).max());
+        let has_clients = RunSpec::of(plan).workload_program().is_none();
         Size {
             operations: script.map(|script| script.calls.len()),
             injections: plan.injections.len(),
             nodes: plan.nodes,
-            processes: plan.clients,
-            keys: script.map_or(plan.workload.keys as usize, keys),
+            load: has_clients.then(|| ClientLoad {
+                clients: plan.clients,
+                keys: script.map_or(plan.workload.keys as usize, keys),
+            }),
             length: rounded((plan.warm_up + plan.time).max(last.unwrap_or_default())),
         }
     }
@@ -244,19 +252,18 @@ fn rounded(length: Duration) -> Duration {
 
 impl std::fmt::Display for Size {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        let operations = self
-            .operations
-            .map(|n| counted(n as u64, "operation") + ", ");
-        write!(
-            f,
-            "{}{}, {}, {}, {}, {}",
-            operations.unwrap_or_default(),
-            counted(self.injections as u64, "injection"),
-            counted(self.nodes.into(), "node"),
-            counted(self.processes.into(), "client"),
-            counted(self.keys as u64, "key"),
-            testimony_engine::span::format(self.length),
-        )
+        let mut parts = Vec::new();
+        if let Some(operations) = self.operations {
+            parts.push(counted(operations as u64, "operation"));
+        }
+        parts.push(counted(self.injections as u64, "injection"));
+        parts.push(counted(self.nodes.into(), "node"));
+        if let Some(load) = &self.load {
+            parts.push(counted(load.clients.into(), "client"));
+            parts.push(counted(load.keys as u64, "key"));
+        }
+        parts.push(testimony_engine::span::format(self.length));
+        f.write_str(&parts.join(", "))
     }
 }
 
@@ -276,4 +283,28 @@ fn guesses(found: Option<&Counterexample>, events: &[Event]) -> Vec<Vec<usize>> 
         of_counterexample.map(|(place, _)| place).collect(),
         of_key.map(|(place, _)| place).collect(),
     ]
+}
+
+#[cfg(test)]
+#[cfg(feature = "cli")]
+mod tests {
+    use testimony_engine::Draft;
+
+    use super::*;
+    use crate::running::planning;
+
+    #[test]
+    fn a_plan_with_a_workload_program_has_no_clients_and_no_keys() {
+        let scenario = "seed = 1
+            nodes = 1
+            nemesis = 'none'
+            system.start.command = ['server']
+            system.workload = { command = 'work', model = 'kv' }";
+        let draft = Draft::from_toml(scenario).unwrap();
+        let info = planning::targets::info(&draft).unwrap();
+        let plan = planning::resolved(draft, &info, None).unwrap();
+        let size = Size::of(&plan).to_string();
+        assert!(size.starts_with("0 injections, 1 node, "), "{size}");
+        assert!(!size.contains("client") && !size.contains("key"), "{size}");
+    }
 }

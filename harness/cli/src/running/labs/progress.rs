@@ -1,6 +1,6 @@
 //! What a person sees while a run goes on: a bar on a terminal, a few quiet lines otherwise.
 
-use testimony_engine::{Phase, Plan};
+use testimony_engine::{Phase, RunSpec};
 use testimony_lab::Progress;
 
 use crate::shell::console;
@@ -10,13 +10,19 @@ use crate::shell::console::Bar;
 pub(crate) struct Display {
     bar: Option<Bar>,
     phase: Option<Phase>,
+    /// The lab does not see the calls of a workload program, and reads no keys after it.
+    sees_calls: bool,
 }
 
 impl Display {
-    pub(crate) fn new(plan: &Plan) -> Self {
+    pub(crate) fn new(plan: &RunSpec) -> Self {
         let length = (plan.warm_up + plan.time).as_millis();
         let bar = Bar::of(u64::try_from(length).unwrap_or(u64::MAX));
-        Display { bar, phase: None }
+        Display {
+            bar,
+            phase: None,
+            sees_calls: plan.workload_program().is_none(),
+        }
     }
 
     /// Called about ten times a second.
@@ -24,7 +30,7 @@ impl Display {
         match &self.bar {
             Some(bar) => {
                 let passed = u64::try_from(progress.elapsed.as_millis()).unwrap_or(u64::MAX);
-                bar.show(passed, line(progress));
+                bar.show(passed, line(progress, self.sees_calls));
                 if progress.phase == Phase::Done {
                     (self.bar, self.phase) = (None, Some(Phase::Done));
                 }
@@ -36,12 +42,12 @@ impl Display {
     fn tell_phase(&mut self, progress: &Progress) {
         if self.phase.replace(progress.phase) != Some(progress.phase) {
             let at = progress.elapsed.as_secs_f64();
-            console::progress(&format!("{at:6.1}s  {}", line(progress)));
+            console::progress(&format!("{at:6.1}s  {}", line(progress, self.sees_calls)));
         }
     }
 }
 
-fn line(progress: &Progress) -> String {
+fn line(progress: &Progress, sees_calls: bool) -> String {
     let leader = match (&progress.leader, progress.term) {
         (Some(leader), Some(term)) => format!("{leader} leads term {term}"),
         (Some(leader), None) => format!("{leader} leads"),
@@ -49,21 +55,29 @@ fn line(progress: &Progress) -> String {
         (None, _) if progress.leaderless => String::new(),
         (None, _) => "no leader".to_owned(),
     };
-    let faults: Vec<&str> = progress.faults.iter().map(|kind| kind.name()).collect();
-    let faults = if faults.is_empty() {
-        String::new()
+    let mut parts = Vec::new();
+    if sees_calls {
+        parts.push(format!(
+            "{}  {} ok {} failed {} unknown  {}/s",
+            progress.phase,
+            progress.completed,
+            progress.failed,
+            progress.unknown,
+            progress.operations_per_second,
+        ));
+    } else if progress.phase == Phase::FinalReads {
+        parts.push(Phase::Healing.to_string());
     } else {
-        format!("  [{}]", faults.join(" "))
-    };
-    format!(
-        "{}  {} ok {} failed {} unknown  {}/s{}{leader}{faults}",
-        progress.phase,
-        progress.completed,
-        progress.failed,
-        progress.unknown,
-        progress.operations_per_second,
-        if leader.is_empty() { "" } else { "  " },
-    )
+        parts.push(progress.phase.to_string());
+    }
+    if !leader.is_empty() {
+        parts.push(leader);
+    }
+    if !progress.faults.is_empty() {
+        let faults: Vec<&str> = progress.faults.iter().map(|kind| kind.name()).collect();
+        parts.push(format!("[{}]", faults.join(" ")));
+    }
+    parts.join("  ")
 }
 
 #[cfg(test)]
@@ -86,7 +100,8 @@ mod tests {
             leaderless: false,
             faults: vec![testimony_engine::FaultKind::Halves],
         };
-        let text = line(&progress);
+        assert_eq!(line(&progress, false), "faults  n2 leads term 7  [halves]");
+        let text = line(&progress, true);
         assert_eq!(
             text,
             "faults  600 ok 4 failed 2 unknown  210/s  n2 leads term 7  [halves]"
@@ -96,11 +111,11 @@ mod tests {
             term: None,
             ..progress
         };
-        assert!(line(&led_by_nobody).contains("210/s  no leader  [halves]"));
+        assert!(line(&led_by_nobody, true).contains("210/s  no leader  [halves]"));
         let leaderless = Progress {
             leaderless: true,
             ..led_by_nobody
         };
-        assert!(line(&leaderless).ends_with("210/s  [halves]"));
+        assert!(line(&leaderless, true).ends_with("210/s  [halves]"));
     }
 }
