@@ -52,6 +52,7 @@ pub use labs::{Capability, LabKind, LabRow, NodeSource};
 pub use nemesis::NemesisParams;
 pub use plan::draft::{Draft, NemesisDraft, WorkloadDraft};
 pub use plan::{BugInfo, Plan, PlanError, PlannedCall, RunProfile, RunSpec, Script, TargetInfo};
+pub use recording::exits::DeclaredExit;
 pub use recording::output::OutputSizes;
 pub use recording::record::InjectionRecord;
 pub use recording::story::{Happening, Moment};

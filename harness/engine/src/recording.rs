@@ -1,5 +1,6 @@
 //! The records of a run beside its history: injections, the story of a simulation, the summary.
 
+pub(crate) mod exits;
 #[doc(hidden)]
 pub mod journal;
 pub(crate) mod output;

@@ -14,7 +14,7 @@ use testimony_engine::power::{FailedRestart, Outage, RuleEffect};
 use testimony_engine::proof::{BreakOff, EndRecord};
 use testimony_engine::trigger::StrikeLog;
 use testimony_engine::{
-    InjectionRecord, Moment, NodeName, Plan, RunSpec, RunSummary, StatusSample,
+    DeclaredExit, InjectionRecord, Moment, NodeName, Plan, RunSpec, RunSummary, StatusSample,
 };
 use testimony_report::StoppedEarly;
 use testimony_sim::{self as sim, Costs};
@@ -120,6 +120,7 @@ pub(crate) struct RunArtifacts {
     pub(crate) plan: RunSpec,
     pub(crate) run_end: RunEnd,
     pub(crate) injections: Vec<InjectionRecord>,
+    pub(crate) exits: Vec<DeclaredExit>,
     pub(crate) status: Vec<StatusSample>,
     /// What went on inside, where a simulation looked.
     pub(crate) story: Vec<Moment>,
@@ -280,6 +281,7 @@ impl RunFolder {
                 plan,
                 run_end,
                 injections: self.lines("injections.jsonl", |line| serde_json::from_slice(line))?,
+                exits: self.lines(DeclaredExit::FILE, |line| serde_json::from_slice(line))?,
                 status: self.lines("status.jsonl", |line| serde_json::from_slice(line))?,
                 story: self.lines("story.jsonl", Moment::from_line)?,
                 outages: self.lines(Outage::FILE, |line| serde_json::from_slice(line))?,

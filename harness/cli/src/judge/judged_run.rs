@@ -11,7 +11,8 @@ use testimony_checker::Verdict;
 use testimony_engine::finding::own::Assertions;
 use testimony_engine::trigger::StrikeLog;
 use testimony_engine::{
-    InjectionRecord, LabKind, Moment, Nanos, NodeSource, Plan, RunSpec, RunSummary, Stretch, story,
+    DeclaredExit, InjectionRecord, LabKind, Moment, Nanos, NodeSource, Plan, RunSpec, RunSummary,
+    Stretch, story,
 };
 use testimony_history::{Event, Kind};
 use testimony_report::junit::Case;
@@ -204,6 +205,7 @@ impl JudgedRun {
         }
         run.untried_faults = self.coverage.untried.iter().cloned().collect();
         run.assertions = Some(&self.coverage.assertions);
+        run.exits = &it.exits;
         run.strikes = self.strike_log.as_ref();
         run.rule_effects = it.rule_effects.as_deref();
         report.run = Some(run);
@@ -235,6 +237,7 @@ impl JudgedRun {
         if self.decision.outcome == RunOutcome::Violation {
             messages.extend(node_logs::remarks(self.folder.path(), &self.logs, &plan));
         }
+        messages.extend(it.exits.iter().flat_map(DeclaredExit::moments));
         it.story = story::of_recording(events, &it.injections, &it.status, messages);
         it.plan = plan;
         console::survive(

@@ -94,7 +94,11 @@ impl RunSpec {
     pub(super) fn fit_virtual_lab(mut self, is_new: bool) -> RunSpec {
         let (lab, inherit) = (self.lab_kind(), self.virtual_lab.inherit.clone());
         if lab.row().has_interleavings {
-            return self.with_virtual_lab(|it| it.lean = it.lean.or(is_new.then_some(true)));
+            let has_exits = self.declared_faults().iter().any(|(_, fault)| fault.exits);
+            return self.with_virtual_lab(|settings| {
+                settings.lean = settings.lean.or(is_new.then_some(true));
+                settings.exits |= is_new && has_exits;
+            });
         }
         self.virtual_lab = Virtual::default();
         self.plan.settings.remove(VIRTUAL);

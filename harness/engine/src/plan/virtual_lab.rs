@@ -24,6 +24,10 @@ pub struct Virtual {
     /// would make another run with it.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub assertions: bool,
+    /// Whether the lab records the exits that declared faults cause. A plan that was stored
+    /// without this would make another run with it.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub exits: bool,
     /// Whether the box saves work that tests nothing. A new plan says so by default; one that was
     /// stored without this keeps its run.
     #[serde(skip_serializing_if = "Option::is_none")]

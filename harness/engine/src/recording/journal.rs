@@ -6,9 +6,13 @@ use std::sync::Arc;
 
 use testimony_history::{Header, InjectionState, Recorder, Value};
 
+use super::exits::{DeclaredExit, ExitWatch, NoReturn};
 use super::record::InjectionRecord;
-use crate::fault::FaultKind;
+use super::summary::{InjectionTrouble, RunSummary, Trouble};
+use crate::cluster::node::NodeName;
+use crate::cluster::status::NodeStatus;
 use crate::fault::action::Action;
+use crate::fault::{DeclaredFaults, FaultKind};
 use crate::plan::RunSpec;
 use crate::units::nanos::Nanos;
 
@@ -43,6 +47,10 @@ pub struct Journal<W: Write + Send> {
     out: W,
     recorder: Arc<Recorder<W>>,
     open: BTreeMap<u64, InjectionRecord>,
+    /// The injections that the lab is done with, but whose nodes are down or may yet exit.
+    held: BTreeMap<u64, InjectionRecord>,
+    declared: DeclaredFaults,
+    watch: ExitWatch,
 }
 
 impl<W: Write + Send> Journal<W> {
@@ -52,7 +60,20 @@ impl<W: Write + Send> Journal<W> {
             out,
             recorder,
             open: BTreeMap::new(),
+            held: BTreeMap::new(),
+            declared: DeclaredFaults::default(),
+            watch: ExitWatch::default(),
         }
+    }
+
+    /// Has it follow the exits that the plan's declared faults cause. Such a fault starts with the
+    /// exit at the latest, and is healed only once its node answers again.
+    #[must_use]
+    pub fn following_exits(mut self, plan: &RunSpec) -> Self {
+        if plan.virtual_lab().exits || !plan.lab_kind().row().has_interleavings {
+            self.declared = plan.declared_faults();
+        }
+        self
     }
 
     /// An injection was asked for.
@@ -63,6 +84,11 @@ impl<W: Write + Send> Journal<W> {
         action: Action,
         requested_at: Nanos,
     ) {
+        if let Some((_, fault, node)) = self.declared.of(&action)
+            && fault.exits
+        {
+            self.watch.arm(node, injection, action.is_instant());
+        }
         let record = InjectionRecord {
             injection,
             kind,
@@ -84,18 +110,18 @@ impl<W: Write + Send> Journal<W> {
         };
         note(&mut record, seen);
         record.verified = seen.is_ok();
-        if record.verified {
+        if record.verified && record.started_at.is_none() {
             record.started_at = Some(self.event(&record, InjectionState::Start));
         }
         if !record.action.is_instant() {
             self.open.insert(injection, record);
             return Ok(());
         }
-        record.healed = record.verified;
-        if record.verified {
-            record.ended_at = Some(self.event(&record, InjectionState::End));
+        if record.started_at.is_none() {
+            self.watch.disarm(injection);
+            return self.write(&record);
         }
-        self.write(&record)
+        self.end(record)
     }
 
     /// Its heal was seen, or not; a failed heal may be tried again.
@@ -108,11 +134,71 @@ impl<W: Write + Send> Journal<W> {
             self.open.insert(injection, record);
             return Ok(());
         }
-        record.healed = true;
-        if record.verified {
-            record.ended_at = Some(self.event(&record, InjectionState::End));
+        self.watch.disarm(injection);
+        self.end(record)
+    }
+
+    /// A node has ended by itself, and the scenario or a fault explains that, or not.
+    pub fn exited(&mut self, now: Nanos, node: &NodeName, is_explained: bool) {
+        let Some(injection) = self.watch.exited(now, node, is_explained) else {
+            return;
+        };
+        let Some(mut record) = self.open.remove(&injection) else {
+            return;
+        };
+        if record.started_at.is_none() {
+            self.event(&record, InjectionState::Start);
+            record.started_at = Some(now);
+        }
+        self.open.insert(injection, record);
+    }
+
+    /// Takes the nodes' status answers since the last call.
+    pub fn answered(&mut self, now: Nanos, answers: &[(NodeName, NodeStatus)]) -> io::Result<()> {
+        for injection in self.watch.look(now, answers) {
+            if let Some(mut record) = self.held.remove(&injection) {
+                record.ended_at = record.ended_at.map(|time| time.max(now));
+                self.end(record)?;
+            }
+        }
+        Ok(())
+    }
+
+    /// The run is over. The conductor has counted some faults as healed whose nodes never came
+    /// back, and this corrects its summary. Returns the exits that declared faults have caused.
+    pub fn settle_exits(&mut self, summary: &mut RunSummary) -> Vec<DeclaredExit> {
+        for absent in self.watch.finish() {
+            if let Some(record) = self.held.get_mut(&absent.injection)
+                && record.verified
+            {
+                record.healed = false;
+                record.ended_at = None;
+                count_unhealed(summary, record.kind, &absent);
+            }
+        }
+        std::mem::take(&mut self.watch.exits)
+    }
+
+    /// The lab is done with an injection.
+    fn end(&mut self, mut record: InjectionRecord) -> io::Result<()> {
+        let injection = record.injection;
+        // The history's end does not wait for the lab's next look at the node: the conductor
+        // counts the quiet time before the final reads from now on.
+        if !self.watch.has_crashed(injection) {
+            self.mark_healed(&mut record);
+        }
+        if self.watch.awaits_return(injection) || self.watch.is_armed(injection) {
+            self.held.insert(injection, record);
+            return Ok(());
         }
         self.write(&record)
+    }
+
+    fn mark_healed(&self, record: &mut InjectionRecord) {
+        record.healed = true;
+        if record.started_at.is_some() && record.ended_at.is_none() {
+            record.ended_at = Some(self.event(record, InjectionState::End));
+        }
     }
 
     /// The kinds of what is in effect.
@@ -125,6 +211,7 @@ impl<W: Write + Send> Journal<W> {
 
     /// Writes down what never ended, and gives back what it writes to.
     pub fn finish(mut self) -> io::Result<W> {
+        self.open.append(&mut self.held);
         for record in std::mem::take(&mut self.open).into_values() {
             self.write(&record)?;
         }
@@ -150,6 +237,22 @@ impl<W: Write + Send> Journal<W> {
     }
 }
 
+/// A node that only stays down may have a reason, such as damaged data, so only a crash counts as
+/// a failed heal.
+fn count_unhealed(summary: &mut RunSummary, kind: FaultKind, absent: &NoReturn) {
+    let counts = summary.injections.entry(kind).or_default();
+    counts.healed = counts.healed.saturating_sub(1);
+    if absent.has_crashed {
+        counts.heal_failed += 1;
+        summary.troubles.push(InjectionTrouble {
+            injection: absent.injection,
+            kind,
+            trouble: Trouble::HealFailed,
+            reason: format!("{} crashed when it was restarted", absent.node),
+        });
+    }
+}
+
 /// Adds what was seen to what was noted before.
 fn note(record: &mut InjectionRecord, seen: &Seen) {
     let (Ok(Some(text)) | Err(text)) = seen else {
@@ -161,4 +264,95 @@ fn note(record: &mut InjectionRecord, seen: &Seen) {
         Some(before) => format!("{before}; {text}"),
         None => text.clone(),
     });
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn at(millis: u64) -> Nanos {
+        Nanos::from_millis(millis)
+    }
+
+    /// A journal in which a fault that may end n1 was asked for at 1 s. The recorder's clock
+    /// stands at 2 s.
+    fn torn() -> Journal<Vec<u8>> {
+        let recorder = Recorder::create(Vec::new(), &Header::default(), || at(2_000).0).unwrap();
+        let mut journal = Journal::new(Vec::new(), Arc::new(recorder));
+        let test = toml::from_str("faults.tear = { exits = true, inject = 'true' }").unwrap();
+        journal.declared = DeclaredFaults::new(&test, None);
+        let action = Action::Once {
+            name: "tear".to_owned(),
+            node: "n1".into(),
+        };
+        journal.requested(1, FaultKind::Command, action, at(1_000));
+        journal
+    }
+
+    fn look(journal: &mut Journal<Vec<u8>>, millis: u64, alive: bool) {
+        let status = NodeStatus {
+            alive,
+            ..NodeStatus::default()
+        };
+        journal
+            .answered(at(millis), &[("n1".into(), status)])
+            .unwrap();
+    }
+
+    struct Recorded {
+        fault: InjectionRecord,
+        exits: Vec<DeclaredExit>,
+        healed: u64,
+    }
+
+    fn finished(mut journal: Journal<Vec<u8>>) -> Recorded {
+        let mut summary = RunSummary::default();
+        summary
+            .injections
+            .entry(FaultKind::Command)
+            .or_default()
+            .healed = 1;
+        let exits = journal.settle_exits(&mut summary);
+        Recorded {
+            fault: serde_json::from_slice(&journal.finish().unwrap()).unwrap(),
+            exits,
+            healed: summary.all_injections().healed,
+        }
+    }
+
+    #[test]
+    fn a_declared_fault_lasts_from_the_exit_until_the_node_answers() {
+        let mut journal = torn();
+        journal.exited(at(1_050), &"n1".into(), true);
+        // The first answer was given before the exit.
+        look(&mut journal, 1_100, true);
+        look(&mut journal, 1_200, false);
+        look(&mut journal, 1_900, true);
+        journal.injected(1, &Ok(None)).unwrap();
+        let recorded = finished(journal);
+        assert_eq!(recorded.fault.started_at, Some(at(1_050)));
+        assert_eq!(recorded.exits[0].back_at, Some(at(1_900)));
+        assert!(recorded.fault.healed && recorded.healed == 1);
+    }
+
+    #[test]
+    fn a_declared_fault_is_not_healed_if_its_node_cannot_restart() {
+        for is_verified_first in [false, true] {
+            let mut journal = torn();
+            if is_verified_first {
+                journal.injected(1, &Ok(None)).unwrap();
+            }
+            journal.exited(at(2_050), &"n1".into(), true);
+            journal.exited(at(2_060), &"n1".into(), false);
+            look(&mut journal, 2_100, true);
+            if !is_verified_first {
+                journal.injected(1, &Ok(None)).unwrap();
+            }
+            let recorded = finished(journal);
+            assert!(recorded.fault.verified && !recorded.fault.healed);
+            assert_eq!(recorded.fault.ended_at, None);
+            assert_eq!(recorded.exits[0].back_at, None);
+            assert_eq!(recorded.healed, 0);
+        }
+    }
 }

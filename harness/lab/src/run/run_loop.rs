@@ -29,6 +29,7 @@ use super::node_watch::NodeWatch;
 use super::observer::{self, Observer};
 use super::options::{BuildLab, Ended, LabOptions};
 use super::own_test::context::TestContext;
+use super::own_test::faults::record_exits;
 use super::own_test::programs::TestPrograms;
 use super::processes::Processes;
 use super::processes::padding::PaddingTrial;
@@ -134,7 +135,7 @@ impl RunLoop {
         let recording = Recording::create(&folder, plan, clock)?;
         let journal_path = folder.file("injections.jsonl");
         let out = File::create(&journal_path).map_err(LabError::write(&journal_path))?;
-        let journal = Journal::new(out, Arc::clone(recording.recorder()));
+        let journal = Journal::new(out, Arc::clone(recording.recorder())).following_exits(plan);
         tokio::select! {
             started = lab.start() => started?,
             // A command that prepares a node may never end.
@@ -229,6 +230,7 @@ impl RunLoop {
         if !self.options.keep_data {
             self.folder.remove_data(&self.node_names);
         }
+        let exits = self.journal.settle_exits(&mut finished);
         let written = self.journal.finish().and_then(|out| out.sync_all());
         let written = written.map_err(LabError::write(&self.journal_path));
         let written = written.and(self.recording.finish()).and(watched);
@@ -242,6 +244,7 @@ impl RunLoop {
         } else {
             Ok(())
         });
+        let written = written.and(record_exits(&self.folder, &exits));
         let written = written.and(self.programs.map_or(Ok(()), |it| it.record(&mut finished)));
         performed.map_err(|error| match error {
             // A client often dies because its node did.
@@ -370,10 +373,10 @@ impl RunLoop {
     }
 
     fn died(&mut self, death: Death) {
-        if self
-            .watch
-            .died(self.clock.now(), &mut self.conductor, &death)
-        {
+        let now = self.clock.now();
+        let is_explained = self.watch.died(now, &mut self.conductor, &death);
+        self.journal.exited(now, &death.node, is_explained);
+        if is_explained {
             return;
         }
         if self.lab.investigates(&death.node) {
@@ -474,6 +477,8 @@ impl RunLoop {
             .as_ref()
             .and_then(TestPrograms::awaited_process);
         self.watch.look(now, &mut self.conductor, &answers)?;
+        let written = self.journal.answered(now, &answers);
+        written.map_err(LabError::write(&self.journal_path))?;
         if let Some(programs) = &mut self.programs {
             programs.look(now, &status, &mut self.conductor);
         }

@@ -14,8 +14,8 @@ use testimony_engine::power::RuleEffect;
 use testimony_engine::proof::{EndRecord, Proof};
 use testimony_engine::trigger::{StrikeLog, Trigger};
 use testimony_engine::{
-    ClientPlace, FaultKind, InjectionRecord, InjectionTrouble, Moment, Nanos, Plan, Recovery,
-    RunSpec, RunSummary, Shortcoming, StatusSample, Stretch, Trouble,
+    ClientPlace, DeclaredExit, FaultKind, InjectionRecord, InjectionTrouble, Moment, Nanos, Plan,
+    Recovery, RunSpec, RunSummary, Shortcoming, StatusSample, Stretch, Trouble,
 };
 
 use crate::blame::power;
@@ -54,6 +54,8 @@ pub struct RunFacts<'a> {
     pub stopped_early: Option<&'a StoppedEarly>,
     /// The faults that were injected, and when.
     pub injections: &'a [InjectionRecord],
+    /// The exits that declared faults have caused.
+    pub exits: &'a [DeclaredExit],
     /// The log of the run's triggers, if it had any.
     pub strikes: Option<&'a StrikeLog>,
     /// The status that the nodes reported over time.
@@ -184,6 +186,7 @@ impl<'a> RunFacts<'a> {
             deaths: &[],
             stopped_early: None,
             injections: &[],
+            exits: &[],
             status: &[],
             story: &[],
             recap: &[],

@@ -6,6 +6,7 @@
 
 mod cast;
 mod focus;
+mod stops;
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -18,6 +19,7 @@ use crate::words::phrase::{self, Instants};
 
 pub(crate) use cast::Cast;
 pub(crate) use focus::Focus;
+use stops::{Stop, Stops};
 
 /// Sentences at most.
 const SENTENCES_MAX: usize = 40;
@@ -32,6 +34,8 @@ struct Turn {
     /// The process that calls or learns something here.
     calls: Option<String>,
     ends: Option<String>,
+    /// What that process learns.
+    ending: Option<String>,
 }
 
 /// The importance of a turn. Later variants are left out first.
@@ -52,7 +56,11 @@ impl Report<'_> {
         let moments = self.run.as_ref().map_or(&[][..], |run| run.story);
         let cast = Cast::of(self, moments);
         let focus = Focus::of(self, moments, &cast);
-        let mut turns = joined(turns(moments, &cast, &focus));
+        let stops = match &self.run {
+            Some(run) => Stops::of(moments, run.injections, run.exits),
+            None => Stops::default(),
+        };
+        let mut turns = joined(turns(moments, &cast, &focus, &stops));
         turns.extend(self.last_states());
         let turns = shortened(turns, &focus);
         let instants = Instants::telling_apart([]);
@@ -111,29 +119,13 @@ impl Turn {
             text,
             calls: None,
             ends: None,
+            ending: None,
         }
     }
 }
 
-/// The injection that kills or pauses a node at a time. The node's own turn tells of that.
-type Stops<'a> = BTreeMap<(u64, &'a str), u64>;
-
-/// The nodes of a kill or a pause.
-fn stopped_by(action: &str) -> Option<impl Iterator<Item = &str>> {
-    let nodes = action
-        .strip_prefix("kill ")
-        .or(action.strip_prefix("pause "))?;
-    Some(nodes.split([',', ' ']))
-}
-
-fn turns(moments: &[Moment], cast: &Cast, focus: &Focus) -> Vec<Turn> {
-    let (mut turns, mut stops) = (Vec::new(), Stops::new());
-    for moment in moments {
-        if let Happening::Injected { injection, action } = &moment.what {
-            let nodes = stopped_by(action).into_iter().flatten();
-            stops.extend(nodes.map(|node| ((moment.time.0, node), *injection)));
-        }
-    }
+fn turns(moments: &[Moment], cast: &Cast, focus: &Focus, stops: &Stops<'_>) -> Vec<Turn> {
+    let mut turns = Vec::new();
     // A node tells of a step only when its disk has it, which is a little after the audit saw it.
     let end = focus
         .end()
@@ -153,7 +145,7 @@ fn turns(moments: &[Moment], cast: &Cast, focus: &Focus) -> Vec<Turn> {
         {
             *lost.entry((from, to)).or_default() += 1;
         }
-        let Some(turn) = turn(moment, cast, focus, &stops) else {
+        let Some(turn) = turn(moment, cast, focus, stops) else {
             continue;
         };
         if turn.weight == Weight::Remark && !remarks.insert(turn.text.clone()) {
@@ -207,11 +199,12 @@ fn loss(time: u64, lost: &BTreeMap<(&str, &str), u64>) -> Option<Turn> {
 fn turn(moment: &Moment, cast: &Cast, focus: &Focus, stops: &Stops<'_>) -> Option<Turn> {
     let time = moment.time.0;
     let (mut calls, mut ends, mut weight) = (None, None, Weight::Event);
+    let mut learnt = None;
     let text = match &moment.what {
         Happening::Message { .. } => return None,
         Happening::Started { .. } if time == 0 => return None,
-        Happening::Injected { action, .. } | Happening::Healed { action, .. }
-            if stopped_by(action).is_some() =>
+        Happening::Injected { injection, .. } | Happening::Healed { injection, .. }
+            if stops.is_told_by_its_nodes(*injection) =>
         {
             return None;
         }
@@ -243,7 +236,12 @@ fn turn(moment: &Moment, cast: &Cast, focus: &Focus, stops: &Stops<'_>) -> Optio
         } => {
             calls = cast.calls(process, time).then(|| process.clone());
             calls.as_ref()?;
-            format!("{process} calls {call} at {node}")
+            // The history of a workload program need not name nodes.
+            if node.is_empty() {
+                format!("{process} calls {call}")
+            } else {
+                format!("{process} calls {call} at {node}")
+            }
         }
         Happening::Ended {
             process,
@@ -252,6 +250,7 @@ fn turn(moment: &Moment, cast: &Cast, focus: &Focus, stops: &Stops<'_>) -> Optio
         } => {
             ends = cast.ends(process, time).then(|| process.clone());
             ends.as_ref()?;
+            learnt = Some(ending.clone());
             format!("{process} learns of {call}: {ending}")
         }
         Happening::Unserved { nodes } => {
@@ -270,6 +269,7 @@ fn turn(moment: &Moment, cast: &Cast, focus: &Focus, stops: &Stops<'_>) -> Optio
     Some(Turn {
         calls,
         ends,
+        ending: learnt,
         ..Turn::new(time, weight, text)
     })
 }
@@ -277,8 +277,11 @@ fn turn(moment: &Moment, cast: &Cast, focus: &Focus, stops: &Stops<'_>) -> Optio
 /// That a node stops, starts, leads or steps down.
 fn change_of_a_node(moment: &Moment, stops: &Stops<'_>) -> Option<String> {
     let time = moment.time.0;
-    let stopped = |node: &str, by_injection: &str, otherwise: &str| match stops.get(&(time, node)) {
-        Some(injection) => format!("{node} is {by_injection} (injection {injection})"),
+    let stopped = |node: &str, by_injection: &str, otherwise: &str| match stops.at(time, node) {
+        Some(Stop::Injected(injection)) => {
+            format!("{node} is {by_injection} (injection {injection})")
+        }
+        Some(Stop::Allowed(injection)) => format!("{node} exits, as injection {injection} allows"),
         None => format!("{node} {otherwise}"),
     };
     Some(match &moment.what {
@@ -307,7 +310,7 @@ fn joined(turns: Vec<Turn>) -> Vec<Turn> {
     for turn in turns {
         match joined.last_mut() {
             Some(before) if turn.ends.is_some() && before.calls == turn.ends => {
-                let ending = turn.text.split_once(": ").map_or("", |(_, ending)| ending);
+                let ending = turn.ending.unwrap_or_default();
                 before.text = format!("{}: {ending}", before.text);
                 before.calls = None;
             }
@@ -345,7 +348,8 @@ fn shortened(mut turns: Vec<Turn>, focus: &Focus) -> Vec<Turn> {
 
 #[cfg(test)]
 mod tests {
-    use testimony_engine::Nanos;
+    use serde_json::json;
+    use testimony_engine::{InjectionRecord, Nanos};
 
     use super::*;
 
@@ -355,9 +359,14 @@ mod tests {
     }
 
     fn told(moments: &[Moment]) -> Vec<String> {
+        told_under(moments, &[])
+    }
+
+    fn told_under(moments: &[Moment], faults: &[InjectionRecord]) -> Vec<String> {
         let focus = Focus::default();
+        let stops = Stops::of(moments, faults, &[]);
         let turns = shortened(
-            joined(turns(moments, &Cast::of_all(moments), &focus)),
+            joined(turns(moments, &Cast::of_all(moments), &focus, &stops)),
             &focus,
         );
         turns.into_iter().map(|turn| turn.text).collect()
@@ -492,9 +501,19 @@ mod tests {
                 },
             ),
         ];
+        let fault = |action| {
+            let record = json!({
+                "injection": 3, "kind": "kill-one", "action": action, "requested_at": 0,
+                "verified": true, "healed": true,
+            });
+            serde_json::from_value::<InjectionRecord>(record).unwrap()
+        };
         assert_eq!(
-            told(&story),
+            told_under(&story, &[fault(json!({"do": "kill", "nodes": ["n1"]}))]),
             ["n1 is killed (injection 3)", "n1 restarts from its disk"]
         );
+        // A user may give a fault any name.
+        let own = fault(json!({"do": "command", "name": "kill", "node": "n1"}));
+        assert_eq!(told_under(&story, &[own]).len(), 4);
     }
 }

@@ -123,6 +123,9 @@ fn why(out: &mut String, report: &Report<'_>) {
         let _ = writeln!(out, "{} {advice}\n", plain(&report.reason()));
     }
     for finding in report.findings() {
+        if report.is_left_to_the_story(finding) {
+            continue;
+        }
         let _ = writeln!(out, "{}\n", plain(&in_words(finding)));
     }
     for remark in report

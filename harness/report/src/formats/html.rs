@@ -142,8 +142,11 @@ fn spread(report: &Report<'_>, spread: &Spread) -> Markup {
 
 /// The run's findings about its nodes, each with its evidence.
 fn findings(report: &Report<'_>) -> Markup {
+    let findings = report
+        .findings()
+        .filter(|finding| !report.is_left_to_the_story(finding));
     html! {
-        @for finding in report.findings() {
+        @for finding in findings {
             p { (in_words(finding)) }
             @if !finding.lines.is_empty() { pre.log { (finding.lines.join("\n")) } }
             @if let Some(advice) = way_out(finding) { p.note { (advice) } }

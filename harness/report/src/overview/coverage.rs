@@ -3,13 +3,13 @@
 
 use serde::Serialize;
 use testimony_checker::promises::losses::{Losses, Updates};
-use testimony_engine::{Action, FaultKind, InjectionRecord, Stretch};
+use testimony_engine::{Action, DeclaredExit, FaultKind, InjectionRecord, Stretch};
 
 use crate::decision::outcome::RunOutcome;
 use crate::findings::report::Report;
 use crate::findings::run::RunFacts;
 use crate::overview::harm::{noun, share, unknown};
-use crate::overview::leaders::{AFTERMATH, Reign, hits, reign_at, reigns, span, stopped};
+use crate::overview::leaders::{AFTERMATH, Reign, exits_of, hits, reign_at, reigns, span, stopped};
 use crate::overview::outages::{Outage, Outages};
 use crate::overview::proposals;
 use crate::words::phrase::{self, count, counted};
@@ -36,10 +36,13 @@ pub(crate) struct Leaders {
     pub(crate) changes: u64,
     /// How many of those changes came during a fault, or right after one.
     changes_by_faults: u64,
-    /// The faults that cut off or stopped the leader and left a majority running.
+    /// The faults that cut off, stopped or ended the leader.
     faults_on_leader: u64,
     /// How often another node took over from a leader that such a fault had hit.
     failovers: u64,
+    /// How many of those faults left a majority running, and lasted as long as the plan said.
+    #[serde(skip)]
+    chances: u64,
     #[serde(skip)]
     longest_fault: u64,
 }
@@ -59,7 +62,7 @@ impl Coverage {
         let outages = Outages::of(&report.recording.events, report.end());
         let mut it = Coverage {
             leaders: run.is_led().then(|| Leaders::of(run, report.end())),
-            restarts: run.injections.iter().map(restarts).sum(),
+            restarts: restarts_of(run),
             longest_outage: outages.longest(),
             updates: losses.map(|losses| Counts {
                 acknowledged: losses.acknowledged,
@@ -121,20 +124,33 @@ impl Leaders {
     fn of(run: &RunFacts<'_>, end: u64) -> Self {
         let (reigns, nodes) = (reigns(run.status), run.plan.nodes);
         let faults = run.injections.iter().filter(|fault| fault.verified);
-        let on_leader = faults.clone().filter(|fault| {
-            let leader = reign_at(&reigns, span(fault).0);
+        let all = Vec::from_iter(faults);
+        let mut on_leader = Vec::new();
+        let mut chances = Vec::new();
+        for &fault in &all {
+            let has_led = |exit: &DeclaredExit| {
+                reign_at(&reigns, exit.at.0).is_some_and(|reign| *reign.node == exit.node)
+            };
+            let leader = reign_at(&reigns, fault.requested_at.0);
             // A failpoint or a compaction is not meant to depose a leader. An external cluster has
             // no other faults than declared ones.
             let is_external = run.plan.external.is_some() && !fault.action.is_instant();
-            (fault.kind != FaultKind::Command || is_external)
-                && stopped(&fault.action).len() * 2 <= nodes as usize
-                && nodes > 1
-                && leader.is_some_and(|it| hits(fault, it.node.as_str(), nodes))
-        });
-        let (all, on_leader) = (Vec::from_iter(faults), Vec::from_iter(on_leader));
+            let may_depose = fault.kind != FaultKind::Command || is_external;
+            if exits_of(run, fault).any(has_led) {
+                // The node restarts at once, so no setting would give the others time to elect.
+                on_leader.push(fault);
+            } else if may_depose
+                && leader.is_some_and(|reign| hits(fault, reign.node.as_str(), nodes))
+            {
+                on_leader.push(fault);
+                if nodes > 1 && stopped(&fault.action).len() * 2 <= nodes as usize {
+                    chances.push(fault);
+                }
+            }
+        }
         let changes_by = |faults: &[&InjectionRecord]| {
             let is_caused = |pair: &&[Reign<'_>]| {
-                let mut spans = faults.iter().map(|fault| span(fault));
+                let mut spans = faults.iter().map(|fault| span(run, fault));
                 spans.any(|(from, to)| {
                     from <= pair[1].from && to.saturating_add(AFTERMATH) >= pair[0].to
                 })
@@ -142,7 +158,7 @@ impl Leaders {
             reigns.windows(2).filter(is_caused).count() as u64
         };
         let length = |fault: &&InjectionRecord| {
-            let (from, to) = span(fault);
+            let (from, to) = span(run, fault);
             to.min(end).saturating_sub(from)
         };
         Leaders {
@@ -150,17 +166,18 @@ impl Leaders {
             changes_by_faults: changes_by(&all),
             faults_on_leader: on_leader.len() as u64,
             failovers: changes_by(&on_leader),
-            longest_fault: on_leader.iter().map(length).max().unwrap_or(0),
+            chances: chances.len() as u64,
+            longest_fault: chances.iter().map(length).max().unwrap_or(0),
         }
     }
 
     fn warning(&self) -> Option<String> {
-        (self.faults_on_leader > 0 && self.failovers == 0).then(|| {
+        (self.chances > 0 && self.failovers == 0).then(|| {
             format!(
                 "No failover was tested: {} hit the leader, for {} at most, but no other node {}. \
                  If the system takes longer to elect a leader, raise `nemesis.duration` in the \
                  scenario.",
-                counted(self.faults_on_leader, "fault"),
+                counted(self.chances, "fault"),
                 phrase::duration(self.longest_fault),
                 if self.changes == 0 {
                     "ever led"
@@ -170,6 +187,12 @@ impl Leaders {
             )
         })
     }
+}
+
+/// How often a node was started again after a fault had ended it.
+fn restarts_of(run: &RunFacts<'_>) -> u64 {
+    let after_exits = run.exits.iter().filter(|exit| exit.back_at.is_some());
+    run.injections.iter().map(restarts).sum::<u64>() + after_exits.count() as u64
 }
 
 /// How many nodes a fault surely ended and its heal started again.

@@ -2,7 +2,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use testimony_engine::{Action, InjectionRecord, NodeName, Role, StatusSample};
+use testimony_engine::{Action, DeclaredExit, InjectionRecord, NodeName, Role, StatusSample};
+
+use crate::findings::run::RunFacts;
 
 /// A fault may still have its effect so long after its heal, in nanoseconds.
 pub(super) const AFTERMATH: u64 = 1_000_000_000;
@@ -53,10 +55,25 @@ pub(super) fn reign_at<'a, 'b>(reigns: &'b [Reign<'a>], time: u64) -> Option<&'b
     reigns[..reigns.partition_point(|reign| reign.from <= time)].last()
 }
 
-/// When a fault may have begun, and when it was over.
-pub(super) fn span(fault: &InjectionRecord) -> (u64, u64) {
-    let healed = fault.ended_at.map_or(u64::MAX, |time| time.0);
+/// When a fault may have begun, and when it was over. A failpoint may end its node long after it
+/// was switched on, and is over only when that node is back.
+pub(super) fn span(run: &RunFacts<'_>, fault: &InjectionRecord) -> (u64, u64) {
+    let mut healed = fault.ended_at.map_or(u64::MAX, |time| time.0);
+    for exit in exits_of(run, fault) {
+        healed = healed.max(exit.back_at.map_or(u64::MAX, |time| time.0));
+    }
     (fault.requested_at.0, healed)
+}
+
+/// The exits that a declared fault has caused.
+pub(super) fn exits_of<'a>(
+    run: &RunFacts<'a>,
+    fault: &InjectionRecord,
+) -> impl Iterator<Item = &'a DeclaredExit> + use<'a> {
+    let injection = fault.injection;
+    run.exits
+        .iter()
+        .filter(move |exit| exit.injection == injection)
 }
 
 /// Whether a fault stopped a node or kept it from reaching a majority. What a user's command does

@@ -200,7 +200,7 @@ fn is_update(event: &Event) -> bool {
 
 /// The time in which a fault may have kept the system from serving.
 fn effect(run: &RunFacts<'_>, fault: &InjectionRecord) -> Range<u64> {
-    let (from, mut to) = span(fault);
+    let (from, mut to) = span(run, fault);
     // A fault that was never seen in effect has no recorded end, though the lab gave it up.
     if !fault.verified && (fault.healed || fault.action.is_instant()) {
         to = from.saturating_add(Nanos::from(run.plan.verify_timeout).0);

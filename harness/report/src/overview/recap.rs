@@ -1,18 +1,21 @@
 //! How a run came to its violation, in about five steps: which node led, the fault, the answers
-//! that contradict each other, and which node took over. It gives times, and claims no cause.
+//! that contradict each other or the finding, and which node took over.
+//! It gives times, and claims no cause.
 
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
 
+use testimony_engine::finding::{Finding, FindingKind, Severity};
 use testimony_engine::{Action, InjectionRecord, NodeName};
 use testimony_history::{Event, Function, Kind, Outcome};
 
 use crate::blame::sightings::reads_of;
 use crate::findings::report::Report;
 use crate::findings::run::RunFacts;
+use crate::findings::run::finding::claim;
 pub use crate::findings::run::logs::Step;
 use crate::findings::run::logs::{self, LogLine};
-use crate::overview::leaders::{AFTERMATH, Reign, hits, reign_at, reigns, span};
+use crate::overview::leaders::{AFTERMATH, Reign, exits_of, hits, reign_at, reigns, span};
 use crate::scene::{self, Shown};
 use crate::words::links;
 use crate::words::phrase::{self, Recorded};
@@ -23,10 +26,13 @@ const VALUE_MAX: usize = 24;
 /// Log lines are quoted from so long before and after a step, in nanoseconds.
 const NEAR: u64 = 1_000_000_000;
 
-/// The steps in order; none unless the history is illegal and has times. `read_log` gives the lines
-/// that a node wrote between two times.
+/// The steps in order; none unless the history is illegal and has times, or a finding follows a
+/// fault. `read_log` gives the lines that a node wrote between two times.
 pub fn story(report: &Report<'_>, read_log: &dyn Fn(&str, u64, u64) -> Vec<LogLine>) -> Vec<Step> {
     let answers = answers(report).unwrap_or_default();
+    if answers.is_empty() {
+        return story_of_finding(report).unwrap_or_default();
+    }
     let times = || answers.iter().map(|step| step.time_ns);
     let (Some(run), Some(first), Some(last)) = (&report.run, times().min(), times().max()) else {
         return Vec::new();
@@ -43,10 +49,10 @@ pub fn story(report: &Report<'_>, read_log: &dyn Fn(&str, u64, u64) -> Vec<LogLi
         all => (all, first),
     };
     let fault = fault(run, decisive, &reigns, (since, last));
-    let start = fault.map_or(first, |fault| span(fault).0.min(first));
+    let start = fault.map_or(first, |fault| span(run, fault).0.min(first));
     let mut steps = leadership(&reigns, start, last);
     if let Some(fault) = fault {
-        let leader = reign_at(&reigns, span(fault).0).map(|it| it.node.as_str());
+        let leader = reign_at(&reigns, span(run, fault).0).map(|it| it.node.as_str());
         let asked = answers.iter().filter_map(|step| step.node.as_deref());
         let nodes = run.plan.node_names();
         let all = nodes.iter().map(NodeName::as_str);
@@ -70,6 +76,57 @@ pub fn story(report: &Report<'_>, read_log: &dyn Fn(&str, u64, u64) -> Vec<LogLi
         step.log.clear();
     }
     steps
+}
+
+/// The last fault of the first finding's nodes, or else the last one that was still at work. The
+/// finding quotes its own lines of the log.
+fn story_of_finding(report: &Report<'_>) -> Option<Vec<Step>> {
+    let run = report.run.as_ref()?;
+    let finding = report.finding()?;
+    let time = finding.time.0;
+    let is_on_its_node = |fault: &InjectionRecord| {
+        let mut nodes = finding.nodes.iter();
+        nodes.any(|node| hits(fault, node.as_str(), run.plan.nodes))
+    };
+    let earlier = run.injections.iter().filter(|fault| {
+        let (from, to) = span(run, fault);
+        let is_at_work = to.saturating_add(AFTERMATH) >= time;
+        fault.verified && from <= time && (is_at_work || is_on_its_node(fault))
+    });
+    let fault = earlier.max_by_key(|fault| (is_on_its_node(fault), fault.requested_at))?;
+    let node = finding.nodes.first().map(NodeName::as_str);
+    let mut steps = leadership(&reigns(run.status), fault.requested_at.0, time);
+    steps.extend(fault_steps(run, fault, None, time));
+    steps.push(Step::new(time, node, &finding_in_brief(finding)));
+    // A restart is verified after the node has run for a while, and may have crashed already.
+    steps.retain(|step| step.time_ns <= time);
+    steps.sort_by_key(|step| step.time_ns);
+    Some(steps)
+}
+
+/// What was seen at the time of a finding. Its sentences stand above the story.
+fn finding_in_brief(finding: &Finding) -> String {
+    let mut nodes = Vec::from_iter(finding.nodes.iter().map(NodeName::as_str)).join(", ");
+    if nodes.is_empty() {
+        nodes = "the system".to_owned();
+    }
+    match finding.kind {
+        FindingKind::TwoLeaders => format!("{nodes} led in one term"),
+        FindingKind::Divergence => format!("the replicas of {nodes} differed"),
+        _ => format!("{nodes} {}", claim(Some(finding))),
+    }
+}
+
+impl Report<'_> {
+    /// Whether this is the warning about an exit that a declared fault allows, in a report whose
+    /// story tells the faults that matter. Beside a violation it would read as a second defect.
+    pub(crate) fn is_left_to_the_story(&self, finding: &Finding) -> bool {
+        let Some(run) = &self.run else { return false };
+        finding.kind == FindingKind::Crash
+            && finding.severity == Severity::Warning
+            && !run.recap.is_empty()
+            && run.exits.iter().any(|exit| exit.at == finding.time)
+    }
 }
 
 /// The first lost update, the last read that has it and the read that lacks it; or else the
@@ -168,11 +225,11 @@ fn fault<'a>(
     (first, last): (u64, u64),
 ) -> Option<&'a InjectionRecord> {
     let near = run.injections.iter().filter(|fault| {
-        let (from, to) = span(fault);
+        let (from, to) = span(run, fault);
         fault.verified && from <= last && to.saturating_add(AFTERMATH) >= first
     });
     near.max_by_key(|fault| {
-        let (from, to) = span(fault);
+        let (from, to) = span(run, fault);
         let is_hit = |node: &str| hits(fault, node, run.plan.nodes);
         let hit = answers
             .iter()
@@ -190,10 +247,10 @@ fn latest_fault<'a>(run: &RunFacts<'a>, answer: &Step, first: u64) -> Option<&'a
     let node = answer.node.as_deref()?;
     let between = run.injections.iter().filter(|fault| {
         fault.verified
-            && (first..=answer.time_ns).contains(&span(fault).0)
+            && (first..=answer.time_ns).contains(&span(run, fault).0)
             && hits(fault, node, run.plan.nodes)
     });
-    between.max_by_key(|fault| span(fault).0)
+    between.max_by_key(|fault| span(run, fault).0)
 }
 
 fn fault_steps(
@@ -209,6 +266,10 @@ fn fault_steps(
         }
         Action::PowerLoss { .. } => (format!("{names} lost power"), format!("{names} restarted")),
         Action::Pause { .. } => (format!("{names} paused"), format!("{names} resumed")),
+        Action::Command { ref node, .. } | Action::Once { ref node, .. } => (
+            format!("fault injected into {node}"),
+            format!("injection {} healed", fault.injection),
+        ),
         _ => (
             links::action(&fault.action.to_string(), run.plan.nodes as usize),
             format!("injection {} healed", fault.injection),
@@ -216,13 +277,28 @@ fn fault_steps(
     };
     let injection = run.injection_in_words(fault.injection);
     let what = format!("{what} ({}, {injection})", fault.name());
-    let began = fault.started_at.unwrap_or(fault.requested_at).0;
-    let healed = Some(span(fault).1).filter(|to| *to <= last && !fault.action.is_instant());
-    let healed = healed.map(|time| Step::new(time, node, &undone));
-    [Step::new(began, node, &what)]
-        .into_iter()
-        .chain(healed)
-        .collect()
+    let mut began = fault.started_at.unwrap_or(fault.requested_at).0;
+    // A fault that only its exit verifies was injected before that.
+    if exits_of(run, fault).any(|exit| exit.at.0 <= began) {
+        began = fault.requested_at.0;
+    }
+    let mut steps = vec![Step::new(began, node, &what)];
+    if let Some(healed) = fault.ended_at
+        && healed.0 <= last
+        && !fault.action.is_instant()
+    {
+        steps.push(Step::new(healed.0, node, &undone));
+    }
+    let exits = exits_of(run, fault).filter(|exit| exit.at.0 <= last);
+    if let Some(exit) = exits.last() {
+        let name = exit.node.as_str();
+        let text = format!("{name} exited, as {} allows", fault.name());
+        steps.push(Step::new(exit.at.0, Some(name), &text));
+        if let Some(back) = exit.back_at.filter(|back| back.0 <= last) {
+            steps.push(Step::new(back.0, Some(name), &format!("{name} restarted")));
+        }
+    }
+    steps
 }
 
 /// The leader at `start`, and the first node that took over before `end`.

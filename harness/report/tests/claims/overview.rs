@@ -3,7 +3,8 @@
 use serde_json::{Value as Json, json};
 use testimony_checker::promises::losses::{Setting, losses};
 use testimony_checker::{Budget, Verdict, check_recorded};
-use testimony_engine::{InjectionRecord, StatusSample};
+use testimony_engine::finding::{Finding, FindingKind, Severity};
+use testimony_engine::{DeclaredExit, InjectionRecord, Nanos, StatusSample};
 use testimony_history::{CompactHistory, ReadOptions, read};
 use testimony_report::text::Layout;
 use testimony_report::{LogFile, LogLine, Report, RunOutcome, recap};
@@ -235,4 +236,51 @@ fn a_pass_warns_of_a_long_outage_that_no_fault_explains() {
     let mut cure = fault(&json!({"do": "kill", "nodes": ["n3"]}), true);
     cure.requested_at.0 = 4_500 * MILLI;
     assert_eq!(warns(1_000..5_000, cure), [true; 3]);
+}
+
+#[test]
+fn a_declared_fault_that_ends_the_leader_is_counted_and_told() {
+    let mut tear = fault(&json!({"do": "once", "name": "tear", "node": "n3"}), true);
+    tear.kind = testimony_engine::FaultKind::Command;
+    let exit = json!({"injection": 1, "node": "n3", "at": 2_010 * MILLI, "back_at": 2_500 * MILLI});
+    let exits: [DeclaredExit; 1] = [serde_json::from_value(exit).expect("it is an exit")];
+    let sample = Sample {
+        recording: testimony_history::Recording::default(),
+        injections: vec![tear],
+        status: status(None),
+    };
+    let plan = plan(&SHAPE, &sample);
+    let summary = summary(&SHAPE, &sample);
+    let released = report(&sample, &plan, &summary, None, RunOutcome::Violation);
+    let mut report = Report::from(&released);
+    let crash = |millis, text: &str| {
+        let time = Nanos::from_millis(millis);
+        Finding::new(FindingKind::Crash, time, vec!["n3".into()], text.to_owned())
+    };
+    let expected = crash(2_010, "n3 ended.").excused(Severity::Warning, "That is no crash.");
+    let run = report.run.as_mut().expect("it is a run");
+    run.exits = &exits;
+    run.findings = vec![crash(2_600, "The log is torn."), expected];
+    let story = recap::story(&report, &|_, _, _| Vec::new());
+    report.run.as_mut().expect("it is a run").recap = &story;
+    let steps = Vec::from_iter(story.iter().map(|step| step.text.as_str()));
+    let told = [
+        "n3 led",
+        "fault injected into n3 (tear, injection 1)",
+        "n3 exited, as tear allows",
+        "n3 restarted",
+        "n3 crashed",
+    ];
+    assert_eq!(steps, told);
+    for text in [
+        report.to_text(Layout::new(false)),
+        report.to_html(),
+        report.to_markdown(),
+    ] {
+        assert!(text.contains("1 fault hit the leader; 1 restart"), "{text}");
+        assert!(
+            text.contains("as tear allows") && !text.contains("no crash"),
+            "{text}"
+        );
+    }
 }

@@ -27,10 +27,11 @@ const WRITTEN_LATER: [&str; 8] = [
 ];
 
 /// What else a run without a list may hold at its top. It was killed, or an older version made it.
-const USUAL: [&str; 22] = [
+const USUAL: [&str; 23] = [
     "plan.toml",
     "history.jsonl",
     "injections.jsonl",
+    "exits.jsonl",
     "status.jsonl",
     "summary.json",
     "stretch.json",

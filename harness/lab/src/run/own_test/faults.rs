@@ -5,12 +5,14 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use testimony_engine::scenario::own_test::{BuiltIn, DeclaredFault, FaultStep};
-use testimony_engine::{Action, BoxFuture, NodeName, Role};
+use testimony_engine::{Action, BoxFuture, DeclaredExit, NodeName, Role};
 use tokio::time::{sleep, timeout};
 
 use super::context::TestContext;
+use crate::lab::error::LabError;
 use crate::lab::injection::{Injection, Prepared};
 use crate::lab::verification::{Seen, too_late};
+use crate::recording::folder::Folder;
 
 /// How long to wait before a step is tried again.
 pub(in crate::run) const RETRY_INTERVAL: Duration = Duration::from_millis(200);
@@ -38,6 +40,23 @@ pub(in crate::run) fn prepare(
         true => Prepared::instant(async move { injection.inject().await }),
         false => Prepared::lasting(injection),
     })
+}
+
+/// Writes the exits that declared faults have caused. A run without any has no file.
+pub(in crate::run) fn record_exits(
+    folder: &Folder,
+    exits: &[DeclaredExit],
+) -> Result<(), LabError> {
+    if exits.is_empty() {
+        return Ok(());
+    }
+    let mut lines = String::new();
+    for exit in exits {
+        lines += &serde_json::to_string(exit).expect("an exit is words and numbers");
+        lines.push('\n');
+    }
+    let path = folder.file(DeclaredExit::FILE);
+    std::fs::write(&path, lines).map_err(LabError::write(&path))
 }
 
 struct DeclaredInjection {

@@ -17,6 +17,9 @@ const ERRORS_WIDTH: usize = 100;
 /// Prints the run's findings about its nodes, each with its evidence.
 pub(super) fn findings(page: &mut Screen, report: &Report<'_>) {
     for finding in report.leading_findings() {
+        if report.is_left_to_the_story(finding) {
+            continue;
+        }
         page.sentences(&phrase::printable(&in_words(finding)));
         // The sentence has the reason of an expected exit, and its stack trace would only distract.
         let is_expected =

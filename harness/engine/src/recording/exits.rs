@@ -1,0 +1,185 @@
+//! The exits that declared faults cause, and the nodes' returns: the lines of `exits.jsonl`.
+
+use std::collections::BTreeMap;
+
+use serde::{Deserialize, Serialize};
+
+use crate::cluster::node::NodeName;
+use crate::cluster::status::NodeStatus;
+use crate::recording::story::{Happening, Moment};
+use crate::units::nanos::Nanos;
+
+/// A node has exited, as a fault with `exits = true` allows.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct DeclaredExit {
+    /// The number of the fault's injection.
+    pub injection: u64,
+    /// The node.
+    pub node: NodeName,
+    /// When the lab saw the exit.
+    pub at: Nanos,
+    /// When the restarted node first answered, if it ever did.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub back_at: Option<Nanos>,
+}
+
+impl DeclaredExit {
+    /// The name of the file in a run's folder.
+    pub const FILE: &'static str = "exits.jsonl";
+
+    /// The exit and the restart in a run's story.
+    pub fn moments(&self) -> Vec<Moment> {
+        let node = self.node.to_string();
+        let ended = Happening::Crashed {
+            node: node.clone(),
+            lost: 0,
+        };
+        let mut moments = vec![Moment {
+            time: self.at,
+            what: ended,
+        }];
+        if let Some(time) = self.back_at {
+            let what = Happening::Started { node };
+            moments.push(Moment { time, what });
+        }
+        moments
+    }
+}
+
+/// Matches the exits of nodes with the faults that allow them, and waits for each node's return.
+#[derive(Default)]
+pub(super) struct ExitWatch {
+    /// The injection that may end each node now.
+    armed: BTreeMap<NodeName, ArmedFault>,
+    /// The nodes that have not answered since such an exit.
+    absent: BTreeMap<NodeName, Absence>,
+    pub(super) exits: Vec<DeclaredExit>,
+}
+
+struct ArmedFault {
+    injection: u64,
+    /// A fault without a heal allows one exit, and any other as many as come before its heal.
+    is_once: bool,
+}
+
+/// The time from a node's exit to its next answer.
+struct Absence {
+    /// The place of the exit in the list.
+    exit: usize,
+    /// The first answer that the lab passes on after an exit may be from before it.
+    is_first_look: bool,
+    /// Whether the latest status request went unanswered, or the node has ended again.
+    is_silent: bool,
+    has_crashed: bool,
+}
+
+/// A fault whose node was still down at the end of the run.
+pub(super) struct NoReturn {
+    pub(super) injection: u64,
+    pub(super) node: NodeName,
+    pub(super) has_crashed: bool,
+}
+
+impl ExitWatch {
+    pub(super) fn arm(&mut self, node: &NodeName, injection: u64, is_once: bool) {
+        self.armed
+            .insert(node.clone(), ArmedFault { injection, is_once });
+    }
+
+    pub(super) fn disarm(&mut self, injection: u64) {
+        self.armed.retain(|_, fault| fault.injection != injection);
+    }
+
+    pub(super) fn is_armed(&self, injection: u64) -> bool {
+        self.armed
+            .values()
+            .any(|fault| fault.injection == injection)
+    }
+
+    /// Whether the injection has ended its node, which has not answered since.
+    pub(super) fn awaits_return(&self, injection: u64) -> bool {
+        let mut absences = self.absent.values();
+        absences.any(|absence| self.exits[absence.exit].injection == injection)
+    }
+
+    /// Whether that node has crashed when it was restarted.
+    pub(super) fn has_crashed(&self, injection: u64) -> bool {
+        let mut crashed = self.absent.values().filter(|absence| absence.has_crashed);
+        crashed.any(|absence| self.exits[absence.exit].injection == injection)
+    }
+
+    /// Returns the injection that has caused this exit, if one has.
+    pub(super) fn exited(
+        &mut self,
+        now: Nanos,
+        node: &NodeName,
+        is_explained: bool,
+    ) -> Option<u64> {
+        if let Some(absence) = self.absent.get_mut(node) {
+            absence.is_first_look = true;
+            absence.is_silent = true;
+            absence.has_crashed |= !is_explained;
+            return None;
+        }
+        if !is_explained {
+            return None;
+        }
+        let ArmedFault { injection, is_once } = *self.armed.get(node)?;
+        if is_once {
+            self.armed.remove(node);
+        }
+        let absence = Absence {
+            exit: self.exits.len(),
+            is_first_look: true,
+            is_silent: false,
+            has_crashed: false,
+        };
+        self.absent.insert(node.clone(), absence);
+        self.exits.push(DeclaredExit {
+            injection,
+            node: node.clone(),
+            at: now,
+            back_at: None,
+        });
+        Some(injection)
+    }
+
+    /// Takes the status answers since the last call. Returns the injections whose nodes are back.
+    pub(super) fn look(&mut self, now: Nanos, answers: &[(NodeName, NodeStatus)]) -> Vec<u64> {
+        let mut returned = Vec::new();
+        for (node, status) in answers {
+            let Some(absence) = self.absent.get_mut(node) else {
+                continue;
+            };
+            if !status.alive {
+                absence.is_silent = true;
+            } else if !absence.is_first_look {
+                let exit = &mut self.exits[absence.exit];
+                exit.back_at = Some(now);
+                returned.push(exit.injection);
+                self.absent.remove(node);
+            }
+        }
+        for absence in self.absent.values_mut() {
+            absence.is_first_look = false;
+        }
+        returned
+    }
+
+    /// The run is over. A node counts as down only if it was seen to be, since the run may have
+    /// ended before the lab's next look.
+    pub(super) fn finish(&mut self) -> Vec<NoReturn> {
+        let mut down = Vec::new();
+        for (node, absence) in std::mem::take(&mut self.absent) {
+            if absence.is_silent {
+                down.push(NoReturn {
+                    injection: self.exits[absence.exit].injection,
+                    node,
+                    has_crashed: absence.has_crashed,
+                });
+            }
+        }
+        down
+    }
+}

@@ -1,0 +1,73 @@
+//! Which injection has stopped a node at a moment of a story.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use testimony_engine::{Action, DeclaredExit, Happening, InjectionRecord, Moment};
+
+/// Why a node stopped, with the number of the injection.
+#[derive(Clone, Copy)]
+pub(super) enum Stop {
+    /// The injection killed or paused it.
+    Injected(u64),
+    /// It exited, as a declared fault allows.
+    Allowed(u64),
+}
+
+/// The stops of a run, by their times and nodes.
+#[derive(Default)]
+pub(super) struct Stops<'a> {
+    all: BTreeMap<(u64, &'a str), Stop>,
+    /// The injections that do nothing but stop nodes.
+    plain: BTreeSet<u64>,
+}
+
+impl<'a> Stops<'a> {
+    pub(super) fn of(
+        story: &[Moment],
+        faults: &'a [InjectionRecord],
+        exits: &'a [DeclaredExit],
+    ) -> Self {
+        let actions =
+            BTreeMap::from_iter(faults.iter().map(|fault| (fault.injection, &fault.action)));
+        let mut stops = Stops::default();
+        for moment in story {
+            let Happening::Injected { injection, .. } = moment.what else {
+                continue;
+            };
+            let Some(action) = actions.get(&injection) else {
+                continue;
+            };
+            match action {
+                Action::Kill { .. }
+                | Action::Pause { .. }
+                | Action::Upgrade { .. }
+                | Action::Ambush { .. } => {
+                    stops.plain.insert(injection);
+                }
+                Action::Wipe { .. } | Action::Damage { .. } => {}
+                _ => continue,
+            }
+            for node in action.lives() {
+                stops
+                    .all
+                    .insert((moment.time.0, node.as_str()), Stop::Injected(injection));
+            }
+        }
+        for exit in exits {
+            stops.all.insert(
+                (exit.at.0, exit.node.as_str()),
+                Stop::Allowed(exit.injection),
+            );
+        }
+        stops
+    }
+
+    pub(super) fn at(&self, time: u64, node: &str) -> Option<Stop> {
+        self.all.get(&(time, node)).copied()
+    }
+
+    /// Whether the turns of its nodes tell all that the injection did.
+    pub(super) fn is_told_by_its_nodes(&self, injection: u64) -> bool {
+        self.plain.contains(&injection)
+    }
+}
