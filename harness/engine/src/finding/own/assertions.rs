@@ -48,6 +48,7 @@ struct SdkLine {
 struct SdkAssertion {
     assert_type: AssertType,
     message: String,
+    #[serde(deserialize_with = "truth")]
     condition: bool,
     hit: bool,
     must_hit: bool,
@@ -63,6 +64,18 @@ enum AssertType {
     Always,
     Sometimes,
     Reachability,
+}
+
+/// Python's SDK writes a condition as the program gave it, such as a list, and tests it with `if`.
+fn truth<'de, D: serde::Deserializer<'de>>(from: D) -> Result<bool, D::Error> {
+    Ok(match Json::deserialize(from)? {
+        Json::Null => false,
+        Json::Bool(holds) => holds,
+        Json::Number(number) => number.as_f64() != Some(0.0),
+        Json::String(text) => !text.is_empty(),
+        Json::Array(items) => !items.is_empty(),
+        Json::Object(entries) => !entries.is_empty(),
+    })
 }
 
 /// Whether a line of standard output is the one that the Python SDK prints when it is imported.
@@ -243,6 +256,21 @@ mod tests {
                 cases.map(|(hit, holds)| counts(&line(kind, must_hit, hit, holds)).unwrap());
             assert_eq!(found, expected, "{kind}, {must_hit}");
         }
+    }
+
+    #[test]
+    fn a_condition_of_any_type_counts_as_in_python() {
+        let failure = line("always", true, true, false);
+        let with = |field: &str| counts(&failure.replace("\"condition\":false", field));
+        for condition in ["null", "0", "-0.0", "\"\"", "[]", "{}"] {
+            let found = with(&format!("\"condition\":{condition}"));
+            assert_eq!(found, Ok([1, 1, 0]), "{condition}");
+        }
+        for condition in ["-1", "0.5", "\"false\"", "[0]", "{\"a\":null}"] {
+            let found = with(&format!("\"condition\":{condition}"));
+            assert_eq!(found, Ok([0, 1, 0]), "{condition}");
+        }
+        assert!(with("\"other\":true").is_err());
     }
 
     #[test]
