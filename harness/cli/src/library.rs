@@ -5,3 +5,4 @@ pub(crate) mod options;
 mod protocol;
 pub(crate) mod report;
 pub(crate) mod simulating;
+mod watchdog;

@@ -4,6 +4,7 @@
 //! faults are compiled once, and not for each protocol.
 
 pub(crate) mod panics;
+pub(crate) mod watch;
 
 use std::cell::{Ref, RefCell};
 use std::fmt;
@@ -90,6 +91,8 @@ struct Inside<R: Replica> {
     outputs: Vec<replica::Output<R>>,
     /// A [`Replica`] does not promise that its disk can be written down.
     show_disk: fn(&R::Disk) -> Option<String>,
+    /// See [`watch::RunWatcher`]. It is dropped last, because a core may also hang in its `drop`.
+    before_call: Option<Box<dyn Fn(NodeId)>>,
 }
 
 struct Member<R: Replica> {
@@ -116,6 +119,7 @@ impl<R: Replica<Machine = Store>> TypedCores<R> {
             audit: audits.then(R::Audit::default),
             outputs: Vec::new(),
             show_disk: |_| None,
+            before_call: None,
         }))
     }
 
@@ -124,7 +128,19 @@ impl<R: Replica<Machine = Store>> TypedCores<R> {
         self
     }
 
+    pub(super) fn announcing_calls(mut self, before_call: Option<Box<dyn Fn(NodeId)>>) -> Self {
+        self.0.get_mut().before_call = before_call;
+        self
+    }
+
+    fn announce_call(&self, node: NodeId) {
+        if let Some(before_call) = &self.0.borrow().before_call {
+            before_call(node);
+        }
+    }
+
     fn take<'a>(&'a self, input: replica::Input<R>, steps: &mut Steps<'a>) {
+        self.announce_call(steps.id);
         let Inside {
             members,
             audit,
@@ -187,6 +203,7 @@ impl<R: Replica<Machine = Store>> Cores for TypedCores<R> {
     }
 
     fn start(&self, place: usize, setup: &Setup) -> Result<Option<Breach>, StartError> {
+        self.announce_call(setup.id);
         let Inside { members, audit, .. } = &mut *self.0.borrow_mut();
         let member = &mut members[place];
         let started = caught(|| R::start(setup, &member.disk));

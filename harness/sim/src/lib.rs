@@ -21,6 +21,7 @@ use testimony_consensus::Replica;
 use testimony_consensus::machine::store::Store;
 use testimony_engine::{Plan, RunSpec};
 
+pub use cores::watch::RunWatcher;
 pub use finding::standstill::{Breakpoint, Standstill, StoppedReplica};
 pub use finding::{
     Costs, Finding, Latency, MessageTraffic, MessageTraffic as Traffic, SimError, SimOptions,

@@ -7,6 +7,7 @@ use testimony_consensus::protocols::{self, Task};
 use testimony_consensus::replica::Servable;
 use testimony_engine::RunSpec;
 
+use crate::cores::watch::RunWatcher;
 use crate::cores::{Cores, TypedCores};
 use crate::finding::standstill::{Breakpoint, Standstill};
 use crate::finding::{SimError, SimOptions, SimRun};
@@ -15,18 +16,36 @@ use crate::world::World;
 /// The simulator with a protocol. It hides the protocol's types, so that a hunt and a shrinker are
 /// compiled once for all protocols.
 #[derive(Clone, Copy, Debug)]
-pub struct Simulator(fn(&RunSpec, SimOptions) -> Result<SimRun, SimError>);
+pub struct Simulator {
+    run: fn(Simulation<'_>) -> Result<SimRun, SimError>,
+    watcher: Option<&'static dyn RunWatcher>,
+}
 
 impl Simulator {
     /// Runs the bundled protocol that each plan names.
-    pub const BUNDLED: Simulator = Simulator(run_bundled);
+    pub const BUNDLED: Simulator = Simulator {
+        run: run_bundled,
+        watcher: None,
+    };
 
     /// The target of a plan whose protocol exists only in a user's test.
     pub const OWN_TARGET: &str = "replica";
 
     /// Runs this protocol, whichever target a plan names.
     pub fn of<R: Replica<Machine = Store>>() -> Self {
-        Simulator(|plan, options| run_replica::<R>(plan, options, false))
+        Simulator {
+            run: |simulation| run_replica::<R>(simulation, false),
+            watcher: None,
+        }
+    }
+
+    /// The same simulator, which shows each of its runs to the watcher.
+    #[must_use]
+    pub fn watched_by(self, watcher: &'static dyn RunWatcher) -> Self {
+        Simulator {
+            watcher: Some(watcher),
+            ..self
+        }
     }
 
     /// Carries a plan out in virtual time.
@@ -34,7 +53,11 @@ impl Simulator {
     /// # Errors
     /// If there is no such protocol or bug, a node refuses its settings, or none ever leads.
     pub fn run(self, plan: &RunSpec, options: SimOptions) -> Result<SimRun, SimError> {
-        self.0(plan, options)
+        (self.run)(Simulation {
+            plan,
+            options,
+            watcher: self.watcher,
+        })
     }
 }
 
@@ -61,41 +84,37 @@ impl Task for Inspected<'_> {
     }
 }
 
-fn run_bundled(plan: &RunSpec, options: SimOptions) -> Result<SimRun, SimError> {
-    let simulated = protocols::with(&plan.target, Simulation { plan, options });
-    simulated.unwrap_or_else(|| Err(SimError::UnknownTarget(plan.target.clone())))
+fn run_bundled(simulation: Simulation<'_>) -> Result<SimRun, SimError> {
+    let target = &simulation.plan.target;
+    let simulated = protocols::with(target, simulation);
+    simulated.unwrap_or_else(|| Err(SimError::UnknownTarget(target.clone())))
 }
 
 /// A run of whichever protocol it is.
+#[derive(Clone, Copy)]
 struct Simulation<'a> {
     plan: &'a RunSpec,
     options: SimOptions,
+    watcher: Option<&'a dyn RunWatcher>,
 }
 
 impl Task for Simulation<'_> {
     type Outcome = Result<SimRun, SimError>;
 
     fn carry_out<R: Servable>(self) -> Self::Outcome {
-        run_replica::<R>(
-            self.plan,
-            self.options,
-            protocols::catches_up(&self.plan.target),
-        )
+        run_replica::<R>(self, protocols::catches_up(&self.plan.target))
     }
 }
 
 fn run_replica<R: Replica<Machine = Store>>(
-    plan: &RunSpec,
-    options: SimOptions,
+    simulation: Simulation<'_>,
     catches_up: bool,
 ) -> Result<SimRun, SimError> {
-    let audits = plan.keys().sim.audit;
-    perform(
-        plan,
-        &TypedCores::<R>::new(plan.nodes, audits),
-        options,
-        catches_up,
-    )
+    let plan = simulation.plan;
+    let before_call = simulation.watcher.map(|watcher| watcher.watch(plan));
+    let cores = TypedCores::<R>::new(plan.nodes, plan.keys().sim.audit);
+    let cores = cores.announcing_calls(before_call);
+    perform(plan, &cores, simulation.options, catches_up)
 }
 
 fn perform(

@@ -11,6 +11,7 @@ use testimony_history::Model;
 use testimony_sim::{SimOptions, Simulator};
 
 use super::options::Options;
+use super::watchdog::Watchdog;
 use crate::shell::failure::Failure;
 
 pub(super) const NOT_DETERMINISTIC: &str = "the protocol is not deterministic: two runs of one plan \
@@ -23,13 +24,15 @@ pub(super) const NOT_DETERMINISTIC: &str = "the protocol is not deterministic: t
 pub(super) struct Protocol {
     pub(super) simulator: Simulator,
     first_role: fn(&Setup) -> Option<Role>,
+    watchdog: &'static Watchdog,
 }
 
 impl Protocol {
-    pub(super) fn of<R: Replica<Machine = Store>>() -> Self {
+    pub(super) fn of<R: Replica<Machine = Store>>(watchdog: &'static Watchdog) -> Self {
         testimony_sim::keep_panics_quiet();
         Protocol {
-            simulator: Simulator::of::<R>(),
+            simulator: Simulator::of::<R>().watched_by(watchdog),
+            watchdog,
             first_role: |setup| Some(R::start(setup, &R::Disk::default()).ok()?.view().role),
         }
     }
@@ -50,7 +53,9 @@ impl Protocol {
             settings: settings.clone(),
             ..Setup::new(NodeId(1), nodes.collect())
         };
+        let watched = self.watchdog.follow(None);
         let leaderless = (self.first_role)(&setup) == Some(Role::Peer);
+        drop(watched);
         let info = TargetInfo {
             name: Simulator::OWN_TARGET.to_owned(),
             modes: Vec::from_iter(setup.mode),

@@ -15,6 +15,7 @@ use testimony_report::RunOutcome;
 use super::options::Options;
 use super::protocol::{NOT_DETERMINISTIC, Protocol};
 use super::report::{Error, Report, passed};
+use super::watchdog::{self, PATIENCE};
 use crate::campaign::regressions;
 use crate::campaign::subject::Method;
 use crate::files::run_folder::RunFolder;
@@ -44,10 +45,12 @@ const REGRESSION_RUNS: u64 = 50;
 /// `TESTIMONY_SEED=N` runs only that seed, and `TESTIMONY_REPLAY=FOLDER` only that run.
 ///
 /// # Errors
-/// On a finding; if too many runs tested nothing; if the options describe no possible run; or if
-/// the protocol is not deterministic.
+/// On a finding; if too many runs tested nothing; if the options describe no possible run; if
+/// the protocol is not deterministic; or if a call of a node has not returned after 10 s.
 pub fn hunt<R: Replica<Machine = Store>>(options: &Options) -> Result<Report, Error> {
-    passed(test(Protocol::of::<R>(), Method::Hunt, options))
+    watched::<R>(options, |protocol, options| {
+        test(protocol, Method::Hunt, options)
+    })
 }
 
 /// Runs the scenario as it is under many seeds, as `testimony run --lab sim` does. Only faults and
@@ -56,7 +59,9 @@ pub fn hunt<R: Replica<Machine = Store>>(options: &Options) -> Result<Report, Er
 /// # Errors
 /// As [`hunt`], but every run has to pass.
 pub fn simulate<R: Replica<Machine = Store>>(options: &Options) -> Result<Report, Error> {
-    passed(test(Protocol::of::<R>(), Method::Run, options))
+    watched::<R>(options, |protocol, options| {
+        test(protocol, Method::Run, options)
+    })
 }
 
 /// Shrinks the red run in a [folder](Report::folder), for the options' duration at most.
@@ -64,7 +69,24 @@ pub fn simulate<R: Replica<Machine = Store>>(options: &Options) -> Result<Report
 /// # Errors
 /// With the report of the smallest plan. It passes only if the protocol now passes that run.
 pub fn shrink<R: Replica<Machine = Store>>(run: &Path, options: &Options) -> Result<Report, Error> {
-    passed(shrink_again(Protocol::of::<R>(), run, options))
+    let run = run.to_owned();
+    watched::<R>(options, move |protocol, options| {
+        shrink_again(protocol, &run, options)
+    })
+}
+
+/// Does the `work` of a test under the watchdog.
+fn watched<R: Replica<Machine = Store>>(
+    options: &Options,
+    work: impl FnOnce(Protocol, &Options) -> Result<Report, Failure> + Send + 'static,
+) -> Result<Report, Error> {
+    // A pointer to the function may go to another thread even if the protocol's type borrows.
+    let protocol_with: fn(_) -> Protocol = Protocol::of::<R>;
+    let out = options.out_folder();
+    let options = options.clone();
+    passed(watchdog::guard(PATIENCE, &out, move |watchdog| {
+        work(protocol_with(watchdog), &options)
+    }))
 }
 
 fn shrink_again(protocol: Protocol, run: &Path, options: &Options) -> Result<Report, Failure> {
