@@ -208,6 +208,11 @@ impl HistoryFile {
         }
     }
 
+    /// Where the model program starts, if not in the current folder.
+    pub(crate) fn model_folder(&self) -> Option<&Path> {
+        self.reading.model_folder.as_deref()
+    }
+
     /// Whether it is written as Jepsen writes its histories.
     pub(crate) fn is_edn(&self) -> bool {
         matches!(self.source.format(&self.understood), Ok(Format::Edn))

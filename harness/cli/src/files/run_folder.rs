@@ -1,5 +1,9 @@
 //! The folder that a run leaves: where it is made, and how it is read back.
 
+pub(crate) mod model;
+#[cfg(feature = "cli")]
+pub(crate) mod project;
+
 use std::ffi::OsString;
 use std::fs;
 use std::io::{self, BufRead, BufReader, Write};

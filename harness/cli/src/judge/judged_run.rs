@@ -22,7 +22,7 @@ use testimony_sim::Simulator;
 
 use crate::files::history_file::HistoryFile;
 use crate::files::reading::options::Reading;
-use crate::files::run_folder::{PAGE, RunArtifacts, RunFolder};
+use crate::files::run_folder::{PAGE, RunArtifacts, RunFolder, model};
 use crate::judge::checked::Checked;
 use crate::judge::own_coverage::OwnCoverage;
 use crate::judge::{losses, run_facts};
@@ -73,6 +73,7 @@ impl JudgedRun {
     ) -> Result<Self, Failure> {
         let reading = Reading {
             model_program: artifacts.plan.model_program().map(str::to_owned),
+            model_folder: model::folder(folder.path(), &artifacts.plan),
             ..as_recorded(&artifacts.plan)
         };
         let file = HistoryFile::load(folder.path(), &reading)?;

@@ -11,11 +11,9 @@ use anyhow::{Context, anyhow};
 use testimony_engine::{ClientPlace, Draft, LabKind, NodeSource, Plan};
 
 use crate::files::run_folder::RunFolder;
+use crate::files::run_folder::model::{self, SCENARIO as USUAL};
 use crate::shell::console;
 use crate::shell::failure::Failure;
-
-/// The file that `testimony init` writes and `testimony run` looks for.
-const USUAL: &str = "scenario.toml";
 
 /// Said first and last where nothing names a system.
 pub(crate) const BUNDLED: &str = "no target was given, so this run tests the Raft that comes with \
@@ -102,13 +100,7 @@ pub(crate) fn check_model_program(folder: &RunFolder) -> Result<(), Failure> {
     else {
         return Ok(());
     };
-    let scenario = as_written(Some(USUAL.as_ref()), Draft::default()).ok();
-    let own = scenario.and_then(|mut it| {
-        it.0.change_keys(|keys| keys.own_test.workload.take())
-            .ok()??
-            .model_program
-    });
-    if own.as_ref() == Some(&command) {
+    if model::is_trusted(&command) {
         return Ok(());
     }
     let [run, command] =

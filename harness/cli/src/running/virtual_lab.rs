@@ -4,6 +4,7 @@ mod backtrace;
 mod breakpoints;
 pub(crate) mod debugger;
 mod dependencies;
+mod model_files;
 pub(crate) mod stopped_run;
 mod surroundings;
 mod watcher;
@@ -22,6 +23,7 @@ use testimony_engine::{NodeName, RunSpec};
 use testimony_report::RunOutcome;
 
 use crate::files::disk;
+use crate::files::run_folder::project::CARRIED;
 use crate::files::run_folder::{RunEnd, RunFolder};
 use crate::judge::judged_run::JudgedRun;
 use crate::running::secrets;
@@ -92,15 +94,54 @@ impl VirtualRun {
             self.add_backtrace_at_start(&mut error, &account);
         }
         let run_end = secrets::redact(run_end(folder, &account, &error), &self.secrets)?;
+        self.pass_on_carried_model(folder)?;
         let mut judged = judge(run_end)?;
         if judged.outcome() == RunOutcome::Violation && !self.was_interrupted() {
             if repeats_findings {
                 fingerprint.repeated = self.repeats(folder, &fingerprint);
             }
-            console::survive(self.surroundings.carry(&fingerprint, folder));
+            console::survive(self.carry(&fingerprint, folder));
         }
         judged.complete(self.write_plan(folder, &fingerprint));
         Ok(judged)
+    }
+
+    /// A model program that is not here is looked for in the folder of the run that it judges. So a
+    /// run on the copies of an earlier one needs them in its own folder.
+    fn pass_on_carried_model(&self, folder: &RunFolder) -> Result<(), Failure> {
+        let Some(project) = &self.surroundings.project else {
+            return Ok(());
+        };
+        if !self.surroundings.is_carried || self.plan.model_program().is_none() {
+            return Ok(());
+        }
+        let copy = folder.file(CARRIED);
+        model_files::copy_folder(&project.source, &copy)
+            .with_context(|| format!("{} cannot be written", copy.display()))
+            .map_err(Failure::Broken)
+    }
+
+    /// Copies the files of the project that a replay needs into the run's folder: those that the
+    /// run has read, and those of its model program.
+    fn carry(&self, fingerprint: &Fingerprint, folder: &RunFolder) -> Result<(), Failure> {
+        let mut needed = fingerprint.clone();
+        if let Some(command) = self.plan.model_program() {
+            if self.surroundings.is_carried {
+                // The folder got all the copies before the run was judged.
+                return Ok(());
+            }
+            match model_files::try_model(supervisor()?, command, &self.order(folder)?) {
+                Ok(account) => {
+                    let read =
+                        dependencies::fingerprint(&account, &self.surroundings, &self.secrets);
+                    needed.files.extend(read.files);
+                }
+                Err(error) => console::tell(&format!(
+                    "warning: the run's folder does not carry the model program: {error}"
+                )),
+            }
+        }
+        self.surroundings.carry(&needed, folder)
     }
 
     /// Whether a person has interrupted one of its runs.

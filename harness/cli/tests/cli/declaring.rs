@@ -2,7 +2,8 @@
 
 use std::path::Path;
 
-use crate::program::{Answer, file, typed};
+use crate::example::workplace;
+use crate::program::{Answer, file, text_of, typed};
 
 const SYSTEM: &str = "nodes = 2
     seed = 1
@@ -101,11 +102,51 @@ fn the_nemesis_and_triggers_take_the_name_of_a_declared_fault() {
     );
 }
 
+#[test]
+fn a_run_with_a_model_program_is_checked_at_home_and_replayed_from_its_pack() {
+    let Some(folder) = workplace() else { return };
+    let at = folder.path();
+    let history = r#"{"testimony":1,"model":"own"}
+        {"time":1,"process":0,"type":"invoke","f":"add","value":1}
+        {"time":2,"process":0,"type":"ok","f":"add","result":7}"#;
+    let answers = r#"echo '{"initial":0}'
+        while IFS=':,' read -r _ id _; do echo "{\"id\":$id,\"outcomes\":[[1,1]]}"; done"#;
+    file(at, "made.jsonl", history);
+    file(at, "model.sh", ". ./answers.sh");
+    file(at, "answers.sh", answers);
+    let lines = [
+        "system.workload.command = 'cat made.jsonl >$TESTIMONY_HISTORY'",
+        "system.workload.model_program = 'sh model.sh'",
+    ];
+    with(
+        at,
+        &lines,
+        "run --lab virtual --nemesis none --nodes 1 --time 200ms",
+    )
+    .exits_with(1);
+    typed(at, "check runs/latest").exits_with(1);
+    typed(at, "pack runs/latest --output red.tar.gz").exits_with(0);
+
+    let elsewhere = tempfile::tempdir().unwrap();
+    let there = elsewhere.path();
+    std::fs::copy(at.join("red.tar.gz"), there.join("red.tar.gz")).unwrap();
+    typed(there, "check red.tar.gz")
+        .exits_with(2)
+        .complains(&["if you trust"]);
+    typed(there, "replay red.tar.gz").exits_with(1);
+    // The scenario vouches for the command, and not for the files of the pack.
+    file(there, "scenario.toml", text_of(at, "scenario.toml"));
+    for command in ["check red.tar.gz", "report red.tar.gz"] {
+        typed(there, command)
+            .exits_with(2)
+            .complains(&["`sh model.sh` failed"]);
+    }
+}
+
 #[cfg(feature = "slow-tests")]
 mod slow {
     use super::*;
-    use crate::example::{example, workplace};
-    use crate::program::text_of;
+    use crate::example::example;
 
     const RUN: &str = "run --lab virtual --nemesis jam";
 

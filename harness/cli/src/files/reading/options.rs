@@ -8,6 +8,8 @@ use std::time::Duration;
 pub(crate) struct Reading {
     pub(crate) model: Option<String>,
     pub(crate) model_program: Option<String>,
+    /// Where the model program starts, if not in the current folder.
+    pub(crate) model_folder: Option<PathBuf>,
     pub(crate) level: Vec<String>,
     pub(crate) promised: Option<testimony_history::Promise>,
     pub(crate) total_amount: Option<i64>,

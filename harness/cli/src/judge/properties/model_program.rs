@@ -13,7 +13,7 @@ use testimony_history::{Model, Recording};
 use super::{Check, as_recorded};
 use crate::files::history_file::HistoryFile;
 use crate::files::reading::Beginning;
-use crate::files::run_folder::RunFolder;
+use crate::files::run_folder::{RunFolder, model};
 use crate::judge::judged::Judged;
 use crate::shell::failure::Failure;
 use crate::shell::limits::Limits;
@@ -29,26 +29,15 @@ impl CustomModel {
     /// Starts the program. It gives the initial state, unless the file or the user did.
     pub(super) fn start(file: &mut HistoryFile) -> Result<Self, Failure> {
         let refuse = |why| Failure::usage(anyhow!("{}: {why}", file.name));
-        let Some(command) = file.model_program.clone() else {
-            let plan = Path::new(&file.name)
-                .parent()
-                .and_then(|it| RunFolder::open(it).ok()?.plan().ok());
-            let named = plan
-                .as_ref()
-                .and_then(|it| it.model_program())
-                .map(testimony_engine::quoted);
-            let hint = named.map(|it| format!("if you trust the run's plan: --model-program {it}"));
-            let why = anyhow!(
-                "{}: the model `own` needs --model-program COMMAND",
-                file.name
-            );
-            return Err(Failure::usage_with_hint(why, hint.as_deref()));
+        let command = match &file.model_program {
+            Some(command) => command.clone(),
+            None => command_of_run(&file.name)?,
         };
         if file.beginning == Beginning::Any {
             return Err(refuse("a model program needs a known initial state"));
         }
-        let (program, greeting) =
-            ModelProgram::start(&command).map_err(|it| failed(&command, &it))?;
+        let started = ModelProgram::start(&command, file.model_folder());
+        let (program, greeting) = started.map_err(|why| failed(&command, &why))?;
         let model = OwnModel::new(
             Box::new(program),
             file.initial.get_or_insert(greeting.initial),
@@ -84,6 +73,24 @@ impl Check for CustomModel {
             _ => None,
         }
     }
+}
+
+/// The model program of the run in whose folder a history lies, if the user's scenario names it
+/// too.
+fn command_of_run(history: &str) -> Result<String, Failure> {
+    let folder = Path::new(history).parent();
+    let plan = folder.and_then(|folder| RunFolder::open(folder).ok()?.plan().ok());
+    let named = plan.as_ref().and_then(|plan| plan.model_program());
+    if let Some(command) = named
+        && model::is_trusted(command)
+    {
+        return Ok(command.to_owned());
+    }
+    let hint = named
+        .map(testimony_engine::quoted)
+        .map(|command| format!("if you trust the run's plan: --model-program {command}"));
+    let why = anyhow!("{history}: the model `own` needs --model-program COMMAND");
+    Err(Failure::usage_with_hint(why, hint.as_deref()))
 }
 
 fn failed(command: &str, why: &str) -> Failure {

@@ -44,6 +44,7 @@ impl VirtualRun {
         // The folder is gone when a person reads the error.
         let error = take_error(&folder).replace(&format!(" in {} ", folder.path().display()), " ");
         let end = run_end(&folder, &account, &error);
+        self.pass_on_carried_model(&folder)?;
         let occasion = match breakpoints::crash_at_start(&error, &account.landmarks) {
             Some(crash) if *when == When::Finding => Occasion::Found(crash),
             _ => when.find(&folder, secrets::redact(end, &self.secrets), limits)?,

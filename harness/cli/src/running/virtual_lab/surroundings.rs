@@ -4,15 +4,16 @@
 //! it does not matter in which folder or shell they are typed.
 
 use std::collections::BTreeMap;
-use std::path::{Component, Path, PathBuf};
+use std::path::{Path, PathBuf};
 use std::{env, fs};
 
-use anyhow::{Context, anyhow};
+use anyhow::Context;
 use testimony_box::{Project, paths};
 use testimony_engine::RunSpec;
 use testimony_engine::plan::virtual_lab::{Fingerprint, Virtual};
 
 use crate::files::run_folder::RunFolder;
+use crate::files::run_folder::project::{CARRIED, project_at, stand_in, within};
 use crate::shell::failure::Failure;
 use crate::shell::{console, program};
 
@@ -31,8 +32,6 @@ pub(super) const SEARCH_PATHS: [&str; 12] = [
     "PYTHONUSERBASE",
     "VIRTUAL_ENV",
 ];
-/// In a finding's folder: the files of the project that the run has read.
-const CARRIED: &str = "project";
 /// Stands in a stamp for the hash of a file that holds a secret. Such a file is not carried.
 pub(super) const HOLDS_SECRET: &str = "secret";
 const CARRIED_BYTES_MAX: u64 = 500_000_000;
@@ -42,6 +41,8 @@ pub(super) struct Surroundings {
     pub(super) project: Option<Project>,
     /// What the plan names in the machine's temporary folders.
     pub(super) shown: Vec<PathBuf>,
+    /// Whether the project is the copy in the folder of an earlier run.
+    pub(super) is_carried: bool,
 }
 
 /// What every program in the box finds, unless the plan says otherwise.
@@ -99,10 +100,9 @@ impl Surroundings {
         virtual_lab
             .environment
             .retain(|name, _| !secrets.contains(name));
-        let carried = earlier
-            .map(|folder| folder.file(CARRIED))
-            .filter(|it| it.is_dir());
-        if let Some(source) = carried.filter(|it| !has_any_of(&project, it, Path::new(""))) {
+        let carried = earlier.and_then(|folder| stand_in(folder.path(), &project));
+        let is_carried = carried.is_some();
+        if let Some(source) = carried {
             console::tell(&format!(
                 "the project's files are not here, so this run uses {}",
                 source.display()
@@ -113,7 +113,11 @@ impl Surroundings {
         let shown = temporary(values.chain([text.as_str()]));
         let project = Some(project);
         Ok((
-            Surroundings { project, shown },
+            Surroundings {
+                project,
+                shown,
+                is_carried,
+            },
             plan.with_virtual_lab(|it| *it = virtual_lab),
         ))
     }
@@ -138,8 +142,11 @@ impl Surroundings {
         });
         let values = plan.virtual_lab().environment.values().map(String::as_str);
         let shown = temporary(values.chain(server));
-        let project = None;
-        (Surroundings { project, shown }, plan)
+        let surroundings = Surroundings {
+            shown,
+            ..Surroundings::default()
+        };
+        (surroundings, plan)
     }
 
     /// Where a file of the box is on this machine.
@@ -207,52 +214,6 @@ fn start_of(here: &Path, plan: &str) -> String {
     let names = Vec::from_iter(here.iter().skip(1).map(|name| name.to_string_lossy()));
     let depth = repository.unwrap_or(0).max(reach).min(names.len());
     names[names.len() - depth..].join("/")
-}
-
-/// The project in which `here` is `start`, or else the repository around it that has `start`. Any
-/// other folder stands there alone.
-fn project_at(here: &Path, start: &Path) -> Result<Project, Failure> {
-    if !start
-        .components()
-        .all(|part| matches!(part, Component::Normal(_)))
-    {
-        let why = anyhow!("[virtual] folder = {start:?} must be a path below the project's top");
-        return Err(Failure::usage(why));
-    }
-    let top = here
-        .ancestors()
-        .nth(start.iter().count())
-        .filter(|_| here.ends_with(start));
-    let has_start = |it: &&Path| it.join(".git").exists() && it.join(start).is_dir();
-    let top = top.or_else(|| here.ancestors().find(has_start));
-    Ok(Project {
-        source: top.unwrap_or(here).to_owned(),
-        place: top.map_or(start, |_| Path::new("")).to_owned(),
-        start: start.to_owned(),
-    })
-}
-
-fn within(project: &Project, relative: &Path) -> Option<PathBuf> {
-    Some(
-        project
-            .source
-            .join(relative.strip_prefix(&project.place).ok()?),
-    )
-}
-
-/// Whether the project has one of the files below `relative` in `carried`.
-fn has_any_of(project: &Project, carried: &Path, relative: &Path) -> bool {
-    let entries = fs::read_dir(carried.join(relative))
-        .into_iter()
-        .flatten()
-        .flatten();
-    entries.into_iter().any(|entry| {
-        let relative = relative.join(entry.file_name());
-        match entry.path().is_dir() {
-            true => has_any_of(project, carried, &relative),
-            false => within(project, &relative).is_some_and(|file| file.is_file()),
-        }
-    })
 }
 
 fn lacks_programs(fingerprint: &Fingerprint) -> bool {
@@ -324,11 +285,5 @@ mod tests {
         assert_eq!(start_of(&here, "python3 ../../x/client.py"), "b/c");
         fs::create_dir(top.path().join(".git")).unwrap();
         assert_eq!(start_of(&here, "../node"), "a/b/c");
-    }
-
-    #[test]
-    fn a_plan_cannot_start_outside_of_its_project() {
-        assert!(project_at(Path::new("/a/b"), Path::new("../run")).is_err());
-        assert!(project_at(Path::new("/a/b"), Path::new("/etc")).is_err());
     }
 }

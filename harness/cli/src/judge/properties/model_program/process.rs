@@ -3,6 +3,7 @@
 use std::io::{self, BufRead, BufReader, PipeReader, Read};
 use std::os::fd::OwnedFd;
 use std::os::unix::process::CommandExt;
+use std::path::Path;
 use std::process::{Child, Command, Stdio};
 use std::sync::mpsc::{self, Receiver};
 use std::time::Duration;
@@ -29,11 +30,20 @@ pub(super) struct Process {
 }
 
 impl Process {
-    /// Starts the command with `streams` as its standard input and output.
-    pub(super) fn start(command: &str, streams: OwnedFd) -> io::Result<Self> {
+    /// Starts the command with `streams` as its standard input and output, in `folder` or else
+    /// here.
+    pub(super) fn start(
+        command: &str,
+        folder: Option<&Path>,
+        streams: OwnedFd,
+    ) -> io::Result<Self> {
         let (stderr, their_stderr) = io::pipe()?;
         let relayed = relay(stderr)?;
-        let shell = sh(command)
+        let mut shell = sh(command);
+        if let Some(folder) = folder {
+            shell.current_dir(folder);
+        }
+        let shell = shell
             .stdin(streams.try_clone()?)
             .stdout(streams)
             .stderr(their_stderr)

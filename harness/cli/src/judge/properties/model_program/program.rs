@@ -2,6 +2,7 @@
 
 use std::io::{self, BufRead, BufReader, Read, Write};
 use std::os::unix::net::UnixStream;
+use std::path::Path;
 use std::time::Duration;
 
 use testimony_checker::own::{Program, Transition};
@@ -29,9 +30,9 @@ pub(super) struct Greeting {
 }
 
 impl ModelProgram {
-    pub(super) fn start(command: &str) -> Result<(Self, Greeting), String> {
+    pub(super) fn start(command: &str, folder: Option<&Path>) -> Result<(Self, Greeting), String> {
         let unstarted = |error| format!("it cannot be started: {error}");
-        let mut program = ModelProgram::spawn(command).map_err(unstarted)?;
+        let mut program = ModelProgram::spawn(command, folder).map_err(unstarted)?;
         let line = program.hear()?;
         let greeting = greeting(&line).ok_or_else(|| {
             unlike(
@@ -47,12 +48,12 @@ impl ModelProgram {
         Ok((program, greeting))
     }
 
-    fn spawn(command: &str) -> io::Result<Self> {
+    fn spawn(command: &str, folder: Option<&Path>) -> io::Result<Self> {
         let (ours, theirs) = UnixStream::pair()?;
         ours.set_read_timeout(Some(START_PATIENCE))?;
         ours.set_write_timeout(Some(PATIENCE))?;
         Ok(ModelProgram {
-            _process: Process::start(command, theirs.into())?,
+            _process: Process::start(command, folder, theirs.into())?,
             socket: BufReader::new(ours),
             asked: 0,
         })

@@ -1,0 +1,51 @@
+//! The files of a model program. It judges outside the box, so the run itself reads none of them.
+
+use std::path::Path;
+use std::process::Command;
+use std::time::Duration;
+use std::{fs, io};
+
+use testimony_box::{Account, Caller, Order};
+
+use crate::shell::stopwatch::Stopwatch;
+
+/// A model that takes longer to start is ended, and the files that it has read until then count.
+const PATIENCE: Duration = Duration::from_secs(20);
+
+struct Impatient(Stopwatch);
+
+impl Caller for Impatient {
+    fn elapsed(&mut self, _virtual_time: Duration) -> u32 {
+        u32::from(self.0.left_of(PATIENCE).is_zero())
+    }
+}
+
+/// Starts the model in a box like that of the `run`, and asks it nothing. The account lists the
+/// files that it has read, such as the modules which it imports.
+pub(super) fn try_model(supervisor: Command, command: &str, run: &Order) -> io::Result<Account> {
+    let folder = tempfile::tempdir()?;
+    let script = format!("exec </dev/null >/dev/null 2>&1\n{command}");
+    let words = ["/bin/sh", "-c", &script].map(str::to_owned);
+    let mut order = Order::new(words.into(), folder.path().to_owned());
+    order.environment.clone_from(&run.environment);
+    order.project.clone_from(&run.project);
+    order.shown.clone_from(&run.shown);
+    order.lean = run.lean;
+    testimony_box::run(supervisor, &order, &mut Impatient(Stopwatch::start()))
+}
+
+/// Copies a folder with all that it holds, but follows no link.
+pub(super) fn copy_folder(from: &Path, to: &Path) -> io::Result<()> {
+    fs::create_dir_all(to)?;
+    for entry in fs::read_dir(from)? {
+        let entry = entry?;
+        let kind = entry.file_type()?;
+        let copy = to.join(entry.file_name());
+        if kind.is_dir() {
+            copy_folder(&entry.path(), &copy)?;
+        } else if kind.is_file() {
+            fs::copy(entry.path(), copy)?;
+        }
+    }
+    Ok(())
+}
