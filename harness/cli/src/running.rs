@@ -1,6 +1,8 @@
 //! Takes a scenario to a plan, and a plan to a finished run.
 
 #[cfg(feature = "cli")]
+mod buffering;
+#[cfg(feature = "cli")]
 pub(crate) mod labs;
 pub(crate) mod planning;
 pub(crate) mod rendered;

@@ -103,6 +103,25 @@ fn the_nemesis_and_triggers_take_the_name_of_a_declared_fault() {
 }
 
 #[test]
+fn a_line_that_a_virtual_node_never_flushes_is_found_unless_the_plan_is_older() {
+    let Some(folder) = workplace() else { return };
+    let at = folder.path();
+    let lines = [CLIENTS, "findings.log = ['bad sum']"];
+    with(at, &lines, "run --dry-run").exits_with(0);
+    let server = text_of(at, "server.py");
+    file(at, "server.py", format!("print('bad sum')\n{server}"));
+    typed(
+        at,
+        "run --lab virtual --nemesis none --nodes 1 --time 200ms",
+    )
+    .exits_with(1)
+    .says(&["| bad sum"]);
+    let plan = text_of(at, "runs/latest/plan.toml");
+    file(at, "older.toml", plan.replace("unbuffered = true\n", ""));
+    typed(at, "run older.toml").complains(&["the stdout of n1 is empty"]);
+}
+
+#[test]
 fn a_run_with_a_model_program_is_checked_at_home_and_replayed_from_its_pack() {
     let Some(folder) = workplace() else { return };
     let at = folder.path();

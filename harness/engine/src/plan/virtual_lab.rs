@@ -28,6 +28,10 @@ pub struct Virtual {
     /// without this would make another run with it.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub exits: bool,
+    /// Whether programs whose output is searched are told to write line by line. A plan that was
+    /// stored without this would make another run with it.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub unbuffered: bool,
     /// Whether the box saves work that tests nothing. A new plan says so by default; one that was
     /// stored without this keeps its run.
     #[serde(skip_serializing_if = "Option::is_none")]

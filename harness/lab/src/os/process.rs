@@ -17,6 +17,7 @@ pub(crate) use child::Child;
 pub(crate) use child::orphans::Orphans;
 pub use exec::{EXEC_SUBCOMMAND, Entrance};
 pub(crate) use exec::{has_become_its_program, path_of_host};
+pub(crate) use output::catch_up;
 pub(crate) use port::ReservedPort;
 pub use spawner::Launcher;
 pub(crate) use spawner::{Pipes, Spawner, Start, secrets_of};

@@ -11,6 +11,7 @@ use testimony_engine::trigger::NodeEvent;
 use testimony_engine::{NodeName, OutputSizes};
 
 use crate::lab::events::EventSink;
+use crate::os::process::catch_up;
 use crate::recording::folder::Folder;
 
 /// The most that is read of a file at a time. Of a node that writes faster, lines are skipped.
@@ -92,6 +93,7 @@ impl LogFollower {
 
 impl LogFile {
     fn read(&mut self, has_ended: bool, chunk_max: u64) -> Option<Vec<u8>> {
+        catch_up(&self.file.path);
         let (file, length) = self.file.look().filter(|it| it.1 > self.read)?;
         self.has_skipped |= length - self.read > chunk_max;
         self.read = self.read.max(length.saturating_sub(chunk_max));

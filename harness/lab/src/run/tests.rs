@@ -383,6 +383,7 @@ async fn the_children_of_this_process_can_be_listed() {
         net: None,
         unprivileged: None,
         saves: None,
+        unbuffered: false,
         stdout: folder.path().join("stdout"),
         stderr: folder.path().join("stderr"),
         talks: false,

@@ -8,7 +8,7 @@ use crate::files::run_folder::RunFolder;
 use crate::judge::judged_run::JudgedRun;
 use crate::running::labs::{self, Launch};
 use crate::running::virtual_lab::VirtualRun;
-use crate::running::{planning, secrets};
+use crate::running::{buffering, planning, secrets};
 use crate::shell::failure::Failure;
 
 /// A plan that cannot be started is refused before it has a folder.
@@ -24,6 +24,7 @@ pub(super) fn perform(
         let virtual_lab = VirtualRun::prepare(&spec, earlier)?;
         return runner.record(&virtual_lab.plan, |runner, folder| {
             virtual_lab.perform(folder, runner.repeats_findings, |end| {
+                buffering::warn(&spec, folder.path());
                 runner.judge(folder, end)
             })
         });
@@ -31,7 +32,9 @@ pub(super) fn perform(
     runner.record(&spec, |runner, folder| {
         let ended = launch.run_here(&spec, folder, runner.to_the_end);
         secrets::remove_from(folder.path(), secrets);
-        runner.judge(folder, secrets::redact(ended, secrets)?)
+        let end = secrets::redact(ended, secrets)?;
+        buffering::warn(&spec, folder.path());
+        runner.judge(folder, end)
     })
 }
 

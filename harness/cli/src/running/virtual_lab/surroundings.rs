@@ -79,6 +79,7 @@ impl Surroundings {
         if is_first {
             virtual_lab.ending = true;
             virtual_lab.assertions = true;
+            virtual_lab.unbuffered = plan.searches_node_output() || plan.searches_workload_output();
             let written = std::mem::replace(
                 &mut virtual_lab.environment,
                 inherited(plan.virtual_lab(), &project),

@@ -9,7 +9,7 @@ use crate::plan::draft::{Draft, NemesisDraft};
 use crate::plan::{PlanError, TargetInfo};
 use crate::scenario::Aim;
 use crate::scenario::own_test::{DeclaredFault, OwnWorkload};
-use crate::trigger::Strike;
+use crate::trigger::{EventPattern, Strike};
 use crate::workload::{DeclaredOperation, Workload, WorkloadKind};
 
 const NAME_MAX: usize = 60;
@@ -84,6 +84,30 @@ impl RunSpec {
     pub fn reads_assertions(&self) -> bool {
         self.keys.findings.assertions
             && (self.virtual_lab.assertions || !self.lab_kind().row().has_interleavings)
+    }
+
+    /// Whether the plan names a text to look for in the nodes' output. A line that stays in a
+    /// node's buffer then changes the run or its verdict.
+    pub fn searches_node_output(&self) -> bool {
+        let keys = &self.keys;
+        let exits = &keys.findings.expected_exits;
+        let mut faults = keys.own_test.faults.values();
+        let mut triggers = keys.triggers.iter();
+        !keys.findings.log.is_empty()
+            || exits.iter().any(|exit| exit.log.is_some())
+            || faults.any(|fault| fault.exit_log.is_some())
+            || triggers.any(|trigger| matches!(trigger.on, EventPattern::Log(_)))
+    }
+
+    /// Whether the lines of the workload program tell that it has completed operations.
+    pub fn searches_workload_output(&self) -> bool {
+        self.workload_program()
+            .is_some_and(|workload| workload.completed.is_some())
+    }
+
+    /// Whether the lab may have programs write line by line, where their output is searched.
+    pub fn may_unbuffer(&self) -> bool {
+        self.virtual_lab.unbuffered || !self.lab_kind().row().has_interleavings
     }
 
     /// The generator of the clients' operations.

@@ -68,6 +68,9 @@ impl ContainerCluster {
             }
         }
         for container in &containers {
+            if container.node.is_some() && around.commands.spawner.unbuffers_nodes() {
+                project.unbuffer(&container.service.name);
+            }
             if let Some(file) = container.renew_assertion_file()? {
                 project.mount_assertion_file(&container.service.name, &file);
             }

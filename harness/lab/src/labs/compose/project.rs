@@ -122,6 +122,15 @@ impl Project {
         &mut self.model["services"][name]
     }
 
+    /// Has a node in Python write line by line, unless its file says otherwise. A terminal would
+    /// serve more runtimes, but the engine mixes its two streams.
+    pub(super) fn unbuffer(&mut self, node: &str) {
+        let switch = &mut self.service(node)["environment"]["PYTHONUNBUFFERED"];
+        if switch.is_null() {
+            *switch = "1".into();
+        }
+    }
+
     /// The image of a service, as the engine names it.
     pub(super) fn image(&self, service: &str) -> String {
         plain(&self.model["services"][service]["image"])

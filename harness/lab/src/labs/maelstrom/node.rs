@@ -216,6 +216,7 @@ impl MaelstromNode {
             net: None,
             unprivileged: None,
             saves: None,
+            unbuffered: false,
         })
     }
 

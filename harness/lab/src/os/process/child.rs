@@ -13,7 +13,7 @@ use tokio::time::timeout;
 
 use super::family::{self, EFFECT_DEADLINE};
 use super::guard::Guard;
-use super::output::RedactedOutput;
+use super::output::OutputCopy;
 use super::spawner::Started;
 use super::system::{ExitWatch, Handle};
 
@@ -24,7 +24,7 @@ pub(crate) struct Child {
     pid: u32,
     handle: Handle,
     guard: Arc<Guard>,
-    outputs: Vec<Arc<RedactedOutput>>,
+    outputs: Vec<Arc<OutputCopy>>,
     end: ExitWatch,
     exit: Mutex<Option<Exit>>,
     expected_to_end: AtomicBool,

@@ -1,69 +1,147 @@
-//! Copies a child's output to a file, in a run that has secrets. They are removed before the bytes
-//! are written, so that even `kill -9` of the harness leaves none in a log.
+//! Copies a child's output to a file, where the child cannot write to the file itself.
+//!
+//! Secrets are removed before the bytes are written, so that even `kill -9` of the harness leaves
+//! none in a log. Output that the run searches goes through a terminal.
+
+pub(super) mod terminal;
 
 use std::fs::File;
-use std::io::{self, PipeReader, PipeWriter, Read, Write};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::io::{self, Read, Write};
+use std::os::fd::OwnedFd;
+use std::path::{Path, PathBuf};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
 use std::thread;
 
 use rustix::event::{PollFd, PollFlags, poll};
 use testimony_engine::scenario::secrets::Secrets;
 
+use terminal::{ColourFilter, Terminal};
+
 const PIECE: usize = 1 << 16;
 /// A program may grow its pipe to 1 MiB (`pipe-max-size` in pipe(7)).
 const PIECES_IN_A_PIPE: usize = 16;
+/// A terminal holds some 70 kB on Linux, and hands over at most 4 kB at a time.
+const PIECES_IN_A_TERMINAL: usize = 256;
 
-/// A pipe, and the thread that copies it to a file until its last writer closes it.
+/// The copies that are under way. The readers of the files know no processes, only paths.
+static COPIES: Mutex<Vec<Weak<OutputCopy>>> = Mutex::new(Vec::new());
+
+/// A pipe or a terminal, and the thread that copies it to a file until its last writer closes it.
 #[derive(Debug)]
-pub(super) struct RedactedOutput {
-    pipe: PipeReader,
+pub(super) struct OutputCopy {
+    source: File,
+    pieces_max: usize,
+    path: PathBuf,
     secrets: Arc<Secrets>,
-    /// The file, and the bytes that wait because they may begin a secret.
-    out: Mutex<(File, Vec<u8>)>,
+    out: Mutex<Destination>,
 }
 
-impl RedactedOutput {
-    /// Also returns the end that the child writes to.
-    pub(super) fn start(file: File, secrets: Arc<Secrets>) -> io::Result<(Arc<Self>, PipeWriter)> {
-        let (pipe, writer) = io::pipe()?;
-        rustix::fs::fcntl_setfl(&pipe, rustix::fs::OFlags::NONBLOCK)?;
-        let out = Mutex::new((file, Vec::new()));
-        let output = Arc::new(RedactedOutput { pipe, secrets, out });
+#[derive(Debug)]
+struct Destination {
+    file: File,
+    /// Only programs at a terminal add colours that a file would not have had.
+    colours: Option<ColourFilter>,
+    /// The bytes that wait because they may begin a secret.
+    waiting: Vec<u8>,
+}
+
+/// Brings the file at `path` up to date with all that a child has written so far. On a busy machine
+/// the copying thread may be late, and the last search of a run would miss a line.
+pub(crate) fn catch_up(path: &Path) {
+    let running: Vec<_> = copies().iter().filter_map(Weak::upgrade).collect();
+    for copy in running.iter().filter(|copy| copy.path == path) {
+        copy.drain();
+    }
+}
+
+fn copies() -> MutexGuard<'static, Vec<Weak<OutputCopy>>> {
+    COPIES.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+impl OutputCopy {
+    /// Copies the terminal, or else a new pipe, to the `file` at `path`. Also returns the end that
+    /// the child writes to.
+    pub(super) fn start(
+        terminal: Option<Terminal>,
+        file: File,
+        path: &Path,
+        secrets: &Arc<Secrets>,
+    ) -> io::Result<(Arc<Self>, OwnedFd)> {
+        let colours = terminal.is_some().then(ColourFilter::default);
+        let pieces_max = match terminal {
+            Some(_) => PIECES_IN_A_TERMINAL,
+            None => PIECES_IN_A_PIPE,
+        };
+        let (reader, writer) = match terminal {
+            Some(Terminal { reader, writer }) => (reader, writer),
+            None => {
+                let (reader, writer) = io::pipe()?;
+                (reader.into(), writer.into())
+            }
+        };
+        rustix::fs::fcntl_setfl(&reader, rustix::fs::OFlags::NONBLOCK)?;
+        let output = Arc::new(OutputCopy {
+            source: reader.into(),
+            pieces_max,
+            path: path.to_owned(),
+            secrets: Arc::clone(secrets),
+            out: Mutex::new(Destination {
+                file,
+                colours,
+                waiting: Vec::new(),
+            }),
+        });
         let copied = Arc::clone(&output);
         let copy = move || {
             while copied.drain() {
                 // An interrupted wait only costs one more read.
-                let _ = poll(&mut [PollFd::new(&copied.pipe, PollFlags::IN)], None);
+                let _ = poll(&mut [PollFd::new(&copied.source, PollFlags::IN)], None);
             }
         };
         thread::Builder::new()
             .name("output".to_owned())
             .spawn(copy)?;
+        // In the box a further read would change the runs of stored plans.
+        if !testimony_box::inside::is_inside() {
+            let mut copies = copies();
+            copies.retain(|copy| copy.strong_count() > 0);
+            copies.push(Arc::downgrade(&output));
+        }
         Ok((output, writer))
     }
 
-    /// Copies what the pipe holds now, and returns whether more may come.
+    /// Copies what the source holds now, and returns whether more may come.
     pub(super) fn drain(&self) -> bool {
-        let (file, waiting) = &mut *self.out.lock().unwrap_or_else(PoisonError::into_inner);
-        let (mut piece, mut redacted) = (vec![0; PIECE], Vec::new());
-        for _ in 0..PIECES_IN_A_PIPE {
-            let length = match (&self.pipe).read(&mut piece) {
+        let mut out = self.out.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut piece = vec![0; PIECE];
+        for _ in 0..self.pieces_max {
+            let length = match (&self.source).read(&mut piece) {
                 Err(error) if error.kind() == io::ErrorKind::Interrupted => continue,
                 Err(error) if error.kind() == io::ErrorKind::WouldBlock => break,
+                // A terminal without writers ends with an error, after its last bytes.
                 read => read.unwrap_or(0),
             };
-            waiting.extend(&piece[..length]);
-            let taken = self
-                .secrets
-                .redact_stream(waiting, length == 0, &mut redacted);
-            waiting.drain(..taken);
-            // On a full disk the program must not wait for its log; the history meets the error.
-            let _ = file.write_all(&redacted);
-            redacted.clear();
+            out.write(&piece[..length], &self.secrets);
             if length == 0 {
                 return false;
             }
         }
         true
+    }
+}
+
+impl Destination {
+    /// Takes the next bytes of the output. An empty piece is its end.
+    fn write(&mut self, piece: &[u8], secrets: &Secrets) {
+        // The colours go first, because one in the middle of a secret would hide it.
+        match &mut self.colours {
+            Some(filter) => filter.pass(piece, &mut self.waiting),
+            None => self.waiting.extend(piece),
+        }
+        let mut redacted = Vec::new();
+        let taken = secrets.redact_stream(&self.waiting, piece.is_empty(), &mut redacted);
+        self.waiting.drain(..taken);
+        // On a full disk the program must not wait for its log; the history meets the error.
+        let _ = self.file.write_all(&redacted);
     }
 }

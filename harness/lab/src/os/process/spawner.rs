@@ -12,7 +12,7 @@ use std::os::fd::OwnedFd;
 use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
-use std::sync::{Arc, Mutex, PoisonError, mpsc};
+use std::sync::{Arc, Mutex, Once, PoisonError, mpsc};
 use std::thread;
 
 use rustix::process::Signal;
@@ -23,8 +23,13 @@ use tokio::sync::oneshot;
 use super::assertion_files;
 use super::exec::EXEC_SUBCOMMAND;
 use super::guard::Guard;
-use super::output::RedactedOutput;
+use super::output::OutputCopy;
+use super::output::terminal::{self, Terminal};
 use super::system::Handle;
+
+/// These have a runtime write line by line without a terminal, as behind a wrapper's pipe. Perl has
+/// no such switch, but runs the text of an option `-M` as the rest of a `use` statement.
+const SWITCHES: [(&str, &str); 2] = [("PYTHONUNBUFFERED", "1"), ("PERL5OPT", "-M5;$|=1")];
 
 /// A command line that starts the program whose `__exec` subcommand calls
 /// [`Entrance::become_node`](crate::Entrance::become_node); normally the path of the harness alone.
@@ -54,6 +59,8 @@ pub(crate) struct Start {
     pub(crate) stderr: PathBuf,
     /// Whether its standard input and output are pipes to the lab instead.
     pub(crate) talks: bool,
+    /// Whether it has to write line by line, because the run searches its standard output.
+    pub(crate) unbuffered: bool,
 }
 
 /// A child of the spawner's thread.
@@ -63,8 +70,8 @@ pub(crate) struct Started {
     pub(super) handle: Handle,
     /// Kills what the node leaves behind, if the harness cannot.
     pub(super) guard: Arc<Guard>,
-    /// The pipes that its output passes, in a run that has secrets.
-    pub(super) outputs: Vec<Arc<RedactedOutput>>,
+    /// The pipes and the terminal that its output passes on its way to the files.
+    pub(super) outputs: Vec<Arc<OutputCopy>>,
     /// The pipes to the process, if they were requested.
     pub(crate) pipes: Option<Pipes>,
 }
@@ -84,6 +91,7 @@ pub(crate) struct Spawner {
     /// assertions.
     starts: Option<Mutex<BTreeMap<PathBuf, u64>>>,
     secrets: Arc<Secrets>,
+    unbuffers_nodes: bool,
 }
 
 type Request = (Start, oneshot::Sender<io::Result<Started>>);
@@ -99,11 +107,12 @@ impl Spawner {
         let secrets = secrets_of(plan)?;
         Ok(Spawner {
             starts: plan.reads_assertions().then(Mutex::default),
+            unbuffers_nodes: plan.searches_node_output() && plan.may_unbuffer(),
             ..Spawner::with(launcher, plan.variables_with(&secrets), secrets)?
         })
     }
 
-    fn with(
+    pub(super) fn with(
         launcher: Launcher,
         variables: BTreeMap<String, String>,
         secrets: Secrets,
@@ -131,12 +140,18 @@ impl Spawner {
             requests,
             secrets,
             starts: None,
+            unbuffers_nodes: false,
         })
     }
 
     /// The secrets to remove from a text before it is written to the run's folder.
     pub(crate) fn secrets(&self) -> &Arc<Secrets> {
         &self.secrets
+    }
+
+    /// Whether the nodes have to write line by line.
+    pub(crate) fn unbuffers_nodes(&self) -> bool {
+        self.unbuffers_nodes
     }
 
     /// Makes the file for the assertions of the next program with its output in this folder.
@@ -194,6 +209,7 @@ impl Start {
             stdout: output.clone(),
             stderr: output,
             talks: false,
+            unbuffered: false,
         }
     }
 
@@ -219,6 +235,38 @@ impl Start {
         command
     }
 
+    /// Has a program whose output is searched write line by line, and returns the terminal for it.
+    fn unbuffer(&self, command: &mut Command) -> Option<Terminal> {
+        static WARNING: Once = Once::new();
+        if !self.unbuffered {
+            return None;
+        }
+        for (name, value) in SWITCHES {
+            if std::env::var_os(name).is_none() {
+                command.env(name, value);
+            }
+        }
+        // A terminal passes its bytes on in real time, so no run in the box would repeat.
+        if testimony_box::inside::is_inside() {
+            return None;
+        }
+        match Terminal::open() {
+            Ok(terminal) => {
+                command.envs(terminal::VARIABLES);
+                Some(terminal)
+            }
+            Err(error) => {
+                WARNING.call_once(|| {
+                    tracing::warn!(
+                        "no pseudo-terminal can be opened ({error}), so this run misses the lines \
+                         that a program keeps in its buffer: mount /dev/pts, or flush each line"
+                    );
+                });
+                None
+            }
+        }
+    }
+
     fn run(
         self,
         launcher: &Launcher,
@@ -226,16 +274,20 @@ impl Start {
         secrets: &Arc<Secrets>,
     ) -> io::Result<Started> {
         let mut command = self.entrance(launcher);
+        let mut terminal = self.unbuffer(&mut command);
         command.arg(&self.program).args(&self.args).envs(self.env);
         let mut outputs = Vec::new();
         let mut open = |path: &Path| -> io::Result<OwnedFd> {
             let file = append(path)?;
-            if secrets.is_empty() {
+            // No runtime buffers standard error, and many loggers change their format at a
+            // terminal.
+            let terminal = terminal.take_if(|_| path == self.stdout);
+            if terminal.is_none() && secrets.is_empty() {
                 return Ok(file.into());
             }
-            let (output, pipe) = RedactedOutput::start(file, Arc::clone(secrets))?;
+            let (output, writer) = OutputCopy::start(terminal, file, path, secrets)?;
             outputs.push(output);
-            Ok(pipe.into())
+            Ok(writer)
         };
         let stderr = open(&self.stderr)?;
         if self.talks {
@@ -243,10 +295,11 @@ impl Start {
         } else {
             command.stdin(self.saves.map_or_else(Stdio::null, Stdio::from));
             // Two pipes to one file would lose the order of the lines.
-            command.stdout(match self.stdout == self.stderr {
-                true => stderr.try_clone()?,
-                false => open(&self.stdout)?,
-            });
+            if self.stdout == self.stderr {
+                command.stdout(stderr.try_clone()?);
+            } else {
+                command.stdout(open(&self.stdout)?);
+            }
         }
         command.stderr(stderr);
         // A group of its own: Ctrl-C in the terminal is for the harness, which still has work to

@@ -5,6 +5,7 @@ use std::fs;
 use std::path::Path;
 use std::time::Duration;
 
+use testimony_engine::scenario::secrets::Secrets;
 use tokio::net::{TcpListener, TcpSocket, TcpStream};
 use tokio::time::timeout;
 
@@ -22,6 +23,7 @@ fn command(folder: &Path, program: &str, args: &[&str]) -> Start {
         stdout: folder.join("stdout"),
         stderr: folder.join("stderr"),
         talks: false,
+        unbuffered: false,
     }
 }
 
@@ -320,4 +322,38 @@ async fn a_program_that_refuses_to_be_root_is_somebody_else_and_owns_its_data() 
     assert!(folder.path().join("mine").exists());
     let output = fs::read_to_string(folder.path().join("stdout")).unwrap();
     assert!(!output.lines().any(|line| line == "0"), "{output}");
+}
+
+/// Starts a script whose output the run searches, in a run with the secret `open-sesame`.
+async fn searched(folder: &Path, script: &str) -> (Spawner, Child) {
+    let secrets = Secrets::new([("PIN".to_owned(), "open-sesame".to_owned())].into());
+    let spawner = Spawner::with(launcher(), [].into(), secrets).unwrap();
+    let start = Start {
+        unbuffered: true,
+        ..command(folder, "sh", &["-c", script])
+    };
+    let child = Child::new(spawner.start(start).await.unwrap()).unwrap();
+    (spawner, child)
+}
+
+#[tokio::test]
+async fn a_searched_line_is_in_its_file_although_its_program_never_flushes() {
+    let folder = tempfile::tempdir().unwrap();
+    // Like most programs in C, `sed` buffers its output unless that is a terminal.
+    let script = "(echo first; sleep 1000) | sed s/first/second/";
+    let (_spawner, _child) = searched(folder.path(), script).await;
+    let path = folder.path().join("stdout");
+    eventually(|| fs::read_to_string(&path).unwrap().ends_with("second\n")).await;
+}
+
+#[tokio::test]
+async fn all_searched_lines_precede_the_exit_and_have_no_colours_or_secrets() {
+    let folder = tempfile::tempdir().unwrap();
+    let script =
+        r"test -t 1 && ! test -t 2 && seq 50000 && printf 'open\033[31m-sesame\n'; kill -9 $$";
+    let (_spawner, child) = searched(folder.path(), script).await;
+    timeout(DEADLINE, child.ended()).await.unwrap().unwrap();
+    let output = fs::read_to_string(folder.path().join("stdout")).unwrap();
+    let numbers: String = (1..=50_000).map(|number| format!("{number}\n")).collect();
+    assert!(output.ends_with(&(numbers + "${PIN}\n")));
 }

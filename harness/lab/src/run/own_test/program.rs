@@ -63,8 +63,10 @@ impl TestContext {
         // A shell reports a missing program by exit codes of its own.
         let mut words = Vec::from(["-c", "exec \"$@\"", "sh"].map(str::to_owned));
         words.extend(program.command_with(&self.variables));
+        let is_searched = kind == FindingKind::Workload && self.plan.searches_workload_output();
         let start = Start {
             env: self.environment(seed)?,
+            unbuffered: is_searched && self.plan.may_unbuffer(),
             ..Start::plain("/bin/sh", &words, self.output(kind))
         };
         Child::new(self.shell.spawner.start_asserting(start).await?).map(Running)

@@ -196,3 +196,14 @@ fn what_cannot_be_kept_apart_is_refused_by_name() {
         assert!(problems[0].contains(expected), "{problems:?}");
     }
 }
+
+#[test]
+fn a_node_is_unbuffered_unless_its_file_says_otherwise() {
+    let file = model(&json!({ "environment": { "PYTHONUNBUFFERED": "" } }));
+    let mut project = project(file).unwrap();
+    for (node, expected) in [("a", ""), ("b", "1")] {
+        project.unbuffer(node);
+        let environment = &project.service(node)["environment"];
+        assert_eq!(environment["PYTHONUNBUFFERED"], expected);
+    }
+}

@@ -120,6 +120,7 @@ impl LocalNode {
         let programs = self.programs().clone();
         for program in &programs {
             let mut start = self.command(program);
+            start.unbuffered = spawner.unbuffers_nodes();
             if let Some((supervisor, name)) = &self.place.supervisor {
                 start.saves = Some(supervisor.expect(name)?);
             }
@@ -304,6 +305,7 @@ impl LocalNode {
             stdout: self.place.folder.join("stdout"),
             stderr: self.place.folder.join("stderr"),
             talks: false,
+            unbuffered: false,
         }
     }
 }
