@@ -60,7 +60,7 @@ impl NodeWatch {
         let (nodes, rules) = (&plan.node_names(), &plan.keys().findings);
         let mut logs = LogFollower::new(folder, nodes);
         let is_virtual = plan.lab_kind().row().repeatable;
-        if !rules.log.is_empty() {
+        if plan.searches_node_output() {
             logs.chunk_max = SEARCHED_CHUNK_MAX;
         }
         let system = plan.description().filter(|_| !rules.agree.is_empty());

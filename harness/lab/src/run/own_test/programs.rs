@@ -19,7 +19,7 @@ use super::program::{HISTORY, STOP};
 use super::service::{LastCalls, ServiceAtEnd};
 use crate::lab::death::{last_lines, tail_within};
 use crate::lab::error::LabError;
-use crate::os::process::Exit;
+use crate::os::process::{Exit, catch_up};
 
 /// A program whose operations cannot be followed goes on for this part of `recovery` after the last
 /// fault, so that it can complete some.
@@ -237,8 +237,9 @@ impl TestPrograms {
         let workload = self.context.plan.workload_program();
         let counts_lines = workload.is_some_and(|workload| workload.completed.is_some());
         if counts_lines && self.bytes_before_end.is_none() && monitor.healed_at().is_some() {
-            let output = self.context.output(FindingKind::Workload).metadata();
-            self.bytes_before_end = output.ok().map(|output| output.len());
+            let output = self.context.output(FindingKind::Workload);
+            catch_up(&output);
+            self.bytes_before_end = output.metadata().ok().map(|output| output.len());
         }
         let ended = match running.task.try_join_next() {
             Some(ended) => {
