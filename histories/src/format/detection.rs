@@ -77,20 +77,20 @@ pub(crate) fn no_history(bytes: &[u8]) -> ReadError {
             "Jepsen's test.jepsen (history.edn stands beside it)"
         }
         _ if bytes[..bytes.len().min(LOOKED_AT)].contains(&0) => "binary data",
-        _ if content(bytes).starts_with(b"<") => "a page of HTML or XML",
         _ => "",
     };
     let start = content(bytes);
-    let found = match found {
+    let problem = match found {
+        "" if start.starts_with(b"<") => ReadProblem::ForeignText("a page of HTML or XML".into()),
         "" => {
             let text = String::from_utf8_lossy(&start[..start.len().min(LOOKED_AT)]);
             let line = text.lines().next().unwrap_or("").trim_end();
-            format!("text that begins with {:?}", excerpt(line)).into()
+            ReadProblem::ForeignText(format!("text that begins with {:?}", excerpt(line)).into())
         }
-        found => found.into(),
+        found => ReadProblem::NoHistory(found.into()),
     };
     ReadError {
         place: Place::of(bytes, bytes.len() - start.len()),
-        problem: ReadProblem::NoHistory(found),
+        problem,
     }
 }

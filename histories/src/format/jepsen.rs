@@ -98,8 +98,13 @@ pub(crate) fn read_log(text: &str, raw: &mut Raw<'_>) -> Result<(), ReadError> {
             events.take(words, number, whole)?;
         }
     }
-    let expected = "a line with an event, such as ... jepsen.util: 0 :invoke :write 1";
-    events.finish(text, expected)
+    match lines(text).next() {
+        Some((line, found, _)) if events.count == 0 => Err(ReadError {
+            place: Place { line, column: 1 },
+            problem: ReadProblem::NoEventInLog(excerpt(found)),
+        }),
+        _ => Ok(()),
+    }
 }
 
 /// Where the message starts in a line such as `... INFO [jepsen worker 0] jepsen.util: 0 :ok ...`.

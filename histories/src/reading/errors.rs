@@ -13,6 +13,10 @@ pub struct ReadError {
     pub problem: ReadProblem,
 }
 
+const BEGINNING: &str = "one starts with a line such as {\"testimony\":1}, or has columns such as \
+                         client,op,key,value,start,end,output,ok (--columns start=t0,end=t1 names \
+                         others)";
+
 /// The reason why a file cannot be read.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
@@ -106,13 +110,17 @@ pub enum ReadProblem {
         /// Where that stands.
         line: u32,
     },
-    /// A file that looks like none of the formats.
-    #[error(
-        "this looks like {0}, not like a history; one starts with a line such as {{\"testimony\":1}}, \
-         or has columns such as client,op,key,value,start,end,output,ok (--columns start=t0,end=t1 \
-         names others)"
-    )]
+    /// A file in a binary format, which has to be unpacked or exported.
+    #[error("this looks like {0}, not like a history; {BEGINNING}")]
     NoHistory(Box<str>),
+    /// A text that looks like none of the formats.
+    #[error("this looks like {0}, not like a history; {BEGINNING}")]
+    ForeignText(Box<str>),
+    /// A log of Jepsen in which no line has an event.
+    #[error(
+        "expected a line with an event, such as ... jepsen.util: 0 :invoke :write 1, found {0}"
+    )]
+    NoEventInLog(Box<str>),
     /// JSON in which nothing is an event or an operation.
     #[error(
         "no header such as {{\"testimony\":1}}, and no operation; one looks like \

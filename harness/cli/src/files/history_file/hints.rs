@@ -56,11 +56,9 @@ fn has_no_operations(name: &str, error: &CompactError) -> bool {
     let CompactError::Read(ReadError { problem, .. }) = error else {
         return false;
     };
-    match (file, problem) {
-        (Some("history.edn" | "history.txt" | "jepsen.log"), ReadProblem::Empty) => true,
-        (_, ReadProblem::Expected { expected, .. }) => {
-            expected.starts_with("a line with an event") && file == Some("jepsen.log")
-        }
+    match problem {
+        ReadProblem::Empty => matches!(file, Some("history.edn" | "history.txt" | "jepsen.log")),
+        ReadProblem::NoEventInLog(_) => file == Some("jepsen.log"),
         _ => false,
     }
 }
@@ -160,8 +158,7 @@ pub(crate) fn unread(name: &str, error: CompactError) -> Failure {
 }
 
 pub(crate) fn refused(name: &str, error: ReadError) -> Failure {
-    let is_text = |what: &str| what.starts_with("text") || what.contains("HTML");
-    let is_foreign = matches!(&error.problem, ReadProblem::NoHistory(what) if is_text(what));
+    let is_foreign = matches!(error.problem, ReadProblem::ForeignText(_));
     let convert = is_foreign.then(|| format!("no reading helps with another format; {CONVERT}"));
     let hint = convert.as_deref().or(error.hint());
     Failure::usage_with_hint(anyhow!(error).context(name.to_owned()), hint)
