@@ -176,6 +176,15 @@ impl<'a, I, O> Decision<'a, I, O> {
         (self.conclude_into(Some(&mut log)), log)
     }
 
+    /// The same with a log that costs nothing, because its `kept` is empty.
+    pub fn conclude_with_brief_log(self) -> (Judgement<I, O>, ShrinkLog) {
+        let mut log = ShrinkLog {
+            is_brief: true,
+            ..ShrinkLog::default()
+        };
+        (self.conclude_into(Some(&mut log)), log)
+    }
+
     fn conclude_into(self, log: Option<&mut ShrinkLog>) -> Judgement<I, O> {
         let mut judgement = self.judgement;
         if let Some(conclude) = self.conclude {

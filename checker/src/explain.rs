@@ -11,6 +11,7 @@ pub(crate) mod words;
 use testimony_history::RecordedHistory;
 
 use crate::spec::decode::{Decode, decode_key};
+use crate::spec::explanation::Explained;
 pub use crate::spec::explanation::{Accusation, CycleEdge, Explanation, NAMED, Why};
 use scene::Scene;
 use wording::{NameAnchor, Wording};
@@ -26,19 +27,24 @@ impl Explanation {
     }
 
     /// The same contradiction, where all that happened before the anchor was left out.
-    fn after(mut self, named: NameAnchor, words: &Words<'_>) -> Self {
+    fn after(mut self, named: NameAnchor, words: &Words<'_>) -> Explained {
         let Some(anchor) = words.anchor() else {
-            return self;
+            return self.into();
         };
         let alone = words.of_one(anchor);
-        if !(named == NameAnchor::UnlessMarked && self.marked.contains(&anchor.call.index)) {
+        let has_preface =
+            named != NameAnchor::UnlessMarked || !self.marked.contains(&anchor.call.index);
+        if has_preface {
             self.begin_after(&alone.deed(0));
         }
         let start = format!("{}.", alone.sentence(0));
         self.sentences.retain(|sentence| *sentence != start);
         let start = format!("Start here: {start}");
         self.sentences.insert(0, start);
-        self
+        Explained {
+            explanation: self,
+            has_preface,
+        }
     }
 }
 
@@ -48,10 +54,10 @@ pub(crate) fn explain_recorded(
     wording: &Wording,
     scene: &Scene<'_>,
     otherwise: &dyn Fn() -> Explanation,
-) -> Explanation {
+) -> Explained {
     let is_small = scene.operations.len() <= wording.most_operations;
     match is_small.then(|| (wording.contradiction)(scene)).flatten() {
-        Some(known) if wording.anchor == NameAnchor::UnlessKnown => known,
+        Some(known) if wording.anchor == NameAnchor::UnlessKnown => known.into(),
         known => known
             .unwrap_or_else(otherwise)
             .after(wording.anchor, scene.words),

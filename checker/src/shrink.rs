@@ -13,6 +13,7 @@ use testimony_history::{History, Operation, Outcome, Value};
 
 use crate::sorting::Sorting;
 use crate::spec::budget::Budget;
+use crate::spec::explanation::Explained;
 use crate::spec::explanation::Explanation;
 use crate::spec::operations::{ranked, select};
 use crate::spec::verdict::{Counterexample, Exhausted, Reason, Verdict};
@@ -32,7 +33,7 @@ pub(crate) fn find<I, O>(
     key: &Option<Value>,
     furthest: Option<u32>,
     budget: &Budget,
-    log: Option<&mut ShrinkLog>,
+    mut log: Option<&mut ShrinkLog>,
 ) -> Verdict<I, O>
 where
     I: Clone + Eq,
@@ -48,9 +49,11 @@ where
         mut notes,
         anchor,
     } = shrinker.shrink();
-    if let Some(log) = log {
+    if let Some(log) = log.as_deref_mut() {
         *log = shrinker.log;
-        log.kept = kept::kept(judge, &operations, &original, anchor, budget);
+        if !log.is_brief {
+            log.kept = kept::kept(judge, &operations, &original, anchor, budget);
+        }
     }
     let operations = History::from_operations(ranked(operations));
     let confirmed_by = match confirm::confirm(judge, &operations, budget) {
@@ -65,11 +68,15 @@ where
     notes.retain(|note| shown.contains(&note.operation));
     notes.order_by_key(|note| (note.operation, note.text.clone()));
     notes.dedup();
+    let explained = explain(judge, &operations, &original, anchor);
+    if let Some(log) = log {
+        log.has_preface = explained.has_preface;
+    }
     Verdict::Illegal(Box::new(Counterexample {
         key: key.clone(),
         notes,
         confirmed_by,
-        explanation: explain(judge, &operations, &original, anchor),
+        explanation: explained.explanation,
         operations,
         original_operations: original.operations().len(),
     }))
@@ -81,7 +88,7 @@ fn explain<I, O>(
     operations: &History<I, O>,
     original: &History<I, O>,
     anchor: Option<u64>,
-) -> Explanation {
+) -> Explained {
     let count = operations.operations().len();
     if count <= EXPLAINED_MOST {
         return judge.explain(operations, original, anchor);
@@ -96,6 +103,7 @@ fn explain<I, O>(
         marked: vec![last.call.index],
         ..Explanation::default()
     }
+    .into()
 }
 
 /// The operations on one key that may have happened, with `after` links among themselves.

@@ -15,7 +15,7 @@ use crate::shrink::judge::Judge;
 use crate::shrink::reductions::Reductions;
 use crate::spec::budget::Budget;
 use crate::spec::decode::{decode, decode_by_key, is_pure, key_of, verify_recorded_witness};
-use crate::spec::explanation::Explanation;
+use crate::spec::explanation::Explained;
 use crate::spec::keyed::Keyed;
 use crate::spec::oracle;
 use crate::spec::partition::{Part, malformed};
@@ -121,7 +121,7 @@ impl<B: Object> Judge<Call, Answer> for RecordedJudge<B> {
         history: &RecordedHistory,
         original: &RecordedHistory,
         anchor: Option<u64>,
-    ) -> Explanation {
+    ) -> Explained {
         let wording = B::wording(self.kind);
         let words = &Words::of_original(wording, history, original).anchored_at(anchor);
         let scene = Scene {

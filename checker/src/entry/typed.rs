@@ -11,7 +11,7 @@ use crate::search::found::Found;
 use crate::search::limits::Limits;
 use crate::shrink::judge::Judge;
 use crate::spec::budget::Budget;
-use crate::spec::explanation::Explanation;
+use crate::spec::explanation::Explained;
 use crate::spec::model::Model;
 use crate::spec::operations::answer;
 use crate::spec::oracle;
@@ -119,7 +119,7 @@ impl<M: Model> Judge<M::Input, M::Output> for TypedJudge<'_, M> {
         history: &History<M::Input, M::Output>,
         original: &History<M::Input, M::Output>,
         _anchor: Option<u64>,
-    ) -> Explanation {
+    ) -> Explained {
         let sentence = |op: usize| self.sentence(&history.operations()[op], original);
         let operations = history.operations();
         let apply = |state: &M::State, op: usize| {
@@ -135,5 +135,6 @@ impl<M: Model> Judge<M::Input, M::Output> for TypedJudge<'_, M> {
             |state| format!("{state:?}"),
             &|states| format!("the state is {states}"),
         )
+        .into()
     }
 }

@@ -6,7 +6,7 @@ use super::reductions::{NoReductions, Reductions};
 use crate::decide::solution::Solution;
 use crate::search::{Found, Limits};
 use crate::spec::budget::Budget;
-use crate::spec::explanation::Explanation;
+use crate::spec::explanation::Explained;
 use crate::spec::verdict::{ConfirmedBy, Witness};
 
 /// Judges histories with inputs `I` and outputs `O`.
@@ -49,5 +49,5 @@ pub(crate) trait Judge<I, O> {
         history: &History<I, O>,
         original: &History<I, O>,
         anchor: Option<u64>,
-    ) -> Explanation;
+    ) -> Explained;
 }

@@ -10,6 +10,10 @@ pub struct ShrinkLog {
     pub passes: Vec<PassLog>,
     /// Why each operation of the counterexample stays; the first 50.
     pub kept: Vec<Kept>,
+    /// Whether the headline begins with an operation that stands for everything before it.
+    pub has_preface: bool,
+    /// Whether `kept` is left empty, which saves a check for each operation.
+    pub(crate) is_brief: bool,
 }
 
 /// The work of one pass, over all of its runs.

@@ -19,6 +19,22 @@ pub struct Explanation {
     pub accusations: Vec<Accusation>,
 }
 
+/// An explanation, and how it is built.
+pub(crate) struct Explained {
+    pub(crate) explanation: Explanation,
+    /// Whether the headline begins with an operation that stands for everything before it.
+    pub(crate) has_preface: bool,
+}
+
+impl From<Explanation> for Explained {
+    fn from(explanation: Explanation) -> Self {
+        Explained {
+            explanation,
+            has_preface: false,
+        }
+    }
+}
+
 /// A headline that blames one operation.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Accusation {

@@ -54,7 +54,11 @@ pub(super) fn contradiction(
     sentences.extend(rests_on_deletes.then(|| AS_IN_SQL.to_owned()));
     let mut others = anomalies.clone();
     others.retain(|it| it.replace('-', " ").trim_end_matches('s') != name.trim_end_matches('s'));
-    let known_as = format!(" ({})", others.join(", ")).replace(" ()", "");
+    let known_as = if others.is_empty() {
+        String::new()
+    } else {
+        format!(" ({})", others.join(", "))
+    };
     let edge = |it: &Dependency| CycleEdge {
         from: columns.index(it.from),
         to: columns.index(it.to),

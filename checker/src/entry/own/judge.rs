@@ -12,7 +12,7 @@ use crate::search::{Found, Limits};
 use crate::shrink::judge::Judge;
 use crate::shrink::reductions::{Anchor, OVERWRITES, Reductions, Relaxed};
 use crate::spec::budget::Budget;
-use crate::spec::explanation::Explanation;
+use crate::spec::explanation::Explained;
 use crate::spec::model::Model;
 use crate::spec::operations::{Recorded, answer};
 use crate::spec::verdict::{ConfirmedBy, Witness};
@@ -120,7 +120,7 @@ impl Judge<Call, Answer> for OwnJudge<'_> {
         history: &RecordedHistory,
         original: &RecordedHistory,
         _anchor: Option<u64>,
-    ) -> Explanation {
+    ) -> Explained {
         let operations = history.operations();
         let sentence = |op: usize| self.sentence(&operations[op], original);
         frontier::explain(
@@ -135,6 +135,7 @@ impl Judge<Call, Answer> for OwnJudge<'_> {
             |states| self.0.in_words(states),
             &|states| format!("the state is {states}"),
         )
+        .into()
     }
 }
 

@@ -97,9 +97,7 @@ fn argue(facts: &Facts<'_>, lemmas: &[[Step; 2]], rule: Rule) -> Option<(Vec<Str
         let cycle = otherwise(facts, &known, lemma, rule)?;
         let (follows, denied) = (facts.assuming(lemma), facts.assuming([lemma[1], lemma[0]]));
         let reasons = cycle.iter().filter(|it| it.text != denied[0].text);
-        let reasons: Vec<String> = reasons
-            .map(|it| it.text.replacen("One process", "one process", 1))
-            .collect();
+        let reasons: Vec<String> = reasons.map(within_a_sentence).collect();
         sentences.push(format!(
             "{}. The other order would close a cycle: {}.",
             follows[0].text,
@@ -108,6 +106,17 @@ fn argue(facts: &Facts<'_>, lemmas: &[[Step; 2]], rule: Rule) -> Option<(Vec<Str
         known.extend(follows);
     }
     Some((sentences, gravest(&known, rule)?))
+}
+
+/// Only a fact about a session begins with a word. The others begin with a transaction's name.
+fn within_a_sentence(fact: &Fact) -> String {
+    let mut text = fact.text.clone();
+    if fact.why == Why::Session
+        && let Some(initial) = text.get_mut(..1)
+    {
+        initial.make_ascii_lowercase();
+    }
+    text
 }
 
 /// The shortest cycle that the weakest rule forbids, with sessions and real time only if needed.

@@ -12,6 +12,8 @@ pub(crate) struct Judged {
     pub(crate) detail: Detail,
     /// How the counterexample was shrunk, if the user asked.
     pub(crate) shrinking: Option<ShrinkLog>,
+    /// Whether the counterexample's headline begins with another operation.
+    pub(super) has_preface: bool,
     pub(super) keys: Comparison,
     /// From the parsed history to the verdict.
     pub(super) check_seconds: f64,
@@ -25,6 +27,7 @@ impl Judged {
             judgement,
             detail: Detail::default(),
             shrinking: None,
+            has_preface: false,
             keys: Comparison::default(),
             check_seconds,
             explain_seconds: 0.0,
@@ -33,12 +36,14 @@ impl Judged {
 
     /// Shrinks the counterexample, with a log only on request: the log costs further checks.
     pub(super) fn conclude(decision: Decision<'_>, logs: bool, check_seconds: f64) -> Self {
-        if !logs {
-            return Judged::new(decision.conclude(), check_seconds);
-        }
-        let (judgement, log) = decision.conclude_with_log();
+        let (judgement, log) = if logs {
+            decision.conclude_with_log()
+        } else {
+            decision.conclude_with_brief_log()
+        };
         Judged {
-            shrinking: Some(log),
+            has_preface: log.has_preface,
+            shrinking: logs.then_some(log),
             ..Judged::new(judgement, check_seconds)
         }
     }

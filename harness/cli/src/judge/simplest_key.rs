@@ -40,10 +40,18 @@ pub(crate) struct Comparison {
     unchecked: usize,
 }
 
+/// The counterexample of another key.
+struct Rival {
+    found: Counterexample,
+    has_preface: bool,
+    log: Option<ShrinkLog>,
+}
+
 impl Comparison {
     /// Checks the other keys, and replaces `found` and its log if one has a simpler counterexample.
     pub(crate) fn of(
         found: &mut Counterexample,
+        has_preface: bool,
         log: &mut Option<ShrinkLog>,
         file: &HistoryFile,
         scrutiny: Scrutiny,
@@ -67,9 +75,13 @@ impl Comparison {
             certainty == Certainty::Certain
         };
         let mut is_certain = stands(found);
-        for (rival, its_log) in rivals {
-            if stands(&rival) && (!is_certain || difficulty(&rival) < difficulty(found)) {
-                (*found, *log) = (rival, its_log);
+        let mut least = difficulty(found, has_preface);
+        for rival in rivals {
+            let its_difficulty = difficulty(&rival.found, rival.has_preface);
+            if stands(&rival.found) && (!is_certain || its_difficulty < least) {
+                *found = rival.found;
+                *log = rival.log;
+                least = its_difficulty;
                 is_certain = true;
             }
         }
@@ -87,7 +99,7 @@ impl Comparison {
         file: &HistoryFile,
         budget: &Budget,
         logs: bool,
-    ) -> Vec<(Counterexample, Option<ShrinkLog>)> {
+    ) -> Vec<Rival> {
         let (mut rivals, mut left) = (Vec::new(), OPERATIONS_MAX);
         let keys = file.history.by_key().into_iter();
         for (_, numbers) in keys.filter(|(key, _)| Some(key) != first.key.as_ref()) {
@@ -100,7 +112,11 @@ impl Comparison {
             let decision = decide_compact(file.initial.as_ref(), &part, budget);
             let judged = Judged::conclude(decision, logs, 0.0);
             match judged.judgement.verdict {
-                Verdict::Illegal(rival) => rivals.push((*rival, judged.shrinking)),
+                Verdict::Illegal(rival) => rivals.push(Rival {
+                    found: *rival,
+                    has_preface: judged.has_preface,
+                    log: judged.shrinking,
+                }),
                 Verdict::Undecided(_) => self.unchecked += 1,
                 Verdict::Linearizable(_) => {}
             }
@@ -126,9 +142,9 @@ impl Comparison {
     }
 }
 
-fn difficulty(found: &Counterexample) -> (bool, usize) {
+fn difficulty(found: &Counterexample, has_preface: bool) -> (bool, usize) {
     // A headline that begins after another operation asks the reader to follow that one too.
-    let preface = usize::from(found.explanation.headline.starts_with("after "));
+    let preface = usize::from(has_preface);
     (
         !found.explanation.is_plain(),
         found.operations.operations().len() + 2 * preface,

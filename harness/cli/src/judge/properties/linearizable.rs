@@ -33,7 +33,8 @@ impl Check for Linearizability {
                 if judged.judgement.partitions > 1 && found.key.is_some() {
                     let (budget, _deadline) = limits.with_what_is_left(watch.seconds());
                     let log = &mut judged.shrinking;
-                    judged.keys = Comparison::of(found, log, file, self.0, &budget);
+                    judged.keys =
+                        Comparison::of(found, judged.has_preface, log, file, self.0, &budget);
                 }
                 let denied = Denied::of(found, &file.history, file.initial.as_ref());
                 let updates = denied.iter().flat_map(|denied| &denied.updates);
