@@ -17,7 +17,7 @@ use testimony_history::{
 use crate::scene::band::Band;
 use crate::words::phrase::{self, Instants, Recorded};
 use records::Records;
-pub(crate) use records::node;
+pub(crate) use records::Route;
 
 /// Operations whose effect was never seen are shown if there are no more of them than this.
 const UNSEEN_MAX: usize = 3;
@@ -50,7 +50,7 @@ pub(crate) struct Shown {
     /// When it returned, or its client gave up, in nanoseconds.
     pub(crate) to: Option<u64>,
     /// The node that was asked, and the one that answered if it was another, as far as is known.
-    pub(crate) node: Option<String>,
+    pub(crate) route: Route,
     /// Whether it is one of those that contradict each other.
     pub(crate) marked: bool,
     /// Its error, and the omitted operations that it stands for.
@@ -109,7 +109,7 @@ impl Shown {
             returned: operation.returned,
             from: operation.call.time,
             to: operation.end.and_then(|end| end.time),
-            node: None,
+            route: Route::default(),
             marked: false,
             note: None,
             invocation: operation.call,
@@ -352,7 +352,7 @@ fn shown(found: &Counterexample, chosen: &[&Recorded], records: &Records<'_>) ->
                 left_out,
                 called,
                 returned,
-                node: records.node(recorded),
+                route: records.route(recorded),
                 marked: marked.contains(&operation.call.index),
                 note: records.note(found, operation),
                 ..Shown::of(recorded)

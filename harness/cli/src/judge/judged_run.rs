@@ -190,6 +190,7 @@ impl JudgedRun {
             true => "testimony run plan.toml   (in this folder: the same bytes again)".to_owned(),
             false => self.replay(".", report.outcome()),
         };
+        report.replay = self.exact_replay(".");
         report.name = format!("{}-{}", plan.target, plan.seed);
         report
     }
@@ -214,6 +215,7 @@ impl JudgedRun {
         report.timings = report.timings.filter(|_| !has_fixed_bytes(&it.plan));
         report.name = self.folder().display().to_string();
         report.command = self.replay(&quoted(self.folder()), report.outcome());
+        report.replay = self.exact_replay(&quoted(self.folder()));
         report
     }
 
@@ -284,6 +286,12 @@ impl JudgedRun {
             _ => format!("testimony run {}", quoted(&self.folder.file("plan.toml"))),
         };
         self.with_limits(command)
+    }
+
+    /// The command that replays this very interleaving, in a lab that has them.
+    fn exact_replay(&self, folder: &str) -> Option<String> {
+        let has_interleavings = self.plan().lab_kind().row().has_interleavings;
+        has_interleavings.then(|| self.with_limits(format!("testimony replay {folder}")))
     }
 
     /// How many injections took effect that the plan does not list.

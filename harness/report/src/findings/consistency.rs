@@ -50,12 +50,20 @@ fn because(answer: &Answer) -> String {
     }
 }
 
-/// The note on a promise that no process has tested.
-pub(crate) const UNTESTED: &str = "not tested in this history";
+/// Whether no process has tested the promise.
+pub(crate) fn is_untested(answer: &Answer) -> bool {
+    matches!(
+        answer,
+        Answer::Unknown {
+            why: Doubt::NothingToTest,
+            ..
+        }
+    )
+}
 
 fn doubt(why: Doubt) -> String {
     match why {
-        Doubt::NothingToTest => UNTESTED.to_owned(),
+        Doubt::NothingToTest => "not tested in this history".to_owned(),
         Doubt::AnswersNotAsked(1) => {
             "not seen violated, but 1 answer says too little to tell".to_owned()
         }

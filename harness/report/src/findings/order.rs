@@ -174,7 +174,7 @@ impl OrderStep {
         let notes: Vec<String> = took_effect.into_iter().chain(then).collect();
         Shown {
             number: self.number,
-            node: crate::scene::node(operation, |index| events.get(&index).copied()),
+            route: crate::scene::Route::of(operation, |index| events.get(&index).copied()),
             note: (!notes.is_empty()).then(|| notes.join(", ")),
             ..Shown::of(operation)
         }

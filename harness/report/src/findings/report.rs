@@ -52,6 +52,8 @@ pub struct Report<'a> {
     pub run: Option<RunFacts<'a>>,
     /// The command that checks the file again, or repeats the run.
     pub command: String,
+    /// The command that replays this very run, if its lab has one. `command` may search instead.
+    pub replay: Option<String>,
     /// The outcome that a program gave to the facade, which replaces the rule.
     pub(crate) given_outcome: Option<RunOutcome>,
 }
@@ -106,6 +108,7 @@ impl<'a> Report<'a> {
             tally: None,
             run: None,
             command: String::new(),
+            replay: None,
             given_outcome: None,
         }
     }

@@ -207,7 +207,12 @@ fn consistency(out: &mut String, examination: &Examination) {
 fn row(out: &mut String, scene: &Scene, shown: &Shown) {
     let mark = if shown.marked { "➤" } else { "" };
     let (from, to) = scene.span(shown);
-    let node = shown.node.as_deref().map(plain).unwrap_or_default();
+    let node = shown
+        .route
+        .in_words()
+        .as_deref()
+        .map(plain)
+        .unwrap_or_default();
     let label = code(&shown.label(VALUE_MAX));
     let (number, process) = (shown.number, shown.process);
     let _ = writeln!(

@@ -16,7 +16,7 @@ use crate::findings::run::finding::claim;
 pub use crate::findings::run::logs::Step;
 use crate::findings::run::logs::{self, LogLine};
 use crate::overview::leaders::{AFTERMATH, Reign, exits_of, hits, reign_at, reigns, span};
-use crate::scene::{self, Shown};
+use crate::scene::{Route, Shown};
 use crate::words::links;
 use crate::words::phrase::{self, Recorded};
 
@@ -157,7 +157,7 @@ fn answers(report: &Report<'_>) -> Option<Vec<Step>> {
         Some(Step::new(it.time?, node, &text))
     });
     let [update, read] = [update, read].map(|operation| Shown {
-        node: scene::node(operation, event),
+        route: Route::of(operation, event),
         ..Shown::of(operation)
     });
     let which = match lost {
@@ -196,9 +196,7 @@ fn last_seen<'a>(update: &Recorded, missed: &Recorded, events: &'a [Event]) -> O
 }
 
 fn answer(operation: &Shown, what: &str) -> Option<Step> {
-    // Of a call that one node passed to another, the second answered.
-    let node = operation.node.as_deref();
-    let node = node.and_then(|it| it.rsplit(" → ").next());
+    let node = operation.route.last();
     let asks = matches!(
         operation.call.f,
         Function::Read | Function::Contains | Function::Dequeue

@@ -377,7 +377,7 @@ fn title(scene: &Scene, shown: &Shown) -> String {
         shown.process,
         shown.label(200)
     );
-    if let Some(node) = &shown.node {
+    if let Some(node) = &shown.route.in_words() {
         title.push_str(&format!("\nnode {node}"));
     }
     title.push_str(&format!(

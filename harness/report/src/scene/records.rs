@@ -91,9 +91,8 @@ impl<'a> Records<'a> {
         (called, returned.unwrap_or(recorded.returned))
     }
 
-    /// The node that an operation was sent to; see [`node`].
-    pub(super) fn node(&self, operation: &Recorded) -> Option<String> {
-        node(operation, |index| self.events.get(&index).copied())
+    pub(super) fn route(&self, operation: &Recorded) -> Route {
+        Route::of(operation, |index| self.events.get(&index).copied())
     }
 
     /// Why the operation failed or its outcome is unknown, as the recording says it.
@@ -126,19 +125,36 @@ impl<'a> Records<'a> {
     }
 }
 
-/// The node that an operation was sent to, and the one that answered where that is another or the
-/// only one that is known. `event` finds events by their index.
-pub(crate) fn node<'a>(
-    operation: &Recorded,
-    event: impl Fn(u64) -> Option<&'a Event>,
-) -> Option<String> {
-    let node = |index| event(index)?.node.as_deref();
-    let asked = node(operation.call.index);
-    let answered = operation.end.and_then(|end| node(end.index));
-    let answered = answered.filter(|_| answered != asked);
-    let nodes = asked.into_iter().chain(answered);
-    let nodes: Vec<String> = nodes.map(phrase::printable).collect();
-    (!nodes.is_empty()).then(|| nodes.join(" → "))
+/// The nodes that an operation went through, as far as they are known.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Route {
+    asked: Option<String>,
+    /// Absent if it is the node that was asked.
+    answered: Option<String>,
+}
+
+impl Route {
+    /// `event` finds events by their index.
+    pub(crate) fn of<'a>(operation: &Recorded, event: impl Fn(u64) -> Option<&'a Event>) -> Self {
+        let node = |index| event(index)?.node.as_deref().map(phrase::printable);
+        let asked = node(operation.call.index);
+        let answered = operation.end.and_then(|end| node(end.index));
+        let answered = answered.filter(|answered| Some(answered) != asked.as_ref());
+        Route { asked, answered }
+    }
+
+    /// The node that answered, or else the one that was asked.
+    pub(crate) fn last(&self) -> Option<&str> {
+        self.answered.as_deref().or(self.asked.as_deref())
+    }
+
+    /// `n4 → n5`, or the only node that is known.
+    pub(crate) fn in_words(&self) -> Option<String> {
+        match (&self.asked, &self.answered) {
+            (Some(asked), Some(answered)) => Some(format!("{asked} → {answered}")),
+            _ => self.last().map(str::to_owned),
+        }
+    }
 }
 
 /// The events of the operations that were called at these indices, in the order of the file. A

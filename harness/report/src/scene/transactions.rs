@@ -6,7 +6,7 @@ use testimony_checker::Counterexample;
 use testimony_history::{Event, Recording};
 
 use super::band::Band;
-use super::{OPERATIONS_MAX, Scene, Shown, around, node};
+use super::{OPERATIONS_MAX, Route, Scene, Shown, around};
 use crate::words::phrase;
 
 /// Characters of an error in a note.
@@ -35,7 +35,7 @@ impl Scene {
             Shown {
                 number,
                 marked: true,
-                node: node(operation, |index| events.get(&index).copied()),
+                route: Route::of(operation, |index| events.get(&index).copied()),
                 note: error.map(|error| phrase::shorten(&phrase::plainly(error), ERROR_MAX)),
                 ..Shown::of(operation)
             }

@@ -50,12 +50,11 @@ impl Report<'_> {
             (is_blamed, it.marked, !is_blind, it.to)
         });
         let numbered = |it: &Shown| {
-            let node = it.node.as_deref().and_then(|it| it.rsplit(" → ").next());
             Some(NumberedOperation {
                 number: it.number,
                 process: it.process,
                 label: it.label(VALUE_MAX),
-                node: node.map(str::to_owned),
+                node: it.route.last().map(str::to_owned),
                 called: it.from?,
                 returned: returned(it),
                 is_wrong: wrong.is_some_and(|wrong| wrong.number == it.number),
@@ -68,10 +67,8 @@ impl Report<'_> {
     pub(crate) fn stop_command(&self) -> Option<String> {
         let ran = self.run.as_ref()?.spec.virtual_lab().ran.as_ref()?;
         let may_repeat = ran.preempted.is_empty() && ran.repeated != Some(false);
-        let is_replay = self.command.starts_with("testimony replay ");
-        // The command of a finding that was run only once searches other interleavings too.
-        let replay = self.command.replace(" --interleavings 0..200", "");
-        (may_repeat && is_replay && self.outcome() == RunOutcome::Violation)
-            .then(|| replay + " --stop-at finding")
+        let replay = self.replay.as_ref()?;
+        (may_repeat && self.outcome() == RunOutcome::Violation)
+            .then(|| format!("{replay} --stop-at finding"))
     }
 }

@@ -10,6 +10,9 @@ use crate::findings::report::Report;
 
 /// Remarks that are told at most.
 const REMARKS_MAX: usize = 12;
+/// A remark is the tested system's own text, such as a line of etcd's log. Nothing but this word
+/// shows that it is about the members.
+const MEMBER: &str = "member";
 
 /// The moments and remarks that a story centres on.
 #[derive(Default)]
@@ -77,7 +80,7 @@ fn telling(story: &[Moment], named: &BTreeSet<&str>, end: u64) -> BTreeSet<(u64,
         let is_other = !named.is_empty() && !named.contains(node.as_str());
         (
             is_other,
-            !kind.contains("member"),
+            !kind.contains(MEMBER),
             counts[kind].ilog2(),
             end - time,
         )

@@ -115,7 +115,7 @@ fn row(scene: &Scene, shown: &Shown, noted: bool) -> Markup {
             td.words { code { (shown.label(VALUE_MAX)) } }
             td.number { (from) }
             td.number { (to) }
-            td { (shown.node.as_deref().unwrap_or("–")) }
+            td { (shown.route.in_words().as_deref().unwrap_or("–")) }
             @if noted { td.note { (shown.note.as_deref().unwrap_or("")) } }
         }
     }

@@ -197,7 +197,7 @@ fn row(scene: &Scene, shown: &Shown) -> Vec<String> {
         shown.label(VALUE_MAX),
         from,
         to,
-        shown.node.clone().unwrap_or_default(),
+        shown.route.in_words().unwrap_or_default(),
         shown
             .note
             .as_deref()

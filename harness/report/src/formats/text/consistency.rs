@@ -4,7 +4,7 @@ use testimony_checker::Standing;
 use testimony_checker::examination::Examination;
 
 use crate::findings::consistency::{
-    UNTESTED, delta, delta_tells_more, not_examined, promises, staleness,
+    delta, delta_tells_more, is_untested, not_examined, promises, staleness,
 };
 use crate::formats::text::blocks::Screen;
 
@@ -28,7 +28,17 @@ fn examined(page: &mut Screen, examination: &Examination) {
     }
     wrapped(page, "how bad", &sentences.join(" "));
     let (mut holds, mut broken, mut unknown) = (Vec::new(), Vec::new(), Vec::new());
-    for (name, standing, because) in promises(&examination.guarantees) {
+    let answers = examination
+        .guarantees
+        .by_promise()
+        .map(|(_, answer)| answer);
+    for ((name, standing, because), answer) in
+        promises(&examination.guarantees).into_iter().zip(answers)
+    {
+        // For a tiny history, do not list the guarantees that it has not tested.
+        if examination.answers.all <= HANDFUL && is_untested(answer) {
+            continue;
+        }
         match standing {
             Standing::Holds => holds.push(name),
             Standing::Broken => broken.push((name, because)),
@@ -40,10 +50,6 @@ fn examined(page: &mut Screen, examination: &Examination) {
     }
     if !holds.is_empty() {
         wrapped(page, "holds", &holds.join(", "));
-    }
-    // That a handful of operations tests little goes without saying.
-    if examination.answers.all <= HANDFUL {
-        unknown.retain(|(_, why)| why != UNTESTED);
     }
     for (why, names) in by_reason(unknown) {
         wrapped(page, "undecided", &format!("{}: {why}", names.join(", ")));

@@ -72,20 +72,19 @@ pub(crate) fn shrunk(found: &Counterexample) -> String {
         true => phrase::counted(whole, "transaction") + ", with all else erased",
         false => phrase::counted(whole, "operation"),
     };
+    let them = if kept == 1 { "it" } else { "them" };
     let confirmed = match found.confirmed_by {
-        ConfirmedBy::Oracle => "brute force over every order confirms them",
-        ConfirmedBy::Search => "a plain search confirms them",
-        ConfirmedBy::ThriftySearch => "a plain search that counts unknown outcomes confirms them",
-        ConfirmedBy::PrunedSearch => "a search confirms them",
-        ConfirmedBy::SecondCheck => "a second check of the excerpt confirms them",
-        ConfirmedBy::Balances => "the balances alone show it",
-        ConfirmedBy::Finder => {
-            "only the algorithm that found them confirms them: any other takes too long"
+        ConfirmedBy::Oracle => format!("brute force over every order confirms {them}"),
+        ConfirmedBy::Search => format!("a plain search confirms {them}"),
+        ConfirmedBy::ThriftySearch => {
+            format!("a plain search that counts unknown outcomes confirms {them}")
         }
-    };
-    let confirmed = match kept {
-        1 => confirmed.replace(" them", " it"),
-        _ => confirmed.to_owned(),
+        ConfirmedBy::PrunedSearch => format!("a search confirms {them}"),
+        ConfirmedBy::SecondCheck => format!("a second check of the excerpt confirms {them}"),
+        ConfirmedBy::Balances => "the balances alone show it".to_owned(),
+        ConfirmedBy::Finder => format!(
+            "only the algorithm that found {them} confirms {them}: any other takes too long"
+        ),
     };
     format!("{} of {whole}{of}; {confirmed}", phrase::count(kept))
 }
