@@ -133,18 +133,19 @@ impl Place {
 
     /// The message for an answer that has nothing at this place.
     pub fn missing_in(&self, heard: &Heard) -> String {
-        self.said_of(heard, NOTHING)
+        self.said_of(heard, Misreading::Nothing.code())
     }
 
     /// The message for an answer that has an object around the value at this place. The object
     /// would pass for a value that was never written, and a correct system would be accused.
     pub fn too_much_in(&self, heard: &Heard) -> String {
-        self.said_of(heard, TOO_MUCH)
+        self.said_of(heard, Misreading::TooMuch.code())
     }
 
     /// The message for an answer whose value at this place has the wrong shape.
     pub fn unlike_in(&self, heard: &Heard, shape: &str) -> String {
-        self.said_of(heard, &format!("{UNLIKE}{shape} at "))
+        let code = Misreading::OtherShape.code();
+        self.said_of(heard, &format!("{code}{shape} at "))
     }
 
     fn said_of(&self, heard: &Heard, what: &str) -> String {
@@ -156,16 +157,34 @@ impl Place {
     }
 }
 
-/// How an error begins that says that an answer has nothing at some place.
-const NOTHING: &str = "the answer has nothing at ";
-/// How one begins that says that it has an object there.
-const TOO_MUCH: &str = "the answer has more than a value at ";
-/// How one begins that says that it has something of another shape there.
-const UNLIKE: &str = "the answer should have ";
+/// A way in which an answer is not as the scenario says.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Misreading {
+    Nothing,
+    TooMuch,
+    OtherShape,
+}
 
-/// Whether an error says that an answer is not as the user says.
+impl Misreading {
+    /// How the call's error begins. An ending and a history hold nothing but that error, so these
+    /// are codes of a stored format, and must not be reworded.
+    fn code(self) -> &'static str {
+        match self {
+            Misreading::Nothing => "the answer has nothing at ",
+            Misreading::TooMuch => "the answer has more than a value at ",
+            Misreading::OtherShape => "the answer should have ",
+        }
+    }
+}
+
+/// Whether a recorded error says that an answer is not as the user says.
 pub fn is_misread(error: &str) -> bool {
-    error.starts_with(NOTHING) || error.starts_with(TOO_MUCH) || error.starts_with(UNLIKE)
+    let all = [
+        Misreading::Nothing,
+        Misreading::TooMuch,
+        Misreading::OtherShape,
+    ];
+    all.iter().any(|kind| error.starts_with(kind.code()))
 }
 
 /// As much of an answer as it takes to know it again.
