@@ -23,9 +23,6 @@ use error::LabError;
 use events::EventSink;
 use injection::Prepared;
 
-/// Begins the trouble of a node that listens, but not where the scenario says.
-pub(crate) const WRONG_PORT: &str = "listens on port";
-
 /// The nodes, whatever they are, and what can be done to them.
 pub(crate) trait Lab: Send + Sync {
     /// Starts every node, where nodes are started.
@@ -46,6 +43,11 @@ pub(crate) trait Lab: Send + Sync {
 
     /// The status that a node reports, or `None` if it does not answer soon.
     fn status<'a>(&'a self, node: &'a NodeName) -> BoxFuture<'a, Option<NodeStatus>>;
+
+    /// Whether the node listens, but not where the scenario says.
+    fn has_wrong_port(&self, _node: &NodeName) -> bool {
+        false
+    }
 
     /// The places for clients: beside each node, if they are not all in one.
     ///

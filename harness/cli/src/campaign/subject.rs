@@ -11,8 +11,9 @@ use crate::campaign::account::Found;
 use crate::shell::program;
 
 /// The options that say which runs are made and where they go, but not what a run is.
-const WITH_A_VALUE: [&str; 13] = [
+const WITH_A_VALUE: [&str; 14] = [
     "--color",
+    "--failure-file",
     "--for",
     "--interleavings",
     "--jobs",

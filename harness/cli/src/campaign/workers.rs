@@ -1,7 +1,7 @@
 //! Makes recorded runs: in this process, or each in a process of its own if several go on at once.
 //!
 //! Such a process enters namespaces of its own if its lab has any, so runs share nothing but the
-//! machine. It gets its order and leaves its answer in a temporary folder.
+//! machine. It gets its order and leaves its answer or its failure in a temporary folder.
 
 use std::collections::BTreeSet;
 use std::fs::{self, File};
@@ -25,6 +25,7 @@ use crate::running::runner::Runner;
 use crate::running::secrets;
 use crate::running::warnings::Warnings;
 use crate::shell::failure::Failure;
+use crate::shell::failure::stored::{self, StoredFailure};
 use crate::shell::limits::Limits;
 use crate::shell::stopwatch::Stopwatch;
 use crate::shell::{console, interrupts, limits, program};
@@ -92,13 +93,6 @@ struct WorkOrder {
     to_the_end: bool,
     repeats_findings: bool,
     require_recovery: Option<Duration>,
-}
-
-#[derive(Serialize, Deserialize)]
-enum WorkerAnswer {
-    Ran(Box<RunResult>),
-    Refused { error: String, hint: Option<String> },
-    Broken(String),
 }
 
 /// How many runs go on at once. Virtual time waits for a busy core and real time does not, so only
@@ -191,30 +185,26 @@ impl<'a> Workers<'a> {
         } else {
             "never"
         };
+        let failure_file = folder.path().join(stored::FILE);
+        command.arg("--failure-file").arg(&failure_file);
         command.args(["--quiet", "--color", color, "__run"]);
         command.arg(folder.path()).envs(secrets.values());
         command.stderr(File::create(folder.path().join(STDERR))?);
         let mut warnings = Warnings::in_file(folder.path().join(STDERR));
         let status = wait_for(command.spawn()?, urge, &mut || self.tell(&mut warnings))?;
         let read = |name| fs::read(folder.path().join(name)).unwrap_or_default();
-        let said = String::from_utf8_lossy(&read(STDERR)).into_owned();
-        let Ok(answer) = serde_json::from_slice(&read(ANSWER)) else {
-            let said = said.trim().trim_start_matches("error: ");
+        if let Some(failure) = StoredFailure::take(&failure_file) {
+            return Err(failure.into());
+        }
+        let Ok(result) = serde_json::from_slice::<RunResult>(&read(ANSWER)) else {
+            let said = String::from_utf8_lossy(&read(STDERR)).trim().to_owned();
             let why = format!("the run's process ended without a result ({status})\n{said}");
             return Err(Failure::Broken(anyhow!("{}", why.trim_end())));
         };
-        match answer {
-            WorkerAnswer::Ran(result) => {
-                if let Some(folder) = result.folder() {
-                    self.runner().runs.make_room(Path::new(folder));
-                }
-                Ok(*result)
-            }
-            WorkerAnswer::Refused { error, hint } => {
-                Err(Failure::usage_with_hint(anyhow!(error), hint.as_deref()))
-            }
-            WorkerAnswer::Broken(error) => Err(Failure::Broken(anyhow!(error))),
+        if let Some(folder) = result.folder() {
+            self.runner().runs.make_room(Path::new(folder));
         }
+        Ok(result)
     }
 
     fn tell(&self, warnings: &mut Warnings) {
@@ -262,7 +252,8 @@ pub(crate) fn work(folder: &Path, inside: bool) -> Result<u8, Failure> {
     let order: WorkOrder = order.context(ORDER).map_err(Failure::Broken)?;
     let plan = RunSpec::try_from(Plan::from_toml(&order.plan)?)?;
     if plan.lab_kind().row().has_addresses && !inside {
-        return Ok(testimony_lab::netns::enter(&program::words())?);
+        let entered = testimony_lab::netns::enter(&program::words());
+        return entered.map_err(|error| Failure::without_namespaces(&error));
     }
     #[cfg(target_os = "linux")]
     if plan.lab_kind().row().has_interleavings {
@@ -275,15 +266,8 @@ pub(crate) fn work(folder: &Path, inside: bool) -> Result<u8, Failure> {
         ..Runner::new(order.runs, &order.limits)
     };
     let earlier = order.earlier.and_then(|it| RunFolder::open(&it).ok());
-    let answer = match perform_here(&mut runner, order.id, &plan, earlier.as_ref()) {
-        Ok(result) => WorkerAnswer::Ran(Box::new(result)),
-        Err(Failure::Broken(error)) => WorkerAnswer::Broken(format!("{error:#}")),
-        Err(Failure::Usage { error, hint }) => {
-            let error = format!("{error:#}");
-            WorkerAnswer::Refused { error, hint }
-        }
-    };
-    let answer = serde_json::to_vec(&answer).map_err(|error| Failure::Broken(error.into()))?;
+    let result = perform_here(&mut runner, order.id, &plan, earlier.as_ref())?;
+    let answer = serde_json::to_vec(&result).map_err(|error| Failure::Broken(error.into()))?;
     fs::write(folder.join(ANSWER), answer)?;
     Ok(0)
 }

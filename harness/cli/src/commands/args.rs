@@ -47,6 +47,9 @@ pub(crate) struct Arguments {
     /// This process already runs in its own namespaces (internal).
     #[arg(long, hide = true)]
     pub(crate) inside: bool,
+    /// Leave a failure in this file for the copy that started this one, which tells it (internal).
+    #[arg(long, hide = true, value_name = "FILE")]
+    pub(crate) failure_file: Option<std::path::PathBuf>,
     #[command(flatten)]
     pub(crate) global_args: GlobalArgs,
     #[command(subcommand)]

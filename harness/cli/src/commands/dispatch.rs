@@ -3,12 +3,15 @@
 use crate::commands::terminal;
 use crate::shell::console;
 use crate::shell::program;
+use std::ffi::OsString;
+use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
 use crate::commands::args::SharedArguments;
 use crate::commands::args::grouped;
 use crate::shell::program::Invocation;
-use clap::{CommandFactory, FromArgMatches};
+use clap::{CommandFactory, FromArgMatches, Parser};
+use testimony_box::paths;
 use testimony_lab::Entrance;
 use testimony_report::RunOutcome;
 use tracing_subscriber::filter::{LevelFilter, Targets};
@@ -34,15 +37,18 @@ use crate::commands::{doctor, init, maelstrom, manual, targets};
 use crate::files::{browser, pack};
 use crate::running::runner;
 use crate::shell::failure::Failure;
+use crate::shell::failure::stored::{self, StoredFailure};
 
 /// Runs the command line of this process.
 pub fn main() -> ExitCode {
-    program::install(Invocation {
-        path: std::env::current_exe().ok(),
-        words: std::env::args_os().skip(1).collect(),
-    });
+    let path = std::env::current_exe().ok();
     let parsed = Arguments::from_arg_matches(&grouped(Arguments::command()).get_matches());
     let mut arguments = parsed.unwrap_or_else(|error| error.exit());
+    program::install(Invocation {
+        path,
+        words: std::env::args_os().skip(1).collect(),
+        is_delegate: matches!(arguments.command, Command::Worker(_) | Command::Virtual),
+    });
     terminal::adopt(arguments.global_args);
     subscribe(&arguments.command);
     let (runs, out) = arguments.command.runs_mut();
@@ -68,10 +74,28 @@ pub fn main() -> ExitCode {
     match ended {
         Ok(code) => ExitCode::from(code),
         Err(failure) => {
-            console::tell(&failure.to_string());
+            let stored = StoredFailure::of(&failure);
+            if failure_file(&arguments).is_none_or(|file| stored.write(&file).is_err()) {
+                console::tell(&failure.to_string());
+            }
             ExitCode::from(failure.exit_code())
         }
     }
+}
+
+/// Where the copy of this program that started this one expects a failure, if one did.
+fn failure_file(arguments: &Arguments) -> Option<PathBuf> {
+    let words = match &arguments.command {
+        // Another word in this command line would change the runs of stored plans.
+        Command::Virtual => return Some(Path::new(paths::FOLDER).join(stored::FILE)),
+        Command::Enter(on_the_way) => &on_the_way.words,
+        Command::First(on_the_way) => &on_the_way.words,
+        _ => return arguments.failure_file.clone(),
+    };
+    let name = OsString::from("testimony");
+    Arguments::try_parse_from([&name].into_iter().chain(words))
+        .ok()?
+        .failure_file
 }
 
 /// The exit code: of the command, or of this program in the place where its lab is.

@@ -25,6 +25,7 @@ use testimony_sim::{self as sim, Costs};
 
 use crate::files::disk::write_to;
 use crate::shell::console;
+use crate::shell::failure::stored::StoredFailure;
 use crate::shell::failure::{Failure, placed};
 
 /// The report in a run's folder.
@@ -306,10 +307,12 @@ impl RunFolder {
         let called_in = self.run_end().ok().and_then(|run_end| run_end.called_in);
         match (failure, called_in) {
             (Failure::Broken(error), Some(then)) if Some(&then) != here().as_ref() => {
-                Failure::Broken(anyhow::anyhow!(
-                    "{error:#}\nhint: this plan was run in {then}; relative paths in its commands are \
-                 meant from there"
-                ))
+                let mut stored = StoredFailure::of(&Failure::Broken(error));
+                stored.why += &format!(
+                    "\nhint: this plan was run in {then}; relative paths in its commands are \
+                     meant from there"
+                );
+                stored.into()
             }
             (failure, _) => failure,
         }

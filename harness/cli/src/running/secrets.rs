@@ -3,13 +3,14 @@
 use std::env;
 use std::path::Path;
 
-use anyhow::{Context, anyhow};
+use anyhow::Context;
 use testimony_engine::RunSpec;
 use testimony_engine::scenario::secrets::{LENGTH_MIN, Secrets};
 
 use crate::files::run_folder::RunEnd;
 use crate::shell::console;
 use crate::shell::failure::Failure;
+use crate::shell::failure::stored::StoredFailure;
 
 /// The plan's secrets. One without a value is asked for.
 pub(crate) fn of(plan: &RunSpec) -> Result<Secrets, Failure> {
@@ -68,8 +69,9 @@ pub(crate) fn redact(ended: Result<RunEnd, Failure>, secrets: &Secrets) -> Resul
             Ok(run_end)
         }
         Err(Failure::Broken(error)) if secrets.occur_in(&format!("{error:#}")) => {
-            let text = format!("{error:#}");
-            Err(Failure::Broken(anyhow!("{}", secrets.redact(&text))))
+            let mut stored = StoredFailure::of(&Failure::Broken(error));
+            stored.why = secrets.redact(&stored.why).into_owned();
+            Err(stored.into())
         }
         Err(failure) => Err(failure),
     }

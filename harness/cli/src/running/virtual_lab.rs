@@ -14,7 +14,7 @@ use std::fs;
 use std::path::Path;
 use std::process::Command;
 
-use anyhow::{Context, anyhow};
+use anyhow::Context;
 use testimony_box::{Account, Ending, Order, paths};
 use testimony_engine::plan::virtual_lab::Fingerprint;
 use testimony_engine::proof::BreakOff;
@@ -28,6 +28,7 @@ use crate::files::run_folder::{RunEnd, RunFolder};
 use crate::judge::judged_run::JudgedRun;
 use crate::running::secrets;
 use crate::shell::failure::Failure;
+use crate::shell::failure::stored::{self, StoredFailure};
 use crate::shell::{console, program};
 use surroundings::{SEARCH_PATHS, Surroundings};
 use watcher::Watcher;
@@ -88,12 +89,14 @@ impl VirtualRun {
             console::tell(&dependencies::compare(recorded, &fingerprint));
         }
         self.write_plan(folder, &fingerprint);
-        let mut error = take_error(folder);
+        let mut failure = take_failure(folder);
         if repeats_findings && !self.was_interrupted() {
             self.add_backtrace(folder, &account);
-            self.add_backtrace_at_start(&mut error, &account);
+            if let Some(failure) = &mut failure {
+                self.add_backtrace_at_start(folder, failure, &account);
+            }
         }
-        let run_end = secrets::redact(run_end(folder, &account, &error), &self.secrets)?;
+        let run_end = secrets::redact(run_end(folder, &account, failure), &self.secrets)?;
         self.pass_on_carried_model(folder)?;
         let mut judged = judge(run_end)?;
         if judged.outcome() == RunOutcome::Violation && !self.was_interrupted() {
@@ -268,23 +271,26 @@ fn supervisor() -> Result<Command, Failure> {
     Ok(command)
 }
 
-/// The error of the harness in the box, with the paths of this machine.
-fn take_error(folder: &RunFolder) -> String {
-    let path = folder.file(paths::OUTPUT);
-    let said = format!(
-        "\n{}",
-        String::from_utf8_lossy(&fs::read(&path).unwrap_or_default())
-    );
-    let _ = fs::remove_file(path);
-    let said = said.replace(paths::FOLDER, &folder.path().display().to_string());
-    said.split_once("\nerror: ")
-        .map_or("", |it| it.1)
-        .trim()
-        .to_owned()
+/// The failure of the harness in the box, with the paths of this machine.
+fn take_failure(folder: &RunFolder) -> Option<StoredFailure> {
+    // Its warnings have been told.
+    let _ = fs::remove_file(folder.file(paths::OUTPUT));
+    let mut failure = StoredFailure::take(&folder.file(stored::FILE))?;
+    failure.why = failure
+        .why
+        .replace(paths::FOLDER, &folder.path().display().to_string());
+    if let Some(broke_off) = &mut failure.broke_off {
+        broke_off.folder = Some(folder.path().to_owned());
+    }
+    Some(failure)
 }
 
 /// What the harness knew at the end. A run that stalled is broken, and its history is still judged.
-fn run_end(folder: &RunFolder, account: &Account, error: &str) -> Result<RunEnd, Failure> {
+fn run_end(
+    folder: &RunFolder,
+    account: &Account,
+    failure: Option<StoredFailure>,
+) -> Result<RunEnd, Failure> {
     let has_events = fs::metadata(folder.file("history.jsonl")).is_ok_and(|it| it.len() > 0);
     let why = match &account.ending {
         Ending::Exited(0) => return folder.run_end().map_err(Failure::Broken),
@@ -321,14 +327,28 @@ fn run_end(folder: &RunFolder, account: &Account, error: &str) -> Result<RunEnd,
         }
         Ending::Interrupted => "the run was interrupted before its first call".to_owned(),
         Ending::Stalled(why) => why.clone(),
-        ending if error.is_empty() => format!("the harness in the box ended: {ending:?}"),
-        _ => error.to_owned(),
+        ending => match failure {
+            Some(failure) => return Err(with_differences(failure, account)),
+            None => format!("the harness in the box ended: {ending:?}"),
+        },
     };
-    let differences = account.differences.iter();
-    let why = differences.fold(why, |why, it| format!("{why}\nunlike on Linux, {it}"));
-    let unknown = Vec::from_iter(account.unknown_calls.iter().cloned()).join(", ");
-    Err(Failure::Broken(match unknown.is_empty() {
-        true => anyhow!("{why}"),
-        false => anyhow!("{why}\nthe box does not know these system calls: {unknown}"),
-    }))
+    Err(with_differences(StoredFailure::broken(why), account))
+}
+
+/// The failure, and how the box has differed from Linux, which may be its cause. So the run is
+/// broken, also if the harness has refused its plan.
+fn with_differences(failure: StoredFailure, account: &Account) -> Failure {
+    let mut broken = StoredFailure::broken(failure.why);
+    broken.broke_off = failure.broke_off;
+    if let Some(hint) = failure.hint {
+        broken.why += &format!("\nhint: {hint}");
+    }
+    for difference in &account.differences {
+        broken.why += &format!("\nunlike on Linux, {difference}");
+    }
+    if !account.unknown_calls.is_empty() {
+        let unknown = Vec::from_iter(account.unknown_calls.iter().cloned()).join(", ");
+        broken.why += &format!("\nthe box does not know these system calls: {unknown}");
+    }
+    broken.into()
 }

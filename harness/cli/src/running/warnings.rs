@@ -5,7 +5,7 @@ use std::fs::File;
 use std::io::{Read, Seek, SeekFrom};
 use std::path::PathBuf;
 
-/// The lines of such a file, up to its error.
+/// The lines of such a file. The failure that ends that process comes in a file of its own.
 pub(crate) struct Warnings {
     path: PathBuf,
     /// How many bytes have been handed on.
@@ -17,8 +17,7 @@ impl Warnings {
         Warnings { path, read: 0 }
     }
 
-    /// The whole lines since the last call. An interrupt is left out, since this process has heard
-    /// the same signal and has said so.
+    /// The whole lines since the last call.
     pub(crate) fn fresh(&mut self) -> Vec<String> {
         let mut bytes = Vec::new();
         // The file may not be there yet.
@@ -27,11 +26,23 @@ impl Warnings {
             file.read_to_end(&mut bytes)
         });
         let lines = bytes.split_inclusive(|byte| *byte == b'\n');
-        let lines = lines.take_while(|it| it.ends_with(b"\n") && !it.starts_with(b"error: "));
+        let lines = lines.take_while(|it| it.ends_with(b"\n"));
         let lines = lines.inspect(|it| self.read += it.len() as u64);
         let lines = lines.map(|it| String::from_utf8_lossy(it).trim_end().to_owned());
-        lines
-            .filter(|it| !it.is_empty() && !it.starts_with("interrupted: "))
-            .collect()
+        lines.filter(|it| !it.is_empty()).collect()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_error_that_the_process_survives_hides_no_later_warning() {
+        let file = tempfile::NamedTempFile::new().unwrap();
+        std::fs::write(&file, "error: no room\nwarning: slow\nwarning: unfini").unwrap();
+        let mut warnings = Warnings::in_file(file.path().to_owned());
+        assert_eq!(warnings.fresh(), ["error: no room", "warning: slow"]);
+        assert!(warnings.fresh().is_empty());
     }
 }

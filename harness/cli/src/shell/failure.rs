@@ -1,9 +1,13 @@
 //! What went wrong, and the exit code that says whose fault it was.
 
+pub(crate) mod stored;
+
 use std::fmt;
 
 use anyhow::anyhow;
 use testimony_engine::PlanError;
+
+use stored::BrokeOff;
 
 /// A line of an error with more bytes than this keeps only so many at each end.
 const LINE_MAX: usize = 4_000;
@@ -36,6 +40,19 @@ impl Failure {
             error: error.into(),
             hint: hint.map(str::to_owned),
         }
+    }
+
+    /// The netns lab cannot enter its namespaces.
+    pub(crate) fn without_namespaces(error: &std::io::Error) -> Self {
+        Failure::Broken(anyhow!(
+            "{error}; `testimony doctor` says what would enable the netns lab"
+        ))
+    }
+
+    /// Why a lab broke its run off, if that is the failure, in this process or in another.
+    pub(crate) fn broke_off(&self) -> Option<&BrokeOff> {
+        let (Failure::Usage { error, .. } | Failure::Broken(error)) = self;
+        error.downcast_ref()
     }
 
     pub(crate) fn exit_code(&self) -> u8 {

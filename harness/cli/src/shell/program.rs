@@ -13,6 +13,8 @@ pub(crate) struct Invocation {
     pub(crate) path: Option<PathBuf>,
     /// The words behind its name.
     pub(crate) words: Vec<OsString>,
+    /// Whether it makes a run for another copy, which passes its warnings on.
+    pub(crate) is_delegate: bool,
 }
 
 pub(crate) fn install(invocation: Invocation) {
@@ -22,6 +24,12 @@ pub(crate) fn install(invocation: Invocation) {
 /// Whether this process is the binary.
 pub(crate) fn is_running() -> bool {
     PROGRAM.get().is_some()
+}
+
+pub(crate) fn is_delegate() -> bool {
+    PROGRAM
+        .get()
+        .is_some_and(|invocation| invocation.is_delegate)
 }
 
 pub(crate) fn path() -> io::Result<PathBuf> {

@@ -94,6 +94,17 @@ pub enum LabError {
     /// The container engine, Compose, or a service that is no node failed.
     #[error("{0}")]
     Containers(String),
+    /// The system did not store one value of the scenario's `value_size` before the run began.
+    #[error(
+        "the system does not store a text of {bytes} bytes, so lower or remove `value_size`; \
+         {failure}"
+    )]
+    ValueSize {
+        /// The size of that value.
+        bytes: usize,
+        /// How the attempt ended.
+        failure: Box<LabError>,
+    },
 }
 
 impl LabError {

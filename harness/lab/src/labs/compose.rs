@@ -159,6 +159,14 @@ impl Lab for ComposeLab {
         Box::pin(self.containers.status(node))
     }
 
+    fn has_wrong_port(&self, node: &NodeName) -> bool {
+        let life = self
+            .containers
+            .container(node)
+            .map(|container| container.life());
+        life.is_ok_and(|life| life.process.is_some() && life.has_wrong_port)
+    }
+
     fn client(&self, process: ProcessId, options: &ClientOptions) -> Box<dyn Client> {
         let containers = &self.containers;
         (containers.target).client(&containers.cluster, process, options)

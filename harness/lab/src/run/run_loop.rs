@@ -38,7 +38,7 @@ use crate::lab::death::Death;
 use crate::lab::error::LabError;
 use crate::lab::events::EventSink;
 use crate::lab::verification::Seen;
-use crate::lab::{Lab, Notes, WRONG_PORT};
+use crate::lab::{Lab, Notes};
 use crate::os::clock::Clock;
 use crate::recording::folder::Folder;
 use crate::recording::history::Recording;
@@ -282,7 +282,7 @@ impl RunLoop {
         performed.or_else(|error| match error {
             LabError::Write { .. } => Err(error),
             // A server may assert that its values are numbers.
-            LabError::Form(_) if self.trial.is_some() => Err(error),
+            LabError::Form(_) | LabError::ValueSize { .. } if self.trial.is_some() => Err(error),
             _ if !has_failed => Err(error),
             _ => {
                 tracing::warn!("the run broke off after its finding: {error}");
@@ -399,10 +399,10 @@ impl RunLoop {
                         return Ok(());
                     }
                     if notice
-                        .take_if(|at| Instant::now() > *at || has_wrong_port(&status))
+                        .take_if(|at| Instant::now() > *at || has_wrong_port(&*self.lab, &status))
                         .is_some()
                     {
-                        let (seen, limit) = (words(&status), span::format(waited));
+                        let (seen, limit) = (words(&*self.lab, &status), span::format(waited));
                         tracing::warn!("the cluster does not serve yet ({seen}); it gets {limit}");
                     }
                     if Instant::now() > deadline {
@@ -410,7 +410,7 @@ impl RunLoop {
                         let clue = self.lab.clue().map(|clue| format!("; {clue}"));
                         return Err(LabError::NotServing {
                             waited,
-                            seen: words(&status) + &clue.unwrap_or_default(),
+                            seen: words(&*self.lab, &status) + &clue.unwrap_or_default(),
                             nodes,
                         });
                     }
@@ -595,17 +595,12 @@ fn one_leads(status: &ClusterStatus) -> bool {
 }
 
 /// Whether every node listens on other ports only. A server may still open the right one later.
-fn has_wrong_port(status: &ClusterStatus) -> bool {
-    let is_wrong = |it: &NodeStatus| {
-        it.trouble
-            .as_ref()
-            .is_some_and(|it| it.starts_with(WRONG_PORT))
-    };
-    !status.nodes.is_empty() && status.nodes.values().all(is_wrong)
+fn has_wrong_port(lab: &dyn Lab, status: &ClusterStatus) -> bool {
+    !status.nodes.is_empty() && status.nodes.keys().all(|node| lab.has_wrong_port(node))
 }
 
 /// Describes the nodes' status for an error message.
-fn words(status: &ClusterStatus) -> String {
+fn words(lab: &dyn Lab, status: &ClusterStatus) -> String {
     let describe = |(name, node): (&NodeName, &NodeStatus)| match node.role {
         _ if !node.alive => {
             let trouble = node.trouble.as_deref();
@@ -621,7 +616,9 @@ fn words(status: &ClusterStatus) -> String {
     let leaderless = status.leader().is_none() && status.nodes.values().all(|node| node.alive);
     let hint = match leaderless {
         true => "; no node reports that it leads: for a system of your own, check [system.leader]",
-        false if has_wrong_port(status) => "; if clients are to call such a port, correct `port`",
+        false if has_wrong_port(lab, status) => {
+            "; if clients are to call such a port, correct `port`"
+        }
         false => "",
     };
     printable(&nodes.join(", ")) + hint

@@ -22,6 +22,7 @@ use crate::campaign::workers::bound_to_this_thread;
 use crate::commands::args::ShardArguments;
 use crate::commands::terminal;
 use crate::shell::failure::Failure;
+use crate::shell::failure::stored::{self, StoredFailure};
 use crate::shell::interrupts::{self, Second};
 use crate::shell::stopwatch::Stopwatch;
 
@@ -33,6 +34,8 @@ const PLANS_UP_TO: usize = 8_000_000;
 /// One run takes at most so many bytes, and all text for people so many.
 const RUN_BYTES_MAX: usize = 2_000_000;
 const TEXT_BYTES_MAX: usize = 300_000;
+/// The end of a shard quotes about so much of an error.
+const ERROR_BYTES_MAX: usize = 2_000;
 /// So many violations are sent one by one, and each at once. The causes have the seeds of all.
 const LISTED: usize = 200;
 /// A pod's log is deleted with the pod. If that has a finding, it stays for so many seconds after
@@ -45,8 +48,10 @@ struct Relay<'a> {
     arguments: &'a ShardArguments,
     scratch: PathBuf,
     output: BufReader<File>,
-    /// What the command has said from its last `error:` on.
-    error: String,
+    /// The beginning of what the command has said.
+    opening: String,
+    /// The failure that has ended the command.
+    failure: Option<String>,
     /// The shard's file as it was last read, and what that says.
     file: Vec<u8>,
     results: Option<Results>,
@@ -68,7 +73,8 @@ pub(crate) fn run(arguments: &ShardArguments) -> Result<u8, Failure> {
         arguments,
         scratch: scratch.path().to_owned(),
         output: BufReader::new(File::open(output)?),
-        error: String::new(),
+        opening: String::new(),
+        failure: None,
         file: Vec::new(),
         results: None,
         runs_sent: BTreeSet::new(),
@@ -78,6 +84,7 @@ pub(crate) fn run(arguments: &ShardArguments) -> Result<u8, Failure> {
         due: 0.0,
     };
     let code = relay.follow(&child)?;
+    relay.relay_failure()?;
     let end = relay.end(code);
     relay.send(&Frame::End(end.clone()).to_line())?;
     let is_pod = std::env::var_os("KUBERNETES_SERVICE_HOST").is_some();
@@ -101,6 +108,9 @@ fn start(arguments: &ShardArguments, scratch: &Path, output: File) -> Result<Chi
         }
     }
     let mut command = bound_to_this_thread()?;
+    command
+        .arg("--failure-file")
+        .arg(scratch.join(stored::FILE));
     command.args([&words[0], "--shard", &arguments.shard.to_string()]);
     if let Ok(carried) = std::env::var(REGRESSIONS_TEXT) {
         let files: BTreeMap<PathBuf, String> =
@@ -196,14 +206,9 @@ impl Relay<'_> {
     fn relay_text(&mut self) -> Result<(), Failure> {
         let mut bytes = Vec::new();
         while self.output.read_until(b'\n', &mut bytes)? > 0 {
-            let mut line = String::from_utf8_lossy(&bytes).trim_end().to_owned();
-            if let Some(name) = &self.arguments.scenario {
-                line = line.replace(&scenario_in(&self.scratch), name);
-            }
-            if let Some(error) = line.strip_prefix("error: ") {
-                self.error = error.to_owned();
-            } else if !self.error.is_empty() && self.error.len() < 2_000 {
-                self.error = format!("{}\n{line}", self.error);
+            let line = self.with_scenario_name(String::from_utf8_lossy(&bytes).trim_end());
+            if self.opening.len() < ERROR_BYTES_MAX {
+                self.opening += &format!("{line}\n");
             }
             self.text_bytes += line.len();
             if self.text_bytes < TEXT_BYTES_MAX {
@@ -212,6 +217,31 @@ impl Relay<'_> {
             bytes.clear();
         }
         Ok(())
+    }
+
+    /// Tells the failure that the command has left, if it has.
+    fn relay_failure(&mut self) -> Result<(), Failure> {
+        let Some(stored) = StoredFailure::take(&self.scratch.join(stored::FILE)) else {
+            return Ok(());
+        };
+        let mut error = self.with_scenario_name(&stored.to_string());
+        error.truncate(error.floor_char_boundary(ERROR_BYTES_MAX));
+        self.failure = Some(error);
+        for line in self
+            .with_scenario_name(&Failure::from(stored).to_string())
+            .lines()
+        {
+            self.send(&format!("{}{line}\n", log::TEXT))?;
+        }
+        Ok(())
+    }
+
+    /// The text with the user's name for the scenario in place of the path of its copy.
+    fn with_scenario_name(&self, text: &str) -> String {
+        match &self.arguments.scenario {
+            Some(name) => text.replace(&scenario_in(&self.scratch), name),
+            None => text.to_owned(),
+        }
     }
 
     /// Sends each recording once, and as much of it as there is room for.
@@ -265,7 +295,9 @@ impl Relay<'_> {
             _ if is_finished && outcome != RunOutcome::Broken => None,
             None => Some("it was killed".to_owned()),
             _ if interrupts::count() > 0 => Some("it was told to end".to_owned()),
-            _ if !self.error.is_empty() => Some(self.error.trim().to_owned()),
+            _ if self.failure.is_some() => self.failure.clone(),
+            // A command line that cannot be parsed is refused before the command begins.
+            Some(2) => Some(self.opening.trim().to_owned()),
             _ => Some(format!(
                 "it was broken: {}",
                 trouble.as_deref().unwrap_or("nothing ran")

@@ -2,11 +2,15 @@
 //!
 //! That is decided before anything else happens, since a process with threads is not let in.
 
+use std::ffi::OsString;
+
 use testimony_engine::{Draft, LabKind};
 use testimony_lab::netns;
+use testimony_report::RunOutcome;
 use testimony_systems::targets;
 
 use crate::commands::args::{Command, EnterArguments, FirstArguments, RunArguments};
+use crate::commands::terminal;
 use crate::files::run_folder::RunFolder;
 use crate::running::planning::targets::target_name;
 use crate::running::scenario_file;
@@ -37,21 +41,28 @@ pub(crate) fn is_elsewhere(command: &Command) -> bool {
 
 /// Calls this program again, with the same words, in namespaces of its own. Its exit code.
 pub(crate) fn enter() -> Result<u8, Failure> {
-    netns::enter(&program::words()).map_err(broken)
+    let words = program::words();
+    netns::enter(&words).or_else(|error| refused(&error, &words))
 }
 
 /// On the way there.
 pub(crate) fn cross(arguments: &EnterArguments) -> Result<u8, Failure> {
-    netns::cross(arguments.parent, &arguments.words).map_err(broken)
+    netns::cross(arguments.parent, &arguments.words)
+        .or_else(|error| refused(&error, &arguments.words))
 }
 
 /// The first process there.
 pub(crate) fn be_first(arguments: &FirstArguments) -> Result<u8, Failure> {
-    netns::be_first(&arguments.words).map_err(broken)
+    netns::be_first(&arguments.words).or_else(|error| refused(&error, &arguments.words))
 }
 
-fn broken(error: std::io::Error) -> Failure {
-    Failure::Broken(error.into())
+/// The machine gives no namespaces. For a trial, that is an answer, and its caller has the advice.
+fn refused(error: &std::io::Error, words: &[OsString]) -> Result<u8, Failure> {
+    if words == [netns::TRY_SUBCOMMAND] {
+        terminal::answer(&serde_json::Value::from(error.to_string()).to_string())?;
+        return Ok(RunOutcome::Broken.exit_code());
+    }
+    Err(Failure::without_namespaces(error))
 }
 
 /// The lab that a call asks for, as far as it is understood: what is not is told when it is

@@ -27,7 +27,7 @@ const WRITTEN_LATER: [&str; 8] = [
 ];
 
 /// What else a run without a list may hold at its top. It was killed, or an older version made it.
-const USUAL: [&str; 23] = [
+const USUAL: [&str; 24] = [
     "plan.toml",
     "history.jsonl",
     "injections.jsonl",
@@ -42,6 +42,7 @@ const USUAL: [&str; 23] = [
     "power.jsonl",
     "failed-restarts.jsonl",
     "harness.log",
+    "failure.json",
     "calls.log",
     "nodes",
     "client",

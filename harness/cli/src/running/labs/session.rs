@@ -14,15 +14,12 @@ use crate::files::run_folder::{self, RunEnd};
 use crate::running::labs::progress::Display;
 use crate::running::labs::stop_on_violation::{Interrupter, StopOnViolation};
 use crate::shell::failure::Failure;
+use crate::shell::failure::stored::BrokeOff;
 use crate::shell::interrupts::signals::Signals;
 use crate::shell::{console, program};
 
 /// How long a cluster that already runs may take to answer.
 const EXTERNAL_DEADLINE: Duration = Duration::from_secs(30);
-
-/// What a single run says of an interrupt.
-pub(crate) const HEALING: &str =
-    "interrupted: healing and reading every key; press Ctrl-C again to stop at once";
 
 /// How many threads a lab's runtime has.
 #[derive(Clone, Copy)]
@@ -91,23 +88,20 @@ pub(crate) fn run(
     let interrupter = Interrupter::new(interrupt);
     let watcher = (!to_the_end && StopOnViolation::can_watch(plan))
         .then(|| StopOnViolation::start(plan, folder, interrupter.clone()));
-    runtime.spawn(forward_interrupts(interrupter));
+    runtime.spawn(forward_interrupts(interrupter, healing(plan)));
     let ended = (session.start)(&runtime, plan, options);
     let stopped_early = watcher.and_then(StopOnViolation::end);
     if let Err(error @ LabError::Client(_)) = &ended {
         let noted = std::fs::write(folder.join(run_folder::DISTRUST), format!("{error}\n"));
         console::survive(noted.map_err(Failure::from));
     }
-    let where_to_look = || format!("the run in {} broke off", folder.display());
     let (summary, deaths) = match ended {
         // The disk became full after the violation was recorded, which stands.
         Err(error @ LabError::Write { .. }) if stopped_early.is_some() => {
             (RunSummary::default(), vec![error.to_string()])
         }
-        ended => {
-            let ended = ended.with_context(where_to_look).map_err(Failure::Broken)?;
-            (ended.summary, Vec::new())
-        }
+        Err(error) => return Err(broke_off(error, folder)),
+        Ok(ended) => (ended.summary, Vec::new()),
     };
     let has_commands =
         (plan.system.is_some() || plan.program.is_some()) && !plan.lab_kind().row().repeatable;
@@ -120,17 +114,78 @@ pub(crate) fn run(
     })
 }
 
+fn broke_off(error: LabError, folder: &Path) -> Failure {
+    let cause = match &error {
+        LabError::ValueSize { failure, .. } => failure,
+        other => other,
+    };
+    let died_at_start = match cause {
+        LabError::DiedAtStart(death) => Some(death.node.clone()),
+        _ => None,
+    };
+    let context = BrokeOff {
+        folder: Some(folder.to_owned()),
+        refuses_value_size: matches!(error, LabError::ValueSize { .. }),
+        died_at_start,
+    };
+    Failure::Broken(anyhow::Error::new(error).context(context))
+}
+
+/// What a single run says of an interrupt. A copy of this program says nothing, since the process
+/// that started it has heard the same signal and has said so.
+pub(crate) fn healing(plan: &RunSpec) -> Option<&'static str> {
+    if program::is_delegate() {
+        None
+    } else if plan.workload_program().is_some() {
+        Some("interrupted: healing and ending the workload; press Ctrl-C again to stop at once")
+    } else {
+        Some("interrupted: healing and reading every key; press Ctrl-C again to stop at once")
+    }
+}
+
 /// The first interrupt ends the run early, with heal and final reads; the second at once. The run's
 /// own runtime listens, because a further thread would change the runs of the virtual lab.
-async fn forward_interrupts(interrupter: Interrupter) {
+async fn forward_interrupts(interrupter: Interrupter, healing: Option<&'static str>) {
     let Ok(mut signals) = Signals::new(true) else {
         return;
     };
     loop {
         signals.next().await;
-        console::tell(HEALING);
+        if let Some(line) = healing {
+            console::tell(line);
+        }
         if !interrupter.interrupt() {
             return;
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use testimony_engine::finding::Exit;
+    use testimony_lab::Death;
+
+    use super::*;
+
+    #[test]
+    fn a_run_that_broke_off_keeps_its_reason_whatever_the_words() {
+        let death = Death {
+            node: "n2".into(),
+            exit: Exit {
+                code: Some(1),
+                signal: None,
+            },
+            stderr: "n1 ended by itself".to_owned(),
+        };
+        let failure = Box::new(LabError::DiedAtStart(Box::new(death)));
+        let refused = broke_off(LabError::ValueSize { bytes: 9, failure }, Path::new("run"));
+        let reason = refused.broke_off().unwrap();
+        assert!(reason.refuses_value_size);
+        assert_eq!(reason.died_at_start, Some("n2".into()));
+        let other = broke_off(
+            LabError::Form("no `value_size`".to_owned()),
+            Path::new("run"),
+        );
+        assert!(!other.broke_off().unwrap().refuses_value_size);
     }
 }

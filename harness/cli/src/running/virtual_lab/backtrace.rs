@@ -12,6 +12,7 @@ use super::{VirtualRun, breakpoints, debugger};
 use crate::files::run_folder::RunFolder;
 use crate::shell::console;
 use crate::shell::failure::Failure;
+use crate::shell::failure::stored::StoredFailure;
 
 /// Arguments may hold secrets. The user has not asked for this gdb, so it runs no scripts and
 /// downloads no symbols.
@@ -36,14 +37,21 @@ impl VirtualRun {
         }
     }
 
-    /// Extends the `error` of a run that broke off, if a signal has ended a node before it served.
-    /// A server that exits at its start usually says why.
-    pub(super) fn add_backtrace_at_start(&self, error: &mut String, account: &Account) {
-        let lines = breakpoints::crash_at_start(error, &account.landmarks)
+    /// Extends the `failure` of a run that broke off, if a signal has ended a node before it
+    /// served. A server that exits at its start usually says why.
+    pub(super) fn add_backtrace_at_start(
+        &self,
+        folder: &RunFolder,
+        failure: &mut StoredFailure,
+        account: &Account,
+    ) {
+        let lines = breakpoints::crash_at_start(folder, failure, &account.landmarks)
             .and_then(|crash| breakpoints::death(&crash, &account.landmarks))
             .filter(|death| matches!(death.act, Act::Exit(129..=192)))
             .and_then(|death| self.backtrace(death, account));
-        error.extend(lines.iter().flatten().map(|line| format!("\n    | {line}")));
+        failure
+            .why
+            .extend(lines.iter().flatten().map(|line| format!("\n    | {line}")));
     }
 
     fn backtrace(&self, death: &Landmark, account: &Account) -> Option<Vec<String>> {

@@ -4,12 +4,14 @@ use std::time::Duration;
 
 use testimony_box::inside::Host;
 use testimony_box::{Account, Act, Breakpoint, Landmark};
-use testimony_engine::finding::{Finding, FindingKind};
+use testimony_engine::finding::{Finding, FindingKind, Severity};
 use testimony_engine::{Nanos, NodeName};
 use testimony_report::LogLine;
 
+use crate::files::run_folder::RunFolder;
 use crate::running::stopping::{self, Occasion, RecordedAnswer};
 use crate::shell::failure::Failure;
+use crate::shell::failure::stored::StoredFailure;
 
 /// The lab sees an exit within this time, also through a script that wraps the server.
 const NOTICED_WITHIN: Duration = Duration::from_millis(500);
@@ -50,19 +52,28 @@ pub(super) fn find(occasion: Occasion, account: &Account) -> Result<(Breakpoint,
     })
 }
 
-/// The crash of a run that broke off with this `error` because a node died before it served. Such a
-/// run has no findings.
-pub(super) fn crash_at_start(error: &str, all: &[Landmark]) -> Option<Finding> {
-    let has_died = |it: &&Landmark| {
-        matches!(it.act, Act::Exit(_))
-            && error.contains(&format!("{} ended by itself", node_on(it.host)))
+/// The crash of a run that broke off with this `failure`. If the node died before it served, the
+/// run has no findings. If it died later, its client has ended the run.
+pub(super) fn crash_at_start(
+    folder: &RunFolder,
+    failure: &StoredFailure,
+    all: &[Landmark],
+) -> Option<Finding> {
+    let mut dead = Vec::from_iter(failure.broke_off.as_ref()?.died_at_start.clone());
+    for finding in folder.findings().unwrap_or_default() {
+        if finding.kind == FindingKind::Crash && finding.severity != Severity::Warning {
+            dead.extend(finding.nodes);
+        }
+    }
+    let has_died = |landmark: &&Landmark| {
+        matches!(landmark.act, Act::Exit(_)) && dead.contains(&node_on(landmark.host))
     };
     let exit = all.iter().rfind(has_died)?;
     Some(Finding::new(
         FindingKind::Crash,
         exit.point.time.into(),
         vec![node_on(exit.host)],
-        error.to_owned(),
+        failure.to_string(),
     ))
 }
 

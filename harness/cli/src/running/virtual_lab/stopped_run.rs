@@ -12,7 +12,7 @@ use testimony_engine::NodeName;
 
 use super::breakpoints::{self, node_on};
 use super::watcher::Watcher;
-use super::{VirtualRun, dependencies, run_end, supervisor, take_error};
+use super::{VirtualRun, dependencies, run_end, supervisor, take_failure};
 use crate::running::secrets;
 use crate::running::stopping::{self, Occasion, When};
 use crate::shell::failure::Failure;
@@ -41,11 +41,17 @@ impl VirtualRun {
         let account = self.enter(&folder, &order, true)?;
         self.check_interrupts()?;
         self.compare_with_recorded(&account);
-        // The folder is gone when a person reads the error.
-        let error = take_error(&folder).replace(&format!(" in {} ", folder.path().display()), " ");
-        let end = run_end(&folder, &account, &error);
+        let mut failure = take_failure(&folder);
+        let mut crash = None;
+        if let Some(failure) = &mut failure {
+            if let Some(broke_off) = &mut failure.broke_off {
+                broke_off.folder = None;
+            }
+            crash = breakpoints::crash_at_start(&folder, failure, &account.landmarks);
+        }
+        let end = run_end(&folder, &account, failure);
         self.pass_on_carried_model(&folder)?;
-        let occasion = match breakpoints::crash_at_start(&error, &account.landmarks) {
+        let occasion = match crash {
             Some(crash) if *when == When::Finding => Occasion::Found(crash),
             _ => when.find(&folder, secrets::redact(end, &self.secrets), limits)?,
         };

@@ -4,10 +4,10 @@ use std::path::Path;
 use std::time::Duration;
 
 use testimony_box::{Caller, paths};
-use testimony_engine::Plan;
+use testimony_engine::RunSpec;
 use testimony_engine::scenario::secrets::Secrets;
 
-use crate::running::labs::session::HEALING;
+use crate::running::labs::session;
 use crate::running::warnings::Warnings;
 use crate::shell::console;
 use crate::shell::console::{Bar, TOLD_EVERY};
@@ -22,10 +22,12 @@ pub(super) struct Watcher<'a> {
     pub(super) warnings: Option<Warnings>,
     secrets: &'a Secrets,
     pub(super) interrupts: u32,
+    /// What it says of an interrupt.
+    healing: Option<&'static str>,
 }
 
 impl<'a> Watcher<'a> {
-    pub(super) fn of(plan: &Plan, folder: &'a Path, secrets: &'a Secrets) -> Self {
+    pub(super) fn of(plan: &RunSpec, folder: &'a Path, secrets: &'a Secrets) -> Self {
         interrupts::listen(Second::IsCounted);
         let length = (plan.warm_up + plan.time).as_secs();
         Watcher {
@@ -35,6 +37,7 @@ impl<'a> Watcher<'a> {
             warnings: Some(Warnings::in_file(folder.join(paths::OUTPUT))),
             secrets,
             interrupts: 0,
+            healing: session::healing(plan),
         }
     }
 
@@ -58,7 +61,9 @@ impl Caller for Watcher<'_> {
         self.tell_warnings();
         if self.interrupts < interrupts::count() {
             self.interrupts += 1;
-            console::tell(HEALING);
+            if let Some(line) = self.healing {
+                console::tell(line);
+            }
         }
         self.interrupts
     }

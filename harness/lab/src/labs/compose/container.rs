@@ -14,11 +14,11 @@ use super::commands::Commands;
 use super::engine::{Inspection, docker, inspect};
 use super::project::{Project, RestartPolicy, Service};
 use super::sidecars::Sidecars;
+use crate::lab::Notes;
 use crate::lab::death::{Death, last_words_in, tail};
 use crate::lab::error::LabError;
 use crate::lab::packet_faults::PacketLinks;
 use crate::lab::verification::text;
-use crate::lab::{Notes, WRONG_PORT};
 use crate::os::process::{Child, Exit};
 
 /// The exit code of a container that SIGKILL has ended.
@@ -60,6 +60,17 @@ pub(super) struct Container {
     early_restarts: AtomicU32,
 }
 
+/// Why clients cannot reach a node.
+#[derive(Debug, thiserror::Error)]
+enum Deafness {
+    #[error("listens only on {0}, and not on 0.0.0.0")]
+    OnlyOn(std::net::SocketAddr),
+    #[error("does not listen on port {0}")]
+    NoPort(u16),
+    #[error("listens on port {}, and not {expected}", others.join(", "))]
+    WrongPort { others: Vec<String>, expected: u16 },
+}
+
 /// The state of the current or the last start of a container.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Life {
@@ -68,6 +79,8 @@ pub(super) struct Life {
     pub(super) process: Option<u32>,
     /// Why it does not serve, as far as the lab can see that without calling it.
     pub(super) trouble: Option<String>,
+    /// Whether it listens on other ports only.
+    pub(super) has_wrong_port: bool,
     started_at: String,
     asked: Option<Shutdown>,
     exit_code: i32,
@@ -278,12 +291,15 @@ impl Container {
     async fn watch_service(&self, mut awaits_health: bool) -> Result<(), String> {
         loop {
             let deafness = self.follow_listener().await?;
-            let mut trouble = deafness.clone();
+            let mut trouble = deafness.as_ref().map(ToString::to_string);
             if awaits_health && trouble.is_none() {
                 trouble = inspect(&self.name).await?.state.sickness();
                 awaits_health = trouble.is_some();
             }
-            self.life.send_modify(|life| life.trouble = trouble);
+            self.life.send_modify(|life| {
+                life.trouble = trouble;
+                life.has_wrong_port = matches!(deafness, Some(Deafness::WrongPort { .. }));
+            });
             if self.port.is_none() && !awaits_health {
                 return Ok(());
             }
@@ -292,7 +308,7 @@ impl Container {
     }
 
     /// Opens the port if the node listens, or closes it and says why.
-    async fn follow_listener(&self) -> Result<Option<String>, String> {
+    async fn follow_listener(&self) -> Result<Option<Deafness>, String> {
         let (Some(node), Some((inner, port)), Some(links)) =
             (&self.node, &self.port, self.around.links.get())
         else {
@@ -311,9 +327,12 @@ impl Container {
         port.close().await;
         let others = listeners.iter().map(|it| it.port().to_string());
         Ok(Some(match (on_port().next(), Vec::from_iter(others)) {
-            (Some(address), _) => format!("listens only on {address}, and not on 0.0.0.0"),
-            (None, others) if others.is_empty() => format!("does not listen on port {inner}"),
-            (None, others) => format!("{WRONG_PORT} {}, and not {inner}", others.join(", ")),
+            (Some(address), _) => Deafness::OnlyOn(*address),
+            (None, others) if others.is_empty() => Deafness::NoPort(*inner),
+            (None, others) => Deafness::WrongPort {
+                others,
+                expected: *inner,
+            },
         }))
     }
 

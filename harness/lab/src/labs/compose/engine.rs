@@ -55,17 +55,30 @@ pub(super) struct ContainerState {
     health: Value,
 }
 
+/// Why a command gave no answer that can be used.
+#[derive(Debug, thiserror::Error)]
+pub(super) enum CallError {
+    #[error("`{0}` is not installed")]
+    NotInstalled(String),
+    #[error("{0}")]
+    Failed(String),
+}
+
 impl Engine {
     /// The engine that `docker` talks to. The error says what to do about it.
     pub(super) fn find() -> Result<Self, String> {
-        let ask = |format| parsed(&call(&[DOCKER, "version", "--format", format], &[])?);
+        let ask = |format| {
+            let said = call(&[DOCKER, "version", "--format", format], &[])?;
+            parsed::<Option<Engine>>(&said).map_err(CallError::Failed)
+        };
         // A local Podman has no server.
         let engine = match ask("{{json .Server}}") {
             Ok(None) => ask("{{json .Client}}"),
             answer => answer,
         };
-        let engine = engine.and_then(|it: Option<Engine>| it.ok_or("it names no version".into()));
-        let mut engine = engine.map_err(|why| unreachable_engine(&why))?;
+        let no_version = || unreachable_engine(&CallError::Failed("it names no version".into()));
+        let engine = engine.map_err(|error| unreachable_engine(&error))?;
+        let mut engine = engine.ok_or_else(no_version)?;
         if let Some((os, arch)) = engine.os_arch.split_once('/') {
             (engine.os, engine.arch) = (os.to_owned(), arch.to_owned());
         }
@@ -133,7 +146,7 @@ impl ComposeProgram {
             words.extend(["--file", file]);
         }
         words.extend(["config", "--format", "json"]);
-        let said = call(&words, &Vec::from_iter(variables));
+        let said = call(&words, &Vec::from_iter(variables)).map_err(|error| error.to_string());
         let model = said.and_then(|said| parsed(&said));
         model.map_err(|why| format!("Compose cannot read {}: {why}", files.join(", ")))
     }
@@ -160,7 +173,7 @@ impl ContainerState {
 }
 
 /// Runs a command that ends soon, before there is a runtime.
-pub(super) fn call(words: &[&str], variables: &[(&String, &String)]) -> Result<String, String> {
+pub(super) fn call(words: &[&str], variables: &[(&String, &String)]) -> Result<String, CallError> {
     #[expect(
         clippy::disallowed_methods,
         reason = "this is the lab starting a process"
@@ -189,10 +202,10 @@ pub(super) fn parsed<T: DeserializeOwned>(said: &str) -> Result<T, String> {
     serde_json::from_str(said).map_err(|_| "its answer is not the JSON that was asked for".into())
 }
 
-fn answer(program: &str, output: io::Result<Output>) -> Result<String, String> {
+fn answer(program: &str, output: io::Result<Output>) -> Result<String, CallError> {
     let output = output.map_err(|error| match error.kind() {
-        io::ErrorKind::NotFound => format!("`{program}` is not installed"),
-        _ => format!("`{program}` cannot be run: {error}"),
+        io::ErrorKind::NotFound => CallError::NotInstalled(program.to_owned()),
+        _ => CallError::Failed(format!("`{program}` cannot be run: {error}")),
     })?;
     if output.status.success() {
         return Ok(String::from_utf8_lossy(&output.stdout).into_owned());
@@ -200,13 +213,17 @@ fn answer(program: &str, output: io::Result<Output>) -> Result<String, String> {
     let said = String::from_utf8_lossy(&output.stderr);
     let lines = said.lines().map(str::trim).filter(|line| !line.is_empty());
     match Vec::from_iter(lines).join(" / ") {
-        said if said.is_empty() => Err(format!("it ended with {}", output.status)),
-        said => Err(printable(&said)),
+        said if said.is_empty() => Err(CallError::Failed(format!(
+            "it ended with {}",
+            output.status
+        ))),
+        said => Err(CallError::Failed(printable(&said))),
     }
 }
 
-fn unreachable_engine(why: &str) -> String {
-    if why.ends_with("is not installed") {
+fn unreachable_engine(error: &CallError) -> String {
+    let why = error.to_string();
+    if let CallError::NotInstalled(_) = error {
         format!("{why}; the compose lab needs Docker, or Podman under that name")
     } else if why.to_lowercase().contains("permission denied") {
         format!(
@@ -233,6 +250,14 @@ fn is_remote(endpoint: &str) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn only_a_missing_program_asks_for_docker_to_be_installed() {
+        let missing = answer(DOCKER, Err(io::ErrorKind::NotFound.into())).unwrap_err();
+        assert!(unreachable_engine(&missing).contains("needs Docker"));
+        let plugin = CallError::Failed("the credential helper is not installed".to_owned());
+        assert!(!unreachable_engine(&plugin).contains("needs Docker"));
+    }
 
     #[test]
     fn an_engine_is_remote_unless_its_socket_or_address_is_local() {

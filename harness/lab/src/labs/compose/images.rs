@@ -136,7 +136,7 @@ pub(super) fn exposed_ports(service: &Value) -> Vec<u16> {
     if words.is_empty() {
         let format = "--format={{json .Config.ExposedPorts}}";
         let said = call(&[DOCKER, "image", "inspect", format, "--", &image], &[]);
-        let ports: Value = said.and_then(|it| parsed(&it)).unwrap_or_default();
+        let ports: Value = parsed(&said.unwrap_or_default()).unwrap_or_default();
         words.extend(entries(&ports).map(|(port, _)| port.clone()));
     }
     let port = |word: &String| word.trim_end_matches("/tcp").parse().ok();

@@ -69,7 +69,7 @@ pub fn enter(words: &[OsString]) -> io::Result<u8> {
 /// [`enter`]. The exit code. The process must have one thread.
 ///
 /// # Errors
-/// If this machine does not let it; the error says what to do.
+/// If this machine does not let it; the error says why.
 pub fn cross(parent: u32, words: &[OsString]) -> io::Result<u8> {
     bind_to_parent(parent)?;
     leave()?;
@@ -86,7 +86,7 @@ pub fn cross(parent: u32, words: &[OsString]) -> io::Result<u8> {
 /// Is process 1 of the new namespaces: makes them ready, and does `words`. The exit code.
 ///
 /// # Errors
-/// If this machine does not let it; the error says what to do.
+/// If this machine does not let it; the error says why.
 pub fn be_first(words: &[OsString]) -> io::Result<u8> {
     set_parent_process_death_signal(Some(Signal::KILL))?;
     let mortality = io::stdin().as_fd().try_clone_to_owned()?;
@@ -127,8 +127,7 @@ fn leave() -> io::Result<()> {
 }
 
 fn explained(what: &str, error: &io::Error) -> io::Error {
-    let text = format!("{what} ({error}); `testimony doctor` says what would enable the netns lab");
-    io::Error::new(error.kind(), text)
+    io::Error::new(error.kind(), format!("{what} ({error})"))
 }
 
 /// Writes the maps of users and groups for a process that has just entered a user namespace.

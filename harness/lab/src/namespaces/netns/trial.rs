@@ -15,6 +15,7 @@ use super::{Support, TRY_SUBCOMMAND, enter};
 mod equipment;
 
 /// Tries everything, in namespaces of its own: calls this program with [`TRY_SUBCOMMAND`].
+/// That answers in JSON, with the list, or with a text that says why it has no namespaces.
 ///
 /// # Errors
 /// If the lab cannot be here at all: why, and what to do about that.
@@ -25,10 +26,13 @@ pub fn try_from_outside() -> Result<Vec<Support>, String> {
     });
     let tried = tried.map_err(|error| format!("this program cannot be started ({error})"))?;
     serde_json::from_slice(&tried.stdout).map_err(|_| {
-        let said = String::from_utf8_lossy(&tried.stderr);
-        let said = said.lines().next_back().unwrap_or("nothing was said");
-        let said = said.trim_start_matches("error: ");
-        let cause = said.split("; `testimony doctor`").next().unwrap_or(said);
+        let cause = serde_json::from_slice(&tried.stdout).unwrap_or_else(|_| {
+            let said = String::from_utf8_lossy(&tried.stderr);
+            said.lines()
+                .next_back()
+                .unwrap_or("nothing was said")
+                .to_owned()
+        });
         format!("{cause}; {}", advice(Path::new("/")))
     })
 }

@@ -171,11 +171,10 @@ impl PaddingTrial {
     pub(in crate::run) fn explain(&self, error: LabError) -> LabError {
         match error {
             LabError::Interrupted => error,
-            _ => LabError::Form(format!(
-                "the system does not store a text of {} bytes, so lower or remove `value_size`; \
-                 {error}",
-                self.padding.0
-            )),
+            _ => LabError::ValueSize {
+                bytes: self.padding.0,
+                failure: Box::new(error),
+            },
         }
     }
 }
