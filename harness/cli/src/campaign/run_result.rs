@@ -58,6 +58,8 @@ pub(crate) struct RunResult {
     /// How long the cluster took to replace a leader that was cut off.
     pub(crate) failover: Option<Duration>,
     pub(crate) is_interrupted: bool,
+    /// Whether it broke off because the system does not store values of the plan's `value_size`.
+    pub(crate) refuses_value_size: bool,
     /// Its folder and its reports. A run in memory has none, nor one that broke off.
     pub(crate) rendered: Option<Rendered>,
     /// Its plan, if it had one.
@@ -89,6 +91,7 @@ impl RunResult {
             virtual_micros: 0,
             failover: None,
             is_interrupted: false,
+            refuses_value_size: false,
             rendered: None,
             plan: None,
         }

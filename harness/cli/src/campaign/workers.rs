@@ -155,7 +155,13 @@ impl<'a> Workers<'a> {
             }
         };
         let mut result = match result {
-            Err(Failure::Broken(error)) => RunResult::lost(id, format!("{error:#}")),
+            Err(ref failure @ Failure::Broken(ref error)) => {
+                let broke_off = failure.broke_off();
+                RunResult {
+                    refuses_value_size: broke_off.is_some_and(|known| known.refuses_value_size),
+                    ..RunResult::lost(id, format!("{error:#}"))
+                }
+            }
             result => result?,
         };
         result.plan = Some(plan);

@@ -75,8 +75,8 @@ pub(crate) struct RunEnd {
     /// What it took, where a simulation counted.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) costs: Option<Costs>,
-    /// Whether a simulation of 0.1.3 has silent nodes that its monitor did not accuse. Without this
-    /// mark it would look like one from before 0.1.2, whose silent nodes are its finding.
+    /// Whether a simulation has silent nodes that its monitor did not accuse. Without this mark
+    /// it would look like one from before 0.1.2, whose silent nodes are its finding.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) silence_is_excused: bool,
     /// The node that used up the real time of a run in the virtual lab.
@@ -279,7 +279,7 @@ impl RunFolder {
                 run_end.ending = self.ending()?;
             }
             let plan = self.plan()?;
-            if run_end.findings.is_empty() && run_end.ending.is_none() {
+            if run_end.findings.is_empty() {
                 run_end.findings = run_end.findings_of_older_simulation(&plan);
             }
             Ok(RunArtifacts {

@@ -1,6 +1,7 @@
 //! One run in the simulated lab, and the files that it leaves.
 
 use anyhow::anyhow;
+use testimony_engine::Recovery;
 use testimony_engine::RunSpec;
 use testimony_engine::finding::Finding;
 use testimony_engine::proof::EndRecord;
@@ -59,7 +60,9 @@ pub(crate) fn judge(plan: &RunSpec, mut run: SimRun, limits: &Limits) -> Assesse
 /// What the harness knows of a simulated run.
 fn run_end(run: SimRun) -> RunEnd {
     let ended = run.simulated;
+    let has_silence = matches!(ended.summary.recovery, Recovery::NotRecovered { .. });
     RunEnd {
+        silence_is_excused: has_silence && run.findings.is_empty(),
         summary: ended.summary,
         findings: run.findings,
         deaths: ended.deaths,

@@ -7,6 +7,7 @@ mod campaigns;
 mod checking;
 mod compose;
 mod converging;
+mod deciding;
 mod declaring;
 mod example;
 mod explaining;

@@ -40,7 +40,9 @@ pub struct Monitor {
     /// Whether the nodes are real programs, and not simulated.
     is_real: bool,
     faults: Faults,
+    /// The latest leader, and whether any node leads at present.
     leader: Option<NodeName>,
+    is_led: bool,
     leaders: Leaders,
     tails: BTreeMap<NodeName, Tail>,
     /// The lines that name a sign of an exit, but that a node logged before it first served. The
@@ -285,7 +287,14 @@ impl Monitor {
         self.panics.status(status);
         self.service.status(status);
         let leader = status.leader();
-        if leader.is_some() && leader != self.leader.as_ref() {
+        let was_led = std::mem::replace(&mut self.is_led, leader.is_some());
+        let is_new = leader.is_some() && leader != self.leader.as_ref();
+        if let Some(outage) = &mut self.outage
+            && (is_new || (self.is_led && !was_led))
+        {
+            outage.note_election(now);
+        }
+        if is_new {
             self.leader = leader.cloned();
             self.service.disturb();
         }

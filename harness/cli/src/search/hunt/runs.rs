@@ -205,11 +205,7 @@ impl<'a, 'b> HuntRuns<'a, 'b> {
         if plan.keys().value_size != own_size && !self.refuses_large_values.load(Ordering::Relaxed)
         {
             let run = self.workers.perform_until(id, plan.clone(), &urge)?;
-            let names_it = run
-                .cause
-                .as_ref()
-                .is_some_and(|it| it.1.contains("`value_size`"));
-            if run.outcome != RunOutcome::Broken || !names_it {
+            if !run.refuses_value_size {
                 return Ok(run);
             }
             if !self.refuses_large_values.swap(true, Ordering::Relaxed) {

@@ -24,6 +24,8 @@ pub(in crate::finding) const FROZEN_FOR: Duration = Duration::from_secs(20);
 pub(in crate::finding) struct Outage {
     wait: Wait,
     failed_updates: u64,
+    /// When the first new leader took over in it.
+    elected_at: Option<Nanos>,
     /// Since when no node of the connected majority has answered a status request.
     mute: Option<Wait>,
 }
@@ -33,6 +35,7 @@ impl Outage {
         Outage {
             wait,
             failed_updates: 0,
+            elected_at: None,
             mute: None,
         }
     }
@@ -41,8 +44,14 @@ impl Outage {
         self.failed_updates += 1;
     }
 
+    /// A fault on a leader that has just taken over is a good test too. Elections that go on and on
+    /// are a stall, so only the first counts.
+    pub(in crate::finding) fn note_election(&mut self, now: Nanos) {
+        self.elected_at.get_or_insert(now);
+    }
+
     pub(in crate::finding) fn is_long(&self, now: Nanos) -> bool {
-        now.since(self.wait.since) >= HOLD_AFTER
+        now.since(self.elected_at.unwrap_or(self.wait.since)) >= HOLD_AFTER
     }
 
     /// The stall of a cluster under no fault, once it has used up its `limit`.
