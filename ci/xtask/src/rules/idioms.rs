@@ -27,31 +27,31 @@ struct IdiomLimit {
 const LIMITS: [IdiomLimit; 5] = [
     IdiomLimit {
         idiom: Idiom::ArgumentCalledIt,
-        count: 3482,
+        count: 3379,
         name: "closure arguments called `it`",
         advice: "name the argument for what it is",
     },
     IdiomLimit {
         idiom: Idiom::PackedAssignment,
-        count: 1842,
+        count: 1806,
         name: "assignments packed into tuples",
         advice: "write one `let` for each value",
     },
     IdiomLimit {
         idiom: Idiom::FilterAsIf,
-        count: 371,
+        count: 361,
         name: "uses of `.filter(|_| condition)`",
         advice: "write an `if`",
     },
     IdiomLimit {
         idiom: Idiom::MatchOnBool,
-        count: 367,
+        count: 359,
         name: "matches on a bool",
         advice: "write an `if`",
     },
     IdiomLimit {
         idiom: Idiom::PackedParameter,
-        count: 126,
+        count: 123,
         name: "parameters packed into tuples",
         advice: "pass the values one by one, or in a struct",
     },

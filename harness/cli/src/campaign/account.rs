@@ -143,8 +143,8 @@ impl Account {
     }
 
     /// One account of several attempts at a shard, in which each seed counts once. A violation,
-    /// an undecided or an open run of any attempt stands. A thin run gives way to a pass of the same
-    /// seed.
+    /// an undecided or an open run of any attempt stands. A thin run gives way to a pass of the
+    /// same seed.
     pub(crate) fn of_attempts(mut attempts: Vec<Account>) -> Option<Account> {
         if attempts.len() > 1 {
             // The text only settles ties, so that the order of the files changes nothing.

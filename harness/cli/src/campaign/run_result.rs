@@ -27,7 +27,7 @@ pub(crate) struct RunResult {
     pub(crate) id: RunId,
     /// Whether it is none of the campaign's seeds, like the run that measures the failover.
     pub(crate) is_extra: bool,
-    /// Whether the end of its hunt has cut it short before it showed any symptom. It is not counted.
+    /// Whether the end of its hunt has cut it short before any symptom. It is not counted.
     pub(crate) is_unfinished: bool,
     /// The outcome of the run by itself. Among many it [counts as](Self::counts_as) another.
     pub(crate) outcome: RunOutcome,

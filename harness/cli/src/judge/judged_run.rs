@@ -209,6 +209,7 @@ impl JudgedRun {
         run.assertions = Some(&self.coverage.assertions);
         run.exits = &it.exits;
         run.strikes = self.strike_log.as_ref();
+        run.outages = &it.outages;
         run.rule_effects = it.rule_effects.as_deref();
         report.run = Some(run);
         // No file of a run in virtual time depends on a clock.

@@ -1,5 +1,7 @@
 //! A run passes only with every proof, and a hunt repeats a run that lacks one.
 
+mod storm;
+
 use std::path::Path;
 
 use serde_json::{Value, json};
@@ -8,8 +10,8 @@ use crate::program::{file, text_of, typed};
 
 const DECLARED: &str = "expected-exit exiting-fault damaged-data failed-disk removed";
 const OPEN: &str = "out-of-memory disk-full starved lab-differed ended-from-outside cut-off \
-    never-served not-awaited restless unread unlisted-exit timeout switched-off interrupted \
-    failed-kill unhealed no-process out-of-reach after-damage no-member never-worked";
+    never-served not-awaited restless unread unlisted-exit under-fault timeout switched-off \
+    interrupted failed-kill unhealed no-process out-of-reach after-damage no-member never-worked";
 
 fn crash(severity: &str, excuse: Option<&str>) -> String {
     let finding = json!({
@@ -25,7 +27,7 @@ fn all_commands_exit_with(folder: &Path, code: i32, outcome: &str) {
     typed(folder, "report runs/latest").exits_with(code);
     let checked = typed(folder, "check runs/latest --json").exits_with(code);
     for json in [checked.stdout, text_of(folder, "runs/latest/verdict.json")] {
-        let verdict: Value = serde_json::from_str(&json).unwrap();
+        let verdict: Value = serde_json::from_str(&json).expect("it is JSON");
         assert_eq!(verdict["outcome"], outcome, "{json}");
     }
 }
@@ -80,7 +82,8 @@ mod slow {
         final_reads = '1s'
         findings.patience = '2s'
         injections = [
-            { at = '500ms', duration = '100ms', kind = 'kill-one', fault = { do = 'kill', nodes = ['n1'] } },
+            { at = '500ms', duration = '100ms', kind = 'kill-one', \
+                fault = { do = 'kill', nodes = ['n1'] } },
         ]
         variables.MISTAKE = 'none'
         system.start.command = ['/usr/bin/python3', 'server.py', '{ip}', '{port}', '{data}']
@@ -133,6 +136,21 @@ mod slow {
         let lines = [CLIENTS, "system.check.command = 'exit 1'"];
         let hunted = with(at.path(), &lines, HUNT).exits_with(4);
         hunted.says(&["the scenario or its programs may be the cause"]);
+    }
+
+    #[test]
+    fn a_workload_program_that_dies_of_a_refused_connection_accuses_nothing() {
+        let Some(at) = workplace() else { return };
+        let careless = WORKLOAD.replace("&& echo ok;", "|| exit 1; echo ok;");
+        let scenario = SYSTEM.replace("duration = '100ms'", "duration = '900ms'");
+        file(at.path(), "server.py", include_str!("deciding/server.py"));
+        file(
+            at.path(),
+            "scenario.toml",
+            format!("{scenario}\n{careless}"),
+        );
+        let hunted = typed(at.path(), HUNT).exits_with(4);
+        hunted.says(&["A fault was in effect"]);
     }
 
     #[test]

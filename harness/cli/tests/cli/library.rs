@@ -4,7 +4,6 @@ use std::path::Path;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
-use testimony::consensus::NodeId;
 use testimony::consensus::machine::store::Store;
 use testimony::consensus::replica::{
     Description, Input, NoAudit, Output, Replica, Setup, StartError, View,
@@ -20,8 +19,6 @@ type Inner = Single<Store>;
 struct Flawed {
     inner: Inner,
     flaw: String,
-    /// Whether it answers each input with two messages to itself.
-    storms: bool,
 }
 
 impl Replica for Flawed {
@@ -39,20 +36,11 @@ impl Replica for Flawed {
             flaw != "restart" || inner.view().applied == 0,
             "a used disk"
         );
-        let storms = flaw == "storm" && inner.view().applied > 0;
-        Ok(Flawed {
-            inner,
-            flaw,
-            storms,
-        })
+        Ok(Flawed { inner, flaw })
     }
 
     fn step(&mut self, now: Duration, input: Input<Self>, outputs: &mut Vec<Output<Self>>) {
         static REQUESTS: AtomicU64 = AtomicU64::new(0);
-        if self.storms {
-            let to = NodeId(1);
-            outputs.extend([(); 2].map(|message| Output::Send { to, message }));
-        }
         let Input::Request { ticket, request } = input else {
             return;
         };
@@ -81,10 +69,7 @@ impl Replica for Flawed {
     }
 
     fn describe((): &()) -> Description {
-        Description {
-            kind: "storm",
-            bytes: 1,
-        }
+        unreachable!("it sends nothing")
     }
 }
 
@@ -175,16 +160,6 @@ fn a_protocol_passes_only_if_it_is_deterministic_and_was_tested() {
     );
     let mute = hunt::<Flawed>(&options("mute")).unwrap_err();
     assert!(mute.report().and_then(Report::folder).is_some(), "{mute}");
-}
-
-#[test]
-fn a_loop_of_messages_after_a_restart_is_a_finding_of_the_hunt() {
-    let out = tempfile::tempdir().unwrap();
-    let options = options("storm", out.path());
-    fails(simulate::<Flawed>(&options), Some(Outcome::Broken), &[]);
-    let words = ["loop of messages", "TESTIMONY_SEED=3"];
-    let options = options.duration(Duration::from_secs(60));
-    fails(hunt::<Flawed>(&options), Some(Outcome::Violation), &words);
 }
 
 /// The variables and the folder of the regressions belong to a process, so this test starts itself

@@ -15,7 +15,7 @@ use super::patience::{Patience, Scheduling, Wait};
 use super::record::{Finding, FindingKind, Severity, Symptom};
 use super::replicas::{ReplicaState, Replicas};
 use super::rules::{FindingRules, PanicRule, Required};
-use super::stalls::outages::{FROZEN_FOR, Outage};
+use super::stalls::outages::{Downtime, FROZEN_FOR};
 use super::stalls::{Progress, Service};
 use crate::cluster::node::NodeName;
 use crate::cluster::status::{ClusterStatus, NodeStatus};
@@ -23,7 +23,7 @@ use crate::fault::DeclaredFaults;
 use crate::fault::action::Action;
 use crate::proof::EndRecord;
 use crate::units::nanos::Nanos;
-use members::Members;
+use members::RemovedNodes;
 
 /// How long the lab waits before it restarts a node that exits again and again.
 const RESTART_DELAY: Duration = Duration::from_millis(200);
@@ -60,8 +60,8 @@ pub struct Monitor {
     progress: Option<Progress>,
     /// Whether a client has called an update, from when on the cluster has to make progress.
     has_called: bool,
-    outage: Option<Outage>,
-    members: Members,
+    outage: Option<Downtime>,
+    members: RemovedNodes,
     /// The wait for recovery, from the last heal on.
     recovery: Option<Wait>,
     replicas: Replicas,
@@ -362,7 +362,7 @@ impl Monitor {
         }
         let is_watched = is_drawn && self.is_real && self.rules.stall && self.recovery.is_none();
         if is_watched && self.outage.is_none() && self.service.has_any_served() {
-            self.outage = Some(Outage::new(self.patience.begin(now)));
+            self.outage = Some(Downtime::new(self.patience.begin(now)));
         }
     }
 
@@ -415,11 +415,11 @@ impl Monitor {
 
     /// Whether the cluster has stopped serving by itself, so that a fault could cure and hide that.
     pub(crate) fn holds_faults(&self, now: Nanos) -> bool {
-        self.long_outage(now).is_some() && self.faults.in_effect().next().is_none()
+        self.long_outage(now).is_some() && !self.is_under_fault()
     }
 
     /// The outage that may become a stall. Damage allows a cluster to refuse its service.
-    fn long_outage(&self, now: Nanos) -> Option<&Outage> {
+    fn long_outage(&self, now: Nanos) -> Option<&Downtime> {
         let outage = self.outage.as_ref().filter(|outage| outage.is_long(now))?;
         (self.faults.damaged.is_empty() && !self.is_decided()).then_some(outage)
     }

@@ -180,9 +180,8 @@ impl Progress {
             return None;
         }
         let text = format!(
-            "{} ran and reached each other from {} on, but completed no update within {} \
-             (`require_progress`), in {}.",
-            listed(&self.majority),
+            "{} from {} on, but completed no update within {} (`require_progress`), in {}.",
+            ran_together(&self.majority),
             self.wait.since,
             span::format(limit),
             counted(self.attempts, "attempt")
@@ -194,5 +193,12 @@ impl Progress {
         } else {
             Some(finding.with_excuse(Excuse::Starved))
         }
+    }
+}
+
+fn ran_together(majority: &[NodeName]) -> String {
+    match majority {
+        [node] => format!("{node} ran"),
+        _ => format!("{} ran and reached each other", listed(majority)),
     }
 }

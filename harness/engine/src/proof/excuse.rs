@@ -67,6 +67,8 @@ pub enum Excuse {
     NoMember,
     /// The workload program reported a finding, but never a completed operation.
     NeverWorked,
+    /// The workload program ended with an unlisted code while a fault was in effect.
+    UnderFault,
 }
 
 /// What an excuse holds responsible. That decides what a hunt does with the run.
@@ -113,7 +115,8 @@ impl Excuse {
             | Excuse::OutOfReach
             | Excuse::AfterDamage
             | Excuse::NoMember
-            | Excuse::NeverWorked => Blame::Test,
+            | Excuse::NeverWorked
+            | Excuse::UnderFault => Blame::Test,
         }
     }
 
@@ -198,6 +201,10 @@ impl fmt::Display for Excuse {
             }
             Excuse::NoMember => {
                 "A fault had removed it, and the cluster did not confirm that it is a member again."
+            }
+            Excuse::UnderFault => {
+                "A fault was in effect, so let it go on after a call that fails. If that code means \
+                 that the system is wrong, add it to its `finding_codes`."
             }
             Excuse::NeverWorked => {
                 "No line of its output matches `completed`, so it may never have worked."

@@ -76,6 +76,17 @@ impl RuleEffect {
 }
 
 impl Outage {
+    /// Says what the nodes of one power loss have forgotten.
+    pub fn in_words(outages: &[Outage]) -> String {
+        let mut words = Vec::from_iter(outages.iter().map(Outage::to_string)).join(", ");
+        let mut outside = outages.iter().flat_map(|outage| &outage.forgot.outside);
+        if let Some(file) = outside.next() {
+            let name = file.rsplit('/').next().unwrap_or(file);
+            words += &format!(" ({name} is outside the data folder and lost nothing)");
+        }
+        words
+    }
+
     /// The file of a run that has one in each line.
     pub const FILE: &str = "power.jsonl";
 }

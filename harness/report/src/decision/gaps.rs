@@ -9,8 +9,10 @@ use testimony_history::Warning;
 
 use super::{Evidence, Gap, ProofState, Reason, owed};
 
+type Rule = fn(&Evidence<'_>, &[Finding]) -> Vec<Gap>;
+
 /// The rules in the order of their sentences, which is that from causes to their effects.
-const RULES: [fn(&Evidence<'_>, &[Finding]) -> Vec<Gap>; 7] = [
+const RULES: [Rule; 7] = [
     broken_off,
     unstarted_command,
     recording_differs,

@@ -10,7 +10,7 @@ use std::collections::BTreeSet;
 use testimony_checker::Standing;
 use testimony_engine::finding::own::Assertions;
 use testimony_engine::finding::{Finding, FindingKind, Severity};
-use testimony_engine::power::RuleEffect;
+use testimony_engine::power::{Outage, RuleEffect};
 use testimony_engine::proof::{EndRecord, Proof};
 use testimony_engine::trigger::{StrikeLog, Trigger};
 use testimony_engine::{
@@ -68,6 +68,8 @@ pub struct RunFacts<'a> {
     pub logs: &'a [LogFile],
     /// How much longer than planned the schedule took.
     pub stretch: Option<&'a Stretch>,
+    /// What each node lost with its power.
+    pub outages: &'a [Outage],
     /// The nodes' losses to the rules of a stricter disk, if the lab recorded them.
     pub rule_effects: Option<&'a [RuleEffect]>,
     /// The protocol's costs, if a simulation counted them.
@@ -193,6 +195,7 @@ impl<'a> RunFacts<'a> {
             logs: &[],
             stretch: None,
             strikes: None,
+            outages: &[],
             rule_effects: None,
             costs: None,
             page: None,
@@ -246,16 +249,17 @@ impl<'a> RunFacts<'a> {
             .bug
             .as_ref()
             .map(|bug| format!(" with the planted bug {bug}"));
+        let mut callers = phrase::counted(u64::from(plan.clients), "client");
+        callers.extend(plan.clients_at.map(|place| format!(" {place}")));
+        if self.spec.workload_program().is_some() {
+            callers = "a workload program".to_owned();
+        }
         phrase::printable(&format!(
-            "{}{} in the {} lab, {}, {}{}, seed {}",
+            "{}{} in the {} lab, {}, {callers}, seed {}",
             self.system(),
             bug.unwrap_or_default(),
             plan.lab,
             phrase::counted(u64::from(plan.nodes), "node"),
-            phrase::counted(u64::from(plan.clients), "client"),
-            plan.clients_at
-                .map(|place| format!(" {place}"))
-                .unwrap_or_default(),
             self.seed(),
         ))
     }
@@ -366,9 +370,14 @@ impl<'a> RunFacts<'a> {
             .iter()
             .filter(|it| it.kind.is_of_power() && it.verified);
         let count = losses.clone().count();
-        let note = losses.max_by_key(|it| it.started_at)?.note.as_deref()?;
-        // Notes on the heal follow the first semicolon.
-        let note = phrase::printable(note.split("; ").next()?);
+        let latest = losses.max_by_key(|loss| loss.started_at)?;
+        let is_latest = |outage: &&Outage| outage.injection == latest.injection;
+        let mut outages = Vec::from_iter(self.outages.iter().filter(is_latest).cloned());
+        outages.sort_by(|one, other| one.node.cmp(&other.node));
+        let note = phrase::printable(&match outages[..] {
+            [] => latest.note.clone()?,
+            _ => Outage::in_words(&outages),
+        });
         Some(match count {
             1 => note,
             _ => format!("at the last of {count} losses {note}; power.jsonl lists all"),
@@ -546,12 +555,17 @@ impl<'a> RunFacts<'a> {
             ),
             ("Lab", plan.lab.clone()),
             ("Nodes", plan.nodes.to_string()),
-            ("Clients", self.clients()),
-            ("Operations per second", plan.rate.to_string()),
-            ("Warm-up", span(plan.warm_up)),
-            ("Time under faults", span(plan.time)),
-            ("Time-out of a call", span(plan.call_timeout)),
         ];
+        let has_clients = self.spec.workload_program().is_none();
+        if has_clients {
+            rows.push(("Clients", self.clients()));
+            rows.push(("Operations per second", plan.rate.to_string()));
+        }
+        rows.push(("Warm-up", span(plan.warm_up)));
+        rows.push(("Time under faults", span(plan.time)));
+        if has_clients {
+            rows.push(("Time-out of a call", span(plan.call_timeout)));
+        }
         let settings = self.spec.listed_settings().into_iter();
         let settings = settings.map(|(name, value)| format!("{name}={value}"));
         let settings: Vec<String> = settings.collect();

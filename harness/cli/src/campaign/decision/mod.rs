@@ -1,7 +1,8 @@
 //! Decides many runs, each of which [`testimony_report::decide`] has decided. It is pure.
 //!
 //! A hunt forgives only runs that were thin, and runs whose symptom a measurement blames on the
-//! machine. It [`repeats`] every other run with an open proof. `cases.txt` has a case for each rule.
+//! machine. It [`repeats`] every other run with an open proof.
+//! `cases.txt` has a case for each rule.
 
 pub(crate) mod repeats;
 

@@ -27,7 +27,7 @@ impl Hunted<'_> {
         runs: &HuntRuns<'_, '_>,
     ) -> Result<(), Failure> {
         if let Some(draft) = setup.hunt.first_run_without_faults(FIRST_RUNS_SEED)
-            && let Some(run) = self.make_first_run(setup, runs, draft, FirstRun::WithoutFaults)?
+            && let Some(run) = self.make_first_run(setup, runs, &draft, FirstRun::WithoutFaults)?
         {
             runs.control.get_or_init(|| run.proofs.clone());
             self.count(setup, run);
@@ -59,7 +59,7 @@ impl Hunted<'_> {
         for (draft, name) in drafts.into_iter().zip(FirstRun::MEASURING) {
             let faults = draft.injections.iter().flatten();
             let waited = faults.map(|fault| fault.duration).max();
-            let Some(run) = self.make_first_run(setup, runs, draft, name)? else {
+            let Some(run) = self.make_first_run(setup, runs, &draft, name)? else {
                 return Ok(());
             };
             let failover = run.failover;
@@ -99,7 +99,7 @@ impl Hunted<'_> {
             let Some(draft) = lab.setup.hunt.control_run(FIRST_RUNS_SEED) else {
                 continue;
             };
-            let Some(run) = self.make_first_run(&lab.setup, runs, draft, FirstRun::RealTime)?
+            let Some(run) = self.make_first_run(&lab.setup, runs, &draft, FirstRun::RealTime)?
             else {
                 return Ok(());
             };
@@ -122,7 +122,7 @@ impl Hunted<'_> {
         &self,
         setup: &HuntSetup<'_>,
         runs: &HuntRuns<'_, '_>,
-        draft: Draft,
+        draft: &Draft,
         name: FirstRun,
     ) -> Result<Option<RunResult>, Failure> {
         if is_decided(setup.options, &self.results, &self.tally) || runs.is_too_late() {
@@ -139,7 +139,7 @@ impl Hunted<'_> {
         let id = RunId::of_first(name, FIRST_RUNS_SEED);
         let made = OnceLock::new();
         let mut silence = Stopwatch::start();
-        let work = || drop(made.set(runs.perform(setup, id, &draft)));
+        let work = || drop(made.set(runs.perform(setup, id, draft)));
         pool::side_by_side(1, &work, &mut || {
             if silence.seconds() >= TOLD_EVERY {
                 silence = Stopwatch::start();

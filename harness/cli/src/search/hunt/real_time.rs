@@ -7,7 +7,7 @@ use std::time::Duration;
 use super::setup::HuntSetup;
 use crate::judge::judged_run::proofs::Proofs;
 
-/// One seed in so many is run in real time. Such a run takes several times as long as a virtual one.
+/// One seed in so many is run in real time. That takes several times as long as virtual time.
 const SEEDS_APART: u64 = 10;
 
 /// Finds the hunt's scenario in each lab in real time that works here, the likeliest first. To see

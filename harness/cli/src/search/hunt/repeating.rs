@@ -17,6 +17,8 @@ use crate::shell::{console, interrupts};
 
 /// The seed of the first runs, so that a seed gives the same plan wherever the hunt begins.
 pub(super) const FIRST_RUNS_SEED: u64 = 0;
+/// A simulation that has used up its events gets so many times as many in its repeat.
+const MORE_EVENTS: u64 = 4;
 
 impl HuntRuns<'_, '_> {
     /// The repeat that is a violation, or else the `first` run with what its repeats have settled.
@@ -124,7 +126,13 @@ fn accusing(mut plan: RunSpec, repeat: Repeat) -> RunSpec {
     let Some(proof) = repeat.accuses else {
         return plan;
     };
-    plan.change_keys(|keys| keys.findings.recurred.push(proof));
+    plan.change_keys(|keys| {
+        keys.findings.recurred.push(proof);
+        // A protocol may only be talkative, and a loop of messages passes any limit.
+        if let (Proof::Recording, Some(events)) = (proof, &mut keys.sim.events) {
+            *events = events.saturating_mul(MORE_EVENTS);
+        }
+    });
     if proof != Proof::Keys {
         return plan;
     }

@@ -136,7 +136,7 @@ impl Monitor {
             Excuse::SwitchedOff
         } else if !self.faults.damaged.is_empty() {
             Excuse::AfterDamage
-        } else if self.faults.in_effect().next().is_some() {
+        } else if self.is_under_fault() {
             Excuse::Unhealed
         } else if !was_awaited {
             Excuse::NotAwaited
@@ -173,6 +173,11 @@ impl Monitor {
     /// When a fault last began or ended, if there was any.
     pub fn last_fault_at(&self) -> Option<Nanos> {
         self.faults.last_change
+    }
+
+    /// Whether a fault has begun and is not known to be healed.
+    pub fn is_under_fault(&self) -> bool {
+        self.faults.in_effect().next().is_some()
     }
 
     /// What the end of the run has shown until `now`.

@@ -14,7 +14,7 @@ use crate::units::nanos::Nanos;
 const PAUSE: Duration = Duration::from_secs(1);
 
 #[derive(Clone, Debug, Default)]
-pub(super) struct Members {
+pub(super) struct RemovedNodes {
     removed: BTreeMap<NodeName, Return>,
     is_asking: bool,
 }
@@ -27,7 +27,7 @@ struct Return {
     is_confirmed: bool,
 }
 
-impl Members {
+impl RemovedNodes {
     pub(super) fn note_removal(&mut self, node: &NodeName) {
         let unconfirmed = Return {
             next_request: Some(Nanos::ZERO),

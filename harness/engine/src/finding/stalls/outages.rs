@@ -3,11 +3,11 @@
 
 use std::time::Duration;
 
-use super::ATTEMPTS_MIN;
+use super::{ATTEMPTS_MIN, ran_together};
 use crate::cluster::node::NodeName;
 use crate::cluster::status::ClusterStatus;
 use crate::finding::patience::{Patience, Wait};
-use crate::finding::record::{Finding, FindingKind, Symptom, listed};
+use crate::finding::record::{Finding, FindingKind, Symptom};
 use crate::proof::Excuse;
 use crate::units::nanos::Nanos;
 use crate::units::span;
@@ -21,7 +21,7 @@ pub(in crate::finding) const FROZEN_FOR: Duration = Duration::from_secs(20);
 
 /// A time in which updates were called and none completed, and in which no fault began or ended.
 #[derive(Clone, Debug)]
-pub(in crate::finding) struct Outage {
+pub(in crate::finding) struct Downtime {
     wait: Wait,
     failed_updates: u64,
     /// When the first new leader took over in it.
@@ -30,9 +30,9 @@ pub(in crate::finding) struct Outage {
     mute: Option<Wait>,
 }
 
-impl Outage {
+impl Downtime {
     pub(in crate::finding) fn new(wait: Wait) -> Self {
-        Outage {
+        Downtime {
             wait,
             failed_updates: 0,
             elected_at: None,
@@ -103,9 +103,8 @@ impl Outage {
             return None;
         }
         let text = format!(
-            "{} ran and reached each other, but from {} on they answered no status request and \
-             completed no update for {}.",
-            listed(majority),
+            "{}, but from {} on answered no status request and completed no update for {}.",
+            ran_together(majority),
             mute.since,
             span::format(limit)
         );

@@ -311,10 +311,13 @@ impl TestPrograms {
                 _ => Proof::Check,
             });
         };
-        if kind == FindingKind::Workload && self.completed_after(0) == Some(0) {
-            let is_suspect = finding.is_violation() || finding.excuse.is_some();
-            if is_suspect {
+        if kind == FindingKind::Workload {
+            let is_unlisted = finding.excuse == Some(Excuse::UnlistedExit);
+            if finding.is_violation() && self.completed_after(0) == Some(0) {
                 finding = finding.with_excuse(Excuse::NeverWorked);
+            } else if is_unlisted && monitor.is_under_fault() {
+                // A script that dies of a refused connection does so in every repeat.
+                finding = finding.with_excuse(Excuse::UnderFault);
             }
         }
         monitor.report(finding);

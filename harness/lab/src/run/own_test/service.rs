@@ -15,8 +15,8 @@ const TAIL_MAX: Duration = Duration::from_secs(2);
 pub(super) struct LastCalls {
     /// When each call that has not returned was invoked, by its process.
     open: BTreeMap<u64, OpenCall>,
-    all: Latest,
-    updates: Latest,
+    all: LatestTimes,
+    updates: LatestTimes,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -27,7 +27,7 @@ struct OpenCall {
 
 /// The latest times of one kind of calls.
 #[derive(Clone, Copy, Debug, Default)]
-struct Latest {
+struct LatestTimes {
     event: Option<Nanos>,
     /// When the latest call that has completed was invoked, and when it returned.
     completed: Option<CompletedCall>,
@@ -101,7 +101,7 @@ impl LastCalls {
 
     /// The calls that show service at this time. Reads do not while the program makes updates,
     /// since a cluster that has lost its quorum may still answer reads.
-    fn telling(&self, time: Nanos) -> Latest {
+    fn telling(&self, time: Nanos) -> LatestTimes {
         let has_open_update = self.open.values().any(|call| call.is_update);
         if has_open_update || self.updates.event >= Some(time - TAIL_MAX) {
             self.updates
@@ -111,7 +111,7 @@ impl LastCalls {
     }
 }
 
-impl Latest {
+impl LatestTimes {
     fn add(&mut self, time: Nanos, completed: Option<CompletedCall>) {
         self.event = self.event.max(Some(time));
         if let Some(call) = completed

@@ -221,14 +221,7 @@ impl Power {
             let text = "the data folders are empty: have the nodes keep their files in `{data}`";
             return Err(text.to_owned());
         }
-        let mut note = Vec::from_iter(outages.iter().map(Outage::to_string)).join(", ");
-        if let Some(file) = outages.iter().find_map(|it| it.forgot.outside.first()) {
-            let name = file.rsplit('/').next().unwrap_or(file);
-            note.push_str(&format!(
-                " ({name} is outside the data folder and lost nothing)"
-            ));
-        }
-        Ok(Some(note))
+        Ok(Some(Outage::in_words(outages)))
     }
 
     fn record(&self, file: &str, record: &impl Serialize) -> io::Result<()> {
