@@ -20,6 +20,7 @@ use crate::reading::encoding::{self, LOOKED_AT, Saved, Zeros};
 use crate::reading::fields::Part;
 use crate::reading::window::Window;
 
+pub use crate::reading::encoding::{is_plain, plain};
 pub use crate::reading::errors::{ReadError, ReadProblem};
 pub use crate::reading::options::{FailedCas, Format, Keyed, ReadOptions};
 pub use jepsen::with_polled_messages;

@@ -42,9 +42,15 @@ impl Saved {
     }
 }
 
+/// Whether a file that begins so can be read line by line: it is not in UTF-16, and its lines do not
+/// end with `\r` alone.
+pub fn is_plain(start: &[u8]) -> bool {
+    Saved::of(&start[..start.len().min(LOOKED_AT)]) == Saved::Plainly
+}
+
 /// A file as UTF-8 with ordinary ends of lines, if it is no code page of 8 bits. O(n) in its length
 /// where something is to be changed, else O(1).
-pub(crate) fn plain(bytes: &[u8]) -> Cow<'_, [u8]> {
+pub fn plain(bytes: &[u8]) -> Cow<'_, [u8]> {
     let start = &bytes[..bytes.len().min(LOOKED_AT)];
     match Saved::of(start) {
         Saved::Plainly => Cow::Borrowed(bytes),

@@ -14,7 +14,8 @@ use crate::reading::strings::Strings;
 /// [`read`](crate::read).
 ///
 /// One thing it cannot do is to number the events anew where two have one `index`: that is known at
-/// the end only. Lines always tell events apart.
+/// the end only. Lines always tell events apart. Nor does it convert a file: its bytes have to be
+/// [`plain`](crate::format::plain).
 #[derive(Debug, Default)]
 pub struct EventReader {
     fed: Vec<u8>,

@@ -1,6 +1,7 @@
 //! Reads the history of a workload program event by event, and merges it into that of its run,
 //! which has the faults.
 
+use std::borrow::Cow;
 use std::fs::{self, File};
 use std::io::{self, BufWriter, Read, Seek, SeekFrom, Write};
 use std::ops::Range;
@@ -10,7 +11,7 @@ use std::sync::Arc;
 use chrono::{DateTime, Utc};
 use testimony_engine::Nanos;
 use testimony_engine::scenario::secrets::Secrets;
-use testimony_history::format::EventWriter;
+use testimony_history::format::{EventWriter, is_plain, plain};
 use testimony_history::{Event, EventReader, Format, Header, Model, ReadOptions, read};
 
 use super::context::TestContext;
@@ -25,7 +26,8 @@ const PIECE: u64 = 1 << 18;
 const OVERLAP: usize = 256;
 
 /// Yields the events in a program's history file on the clock of the run, also while the program
-/// still writes it. Its memory does not grow with the file.
+/// still writes it. Its memory does not grow with the file. But a file in UTF-16, or with `\r` alone
+/// between its lines, yields nothing until the program has ended, and is then read whole.
 pub(super) struct HistoryReader {
     path: PathBuf,
     secrets: Arc<Secrets>,
@@ -126,10 +128,19 @@ impl HistoryReader {
         check_length(status.len())?;
         // The digest of a virtual run covers the lab's own system calls, so a stored plan keeps its
         // run only if the file is read once and whole.
-        if testimony_box::inside::is_inside() {
-            self.copy = Some(fs::read(&self.path).map_err(|error| error.to_string())?);
+        if testimony_box::inside::is_inside() || !self.has_plain_start()? {
+            let mut bytes = fs::read(&self.path).map_err(|error| error.to_string())?;
+            if let Cow::Owned(converted) = plain(&bytes) {
+                bytes = converted;
+            }
+            self.copy = Some(bytes);
         }
         Ok(())
+    }
+
+    fn has_plain_start(&self) -> Result<bool, String> {
+        let start = self.piece_at(0).map_err(|error| error.to_string())?;
+        Ok(is_plain(&start))
     }
 
     fn next_recorded_event(&mut self) -> Result<Option<Event>, String> {
@@ -145,7 +156,9 @@ impl HistoryReader {
                 return Ok(placed.map(|placed| placed.event));
             }
             let piece = self.next_piece()?;
-            if piece.is_empty() && !self.has_program_ended {
+            // The start is looked at again next time, since a `\n` may yet follow a first `\r`.
+            let needs_conversion = self.pass.bytes_read == 0 && !is_plain(&piece);
+            if (piece.is_empty() || needs_conversion) && !self.has_program_ended {
                 break;
             }
             self.pass.feed(&piece, &self.secrets);
