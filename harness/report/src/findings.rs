@@ -2,6 +2,7 @@
 
 pub(crate) mod consistency;
 pub(crate) mod errors;
+pub(crate) mod figures;
 pub(crate) mod file;
 pub mod order;
 pub(crate) mod property;

@@ -6,7 +6,6 @@ pub(crate) mod dependencies;
 pub(crate) mod faults;
 pub(crate) mod latency;
 pub(crate) mod roles;
-pub(crate) mod samples;
 pub(crate) mod space_time;
 pub(crate) mod spread;
 pub(crate) mod staleness;

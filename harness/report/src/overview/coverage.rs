@@ -6,11 +6,12 @@ use testimony_checker::promises::losses::{Losses, Updates};
 use testimony_engine::{Action, DeclaredExit, FaultKind, InjectionRecord, Stretch};
 
 use crate::decision::outcome::RunOutcome;
+use crate::findings::figures::waits::Outage;
 use crate::findings::report::Report;
 use crate::findings::run::RunFacts;
 use crate::overview::harm::{noun, share, unknown};
 use crate::overview::leaders::{AFTERMATH, Reign, exits_of, hits, reign_at, reigns, span, stopped};
-use crate::overview::outages::{Outage, Outages};
+use crate::overview::outages::Outages;
 use crate::overview::proposals;
 use crate::words::phrase::{self, count, counted};
 

@@ -9,10 +9,10 @@ use std::fmt::Write as _;
 
 use maud::{Markup, html};
 
+use crate::findings::figures::samples::{Ending, Sample};
 use crate::plot::canvas::axis::{Log, bin};
 use crate::plot::canvas::frame::{Frame, LEFT, duration_tick};
 use crate::plot::canvas::label::Px;
-use crate::plot::samples::{Ending, Sample};
 
 /// Height of a function's row.
 const ROW: f64 = 84.0;

@@ -4,10 +4,10 @@ use std::fmt::Write as _;
 
 use maud::{Markup, html};
 
+use crate::findings::figures::samples::{Ending, Sample};
 use crate::plot::canvas::axis::{Linear, bin};
 use crate::plot::canvas::frame::{Frame, LEFT, tick};
 use crate::plot::canvas::label::Px;
-use crate::plot::samples::{Ending, Sample};
 
 const TOP: f64 = 10.0;
 const BOTTOM: f64 = 150.0;

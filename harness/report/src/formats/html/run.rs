@@ -5,6 +5,7 @@ use testimony_engine::InjectionRecord;
 
 use crate::decision::outcome::RunOutcome;
 use crate::findings::errors::HEADS;
+use crate::findings::figures::samples::samples;
 use crate::findings::report::Report;
 use crate::findings::run::RunFacts;
 use crate::formats::html::page::{command, legend, section, tiles};
@@ -15,7 +16,6 @@ use crate::plot::canvas::sheet::Sheet;
 use crate::plot::faults::faults;
 use crate::plot::latency::latency;
 use crate::plot::roles::roles;
-use crate::plot::samples::samples;
 use crate::plot::space_time::space_time;
 use crate::plot::throughput::throughput;
 use crate::words::{links, phrase};

@@ -1,0 +1,156 @@
+//! Measures how long the clients of a run waited for the next completion.
+
+use serde::Serialize;
+use testimony_engine::workload::steps::only_reads;
+use testimony_history::{Call, Event, Function, Kind, Process};
+
+use crate::words::phrase::{self, Instants};
+
+/// The last calls of a run have to go unserved for longer than this to show that service never
+/// returned, in nanoseconds. One aborted transaction before a long check shows nothing.
+const LASTING: u64 = 500_000_000;
+/// So long without service and without a fault earns a pass a warning, in nanoseconds.
+pub(crate) const SUSPICIOUS: u64 = 3_000_000_000;
+
+/// A time in which clients asked for updates and none completed, or in which no call completed.
+#[derive(Clone, Copy, Debug, Serialize)]
+pub(crate) struct Outage {
+    pub(crate) from_ns: u64,
+    pub(crate) length_ns: u64,
+    /// False if it lasted to the end of the run.
+    ended: bool,
+    /// Until when clients kept asking. After that they paused, and the system may have been well.
+    #[serde(skip)]
+    pub(crate) asked_until: u64,
+}
+
+impl Outage {
+    pub(crate) fn in_words(self) -> String {
+        format!(
+            "the longest time without service was {}, from {} s{}",
+            phrase::duration(self.length_ns),
+            Instants::telling_apart([]).say(self.from_ns),
+            if self.ended { "" } else { " to the end" },
+        )
+    }
+}
+
+/// The outages in the events of a run that went on until `end`. Updates are followed by themselves,
+/// because a cluster without a quorum may still answer reads. All calls are followed too,
+/// because clients that wait for their reads send no update.
+pub(crate) fn outages(events: &[Event], end: u64) -> Vec<Outage> {
+    let mut updates = Waiting::default();
+    let mut calls = Waiting::default();
+    for event in events {
+        // A watch is open for as long as nothing changes.
+        if !matches!(event.process, Process::Client(_)) || event.f == Function::Watch {
+            continue;
+        }
+        let Some(now) = event.time else {
+            return Vec::new();
+        };
+        calls.note(event.kind, now);
+        if is_update(event) {
+            updates.note(event.kind, now);
+        }
+    }
+    // A read that timed out before a quiet time does not make that time an outage.
+    for outage in &mut calls.outages {
+        outage.length_ns = outage.asked_until.saturating_sub(outage.from_ns);
+    }
+    // If reads completed after the clients' last update, nothing is known of that time.
+    if updates.open > 0 || updates.last_event >= calls.last_completion {
+        updates.finish(end);
+    } else {
+        updates.finish(updates.last_event);
+    }
+    calls.finish(end);
+    calls.outages.append(&mut updates.outages);
+    calls.outages
+}
+
+/// Follows some of a run's calls, and notes each wait for the next completion.
+#[derive(Default)]
+struct Waiting {
+    open: u64,
+    /// When the present wait began.
+    since: Option<u64>,
+    /// The first call since the last completion. An earlier one may only have been sent to the
+    /// wrong node.
+    first_call: Option<u64>,
+    /// For how long no call was open since the last one that did not complete.
+    pause: u64,
+    last_event: u64,
+    last_completion: u64,
+    /// The longest time for which clients have kept asking. Shorter waits are not kept, unless they
+    /// may earn a warning.
+    record: u64,
+    outages: Vec<Outage>,
+}
+
+impl Waiting {
+    fn note(&mut self, kind: Kind, now: u64) {
+        match kind {
+            Kind::Invoke => {
+                if self.open == 0 && self.since.is_some() {
+                    self.pause = now.saturating_sub(self.last_event);
+                }
+                self.open += 1;
+                self.since.get_or_insert(now);
+                self.first_call.get_or_insert(now);
+            }
+            Kind::Fail | Kind::Info => {
+                self.open = self.open.saturating_sub(1);
+                self.pause = 0;
+            }
+            Kind::Ok => {
+                self.open = self.open.saturating_sub(1);
+                let from_ns = self.since.unwrap_or(now);
+                let length_ns = now.saturating_sub(from_ns);
+                if length_ns >= self.record.min(SUSPICIOUS) {
+                    self.record = self.record.max(length_ns.saturating_sub(self.pause));
+                    self.outages.push(Outage {
+                        from_ns,
+                        length_ns,
+                        ended: true,
+                        asked_until: now.saturating_sub(self.pause),
+                    });
+                }
+                self.first_call = None;
+                self.since = (self.open > 0).then_some(now);
+                self.pause = 0;
+                self.last_completion = now;
+            }
+        }
+        self.last_event = now;
+    }
+
+    /// Notes the wait that no completion has ended.
+    fn finish(&mut self, end: u64) {
+        let Some(from_ns) = self.since else { return };
+        let asked_until = if self.open > 0 { end } else { self.last_event };
+        let is_lasting = self
+            .first_call
+            .is_some_and(|call| asked_until.saturating_sub(call) > LASTING);
+        let to = if is_lasting { end } else { asked_until };
+        self.outages.push(Outage {
+            from_ns,
+            length_ns: to.saturating_sub(from_ns),
+            ended: false,
+            asked_until,
+        });
+    }
+}
+
+fn is_update(event: &Event) -> bool {
+    let call = || Call {
+        f: Function::Txn,
+        key: None,
+        value: event.value.clone(),
+    };
+    match event.f {
+        Function::Read | Function::Contains => false,
+        Function::Txn => !only_reads(&call()),
+        _ => true,
+    }
+}
