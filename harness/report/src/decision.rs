@@ -51,7 +51,7 @@ pub struct Evidence<'a> {
     pub outages: &'a [Outage],
     /// The nodes that did not start after one.
     pub failed_restarts: &'a [FailedRestart],
-    /// The events of the history. Only those of a `spinning` node are looked at.
+    /// The events of the history. The last one, and the last completion at each node, suffice.
     pub events: &'a [Event],
     /// How many operations the history has completed, if they were counted.
     pub completed: Option<u64>,

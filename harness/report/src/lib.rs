@@ -21,6 +21,7 @@ pub use decision::outcome::RunOutcome;
 pub use decision::{
     Decision, Evidence, NO_WRITE_READ, ProofState, decide, outcome, own_fault_name,
 };
+pub use findings::figures::Figures;
 pub use findings::file::{MANY, completes_too_few};
 pub use findings::property::verdict_name;
 pub use findings::report::{Detail, Report, Timings};
@@ -32,6 +33,7 @@ pub use findings::understanding::Tally;
 pub use findings::{order, stopped_early, understanding};
 pub use formats::junit;
 pub use formats::quotation;
+pub use overview::abridger::Abridger;
 pub use overview::harm::HarmKind;
 pub use overview::recap;
 pub use scene::nemesis::healed_at;

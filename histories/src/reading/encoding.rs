@@ -42,8 +42,8 @@ impl Saved {
     }
 }
 
-/// Whether a file that begins so can be read line by line: it is not in UTF-16, and its lines do not
-/// end with `\r` alone.
+/// Whether a file that begins so can be read line by line: it is not in UTF-16, and its lines do
+/// not end with `\r` alone.
 pub fn is_plain(start: &[u8]) -> bool {
     Saved::of(&start[..start.len().min(LOOKED_AT)]) == Saved::Plainly
 }

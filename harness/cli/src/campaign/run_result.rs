@@ -176,7 +176,7 @@ impl RunResult {
             cause: report.cause().map(|(kind, what)| (kind.to_owned(), what)),
             signature: report.signature(),
             violations: report.violations(),
-            served: Served::of(&report.recording.events),
+            served: judged.served,
             summary: run.map(|it| it.summary.clone()).unwrap_or_default(),
             unlogged_strikes: if strikes.is_none() {
                 judged.strikes() as u64

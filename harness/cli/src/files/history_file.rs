@@ -1,5 +1,6 @@
 //! A history as it is loaded from a path: a file in any format, or a run's folder.
 
+mod every_event;
 mod hints;
 pub(crate) mod misspelt;
 mod promise;
@@ -305,17 +306,6 @@ impl HistoryFile {
     /// The model that it is judged against.
     pub(crate) fn model(&self) -> Model {
         self.history.model()
-    }
-
-    /// Reads the whole recording again, for the report of a run, which needs every event.
-    pub(crate) fn recall_all(&mut self) -> Result<(), Failure> {
-        let bytes = self.source.bytes().context("it cannot be read again");
-        let recording = self.understood.read(&bytes.map_err(Failure::Broken)?);
-        let recording = recording.map_err(|error| refused(&self.name, error))?;
-        self.recording.events = recording.events;
-        self.recording.lines = recording.lines;
-        count_time_from(self.zero, &mut self.recording.events);
-        Ok(())
     }
 
     /// Reads the events of some operations again, for what columns do not keep: which node was

@@ -7,8 +7,8 @@ use std::path::Path;
 use testimony_checker::Verdict;
 use testimony_checker::promises::losses::{Setting, losses};
 use testimony_checker::promises::one_pass;
-use testimony_history::{Promise, Property};
-use testimony_report::{Report, Tally, Timings, evidence, quotation};
+use testimony_history::{Event, Promise, Property};
+use testimony_report::{Abridger, Report, Tally, Timings, evidence, quotation};
 
 use crate::files::disk::write_to;
 use crate::files::history_file::HistoryFile;
@@ -105,6 +105,19 @@ impl Checked {
             tally,
             limits: limits.as_typed(),
         }
+    }
+
+    /// Shows every event to `note`, and recalls those that the report of a run needs.
+    pub(super) fn abridge(&mut self, note: &mut dyn FnMut(&Event)) -> Result<(), Failure> {
+        let mut abridger = Abridger::new(&self.report());
+        // The events of an earlier pass would otherwise be held twice.
+        self.file.recording.events = Vec::new();
+        self.file.for_each_event(&mut |event, line| {
+            note(&event);
+            abridger.add(event, line);
+        })?;
+        abridger.finish(&mut self.file.recording);
+        Ok(())
     }
 
     pub(super) fn count_losses(&mut self, has_final_reads: bool) {

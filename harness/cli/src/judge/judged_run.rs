@@ -2,6 +2,7 @@
 
 mod node_logs;
 pub(crate) mod proofs;
+mod restarts;
 
 use std::fs;
 use std::path::Path;
@@ -9,15 +10,14 @@ use std::path::Path;
 use serde_json::json;
 use testimony_checker::Verdict;
 use testimony_engine::finding::own::Assertions;
+use testimony_engine::hunt::Served;
 use testimony_engine::trigger::StrikeLog;
 use testimony_engine::{
-    DeclaredExit, InjectionRecord, LabKind, Moment, Nanos, NodeSource, Plan, RunSpec, RunSummary,
-    Stretch, story,
+    DeclaredExit, LabKind, Moment, NodeSource, Plan, RunSpec, RunSummary, Stretch, story,
 };
-use testimony_history::{Event, Kind};
 use testimony_report::junit::Case;
 use testimony_report::{Decision, decide};
-use testimony_report::{LogFile, Report, RunOutcome, power, recap};
+use testimony_report::{Figures, LogFile, Report, RunOutcome, power, recap};
 use testimony_sim::Simulator;
 
 use crate::files::history_file::HistoryFile;
@@ -29,15 +29,19 @@ use crate::judge::{losses, run_facts};
 use crate::shell::console;
 use crate::shell::failure::Failure;
 use crate::shell::limits::Limits;
+use restarts::Restarts;
 
 /// The variable that has a user's test repeat one run of its protocol, which no command can.
 pub(crate) const REPLAY: &str = "TESTIMONY_REPLAY";
 
-/// A run that has been judged.
+/// A run that has been judged. Its recording has only the events that its report needs, unless
+/// [`recall_all`](JudgedRun::recall_all) was called.
 pub(crate) struct JudgedRun {
     pub(crate) checked: Checked,
     pub(crate) decision: Decision,
     pub(crate) coverage: OwnCoverage,
+    pub(crate) served: Served,
+    figures: Figures,
     folder: RunFolder,
     artifacts: RunArtifacts,
     has_page: bool,
@@ -86,9 +90,7 @@ impl JudgedRun {
         mut artifacts: RunArtifacts,
         mut checked: Checked,
     ) -> Result<Self, Failure> {
-        let (Checked { file, judged, .. }, end) = (&mut checked, &mut artifacts.run_end);
-        file.recall_all()?;
-        let events = &file.recording.events;
+        let end = &mut artifacts.run_end;
         // A harness that was killed wrote no summary. The box knows only whether a person did that.
         let interrupted = end.summary.interrupted;
         let unwritten = RunSummary {
@@ -96,11 +98,22 @@ impl JudgedRun {
             ..RunSummary::default()
         };
         if end.summary == unwritten {
+            checked.file.recall_all()?;
+            let events = &checked.file.recording.events;
             end.summary = RunSummary::recounted(&artifacts.plan, events, &artifacts.injections);
             end.summary.interrupted = interrupted;
         }
         let (plan, faults) = (&artifacts.plan, &artifacts.injections);
         let coverage = OwnCoverage::of(plan, faults, json_in(&folder, Assertions::FILE));
+        let mut figures = Figures::default();
+        let mut served = Served::default();
+        let mut restarts = Restarts::among(&mut artifacts.injections);
+        checked.abridge(&mut |event| {
+            figures.add(event);
+            served.add(event);
+            restarts.add(event);
+        })?;
+        let Checked { file, judged, .. } = &mut checked;
         if let Some(stopped) = end
             .stopped_early
             .as_ref()
@@ -109,10 +122,16 @@ impl JudgedRun {
             judged.compare_with_online(&stopped.to_string());
         }
         if let Verdict::Illegal(found) = &mut judged.judgement.verdict {
+            let events = &file.recording.events;
             power::explain(found, &file.history, events, &artifacts.outages);
         }
-        date_restarts(&mut artifacts.injections, events);
         losses::count(&mut checked, &end.summary, &artifacts.injections);
+        // The report of a violation also shows the first lost update, which was not known before.
+        let losses = checked.judged.detail.losses.as_ref();
+        let has_loss = losses.is_some_and(|losses| losses.example.is_some());
+        if has_loss && checked.report().counterexample().is_some() {
+            checked.abridge(&mut |_| {})?;
+        }
 
         let mut evidence = run_facts::evidence(&artifacts.plan, end, &checked);
         evidence.injections = &artifacts.injections;
@@ -123,6 +142,8 @@ impl JudgedRun {
             #[cfg(feature = "cli")]
             traffic: json_in(&folder, testimony_lab::maelstrom::MessageCounts::FILE),
             coverage,
+            served,
+            figures,
             decision,
             has_page: folder.file(PAGE).is_file(),
             recap: Vec::new(),
@@ -175,6 +196,11 @@ impl JudgedRun {
         (case.outcome > of_history).then_some(Objection { case, json })
     }
 
+    /// Gives the recording of its report every event.
+    pub(crate) fn recall_all(&mut self) -> Result<(), Failure> {
+        self.checked.file.recall_all()
+    }
+
     pub(crate) fn outcome(&self) -> RunOutcome {
         self.decision.outcome
     }
@@ -212,6 +238,7 @@ impl JudgedRun {
         run.outages = &it.outages;
         run.rule_effects = it.rule_effects.as_deref();
         report.run = Some(run);
+        report.figures = Some(&self.figures);
         // No file of a run in virtual time depends on a clock.
         report.timings = report.timings.filter(|_| !has_fixed_bytes(&it.plan));
         report.name = self.folder().display().to_string();
@@ -235,7 +262,8 @@ impl JudgedRun {
 
     /// Completes a run of the virtual lab by its plan with the fingerprint, and by its story around
     /// the messages that the links have noted and the rare lines of the nodes.
-    pub(crate) fn complete(&mut self, plan: RunSpec) {
+    pub(crate) fn complete(&mut self, plan: RunSpec) -> Result<(), Failure> {
+        self.recall_all()?;
         let (it, events) = (&mut self.artifacts, &self.checked.file.recording.events);
         let mut messages = std::mem::take(&mut it.story);
         if self.decision.outcome == RunOutcome::Violation {
@@ -248,6 +276,7 @@ impl JudgedRun {
             self.folder
                 .write("story.jsonl", &Moment::to_lines(&it.story)),
         );
+        Ok(())
     }
 
     pub(crate) fn plan(&self) -> &RunSpec {
@@ -343,31 +372,6 @@ pub(crate) fn as_recorded(plan: &Plan) -> Reading {
         format: Some("jsonl".to_owned()),
         promised: plan.promise(),
         ..Reading::default()
-    }
-}
-
-/// A restart is recorded when the lab has verified it, and a client may be answered before that. A
-/// report would then show a dead node that answers.
-fn date_restarts(faults: &mut [InjectionRecord], events: &[Event]) {
-    for fault in faults.iter_mut().filter(|it| it.action.restarts()) {
-        let Some((killed, verified)) = fault.started_at.zip(fault.ended_at) else {
-            continue;
-        };
-        let meanwhile = events[events.partition_point(|it| it.time <= Some(killed.0))..].iter();
-        let (lives, mut callers) = (fault.action.lives(), Vec::new());
-        for event in meanwhile.take_while(|it| it.time < Some(verified.0)) {
-            let is_its = || {
-                lives
-                    .iter()
-                    .any(|it| event.node.as_deref() == Some(it.as_str()))
-            };
-            if event.kind == Kind::Invoke {
-                callers.push(&event.process);
-            } else if event.kind == Kind::Ok && is_its() && callers.contains(&&event.process) {
-                fault.ended_at = event.time.map(|it| Nanos(it - 1));
-                break;
-            }
-        }
     }
 }
 

@@ -73,3 +73,56 @@ fn run_end(run: SimRun) -> RunEnd {
         ..RunEnd::default()
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use std::time::Duration;
+
+    use testimony_engine::{Draft, Plan};
+    use testimony_report::{Report, RunOutcome};
+
+    use super::*;
+    use crate::judge::judged_run::JudgedRun;
+
+    fn judged(out: &std::path::Path, bug: Option<&str>) -> JudgedRun {
+        let draft = Draft {
+            seed: Some(1),
+            lab: Some("sim".to_owned()),
+            time: Some(Duration::from_secs(5)),
+            bug: bug.map(str::to_owned),
+            ..Draft::default()
+        };
+        let plan = Plan::resolve(draft, &testimony_systems::bundled::raft::info()).unwrap();
+        let plan = RunSpec::try_from(&plan).unwrap();
+        let folder = RunFolder::make(out, &plan).unwrap();
+        let end = perform(Simulator::BUNDLED, &plan, &folder).unwrap();
+        folder.close(&end).unwrap();
+        JudgedRun::of(folder, &Limits::default()).unwrap()
+    }
+
+    fn files(report: &Report<'_>) -> [String; 2] {
+        [report.to_json(), report.to_html()]
+    }
+
+    #[test]
+    fn a_run_holds_few_of_its_events_and_reports_as_with_all() {
+        for (bug, outcome, kept_one_in) in [
+            (None, RunOutcome::Pass, 20),
+            (Some("ack-before-fsync"), RunOutcome::Violation, 2),
+            (Some("txn-write-skew"), RunOutcome::Violation, 20),
+        ] {
+            let out = tempfile::tempdir().unwrap();
+            let mut run = judged(out.path(), bug);
+            assert_eq!(run.outcome(), outcome, "{bug:?}");
+            let kept = run.report().recording.events.len();
+            let abridged = files(&run.report());
+
+            run.recall_all().unwrap();
+            let mut whole = run.report();
+            whole.figures = None;
+            let all = whole.recording.events.len();
+            assert!(kept * kept_one_in < all, "{bug:?}: {kept} of {all}");
+            assert!(abridged == files(&whole), "{bug:?}");
+        }
+    }
+}

@@ -92,7 +92,11 @@ impl When {
         limits: &Limits,
     ) -> Result<Occasion, Failure> {
         let artifacts = || folder.artifacts_with(Some(end?));
-        let judge = |artifacts| JudgedRun::of_artifacts(folder.clone(), artifacts, limits);
+        let judge = |artifacts| -> Result<JudgedRun, Failure> {
+            let mut run = JudgedRun::of_artifacts(folder.clone(), artifacts, limits)?;
+            run.recall_all()?;
+            Ok(run)
+        };
         match self {
             When::Time(time) => Ok(Occasion::Time(*time, "as asked".to_owned())),
             When::Log(node, text) => Ok(Occasion::Log(node.clone(), text.clone())),

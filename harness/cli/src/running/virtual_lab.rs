@@ -105,7 +105,7 @@ impl VirtualRun {
             }
             console::survive(self.carry(&fingerprint, folder));
         }
-        judged.complete(self.write_plan(folder, &fingerprint));
+        judged.complete(self.write_plan(folder, &fingerprint))?;
         Ok(judged)
     }
 

@@ -24,17 +24,22 @@ impl Served {
     pub fn of(events: &[Event]) -> Self {
         let mut served = Served::default();
         for event in events {
-            let (Process::Client(_), Some(now)) = (&event.process, event.time.map(Nanos)) else {
-                continue;
-            };
-            match event.kind {
-                Kind::Invoke => served.invoked(now),
-                Kind::Ok => served.completed(now),
-                // The last calls of a run may wait long before they time out.
-                Kind::Fail | Kind::Info => served.extend_to(now),
-            }
+            served.add(event);
         }
         served
+    }
+
+    /// Takes the next event of a recorded run.
+    pub fn add(&mut self, event: &Event) {
+        let (Process::Client(_), Some(now)) = (&event.process, event.time.map(Nanos)) else {
+            return;
+        };
+        match event.kind {
+            Kind::Invoke => self.invoked(now),
+            Kind::Ok => self.completed(now),
+            // The last calls of a run may wait long before they time out.
+            Kind::Fail | Kind::Info => self.extend_to(now),
+        }
     }
 
     /// A client has made a call.

@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 
 use serde::Serialize;
 use testimony_engine::scenario::{RAW_ANSWER, is_misread};
-use testimony_history::{Event, Kind, Process, Value};
+use testimony_history::{Event, Function, Kind, Process, Value};
 
 use crate::scene::nemesis::further;
 use crate::words::phrase;
@@ -31,52 +31,99 @@ pub(crate) struct Errors {
     answer: Option<String>,
 }
 
+/// The operations that did not complete, by their errors. Those that differ in ids are still apart.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct ErrorCounts(BTreeMap<String, Vec<ErrorCount>>);
+
+/// The operations of one function that ended with one error.
+#[derive(Clone, Debug)]
+struct ErrorCount {
+    function: Function,
+    failed: u64,
+    unknown: u64,
+    /// The system's last answer, and the index of its event.
+    answer: Option<Value>,
+    answered_at: u64,
+}
+
+impl ErrorCounts {
+    pub(super) fn add(&mut self, event: &Event) {
+        let (Process::Client(_), Kind::Fail | Kind::Info) = (&event.process, event.kind) else {
+            return;
+        };
+        let counts = self.0.entry(kind(event)).or_default();
+        let known = counts.iter().position(|count| count.function == event.f);
+        let place = known.unwrap_or(counts.len());
+        if known.is_none() {
+            // An error with an id in it comes only once.
+            counts.reserve_exact(1);
+            counts.push(ErrorCount {
+                function: event.f.clone(),
+                failed: 0,
+                unknown: 0,
+                answer: None,
+                answered_at: 0,
+            });
+        }
+        let count = &mut counts[place];
+        count.failed += u64::from(event.kind == Kind::Fail);
+        count.unknown += u64::from(event.kind == Kind::Info);
+        if let Some(answer) = further(event, RAW_ANSWER)
+            && event.index >= count.answered_at
+        {
+            count.answer = Some(answer.clone());
+            count.answered_at = event.index;
+        }
+    }
+}
+
+impl ErrorCount {
+    fn operations(&self) -> u64 {
+        self.failed + self.unknown
+    }
+}
+
 impl Errors {
-    /// All kinds, the most frequent first; the rare ones of very many count as one. O(n log kinds).
-    pub(crate) fn of(events: &[Event]) -> Vec<Errors> {
-        let mut kinds: BTreeMap<String, Vec<&Event>> = BTreeMap::new();
-        for event in events {
-            if let (Process::Client(_), Kind::Fail | Kind::Info) = (&event.process, event.kind) {
-                kinds.entry(kind(event)).or_default().push(event);
-            }
-        }
-        let mut kinds = ids::merge(kinds);
-        for (error, events) in &mut kinds {
+    /// All kinds, the most frequent first; the rare ones of very many count as one.
+    pub(crate) fn of(all: &ErrorCounts) -> Vec<Errors> {
+        let groups = all.0.iter();
+        let groups = groups.map(|(error, counts)| (error.clone(), Vec::from_iter(counts)));
+        let mut kinds = ids::merge(groups.collect());
+        for (error, counts) in &mut kinds {
             *error = fitted(error);
-            events.sort_by_key(|event| event.index);
+            counts.sort_by_key(|count| count.answered_at);
         }
-        kinds.sort_by_key(|(_, events)| std::cmp::Reverse(events.len()));
+        kinds.sort_by_cached_key(|(_, counts)| {
+            std::cmp::Reverse(counts.iter().map(|count| count.operations()).sum::<u64>())
+        });
         if kinds.len() > KINDS_MAX {
             let rare = kinds.split_off(KINDS_MAX - 1);
             let name = format!("({})", phrase::counted(rare.len() as u64, "other kind"));
             kinds.push((
                 name,
-                rare.into_iter().flat_map(|(_, events)| events).collect(),
+                rare.into_iter().flat_map(|(_, counts)| counts).collect(),
             ));
         }
         kinds
             .into_iter()
-            .map(|(error, events)| Errors::counted(error, &events))
+            .map(|(error, counts)| Errors::counted(error, &counts))
             .collect()
     }
 
-    fn counted(error: String, events: &[&Event]) -> Self {
-        let raw = events
-            .iter()
-            .rev()
-            .find_map(|event| further(event, RAW_ANSWER));
+    fn counted(error: String, counts: &[&ErrorCount]) -> Self {
+        let raw = counts.iter().rev().find_map(|count| count.answer.as_ref());
         let mut errors = Errors {
             error,
             answer: raw.map(|raw| fitted(&text(raw))),
             ..Errors::default()
         };
-        for event in events {
-            errors.failed += u64::from(event.kind == Kind::Fail);
-            errors.unknown += u64::from(event.kind == Kind::Info);
+        for count in counts {
+            errors.failed += count.failed;
+            errors.unknown += count.unknown;
             *errors
                 .operations
-                .entry(event.f.name().to_owned())
-                .or_default() += 1;
+                .entry(count.function.name().to_owned())
+                .or_default() += count.operations();
         }
         errors
     }
@@ -151,7 +198,11 @@ mod tests {
             .map(|end| format!("{{\"process\":0,{end}}}\n"));
         let file = format!("{{\"testimony\":1}}\n{}", String::from_iter(lines));
         let recording = read(file.as_bytes(), &ReadOptions::default()).unwrap();
-        Errors::of(&recording.events)
+        let mut counts = ErrorCounts::default();
+        for event in &recording.events {
+            counts.add(event);
+        }
+        Errors::of(&counts)
             .iter()
             .map(|errors| errors.row().join("|"))
             .collect()

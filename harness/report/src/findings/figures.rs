@@ -1,4 +1,50 @@
-//! The figures of a run that depend on every event.
+//! The figures of a run that depend on every event. They are gathered event by event, so that the
+//! events of a long run need not be held.
 
 pub(crate) mod samples;
 pub(crate) mod waits;
+
+use std::collections::HashSet;
+
+use testimony_history::{Event, Function, Value};
+
+use crate::findings::errors::ErrorCounts;
+use samples::Samples;
+use waits::Waits;
+
+/// The latencies, outages and errors of a run. Start from the default, and add each event in order.
+#[derive(Clone, Debug, Default)]
+pub struct Figures {
+    pub(crate) samples: Samples,
+    pub(crate) waits: Waits,
+    pub(crate) errors: ErrorCounts,
+    /// The HTTP statuses that were recorded as errors, each with the function that it answered.
+    pub(crate) statuses: HashSet<(Function, u16)>,
+}
+
+impl Figures {
+    pub(crate) fn of(events: &[Event]) -> Self {
+        let mut figures = Figures::default();
+        for event in events {
+            figures.add(event);
+        }
+        figures
+    }
+
+    /// Takes the next event of the run.
+    pub fn add(&mut self, event: &Event) {
+        self.samples.add(event);
+        self.waits.add(event);
+        self.errors.add(event);
+        if let Some(status) = status_of(event) {
+            self.statuses.insert((event.f.clone(), status));
+        }
+    }
+}
+
+fn status_of(event: &Event) -> Option<u16> {
+    let Some(Value::Str(error)) = &event.error else {
+        return None;
+    };
+    error.strip_prefix("status-")?.parse().ok()
+}

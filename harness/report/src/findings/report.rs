@@ -13,6 +13,7 @@ use testimony_engine::proof::Proof;
 use testimony_history::{Model, Promise, Property, Recording, Value};
 
 use crate::decision::outcome::RunOutcome;
+use crate::findings::figures::Figures;
 use crate::findings::property;
 use crate::findings::run::RunFacts;
 use crate::findings::run::finding;
@@ -28,8 +29,11 @@ use crate::words::{advice, phrase};
 pub struct Report<'a> {
     /// The file as it was named, or the run's folder.
     pub name: String,
-    /// The events. For a file, those of the nemesis and of the counterexample suffice.
+    /// The events. For a file, those of the nemesis and of the counterexample suffice. For a run
+    /// with `figures`, those that an [`Abridger`](crate::Abridger) keeps suffice.
     pub recording: &'a Recording,
+    /// The figures of all events of a run. Without them, they are taken from `recording`.
+    pub figures: Option<&'a Figures>,
     /// The model of its objects.
     pub model: Model,
     /// The value that each object started with.
@@ -97,6 +101,7 @@ impl<'a> Report<'a> {
         Report {
             name: String::new(),
             recording,
+            figures: None,
             model,
             initial: recording.header.initial.as_ref(),
             property: Property::of(model, &recording.header),
@@ -230,6 +235,14 @@ impl<'a> Report<'a> {
         match &self.run {
             Some(run) => run.bands(self.end()),
             None => nemesis::faults(self.recording),
+        }
+    }
+
+    /// Whatever a report tells of all operations of a run has to come from these.
+    pub(crate) fn figures(&self) -> Cow<'a, Figures> {
+        match self.figures {
+            Some(figures) => Cow::Borrowed(figures),
+            None => Cow::Owned(Figures::of(&self.recording.events)),
         }
     }
 

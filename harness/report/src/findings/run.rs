@@ -152,7 +152,7 @@ impl Report<'_> {
 
     /// The operations that were not completed, by their errors.
     pub(crate) fn errors(&self) -> Vec<Errors> {
-        Errors::of(&self.recording.events)
+        Errors::of(&self.figures().errors)
     }
 
     /// The remarks on a run in the virtual lab, each with a one-word label.

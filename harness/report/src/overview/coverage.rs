@@ -60,7 +60,8 @@ struct Counts {
 impl Coverage {
     pub(crate) fn of(report: &Report<'_>, run: &RunFacts<'_>) -> Self {
         let losses = report.detail.losses.as_ref();
-        let outages = Outages::of(&report.recording.events, report.end());
+        let figures = report.figures();
+        let outages = Outages::of(&figures.waits, report.end());
         let mut it = Coverage {
             leaders: run.is_led().then(|| Leaders::of(run, report.end())),
             restarts: restarts_of(run),
@@ -98,7 +99,7 @@ impl Coverage {
             it.warnings.extend(losses.and_then(maybe_lost));
             it.warnings.extend(unrest(run, it.leaders.as_ref()));
         }
-        it.warnings.extend(proposals::of(report, run));
+        it.warnings.extend(proposals::of(&figures, run));
         let stretched = run.stretch.and_then(stretched);
         it.lines.extend(stretched.map(|words| ("stretched", words)));
         it

@@ -1,5 +1,6 @@
 //! The opening of a report: the harm and its cause, or the coverage and caveats of a pass.
 
+pub(crate) mod abridger;
 pub(crate) mod coverage;
 pub(crate) mod harm;
 mod leaders;

@@ -3,9 +3,8 @@
 use std::ops::Range;
 
 use testimony_engine::{InjectionRecord, Nanos};
-use testimony_history::Event;
 
-use crate::findings::figures::waits::{Outage, SUSPICIOUS, outages};
+use crate::findings::figures::waits::{Outage, SUSPICIOUS, Waits};
 use crate::findings::run::RunFacts;
 use crate::overview::leaders::{AFTERMATH, span};
 use crate::words::phrase::{self, Instants};
@@ -14,9 +13,9 @@ use crate::words::phrase::{self, Instants};
 pub(super) struct Outages(Vec<Outage>);
 
 impl Outages {
-    /// Those in the events of a run that went on until `end`.
-    pub(super) fn of(events: &[Event], end: u64) -> Self {
-        Outages(outages(events, end))
+    /// Those of a run that went on until `end`.
+    pub(super) fn of(waits: &Waits, end: u64) -> Self {
+        Outages(waits.outages(end))
     }
 
     pub(super) fn longest(&self) -> Option<Outage> {

@@ -4,9 +4,9 @@
 use std::collections::BTreeSet;
 
 use testimony_engine::scenario::{Heard, Meaning};
-use testimony_history::{Function, Value};
+use testimony_history::Function;
 
-use crate::findings::report::Report;
+use crate::findings::figures::Figures;
 use crate::findings::run::RunFacts;
 
 const NOT_FOUND: u16 = 404;
@@ -14,17 +14,13 @@ const NOT_FOUND: u16 = 404;
 const REDIRECTS: [u16; 2] = [307, 308];
 
 /// A sentence for each status that came back, usually has one meaning, and is not listed.
-pub(super) fn of(report: &Report<'_>, run: &RunFacts<'_>) -> Vec<String> {
+pub(super) fn of(figures: &Figures, run: &RunFacts<'_>) -> Vec<String> {
     let Some(system) = run.plan.description() else {
         return Vec::new();
     };
-    let answered = report.recording.events.iter().filter_map(|event| {
-        let Some(Value::Str(error)) = &event.error else {
-            return None;
-        };
-        let status: u16 = error.strip_prefix("status-")?.parse().ok()?;
-        let is_absent = status == NOT_FOUND && event.f == Function::Read;
-        (is_absent || REDIRECTS.contains(&status)).then(|| (event.f.name(), status))
+    let answered = figures.statuses.iter().filter_map(|(function, status)| {
+        let is_absent = *status == NOT_FOUND && *function == Function::Read;
+        (is_absent || REDIRECTS.contains(status)).then(|| (function.name(), *status))
     });
     let proposal = |(name, status): (&str, u16)| {
         let meaning = system

@@ -120,6 +120,7 @@ fn shrink_operations(tries: &mut Tries<'_>) -> Result<String, Failure> {
         });
     }
     let times = (EXPECTED_HITS * samples).div_ceil(hits);
+    tries.best.recall_all()?;
     let report = tries.best.report();
     let events = report.recording.events.as_slice();
     let guesses = guesses(report.counterexample(), events);

@@ -37,7 +37,8 @@ const MISSES_MAX: u32 = 1_500;
 const WITHIN: Duration = Duration::from_secs(120);
 
 pub(super) fn run(options: &ShrinkOptions, earlier: &RunFolder) -> Result<Shrunk, Failure> {
-    let judged = JudgedRun::of(earlier.clone(), &options.limits)?;
+    let mut judged = JudgedRun::of(earlier.clone(), &options.limits)?;
+    judged.recall_all()?;
     let (plan, report) = (judged.plan(), judged.report());
     let events = report.recording.events.as_slice();
     let pinned = with_strikes(plan, earlier.strikes().as_ref());

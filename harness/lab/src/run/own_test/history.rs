@@ -26,8 +26,8 @@ const PIECE: u64 = 1 << 18;
 const OVERLAP: usize = 256;
 
 /// Yields the events in a program's history file on the clock of the run, also while the program
-/// still writes it. Its memory does not grow with the file. But a file in UTF-16, or with `\r` alone
-/// between its lines, yields nothing until the program has ended, and is then read whole.
+/// still writes it. Its memory does not grow with the file. But a file in UTF-16, or with `\r`
+/// alone between its lines, yields nothing until the program has ended, and is then read whole.
 pub(super) struct HistoryReader {
     path: PathBuf,
     secrets: Arc<Secrets>,

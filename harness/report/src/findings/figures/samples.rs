@@ -52,20 +52,25 @@ pub(crate) struct Sample {
 }
 
 /// The operations that have both times. Those without a completion are not among them.
-pub(crate) fn samples(events: &[Event]) -> Vec<Sample> {
-    let mut open: HashMap<u64, u64> = HashMap::new();
-    let mut samples = Vec::new();
-    for event in events {
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Samples {
+    /// When each process made the call that it waits for.
+    open: HashMap<u64, u64>,
+    pub(crate) ended: Vec<Sample>,
+}
+
+impl Samples {
+    pub(super) fn add(&mut self, event: &Event) {
         let (Process::Client(process), Some(time)) = (&event.process, event.time) else {
-            continue;
+            return;
         };
         let Some(ending) = Ending::of(event.kind) else {
-            open.insert(*process, time);
-            continue;
+            self.open.insert(*process, time);
+            return;
         };
-        if let Some(called) = open.remove(process) {
+        if let Some(called) = self.open.remove(process) {
             let returned = time.max(called);
-            samples.push(Sample {
+            self.ended.push(Sample {
                 f: event.f.clone(),
                 called,
                 returned,
@@ -73,5 +78,4 @@ pub(crate) fn samples(events: &[Event]) -> Vec<Sample> {
             });
         }
     }
-    samples
 }

@@ -35,42 +35,56 @@ impl Outage {
     }
 }
 
-/// The outages in the events of a run that went on until `end`. Updates are followed by themselves,
-/// because a cluster without a quorum may still answer reads. All calls are followed too,
-/// because clients that wait for their reads send no update.
-pub(crate) fn outages(events: &[Event], end: u64) -> Vec<Outage> {
-    let mut updates = Waiting::default();
-    let mut calls = Waiting::default();
-    for event in events {
+/// Updates are followed by themselves, because a cluster without a quorum may still answer reads.
+/// All calls are followed too, because clients that wait for their reads send no update.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Waits {
+    updates: Waiting,
+    calls: Waiting,
+    lacks_times: bool,
+}
+
+impl Waits {
+    pub(super) fn add(&mut self, event: &Event) {
         // A watch is open for as long as nothing changes.
         if !matches!(event.process, Process::Client(_)) || event.f == Function::Watch {
-            continue;
+            return;
         }
         let Some(now) = event.time else {
-            return Vec::new();
+            self.lacks_times = true;
+            return;
         };
-        calls.note(event.kind, now);
+        self.calls.note(event.kind, now);
         if is_update(event) {
-            updates.note(event.kind, now);
+            self.updates.note(event.kind, now);
         }
     }
-    // A read that timed out before a quiet time does not make that time an outage.
-    for outage in &mut calls.outages {
-        outage.length_ns = outage.asked_until.saturating_sub(outage.from_ns);
+
+    /// The outages of a run that went on until `end`.
+    pub(crate) fn outages(&self, end: u64) -> Vec<Outage> {
+        if self.lacks_times {
+            return Vec::new();
+        }
+        let mut updates = self.updates.clone();
+        let mut calls = self.calls.clone();
+        // A read that timed out before a quiet time does not make that time an outage.
+        for outage in &mut calls.outages {
+            outage.length_ns = outage.asked_until.saturating_sub(outage.from_ns);
+        }
+        // If reads completed after the clients' last update, nothing is known of that time.
+        if updates.open > 0 || updates.last_event >= calls.last_completion {
+            updates.finish(end);
+        } else {
+            updates.finish(updates.last_event);
+        }
+        calls.finish(end);
+        calls.outages.append(&mut updates.outages);
+        calls.outages
     }
-    // If reads completed after the clients' last update, nothing is known of that time.
-    if updates.open > 0 || updates.last_event >= calls.last_completion {
-        updates.finish(end);
-    } else {
-        updates.finish(updates.last_event);
-    }
-    calls.finish(end);
-    calls.outages.append(&mut updates.outages);
-    calls.outages
 }
 
 /// Follows some of a run's calls, and notes each wait for the next completion.
-#[derive(Default)]
+#[derive(Clone, Debug, Default)]
 struct Waiting {
     open: u64,
     /// When the present wait began.
@@ -82,8 +96,8 @@ struct Waiting {
     pause: u64,
     last_event: u64,
     last_completion: u64,
-    /// The longest time for which clients have kept asking. Shorter waits are not kept, unless they
-    /// may earn a warning.
+    /// The longest time for which clients have kept asking. A wait that is no longer is not kept,
+    /// unless it may earn a warning.
     record: u64,
     outages: Vec<Outage>,
 }
@@ -107,7 +121,8 @@ impl Waiting {
                 self.open = self.open.saturating_sub(1);
                 let from_ns = self.since.unwrap_or(now);
                 let length_ns = now.saturating_sub(from_ns);
-                if length_ns >= self.record.min(SUSPICIOUS) {
+                let is_longest = self.outages.is_empty() || length_ns > self.record;
+                if is_longest || length_ns >= SUSPICIOUS {
                     self.record = self.record.max(length_ns.saturating_sub(self.pause));
                     self.outages.push(Outage {
                         from_ns,

@@ -5,7 +5,6 @@ use testimony_engine::InjectionRecord;
 
 use crate::decision::outcome::RunOutcome;
 use crate::findings::errors::HEADS;
-use crate::findings::figures::samples::samples;
 use crate::findings::report::Report;
 use crate::findings::run::RunFacts;
 use crate::formats::html::page::{command, legend, section, tiles};
@@ -107,7 +106,8 @@ fn lanes(run: &RunFacts<'_>) -> (&'static str, &'static [(&'static str, &'static
 
 fn over_time(report: &Report<'_>, run: &RunFacts<'_>) -> Markup {
     let (end, bands) = (report.end(), report.bands());
-    let samples = samples(&report.recording.events);
+    let figures = report.figures();
+    let samples = &figures.samples.ended;
     let endings = [
         ("completed", "completed"),
         ("failed", "failed"),
@@ -136,8 +136,8 @@ fn over_time(report: &Report<'_>, run: &RunFacts<'_>) -> Markup {
             @if samples.is_empty() { p.note { "Nothing was recorded that could be drawn." } }
             (figure("Faults", &[], &faults))
             (figure(roles_title, lanes, &|frame| roles(frame, run.status)))
-            (figure("Throughput", &shaded, &|frame| throughput(frame, &samples)))
-            (figure("Latency", &shaded, &|frame| latency(frame, &samples)))
+            (figure("Throughput", &shaded, &|frame| throughput(frame, samples)))
+            (figure("Latency", &shaded, &|frame| latency(frame, samples)))
         },
     )
 }

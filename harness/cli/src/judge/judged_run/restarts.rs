@@ -1,0 +1,92 @@
+//! Dates each restart by the first answer of its node.
+//!
+//! A restart is recorded when the lab has verified it, and a client may be answered before that. A
+//! report would then show a dead node that answers.
+
+use std::collections::{HashMap, VecDeque};
+
+use testimony_engine::{InjectionRecord, Nanos};
+use testimony_history::{Event, Kind, Process};
+
+/// Takes the events of a run in order, and corrects the ends of its faults.
+pub(super) struct Restarts<'a> {
+    /// Those that may not be over yet, in the order of their kills.
+    faults: VecDeque<&'a mut InjectionRecord>,
+    /// When each process made the call that it waits for.
+    calls: HashMap<Process, Nanos>,
+}
+
+impl<'a> Restarts<'a> {
+    pub(super) fn among(faults: &'a mut [InjectionRecord]) -> Self {
+        let mut faults = Vec::from_iter(faults);
+        faults.retain(|fault| fault.action.restarts() && fault.started_at.is_some());
+        faults.sort_by_key(|fault| fault.started_at);
+        Restarts {
+            faults: faults.into(),
+            calls: HashMap::new(),
+        }
+    }
+
+    pub(super) fn add(&mut self, event: &Event) {
+        let Some(now) = event.time.map(Nanos) else {
+            return;
+        };
+        if event.kind == Kind::Invoke {
+            self.calls.insert(event.process.clone(), now);
+            return;
+        }
+        let called = self.calls.remove(&event.process);
+        let (Kind::Ok, Some(node)) = (event.kind, event.node.as_deref()) else {
+            return;
+        };
+        let is_over = |fault: &InjectionRecord| fault.ended_at <= Some(now);
+        while self.faults.front().is_some_and(|fault| is_over(fault)) {
+            self.faults.pop_front();
+        }
+        // An answer to a call from before the kill may be one of the node's earlier life.
+        let faults = self.faults.iter_mut();
+        for fault in faults.take_while(|fault| fault.started_at < called) {
+            if !is_over(fault)
+                && fault
+                    .action
+                    .lives()
+                    .iter()
+                    .any(|life| life.as_str() == node)
+            {
+                fault.ended_at = Some(Nanos(now.0.saturating_sub(1)));
+            }
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use testimony_history::Function;
+
+    use super::*;
+
+    /// The end of a kill of n1 from 100 to 200 ns, after one call.
+    fn end_after_a_call(called: u64, answered: u64, kind: Kind, node: &str) -> u64 {
+        let record = r#"{"injection":1,"kind":"kill-one","action":{"do":"kill","nodes":["n1"]},
+            "requested_at":90,"started_at":100,"ended_at":200,"verified":true,"healed":true}"#;
+        let mut faults: [InjectionRecord; 1] = [serde_json::from_str(record).unwrap()];
+        let mut restarts = Restarts::among(&mut faults);
+        for (time, kind) in [(called, Kind::Invoke), (answered, kind)] {
+            restarts.add(&Event {
+                time: Some(time),
+                node: Some(node.into()),
+                ..Event::new(Process::Client(0), kind, Function::Read)
+            });
+        }
+        faults[0].ended_at.unwrap().0
+    }
+
+    #[test]
+    fn a_node_is_back_once_it_completes_a_call_from_after_its_kill() {
+        assert_eq!(end_after_a_call(150, 160, Kind::Ok, "n1"), 159);
+        assert_eq!(end_after_a_call(100, 160, Kind::Ok, "n1"), 200);
+        assert_eq!(end_after_a_call(150, 250, Kind::Ok, "n1"), 200);
+        assert_eq!(end_after_a_call(150, 160, Kind::Fail, "n1"), 200);
+        assert_eq!(end_after_a_call(150, 160, Kind::Ok, "n2"), 200);
+    }
+}
