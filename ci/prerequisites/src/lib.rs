@@ -18,15 +18,19 @@ const HISTORIES: &str = "TESTIMONY_HISTORIES";
 
 /// Everything whose absence can skip a test.
 const KNOWN: &[&str] = &[
+    "cc",
     "clocks",
     "containers",
     "etcd",
     "ext4",
+    "gdb",
     "git",
+    "go",
     "histories",
     "linux",
     "namespaces",
     "nats",
+    "packages",
     "postgres",
     "python3",
     "redis",
@@ -104,6 +108,13 @@ mod tests {
         assert_eq!(may_skip(Some("nats, redis"), "", "redis"), Ok(()));
         assert!(may_skip(Some("nats, redis"), "", "etcd").is_err());
         assert!(may_skip(Some(""), "", "etcd").is_err());
+    }
+
+    #[test]
+    fn the_tools_that_build_and_debug_servers_may_be_missing() {
+        for tool in ["cc", "gdb", "go", "packages"] {
+            assert_eq!(may_skip(None, "", tool), Ok(()));
+        }
     }
 
     #[test]
