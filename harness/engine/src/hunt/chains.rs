@@ -114,6 +114,8 @@ impl Run<'_> {
             },
             duration: self.range(1_000, 4_000),
             max_down: repertoire.max_down(),
+            // Where all triggers are the hunt's, a plan need not say so.
+            chain: !self.hunt.usual.keys().triggers.is_empty(),
             ..Trigger::new(on, strike)
         }
     }

@@ -204,10 +204,9 @@ impl Hunt {
     }
 
     /// Whether the hunt may add triggers. Listed injections are all the faults that a scenario
-    /// wants. The episodes of a chain would begin the `times` of its own triggers anew, and the
-    /// strikes of a chain would end theirs.
+    /// wants.
     fn may_add_triggers(&self) -> bool {
-        self.scenario.injections.is_none() && self.usual.keys().triggers.is_empty()
+        self.scenario.injections.is_none()
     }
 
     /// A simulated fault that waits for a leader or a vote ends late. Unless the rest of the

@@ -2,7 +2,8 @@
 //!
 //! A trigger on `calm` opens an *episode*, mostly with a strike at the leader. The cluster then
 //! does what it rarely does, and the triggers on rare events strike at exactly that, which makes a
-//! chain.
+//! chain. An episode governs only the triggers of its own group, so a hunt's chain leaves the
+//! triggers of the scenario as they were written.
 
 use std::collections::BTreeMap;
 use std::mem::discriminant;
@@ -37,6 +38,8 @@ pub(crate) struct Decision {
     pub(crate) duration: Duration,
     /// Whether it ends the earlier strikes that cut, delay or pause.
     pub(crate) moves: bool,
+    /// See [`Trigger::chain`].
+    pub(crate) chain: bool,
     pub(crate) max_down: Option<u32>,
     pub(crate) spacing: Spacing,
     /// The node whose connections are reset once the cut is in effect.
@@ -54,11 +57,6 @@ pub(crate) struct ArmedTriggers {
     rarity: Option<Rarity>,
     /// How many episodes were opened; `None` if no trigger opens any.
     episodes: Option<u64>,
-    /// When the latest episode ends, if its trigger limits it.
-    episode_end: Option<Nanos>,
-    /// The node for which this episode has built a backlog. Only its disk calls count, because the
-    /// busy nodes would use up the strikes before it has received anything.
-    lagging: Option<usize>,
     /// The strike that waits for a later event, by the node whose event that is.
     deferred: Vec<Option<Deferred>>,
     /// One event of each kind that a strike may wait for, as far as the lab has reported any.
@@ -83,6 +81,11 @@ struct Armed {
     has_yielded: bool,
     /// How many calls of each node a trigger on `before` has counted.
     calls: Vec<u64>,
+    /// When the latest episode of its group ends, if that has a limit.
+    episode_end: Option<Nanos>,
+    /// The node for which that episode has built a backlog. Only its disk calls count, because the
+    /// busy nodes would use up the strikes before it has received anything.
+    lagging: Option<usize>,
 }
 
 #[derive(Clone, Debug)]
@@ -95,30 +98,35 @@ struct Deferred {
 }
 
 impl ArmedTriggers {
-    pub(crate) fn new(triggers: Vec<Trigger>, nodes: Vec<NodeName>, seed: u64) -> Self {
+    pub(crate) fn new(triggers: &[Trigger], nodes: Vec<NodeName>, seed: u64) -> Self {
         let is_calm = |trigger: &Trigger| matches!(trigger.on, EventPattern::Calm(_));
         let has_episodes = triggers.iter().any(is_calm);
         let failover = triggers.iter().find_map(|trigger| match trigger.on {
             EventPattern::Rare(failover) => Some(failover),
             _ => None,
         });
-        let arm = |trigger: Trigger| Armed {
-            left: match has_episodes && !is_calm(&trigger) {
-                true => trigger.times.map(|_| 0),
-                false => trigger.times.map(u64::from),
+        let awaits_episode = |trigger: &Trigger| {
+            let opens_it = |other: &Trigger| is_calm(other) && other.chain == trigger.chain;
+            !is_calm(trigger) && triggers.iter().any(opens_it)
+        };
+        let arm = |trigger: &Trigger| Armed {
+            left: if awaits_episode(trigger) {
+                trigger.times.map(|_| 0)
+            } else {
+                trigger.times.map(u64::from)
             },
             has_fired: false,
             has_yielded: false,
             calls: vec![0; nodes.len()],
-            trigger,
+            episode_end: None,
+            lagging: None,
+            trigger: trigger.clone(),
         };
         ArmedTriggers {
-            triggers: triggers.into_iter().map(arm).collect(),
+            triggers: triggers.iter().map(arm).collect(),
             chance: Chance::new(seed, "triggers"),
             rarity: failover.map(|failover| Rarity::new(failover, nodes.len())),
             episodes: has_episodes.then_some(0),
-            episode_end: None,
-            lagging: None,
             deferred: vec![None; nodes.len()],
             awaitable: Vec::new(),
             told: vec![NodeStatus::default(); nodes.len()],
@@ -192,13 +200,14 @@ impl ArmedTriggers {
             if self.triggers[index].yields_to(&self.earlier, now) {
                 continue;
             }
-            let Armed { trigger, left, .. } = &self.triggers[index];
+            let armed = &self.triggers[index];
+            let trigger = &armed.trigger;
             let weight = match &trigger.on {
-                _ if *left == Some(0) => 0,
+                _ if armed.left == Some(0) => 0,
                 EventPattern::Calm(needed) if calm < *needed || !self.calm.has(trigger.awaits) => 0,
                 EventPattern::Calm(_) if self.leader == Some(node) => 100,
                 EventPattern::Calm(_) => FOLLOWER_WEIGHT,
-                _ if self.episode_end.is_some_and(|end| end < now) => 0,
+                _ if armed.episode_end.is_some_and(|end| end < now) => 0,
                 EventPattern::Rare(_) => rare.as_ref().map_or(0, |(_, weight)| *weight),
                 condition => 100 * u32::from(is_met(condition, event)),
             };
@@ -234,10 +243,10 @@ impl ArmedTriggers {
         call: DiskCall,
         files: &[String],
     ) -> Option<usize> {
-        let is_open = self.episode_end.is_none_or(|end| now <= end)
-            && self.lagging.is_none_or(|it| it == node);
         let mut first = None;
         for (index, armed) in self.triggers.iter_mut().enumerate() {
+            let is_open = armed.episode_end.is_none_or(|end| now <= end)
+                && armed.lagging.is_none_or(|lagging| lagging == node);
             if !armed.yields_to(&self.earlier, now)
                 && let EventPattern::Before(pattern) = &armed.trigger.on
                 && pattern.counts(call, files)
@@ -300,16 +309,21 @@ impl ArmedTriggers {
         let armed = &mut self.triggers[index];
         armed.has_fired = true;
         armed.left = armed.left.map(|left| left - 1);
+        let chain = armed.trigger.chain;
         if matches!(armed.trigger.on, EventPattern::Calm(_)) {
-            self.episode_end = armed.trigger.episode.map(|length| now + length);
-            self.open_episode();
+            let end = armed.trigger.episode.map(|length| now + length);
+            self.open_episode(chain, end);
         }
         let receiver = match event {
             NodeEvent::Send { to, .. } if *to < self.nodes.len() && *to != node => Some(*to),
             _ => None,
         };
         let decision = self.draw(index, node, receiver);
-        self.lagging = decision.until.map(|(_, node)| node).or(self.lagging);
+        if let Some((_, lagging)) = decision.until {
+            for armed in group(&mut self.triggers, chain) {
+                armed.lagging = Some(lagging);
+            }
+        }
         let trigger = &self.triggers[index].trigger;
         if !self.chance.percent(trigger.defer) {
             return Some(decision);
@@ -327,21 +341,15 @@ impl ArmedTriggers {
         None
     }
 
-    fn open_episode(&mut self) {
-        self.lagging = None;
+    fn open_episode(&mut self, chain: bool, end: Option<Nanos>) {
         self.episodes = self.episodes.map(|episodes| episodes + 1);
-        for Armed {
-            trigger,
-            left,
-            calls,
-            ..
-        } in &mut self.triggers
-        {
-            calls.fill(0);
-            if !matches!(trigger.on, EventPattern::Calm(_)) {
-                *left = trigger
-                    .times
-                    .map(|times| self.chance.between(1, times.into()));
+        for armed in group(&mut self.triggers, chain) {
+            armed.episode_end = end;
+            armed.lagging = None;
+            armed.calls.fill(0);
+            if !matches!(armed.trigger.on, EventPattern::Calm(_)) {
+                let times = armed.trigger.times;
+                armed.left = times.map(|times| self.chance.between(1, times.into()));
             }
         }
     }
@@ -400,6 +408,7 @@ impl ArmedTriggers {
             after: span(chance, trigger.after),
             duration,
             moves: chance.percent(trigger.moves),
+            chain: trigger.chain,
             max_down: trigger.max_down,
             spacing: trigger.spacing(),
         }
@@ -413,6 +422,12 @@ impl Armed {
         self.has_yielded |= yields;
         yields
     }
+}
+
+/// The triggers that share their episodes.
+fn group(triggers: &mut [Armed], chain: bool) -> impl Iterator<Item = &mut Armed> {
+    let all = triggers.iter_mut();
+    all.filter(move |armed| armed.trigger.chain == chain)
 }
 
 fn is_met(condition: &EventPattern, event: &NodeEvent) -> bool {

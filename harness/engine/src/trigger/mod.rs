@@ -53,8 +53,8 @@ pub struct Trigger {
     /// How long a strike lasts.
     #[serde(default = "usual_duration")]
     pub duration: SpanRange,
-    /// The most strikes in a run. Each strike of a [`EventPattern::Calm`] begins a new episode, for
-    /// which a new limit is drawn, from 1 to this number.
+    /// The most strikes in a run. Each strike of a [`EventPattern::Calm`] with the same `chain`
+    /// begins a new episode, for which a new limit is drawn, from 1 to this number.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub times: Option<u32>,
     /// For how long the other triggers may strike in an episode that this [`EventPattern::Calm`]
@@ -94,6 +94,10 @@ pub struct Trigger {
     /// A strike ends once its node has missed so much. Its `duration` is then only a limit.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub until: Option<Backlog>,
+    /// Whether a hunt has added it to the triggers of a scenario. The two groups have their own
+    /// episodes, and a strike of one never ends a strike of the other.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub chain: bool,
     /// The events that it waits for.
     pub on: EventPattern,
 }
@@ -158,6 +162,7 @@ impl Trigger {
             group: 0,
             awaits: None,
             until: None,
+            chain: false,
             on,
         }
     }

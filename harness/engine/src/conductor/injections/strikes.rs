@@ -49,6 +49,7 @@ pub(super) struct Strikes {
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Struck {
     moves: bool,
+    chain: bool,
     max_down: Option<u32>,
     spacing: Spacing,
     resets: Option<usize>,
@@ -59,7 +60,7 @@ pub(super) struct Struck {
 
 impl Strikes {
     pub(super) fn new(plan: &RunSpec) -> Self {
-        let triggers = plan.keys().triggers.clone();
+        let triggers = &plan.keys().triggers;
         Strikes {
             triggers: ArmedTriggers::new(triggers, plan.node_names(), plan.seed)
                 .with_faults(plan.declared_faults()),
@@ -235,12 +236,14 @@ impl Injections {
     /// Notes whether a strike is under way, and ends the strikes that a due one replaces.
     pub(super) fn move_strikes(&mut self, now: Nanos) {
         self.note_strikes(now);
-        let mut moves = false;
-        for injection in self.list.iter_mut().filter(|it| it.at <= now) {
-            moves |= injection
-                .struck
-                .as_mut()
-                .is_some_and(|it| std::mem::take(&mut it.moves));
+        let mut moving_groups = Vec::new();
+        for injection in &mut self.list {
+            if let Some(struck) = &mut injection.struck
+                && injection.at <= now
+                && std::mem::take(&mut struck.moves)
+            {
+                moving_groups.push(struck.chain);
+            }
         }
         // A restart takes its time, wherever the cut moves.
         let restarts = |it: &Injection| {
@@ -249,8 +252,11 @@ impl Injections {
                 Fault::Kill { .. } | Fault::PowerLoss { .. }
             )
         };
-        for injection in self.list.iter_mut().filter(|it| moves && !restarts(it)) {
-            injection.end_early(now);
+        let is_replaced = |struck: Struck| moving_groups.contains(&struck.chain);
+        for injection in &mut self.list {
+            if injection.struck.is_some_and(is_replaced) && !restarts(injection) {
+                injection.end_early(now);
+            }
         }
     }
 
@@ -313,6 +319,7 @@ impl Injections {
                 after: Duration::ZERO,
                 duration: Duration::ZERO,
                 moves: false,
+                chain: struck.chain,
                 max_down: None,
                 spacing: Spacing::default(),
                 resets: None,
@@ -370,6 +377,7 @@ impl Injections {
         };
         let struck = Struck {
             moves: decision.moves,
+            chain: decision.chain,
             max_down: decision.max_down,
             spacing: decision.spacing,
             resets: decision.resets,

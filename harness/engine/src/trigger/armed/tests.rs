@@ -9,7 +9,7 @@ const NOT_CALM: Duration = Duration::ZERO;
 
 fn armed(triggers: &[Trigger], seed: u64) -> ArmedTriggers {
     let nodes = (1..=3).map(NodeName::numbered).collect();
-    ArmedTriggers::new(triggers.to_vec(), nodes, seed)
+    ArmedTriggers::new(triggers, nodes, seed)
 }
 
 fn kill_on(condition: EventPattern) -> Trigger {

@@ -274,16 +274,28 @@ fn a_scenario_that_lists_its_injections_gets_no_other_faults() {
 }
 
 #[test]
-fn the_triggers_of_a_scenario_strike_as_they_were_written() {
-    let hunt = hunt(&format!(
-        "rate = 20\ntime = '4s'\nnemesis = 'halves'\nhunt.failover = '200ms'\n{TRIGGER}"
-    ));
-    for plan in plans(&hunt, 0..8) {
-        assert_eq!(plan.keys().triggers.len(), 1);
-        let faults = carried_out(&carry_out(&plan));
-        let is_pause = |fault: &&Occurrence| fault.kind == FaultKind::PauseOne;
-        let pauses = faults.iter().filter(is_pause).count();
-        assert!((1..=2).contains(&pauses), "{faults:?}");
+fn the_triggers_of_a_scenario_strike_as_they_were_written_beside_the_chains() {
+    // The second one would open episodes for the chains, if it shared them.
+    let on_calm = TRIGGER.replace("'answer'", "{ calm = '1ms' }, episode = '1ms'");
+    for trigger in [TRIGGER, &on_calm] {
+        let hunt = hunt(&format!(
+            "rate = 20\ntime = '4s'\nnemesis = 'halves'\nhunt.failover = '200ms'\n{trigger}"
+        ));
+        let mut chained_strikes = 0;
+        for plan in plans(&hunt, 0..10) {
+            let (own, added) = plan.keys().triggers.split_first().unwrap();
+            assert!(!own.chain && added.iter().all(|trigger| trigger.chain));
+            let faults = carried_out(&carry_out(&plan));
+            let is_pause = |fault: &&Occurrence| fault.kind == FaultKind::PauseOne;
+            let pauses = Vec::from_iter(faults.iter().filter(is_pause));
+            assert!((1..=2).contains(&pauses.len()), "{faults:?}");
+            if plan.injections.is_empty() {
+                let is_whole = |pause: &&Occurrence| pause.length >= Some(own.duration.min);
+                assert!(pauses.iter().all(is_whole), "{faults:?}");
+                chained_strikes += faults.len() - pauses.len();
+            }
+        }
+        assert!(chained_strikes > 5, "{chained_strikes}");
     }
 }
 
