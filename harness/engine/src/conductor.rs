@@ -130,7 +130,7 @@ impl Conductor {
             }),
             processes: Processes::new(plan),
             pace: Pace::new(plan),
-            calls: Calls::new(plan),
+            calls: Calls::new(spec),
             injections: Injections::new(spec),
             status: None,
             leader: None,
@@ -328,8 +328,12 @@ impl Conductor {
             self.summary.completed_during_faults += 1;
         }
         let completed = matches!(ending, Ending::Ok(_));
-        if completed && self.injections.wants_events() && self.shows_service(&open.call) {
+        let has_served = completed && self.shows_service(&open.call);
+        if has_served && self.injections.wants_events() {
             self.injections.note_update(self.now);
+        }
+        if has_served && let (Some(calls), Ending::Ok(answer)) = (&mut self.calls, ending) {
+            calls.note_update(&open.call, answer);
         }
         match open.purpose {
             Purpose::Work => {
@@ -347,11 +351,10 @@ impl Conductor {
                 }
             }
         }
-        if completed
+        if has_served
             && self
                 .healed_at
                 .is_some_and(|healed| open.invoked_at >= healed)
-            && self.shows_service(&open.call)
         {
             self.served.insert(open.node);
         }

@@ -63,6 +63,11 @@ impl Workload {
         self.0.next(process, now)
     }
 
+    /// Takes a listed call for one of its own. Returns `false` if `process` may not make it now.
+    pub(crate) fn adopt(&mut self, process: ProcessId, call: &Call) -> bool {
+        self.0.adopt(process, call)
+    }
+
     /// Takes note of the outcome of the operation that `process` had open.
     pub fn observe(&mut self, process: ProcessId, call: &Call, ending: &Ending) {
         self.0.observe(process, call, ending);

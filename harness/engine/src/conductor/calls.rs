@@ -1,12 +1,16 @@
 //! The calls of a plan that lists them, and which of them are still to be made.
+//!
+//! The calls of a shrunk plan were chosen by what a wrong system answered, and a correct one may
+//! refuse them all. Its run therefore leaves out the calls that the answers so far do not allow,
+//! and probes the nodes if no listed call has shown that the cluster serves.
 
 use std::collections::VecDeque;
 
-use testimony_history::{Model, Value};
+use testimony_history::{Answer, Call, Function, Model, Value};
 
 use super::signal::{Command, Phase};
 use super::{Conductor, Purpose};
-use crate::plan::{CALL_GRACE, Plan, PlannedCall};
+use crate::plan::{CALL_GRACE, Plan, PlannedCall, RunSpec};
 use crate::units::nanos::Nanos;
 
 /// The calls that a plan lists.
@@ -14,18 +18,25 @@ use crate::units::nanos::Nanos;
 pub(super) struct Calls {
     /// Whether the nodes are asked after the last heal until they serve.
     pub(super) probes: bool,
+    pub(super) is_shrunk: bool,
+    has_final_reads: bool,
+    /// Whether one of them has shown that the cluster serves.
+    has_served: bool,
     /// The calls still to be made, in time order.
     pending: VecDeque<PlannedCall>,
 }
 
 impl Calls {
     /// None if the workload draws them.
-    pub(super) fn new(plan: &Plan) -> Option<Self> {
+    pub(super) fn new(plan: &RunSpec) -> Option<Self> {
         let script = plan.script.as_ref()?;
         let mut pending = script.calls.clone();
         pending.sort_by_key(|call| call.at);
         Some(Calls {
             probes: script.probes,
+            is_shrunk: plan.keys().shrunk,
+            has_final_reads: plan.has_final_reads(),
+            has_served: false,
             pending: pending.into(),
         })
     }
@@ -53,6 +64,24 @@ impl Calls {
         self.pending.is_empty()
     }
 
+    /// An update has completed. One that may have changed nothing leaves a promise untested.
+    pub(super) fn note_update(&mut self, call: &Call, answer: &Answer) {
+        let is_refused = answer.result == Some(false.into());
+        let only_takes = matches!(call.f, Function::Remove | Function::Dequeue);
+        self.has_served |= !is_refused && !only_takes;
+    }
+
+    /// Whether only probes can show that the cluster serves, unless a call under way does.
+    pub(super) fn lack_service(&self) -> bool {
+        self.is_shrunk && !self.probes && !self.has_served
+    }
+
+    /// Gives up the calls that are still to be made, and has the nodes probed.
+    pub(super) fn turn_to_probes(&mut self) {
+        self.pending.clear();
+        self.probes = true;
+    }
+
     /// When the last one is over at the latest, if none has to wait for another.
     pub(super) fn end(&self, started: Nanos, plan: &Plan) -> Nanos {
         let last = self.pending.back();
@@ -63,12 +92,12 @@ impl Calls {
 }
 
 impl Conductor {
-    /// A plan that lists its operations has no others, and so no reads at the end. A lock cannot be
-    /// read, and acquiring it would show nothing that the clients have not seen.
+    /// A lock cannot be read, and acquiring it would show nothing that the clients have not seen.
     pub(super) fn keys_to_read(&self) -> &[Value] {
         match (&self.calls, self.plan.model()) {
-            (Some(_), _) | (None, Model::Mutex) => &[],
-            (None, _) => self.workload.touched(),
+            (Some(calls), _) if !calls.has_final_reads => &[],
+            (_, Model::Mutex) => &[],
+            _ => self.workload.touched(),
         }
     }
 
@@ -92,7 +121,10 @@ impl Conductor {
             })
         {
             let caller = self.processes.caller(planned.client, &planned.node);
-            commands.push(self.invoke(&caller, planned.call(), Purpose::Work));
+            let call = planned.call();
+            if !calls.is_shrunk || self.workload.adopt(caller.process, &call) {
+                commands.push(self.invoke(&caller, call, Purpose::Work));
+            }
         }
     }
 }

@@ -52,8 +52,20 @@ impl Conductor {
             }
             return;
         };
-        match &self.calls {
-            Some(calls) if !calls.are_over() && !self.is_late() => return,
+        let is_late = self.is_late();
+        match &mut self.calls {
+            Some(calls) if !calls.are_over() && !is_late => return,
+            // Probes would only lengthen the story of a finding.
+            Some(calls) if calls.is_shrunk && self.monitor.is_decided() => {
+                return self.last_calls(Recovery::NotAsked);
+            }
+            Some(calls) if calls.lack_service() => {
+                if is_late || !self.processes.any_open() {
+                    calls.turn_to_probes();
+                    self.deadline = self.now + self.plan.recovery;
+                }
+                return;
+            }
             Some(calls) if !calls.probes => return self.last_calls(Recovery::NotAsked),
             _ => {}
         }

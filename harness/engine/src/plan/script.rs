@@ -6,9 +6,9 @@
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
-use testimony_history::{Call, Event, Function, Kind, Process, Value};
+use testimony_history::{Call, Event, Function, Kind, Process, Promise, Value};
 
-use super::{Plan, PlanError};
+use super::{Plan, PlanError, RunSpec};
 use crate::cluster::node::NodeName;
 use crate::units::span;
 use crate::workload::{WorkloadKind, steps};
@@ -103,6 +103,23 @@ impl PlannedCall {
             f: Function::from_name(&self.f),
             key: self.key.as_deref().map(Value::str),
             value: value.and_then(|json| Value::parse(json).ok()),
+        }
+    }
+}
+
+impl RunSpec {
+    /// Whether the lab's clients read every key at the end. Listed calls take the place of those
+    /// reads, except in a shrunk plan whose promise stays undecided without them.
+    pub fn has_final_reads(&self) -> bool {
+        let needs_them = |promise: Promise| {
+            promise.quiet_time().is_some()
+                || promise.is_of_delivery()
+                || promise == Promise::SetFull
+        };
+        if self.script.is_some() {
+            self.keys().shrunk && self.promise().is_some_and(needs_them)
+        } else {
+            self.workload_program().is_none()
         }
     }
 }

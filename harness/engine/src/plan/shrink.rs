@@ -30,6 +30,8 @@ const GAPS: [u64; 8] = [1, 5, 20, 50, 100, 200, 500, 1_000];
 const ENDS: [u64; 4] = [1, 100, 500, 1_000];
 /// One of so many operations is left, the fewest first.
 const THINNINGS: [usize; 6] = [64, 32, 16, 8, 4, 2];
+/// At a lower rate, the clients might not get round to every node in the time for recovery.
+const RATE_MIN: u32 = 10;
 /// Few operations.
 const FEW: usize = 16;
 /// So many injections a person can follow.
@@ -336,7 +338,7 @@ impl<'a> Shrinker<'a> {
             plan.injections.retain(|i| i.at + i.duration <= plan.time);
         }) {}
         while self.halved("processes", |plan| plan.clients /= 2) {}
-        while self.halved("operations", |plan| plan.rate /= 2) {}
+        while self.best.rate / 2 >= RATE_MIN && self.halved("operations", |plan| plan.rate /= 2) {}
         while self.halved("keys", |plan| plan.workload.keys /= 2) {}
     }
 

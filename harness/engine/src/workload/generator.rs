@@ -15,6 +15,12 @@ pub(super) trait Generator:
     /// The next operation of `process`, which has none open.
     fn next(&mut self, process: ProcessId, now: Nanos) -> Call;
 
+    /// Takes a call that a plan lists as if it had drawn it, so that its own calls fit to that one.
+    /// Returns `false` if `process` may not make the call now.
+    fn adopt(&mut self, _process: ProcessId, _call: &Call) -> bool {
+        true
+    }
+
     /// Learns the outcome of the operation that `process` had open.
     fn observe(&mut self, _process: ProcessId, _call: &Call, _ending: &Ending) {}
 
@@ -53,6 +59,30 @@ impl<G: Generator + Clone + 'static> CloneGenerator for G {
 pub(super) fn keyed(f: Function, key: &Value, value: Option<Value>) -> Call {
     let key = Some(key.clone());
     Call { f, key, value }
+}
+
+/// Adds a key to those that the final reads must read. An adopted call may have used it already.
+pub(super) fn note_key(keys: &mut Vec<Value>, key: &Value) {
+    if !keys.contains(key) {
+        keys.push(key.clone());
+    }
+}
+
+/// Raises the counter of a generator's unique values past every number in the call's argument.
+pub(super) fn count_past(values_made: &mut i64, call: &Call) {
+    // A plan may list any number, and the counter needs room to go on.
+    let highest = call.value.as_ref().map_or(0, highest_number);
+    *values_made = highest.min(i64::MAX / 2).max(*values_made);
+}
+
+fn highest_number(value: &Value) -> i64 {
+    let highest = match value {
+        Value::Int(number) => Some(*number),
+        Value::List(items) => items.iter().map(highest_number).max(),
+        Value::Map(fields) => fields.iter().map(|(_, field)| highest_number(field)).max(),
+        _ => None,
+    };
+    highest.unwrap_or(0)
 }
 
 /// Whether the operation is meant to change its key.

@@ -2,7 +2,10 @@
 
 use std::time::Duration;
 
-use testimony_engine::{Command, Draft, Plan, PlannedCall, Recovery, Script};
+use testimony_engine::{
+    Command, Draft, Plan, PlannedCall, Recovery, RunSpec, Script, WorkloadKind, WorkloadParams,
+};
+use testimony_history::{Function, Value};
 
 use crate::fixture::{resolve, short_plan, target};
 use crate::lab;
@@ -69,6 +72,64 @@ fn exactly_the_listed_operations_are_called() {
 fn calls_of_one_client_wait_for_each_other() {
     let calls = (0..5).map(|_| call(0, 0, "n1", "read", None)).collect();
     assert_eq!(called(&listed(calls)).len(), 5);
+}
+
+fn shrunk(plan: &Plan) -> Plan {
+    let mut spec = RunSpec::of(plan);
+    spec.change_keys(|keys| keys.shrunk = true);
+    spec.into_plan()
+}
+
+#[test]
+fn a_shrunk_plan_probes_the_nodes_unless_a_listed_update_has_completed() {
+    let write = listed(vec![call(0, 0, "n1", "write", Some("1"))]);
+    assert_eq!(called(&shrunk(&write)), ["p0 write at n1"]);
+    let read = listed(vec![call(0, 0, "n1", "read", None)]);
+    let recovery = |plan: &Plan, dies_after| {
+        let mut options = lab::options(1);
+        options.dies_after = dies_after;
+        options.reads_on = true;
+        lab::run(&shrunk(plan), &options).summary.recovery
+    };
+    for plan in [&read, &listed(Vec::new())] {
+        assert!(matches!(recovery(plan, None), Recovery::Recovered { .. }));
+    }
+    for plan in [&read, &write] {
+        let silent = recovery(plan, Some(0));
+        assert!(
+            matches!(silent, Recovery::NotRecovered { .. }),
+            "{silent:?}"
+        );
+    }
+}
+
+#[test]
+fn the_probes_of_a_shrunk_plan_write_no_value_that_it_lists() {
+    let mut plan = listed(vec![call(0, 0, "n1", "write", Some("70"))]);
+    plan.script.as_mut().unwrap().probes = true;
+    let seen = lab::run(&shrunk(&plan), &lab::options(1)).seen;
+    let writes = seen.iter().filter(|seen| seen.call.f == Function::Write);
+    let values = Vec::from_iter(writes.map(|write| write.call.value.clone()));
+    assert!(values.len() > 1);
+    assert!(
+        values[1..]
+            .iter()
+            .all(|value| *value > Some(Value::Int(70)))
+    );
+}
+
+#[test]
+fn a_client_of_a_shrunk_plan_releases_only_the_lock_that_it_holds() {
+    let mut plan = listed(vec![
+        call(0, 0, "n1", "acquire", None),
+        call(100, 1, "n1", "release", None),
+        call(200, 0, "n1", "acquire", None),
+        call(300, 0, "n1", "release", None),
+    ]);
+    plan.workload = WorkloadParams::of(WorkloadKind::Lock);
+    assert_eq!(called(&plan).len(), 4);
+    let expected = ["p0 acquire at n1", "p0 release at n1"];
+    assert_eq!(called(&shrunk(&plan)), expected);
 }
 
 #[test]

@@ -30,7 +30,7 @@ pub(super) fn by(plan: &RunSpec) -> Vec<Proof> {
             !is_simulated && plan.fault_kinds().any(removes),
         ),
         (Proof::Service, has_probes),
-        (Proof::Keys, plan.script.is_none() && !has_program),
+        (Proof::Keys, plan.has_final_reads()),
         (Proof::Replicas, rules.divergence),
         (Proof::Agreement, !is_simulated && !rules.agree.is_empty()),
         (Proof::Logs, !is_simulated && !rules.log.is_empty()),

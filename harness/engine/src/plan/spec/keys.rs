@@ -56,7 +56,8 @@ pub struct ScenarioKeys {
     /// From this time of the faults on, the clients only read.
     #[serde(with = "span::text_option", skip_serializing_if = "Option::is_none")]
     pub updates_until: Option<Duration>,
-    /// Whether `shrink` has written the plan. Its run needs no more calls than the plan makes.
+    /// Whether `shrink` has written the plan. Its run needs only one completed call, and probes the
+    /// nodes if it lists its calls and none of those shows that the cluster serves.
     #[serde(skip_serializing_if = "is_default")]
     pub shrunk: bool,
     /// The rules that define a finding.

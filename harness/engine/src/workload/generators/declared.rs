@@ -10,7 +10,7 @@ use crate::chance::Chance;
 use crate::cluster::node::ProcessId;
 use crate::units::json::to_value;
 use crate::units::nanos::Nanos;
-use crate::workload::generator::{Generator, keyed};
+use crate::workload::generator::{Generator, count_past, keyed};
 use crate::workload::params::WorkloadParams;
 
 /// One entry of `[system.workload.operations]`.
@@ -121,7 +121,7 @@ pub(in crate::workload) struct DeclaredOperations {
     operations: Vec<(Function, DeclaredOperation)>,
     in_use: Vec<KeyInUse>,
     touched: Vec<Value>,
-    calls: u64,
+    calls: i64,
 }
 
 impl DeclaredOperations {
@@ -191,8 +191,17 @@ impl Generator for DeclaredOperations {
         keyed(
             f.clone(),
             &key,
-            operation.argument(index, (process, self.calls), &mut self.chance),
+            operation.argument(
+                index,
+                (process, self.calls.cast_unsigned()),
+                &mut self.chance,
+            ),
         )
+    }
+
+    fn adopt(&mut self, _process: ProcessId, call: &Call) -> bool {
+        count_past(&mut self.calls, call);
+        true
     }
 
     fn observe(&mut self, _process: ProcessId, call: &Call, ending: &Ending) {

@@ -22,7 +22,7 @@ use testimony_history::{Answer, Call, Ending, Function, Value};
 use crate::chance::Chance;
 use crate::cluster::node::ProcessId;
 use crate::units::nanos::Nanos;
-use crate::workload::generator::{Generator, keyed};
+use crate::workload::generator::{Generator, count_past, keyed, note_key};
 use crate::workload::params::WorkloadParams;
 use key::{Key, KeyKind};
 
@@ -67,6 +67,14 @@ impl Generator for Objects {
         let f = self.params.mix.draw(&mut self.chance);
         let choice = self.choose(f.unwrap_or_else(|| self.watch()), now);
         self.call(process, choice)
+    }
+
+    fn adopt(&mut self, _process: ProcessId, call: &Call) -> bool {
+        count_past(&mut self.values_made, call);
+        if let Some(key) = &call.key {
+            note_key(&mut self.touched, key);
+        }
+        true
     }
 
     fn observe(&mut self, process: ProcessId, call: &Call, ending: &Ending) {
@@ -138,7 +146,7 @@ impl Objects {
         }
         let value = self.argument(slot, &f);
         if self.keys[slot].operations == 0 {
-            self.touched.push(self.keys[slot].name.clone());
+            note_key(&mut self.touched, &self.keys[slot].name);
         }
         self.last = Some(slot);
         self.open(process, f, self.keys[slot].name.clone(), value)

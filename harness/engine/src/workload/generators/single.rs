@@ -6,7 +6,7 @@ use testimony_history::{Call, Function, Value};
 use crate::chance::Chance;
 use crate::cluster::node::ProcessId;
 use crate::units::nanos::Nanos;
-use crate::workload::generator::Generator;
+use crate::workload::generator::{Generator, count_past};
 use crate::workload::params::WorkloadParams;
 
 /// The argument of the calls other than reads.
@@ -68,6 +68,11 @@ impl Generator for SingleObject {
         let value = (f != Function::Read).then(|| self.argument()).flatten();
         let key = self.key.clone();
         Call { f, key, value }
+    }
+
+    fn adopt(&mut self, _process: ProcessId, call: &Call) -> bool {
+        count_past(&mut self.made, call);
+        true
     }
 
     fn final_keys(&self) -> &[Value] {

@@ -9,7 +9,7 @@ use testimony_history::{Answer, Call, Ending, Function, Value};
 use crate::chance::Chance;
 use crate::cluster::node::ProcessId;
 use crate::units::nanos::Nanos;
-use crate::workload::generator::{Generator, keyed};
+use crate::workload::generator::{Generator, count_past, keyed, note_key};
 use crate::workload::params::WorkloadParams;
 
 #[derive(Clone, Debug)]
@@ -79,8 +79,9 @@ impl Generator for Streams {
         let (f, value) = match (f, cursor) {
             // Many servers take a poll of a stream that does not exist for an error.
             (f, _) if f == Function::Send || stream.sends == 0 => {
-                self.touched
-                    .extend((stream.sends == 0).then(|| stream.key.clone()));
+                if stream.sends == 0 {
+                    note_key(&mut self.touched, &stream.key);
+                }
                 (stream.sends, self.messages_made) = (stream.sends + 1, self.messages_made + 1);
                 (Function::Send, Some(self.messages_made))
             }
@@ -89,6 +90,14 @@ impl Generator for Streams {
             _ => (Function::Poll, Some(cursor.unwrap_or(0))),
         };
         keyed(f, &stream.key, value.map(Value::Int))
+    }
+
+    fn adopt(&mut self, _process: ProcessId, call: &Call) -> bool {
+        count_past(&mut self.messages_made, call);
+        if let (Function::Send, Some(key)) = (&call.f, &call.key) {
+            note_key(&mut self.touched, key);
+        }
+        true
     }
 
     fn observe(&mut self, process: ProcessId, call: &Call, ending: &Ending) {

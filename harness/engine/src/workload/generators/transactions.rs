@@ -11,7 +11,7 @@ use testimony_history::{Call, Ending, Function, Micro, Value, Verb};
 use crate::chance::Chance;
 use crate::cluster::node::ProcessId;
 use crate::units::nanos::Nanos;
-use crate::workload::generator::Generator;
+use crate::workload::generator::{Generator, count_past};
 use crate::workload::params::WorkloadParams;
 use crate::workload::steps;
 
@@ -221,6 +221,11 @@ impl Generator for Transactions {
         let updated = micros.iter().filter_map(updated_key).cloned().collect();
         self.open.insert(process, OpenTransaction::Updates(updated));
         keyless(Function::Txn, Micro::encode(&micros))
+    }
+
+    fn adopt(&mut self, _process: ProcessId, call: &Call) -> bool {
+        count_past(&mut self.values_made, call);
+        true
     }
 
     fn observe(&mut self, process: ProcessId, _call: &Call, ending: &Ending) {

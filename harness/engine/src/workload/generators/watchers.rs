@@ -10,7 +10,7 @@ use testimony_history::{Answer, Call, Ending, Function, Value};
 use crate::chance::Chance;
 use crate::cluster::node::ProcessId;
 use crate::units::nanos::Nanos;
-use crate::workload::generator::{Generator, keyed};
+use crate::workload::generator::{Generator, count_past, keyed};
 use crate::workload::params::WorkloadParams;
 
 /// The keys under each prefix.
@@ -94,6 +94,11 @@ impl Generator for Watchers {
                 keyed(f, &Value::str(&self.key()), value)
             }
         }
+    }
+
+    fn adopt(&mut self, _process: ProcessId, call: &Call) -> bool {
+        count_past(&mut self.values_made, call);
+        true
     }
 
     fn observe(&mut self, process: ProcessId, call: &Call, ending: &Ending) {

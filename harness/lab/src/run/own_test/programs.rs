@@ -135,6 +135,10 @@ impl TestPrograms {
             self.has_used_patience = !monitor.is_patient_after_heal(now);
             return !self.has_used_patience;
         }
+        // A shrunk plan ends soon after its last fault, perhaps before the program is at work.
+        if self.context.plan.keys().shrunk {
+            return now < healed_at + stretch.recovery;
+        }
         let lacks_leader = !self.context.lab.is_leaderless() && self.context.leader().is_none();
         let wait = (stretch.recovery / BLIND_WAIT_PARTS).max(stretch.first_start * 2);
         let has_just_healed = monitor

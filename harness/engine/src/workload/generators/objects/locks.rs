@@ -60,6 +60,26 @@ impl Generator for Locks {
         self.objects.open(process, f, lock.clone(), None)
     }
 
+    /// A correct lock service may trust its clients to release only what they hold.
+    fn adopt(&mut self, process: ProcessId, call: &Call) -> bool {
+        let Some(key) = &call.key else {
+            return true;
+        };
+        let may_call = match self.held.get(&process) {
+            None => call.f == Function::Acquire,
+            Some((lock, _)) if lock != key => false,
+            Some(_) if call.f == Function::Acquire => {
+                self.keeps > 0 && self.holding != Holding::Renews
+            }
+            Some(_) => true,
+        };
+        if may_call {
+            self.objects
+                .open(process, call.f.clone(), key.clone(), None);
+        }
+        may_call
+    }
+
     /// A process holds a lock from its grant until its release succeeds. After an unknown outcome
     /// the process is retired, and no other may release its lock.
     fn observe(&mut self, process: ProcessId, call: &Call, ending: &Ending) {
