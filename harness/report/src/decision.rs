@@ -7,11 +7,12 @@
 
 mod findings;
 mod gaps;
+mod missed;
 pub mod outcome;
 mod owed;
 mod reason;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use testimony_checker::Standing;
 use testimony_engine::finding::Finding;
@@ -71,6 +72,9 @@ pub struct Decision {
     pub findings: Vec<Finding>,
     /// Each proof that the run owes, and what became of it.
     pub proofs: BTreeMap<Proof, ProofState>,
+    /// The proofs that the run would lack without its violations too, so that its plan could not
+    /// show a fix.
+    pub missed: BTreeSet<Proof>,
     /// Why proofs are open or thin. The later reasons mostly follow from the earlier ones.
     pub(crate) gaps: Vec<Gap>,
 }
@@ -180,6 +184,7 @@ pub fn decide(evidence: &Evidence<'_>) -> Decision {
     let is_unproven = proofs.values().any(|state| *state != ProofState::Seen);
     Decision {
         outcome: RunOutcome::of(evidence.history, has_violation, is_unproven),
+        missed: missed::proofs(evidence, &findings, &proofs),
         findings: findings.into_iter().map(findings::in_words).collect(),
         proofs,
         gaps,

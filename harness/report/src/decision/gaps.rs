@@ -99,16 +99,22 @@ fn nothing_told(evidence: &Evidence<'_>, _: &[Finding]) -> Vec<Gap> {
 
 /// A fault of the user's that was tried has to take effect, since its commands may be wrong.
 fn faults_in_vain(evidence: &Evidence<'_>, findings: &[Finding]) -> Vec<Gap> {
-    let plan = evidence.plan;
+    // A fault fails on a node that has crashed, and is not to blame for that.
+    if findings.iter().any(Finding::is_violation) {
+        return Vec::new();
+    }
+    own_faults_in_vain(evidence.plan, evidence.injections)
+}
+
+/// A gap for each fault of the user's that has failed in all of these tries.
+pub(super) fn own_faults_in_vain(plan: &RunSpec, injections: &[InjectionRecord]) -> Vec<Gap> {
     // The chains of a hunt aim a fault behind a cut on purpose, so the whole hunt owes this proof.
     let mut triggers = plan.keys().triggers.iter();
-    let has_chains = triggers.any(|trigger| trigger.episode.is_some());
-    // A fault fails on a node that has crashed, and is not to blame for that.
-    if has_chains || findings.iter().any(Finding::is_violation) {
+    if triggers.any(|trigger| trigger.episode.is_some()) {
         return Vec::new();
     }
     let mut tries: BTreeMap<String, Vec<&InjectionRecord>> = BTreeMap::new();
-    for record in evidence.injections {
+    for record in injections {
         if let Some(name) = own_fault_name(plan, &record.action) {
             tries.entry(name).or_default().push(record);
         }

@@ -94,6 +94,10 @@ impl Case {
             }
             ("finding", _) => self.findings.push(finding(rest)),
             ("broke-off", _) => self.broke_off = Some(named(rest)),
+            ("at", _) => {
+                let finding = self.findings.last_mut().unwrap();
+                finding.time = Nanos::from_secs(rest.parse().unwrap());
+            }
             ("spinning", "") => self.spinning = Some(NodeName::numbered(1)),
             ("injection", _) => self.injections.push(injection(rest)),
             ("no-start", "") => {
@@ -173,13 +177,13 @@ fn finding(words: &str) -> Finding {
     }
 }
 
-/// `KIND ACTION verified` or `KIND ACTION failed`.
+/// `KIND ACTION verified` or `KIND ACTION failed`, at 2 s.
 fn injection(words: &str) -> InjectionRecord {
     let (kind, rest) = words.split_once(' ').unwrap();
     let (action, result) = rest.rsplit_once(' ').unwrap();
     let action: Json = serde_json::from_str(action).unwrap();
     let record = json!({
-        "injection": 1, "kind": kind, "action": action, "requested_at": 0,
+        "injection": 1, "kind": kind, "action": action, "requested_at": Nanos::from_secs(2),
         "verified": result == "verified", "healed": true,
     });
     from_value(record).unwrap()
@@ -223,6 +227,12 @@ fn every_case_gets_its_decision() {
                         wrong.push(format!("{claim}: {actual}\n{}", sentences(&decision)));
                     }
                     decided += 1;
+                }
+                ("misses", expected) => {
+                    let missed = Vec::from_iter(case.decide().missed.iter().map(name_of));
+                    if missed.join(" ") != expected.replace("nothing", "") {
+                        wrong.push(format!("{claim}: it misses {missed:?}"));
+                    }
                 }
                 ("says", words) => {
                     let said = sentences(&case.decide());

@@ -1,0 +1,62 @@
+//! The proofs that a red run would lack without its violations too.
+//!
+//! A finding takes many proofs with it: after a crash, heals fail and keys stay unread. Those say
+//! nothing about the run of a system that is fixed, but what went wrong before the finding does.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use testimony_engine::RunSpec;
+use testimony_engine::finding::{Finding, FindingKind};
+use testimony_engine::proof::{Blame, Proof};
+
+use super::{Evidence, ProofState, gaps};
+
+pub(super) fn proofs(
+    evidence: &Evidence<'_>,
+    findings: &[Finding],
+    states: &BTreeMap<Proof, ProofState>,
+) -> BTreeSet<Proof> {
+    let violations = findings.iter().filter(|finding| finding.is_violation());
+    let first = violations.min_by_key(|finding| finding.time);
+    let mut missed = BTreeSet::new();
+    // A run in real time is interrupted at its first wrong answer.
+    let is_whole = first.is_none() && !evidence.summary.interrupted;
+    for (proof, state) in states {
+        let is_fault_of_plan = matches!(state, ProofState::Thin | ProofState::Open(Blame::Test));
+        if is_fault_of_plan && (is_whole || (first.is_none() && *proof == Proof::Faults)) {
+            missed.insert(*proof);
+        }
+    }
+    if first.is_some_and(|first| lacks_faults_before(first, evidence)) {
+        missed.insert(Proof::Faults);
+    }
+    // The lab's own clients go on until the nodes serve, but a program may be slow to start.
+    if counts_calls_of_program(evidence.plan) && evidence.summary.completed() == 0 {
+        missed.insert(Proof::Calls);
+    }
+    missed
+}
+
+/// Whether too many of the faults have failed that were tried before this finding.
+fn lacks_faults_before(finding: &Finding, evidence: &Evidence<'_>) -> bool {
+    let mut tries = evidence.injections.to_vec();
+    // A finding about the whole run, such as a low availability, has no time.
+    if finding.time.0 > 0 {
+        tries.retain(|record| record.requested_at <= finding.time);
+    }
+    tries.sort_by_key(|record| record.requested_at);
+    // A request that makes its node crash fails for that reason.
+    if let Some(last) = tries.last_mut()
+        && finding.kind == FindingKind::Crash
+        && finding.time <= last.requested_at + evidence.plan.verify_timeout
+    {
+        last.verified = true;
+    }
+    let verified = tries.iter().filter(|record| record.verified).count();
+    verified * 2 < tries.len() || !gaps::own_faults_in_vain(evidence.plan, &tries).is_empty()
+}
+
+fn counts_calls_of_program(plan: &RunSpec) -> bool {
+    let program = plan.workload_program();
+    program.is_some_and(|program| program.completed.is_some() || plan.has_history())
+}
