@@ -1,5 +1,6 @@
 //! Shrinks a red run to a smaller plan that shows the same, which is recorded as a run of its own.
 
+mod fairness;
 mod held_calls;
 mod recorded;
 mod simulated;

@@ -42,7 +42,6 @@ mod reading;
 mod running;
 mod scenarios;
 mod shapes;
-#[cfg(feature = "slow-tests")]
 mod shrinking;
 mod simulating;
 #[cfg(feature = "slow-tests")]

@@ -1,4 +1,4 @@
-//! The part of a run's decision that a hunt needs to repeat the run.
+//! The part of a run's decision that a hunt needs to repeat the run, and the shrinker to keep it.
 
 use std::collections::BTreeSet;
 
@@ -9,6 +9,9 @@ use testimony_report::{Decision, ProofState};
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct Proofs {
     pub(crate) seen: BTreeSet<Proof>,
+    /// See [`Decision::missed`].
+    #[serde(default)]
+    pub(crate) missed: BTreeSet<Proof>,
     /// `None` if the run had no symptom, and so is at worst thin.
     pub(crate) open: Option<OpenProof>,
 }
@@ -31,6 +34,7 @@ impl Proofs {
         let open = decision.first_open();
         Proofs {
             seen,
+            missed: decision.missed.clone(),
             open: open.map(|(proof, blame)| OpenProof { proof, blame }),
         }
     }
@@ -43,6 +47,7 @@ impl Proofs {
         };
         Proofs {
             seen: BTreeSet::new(),
+            missed: BTreeSet::from([open.proof]),
             open: Some(open),
         }
     }

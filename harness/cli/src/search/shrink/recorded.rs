@@ -7,7 +7,6 @@
 
 use std::time::Duration;
 
-use testimony_engine::finding::FindingKind;
 use testimony_engine::shrink::likely_cuts;
 use testimony_engine::{Plan, RunSpec};
 
@@ -95,6 +94,7 @@ fn cut(tries: &mut Tries<'_>, rounds: &[u64]) -> Result<(), Failure> {
         let brief = end.map_or(best.clone(), |end| best.until(end));
         let listed = with_strikes(&RunSpec::try_from(&brief)?, tries.best.strike_log.as_ref());
         let mut cuts = held_calls::cuts(tries.best.plan());
+        cuts.extend(without_failed_faults(&listed, &tries.best).map(|plan| ("injections", plan)));
         cuts.extend(likely_cuts(&listed));
         cuts.extend((listed != brief).then_some(("triggers", listed)));
         cuts.extend((brief.time + best.call_timeout < best.time).then_some(("time", brief)));
@@ -104,6 +104,19 @@ fn cut(tries: &mut Tries<'_>, rounds: &[u64]) -> Result<(), Failure> {
         }
     }
     Ok(())
+}
+
+/// The plan without the faults that have failed in its run, if it has any. They can keep every
+/// other cut from being taken, since a fixed system would not pass with them.
+fn without_failed_faults(plan: &Plan, run: &JudgedRun) -> Option<Plan> {
+    let records = run.report().run?.injections;
+    let has_failed = |id| {
+        let mut tries = records.iter();
+        tries.any(|record| record.injection == id && !record.verified)
+    };
+    let mut cut = plan.clone();
+    cut.injections.retain(|injection| !has_failed(injection.id));
+    (cut != *plan).then_some(cut)
 }
 
 /// Leaves out single operations. Returns a line about the rate.
@@ -124,10 +137,7 @@ fn shrink_operations(tries: &mut Tries<'_>) -> Result<String, Failure> {
     let report = tries.best.report();
     let events = report.recording.events.as_slice();
     let guesses = guesses(report.counterexample(), events);
-    let mut listed = tries.best.plan().scripted(events);
-    if let Some(script) = &mut listed.script {
-        script.probes = tries.symptom.kind == Some(FindingKind::Stall);
-    }
+    let listed = tries.symptom.listing(tries.best.plan(), events);
     tries.first_of(&[("list of operations", listed)], times)?;
     let (start, mut failure) = (Plan::clone(tries.best.plan()), None);
     smallest(start, &guesses, |plan, what| {

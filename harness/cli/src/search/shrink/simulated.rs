@@ -13,6 +13,7 @@ use testimony_engine::{Chance, Plan, RunSpec};
 use testimony_history::Event;
 use testimony_sim::{SimOptions, SimRun, Simulator};
 
+use super::fairness;
 use super::symptom::Symptom;
 use super::{Allowance, ShrinkOptions, Shrunk, Size, conclude, guesses, smallest, with_strikes};
 use crate::files::run_folder::RunFolder;
@@ -95,7 +96,7 @@ impl SimulatedTrials<'_> {
         {
             missed += 1;
             let listed = excerpt(plan, best.time, &mut chance).and_then(|part| {
-                let part = RunSpec::try_from(part).ok()?;
+                let part = self.symptom.original.fit(&part)?;
                 let run = self.try_once(&part, "time")?;
                 let pinned = with_strikes(&part, run.strikes.as_ref());
                 let is_fewer = pinned.injections.len() < best.injections.len();
@@ -111,10 +112,7 @@ impl SimulatedTrials<'_> {
 
     /// The plan with its operations listed, if it still shows what was found.
     fn listed(&mut self, plan: &Plan, events: &[Event]) -> Option<Plan> {
-        let mut listed = plan.scripted(events);
-        if let Some(script) = &mut listed.script {
-            script.probes = self.symptom.kind == Some(FindingKind::Stall);
-        }
+        let listed = self.symptom.listing(plan, events);
         self.shows(&listed, "list of operations")
     }
 
@@ -141,7 +139,7 @@ impl SimulatedTrials<'_> {
                 seed: plan.seed.wrapping_add(more),
                 ..plan.clone()
             };
-            let plan = RunSpec::try_from(plan).ok()?;
+            let plan = self.symptom.original.fit(&plan)?;
             self.try_once(&plan, what).map(|_| plan.into_plan())
         });
         if let Some(shown) = &shown {
@@ -169,11 +167,14 @@ impl SimulatedTrials<'_> {
             ..SimOptions::default()
         };
         let run = self.simulator.run(plan, options).ok()?;
-        let signature = simulation::judge(plan, run.clone(), self.limits).signature;
+        let assessed = simulation::judge(plan, run.clone(), self.limits);
+        if !fairness::could_pass(plan, &assessed.proofs, &run.simulated.summary) {
+            return None;
+        }
         let harm = || simulated::harm(plan, &run.simulated, self.limits);
         let is_shown = self
             .symptom
-            .is_shown(signature.as_deref(), &run.findings, harm);
-        (is_shown && self.symptom.is_tested_by(plan, &run.simulated.summary)).then_some(run)
+            .is_shown(assessed.signature.as_deref(), &run.findings, harm);
+        is_shown.then_some(run)
     }
 }

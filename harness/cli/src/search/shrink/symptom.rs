@@ -6,11 +6,12 @@
 use std::time::Duration;
 
 use anyhow::anyhow;
+use testimony_engine::Plan;
 use testimony_engine::finding::{Finding, FindingKind};
-use testimony_engine::{Plan, RunSummary};
-use testimony_history::{Event, Kind};
+use testimony_history::Event;
 use testimony_report::{HarmKind, Report};
 
+use super::fairness::Original;
 use crate::judge::judged_run::JudgedRun;
 use crate::shell::failure::Failure;
 
@@ -21,8 +22,7 @@ pub(super) struct Symptom {
     /// The kind of the finding, unless the symptom is a wrong answer.
     pub(super) kind: Option<FindingKind>,
     harm: Option<HarmKind>,
-    /// Whether any call of the original run has completed.
-    has_served: bool,
+    pub(super) original: Original,
 }
 
 impl Symptom {
@@ -35,7 +35,7 @@ impl Symptom {
             signature: signature.ok_or_else(|| Failure::usage(anyhow!(nothing)))?,
             kind: finding.map(|it| it.kind),
             harm: report.harm(),
-            has_served: report.recording.events.iter().any(|it| it.kind == Kind::Ok),
+            original: Original::new(run.plan(), finding),
         })
     }
 
@@ -52,14 +52,17 @@ impl Symptom {
         has_it && (self.harm.is_none() || is_same(harm()))
     }
 
-    /// Whether the run of a smaller plan would pass without its finding. Otherwise its fix could
-    /// never be proved.
-    pub(super) fn is_tested_by(&self, plan: &Plan, summary: &RunSummary) -> bool {
-        match &plan.script {
-            Some(script) if script.calls.is_empty() => !plan.injections.is_empty(),
-            Some(_) => summary.completed() > 0 || !self.has_served,
-            None => true,
+    /// The plan that lists the calls of a run. A stall shows only in probes, and without them a
+    /// node that hangs where it used to crash would pass for fixed.
+    pub(super) fn listing(&self, plan: &Plan, events: &[Event]) -> Plan {
+        let mut listed = plan.scripted(events);
+        if let Some(script) = &mut listed.script {
+            script.probes = matches!(
+                self.kind,
+                Some(FindingKind::Stall | FindingKind::Crash | FindingKind::Panic)
+            );
         }
+        listed
     }
 
     pub(super) fn is_shown_by(&self, run: &JudgedRun) -> bool {

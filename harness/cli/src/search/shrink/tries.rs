@@ -7,6 +7,7 @@ use std::sync::{Mutex, PoisonError};
 use tempfile::TempDir;
 use testimony_engine::{Plan, RunSpec};
 
+use super::fairness;
 use super::recorded::size_of;
 use super::symptom::Symptom;
 use super::{Allowance, ShrinkOptions};
@@ -107,9 +108,15 @@ impl<'a> Tries<'a> {
             0 => plan.clone(),
             _ => interleaved(plan, first + time),
         };
-        let typed = plans.iter().map(|it| RunSpec::try_from(&it.1));
-        let typed = typed.collect::<Result<Vec<_>, _>>()?;
-        let all = typed
+        let mut names = Vec::new();
+        let mut fitted = Vec::new();
+        for (what, plan) in plans {
+            if let Some(plan) = self.symptom.original.fit(plan) {
+                names.push(what);
+                fitted.push(plan);
+            }
+        }
+        let all = fitted
             .iter()
             .flat_map(|plan| (0..times).map(move |time| varied(plan, time)));
         let hits = self.run(all, 1)?;
@@ -128,7 +135,7 @@ impl<'a> Tries<'a> {
         if self.best.plan().lab_kind().row().repeatable {
             self.reserve = hit.seconds;
         }
-        let what = plans[hit.place / usize::try_from(times).unwrap_or(1)].0;
+        let what = names[hit.place / usize::try_from(times).unwrap_or(1)];
         console::progress(&format!("{what}: {}", size_of(&self.best)));
         self.silence = Stopwatch::start();
         Ok(true)
@@ -181,13 +188,14 @@ impl<'a> Tries<'a> {
             let findings = RunFolder::open(folder).map(|it| it.findings().unwrap_or_default());
             let findings = findings.unwrap_or_default();
             let is_shown = symptom.is_shown(run.signature.as_deref(), &findings, || run.harm);
-            match is_shown && symptom.is_tested_by(&plan, &run.summary) {
-                true => lock().2.push(Hit {
+            if is_shown && fairness::could_pass(&plan, &run.proofs, &run.summary) {
+                lock().2.push(Hit {
                     place,
                     folder: RunFolder::open(folder)?,
                     seconds: watch.seconds(),
-                }),
-                false => disk::remove(folder)?,
+                });
+            } else {
+                disk::remove(folder)?;
             }
             Ok::<(), Failure>(())
         };

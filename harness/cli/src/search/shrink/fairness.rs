@@ -1,0 +1,182 @@
+//! Keeps the smaller plans to those that a system passes once its bug is fixed.
+//!
+//! Every plan that the shrinker tries passes through here twice: before its run, which it gets only
+//! if it asks no more of a system than the original did, and after it.
+
+use testimony_engine::finding::{Finding, FindingKind, Symptom};
+use testimony_engine::plan::Until;
+use testimony_engine::{Plan, Recovery, RunSpec, RunSummary};
+
+use crate::judge::judged_run::proofs::Proofs;
+
+/// A key by which a scenario demands service. It does so for its own load: under a single call
+/// that meets a dead node, no system is available.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Requirement {
+    Availability,
+    Progress,
+    Recovery,
+}
+
+/// The plan that is being shrunk.
+#[derive(Clone)]
+pub(super) struct Original {
+    plan: RunSpec,
+    /// The requirement that its finding violates.
+    violated: Option<Requirement>,
+}
+
+impl Original {
+    pub(super) fn new(plan: &RunSpec, finding: Option<&Finding>) -> Self {
+        let stall = finding.filter(|finding| finding.kind == FindingKind::Stall);
+        let violated = match stall.map(Finding::symptom) {
+            Some(Some(Symptom::LowAvailability)) => Some(Requirement::Availability),
+            Some(Some(Symptom::NoProgress)) => Some(Requirement::Progress),
+            Some(None | Some(Symptom::SlowRecovery | Symptom::IdleWorkload))
+                if plan.keys().require_recovery.is_some() =>
+            {
+                Some(Requirement::Recovery)
+            }
+            _ => None,
+        };
+        Original {
+            plan: plan.clone(),
+            violated,
+        }
+    }
+
+    /// The smaller plan as it is run and written: marked as shrunk, and without the requirements
+    /// that were not meant for it. `None` if the finding needs one of those.
+    pub(super) fn fit(&self, smaller: &Plan) -> Option<RunSpec> {
+        let mut fitted = RunSpec::try_from(smaller).ok()?;
+        fitted.change_keys(|keys| keys.shrunk = true);
+        for requirement in [
+            Requirement::Availability,
+            Requirement::Progress,
+            Requirement::Recovery,
+        ] {
+            let applies = self.is_meant_for(requirement, smaller);
+            if self.violated == Some(requirement) {
+                if !applies {
+                    return None;
+                }
+            } else if !applies || smaller.script.is_some() {
+                // The probes that may follow listed calls are no part of the original load either.
+                fitted = without(requirement, fitted)?;
+            }
+        }
+        Some(fitted)
+    }
+
+    fn is_meant_for(&self, requirement: Requirement, smaller: &Plan) -> bool {
+        let original = &self.plan;
+        let has_same_load = smaller.script == original.script
+            && smaller.clients == original.clients
+            && smaller.rate == original.rate;
+        let has_same_time = smaller.time == original.time && smaller.warm_up == original.warm_up;
+        if requirement == Requirement::Availability {
+            // With less calm, fewer nodes or fewer keys, a greater share of the calls fails.
+            let has_same_keys = smaller.workload == original.workload;
+            has_same_load && has_same_time && has_same_keys && smaller.nodes == original.nodes
+        } else {
+            has_same_load && (has_same_time || smaller.script.is_none())
+        }
+    }
+}
+
+fn without(requirement: Requirement, mut plan: RunSpec) -> Option<RunSpec> {
+    match requirement {
+        Requirement::Availability => plan.change_keys(|keys| keys.require_availability = None),
+        Requirement::Progress => plan.change_keys(|keys| {
+            keys.require_progress = None;
+            if let Some(tempo) = &mut keys.tempo {
+                tempo.until.retain(|_, until| *until != Until::Progress);
+            }
+        }),
+        Requirement::Recovery => {
+            // The nodes keep the time that the requirement gave them.
+            if let Some(limit) = plan.keys().require_recovery {
+                plan.change_keys(|keys| keys.require_recovery = None);
+                let mut patient = plan.into_plan();
+                patient.recovery = patient.recovery.max(limit);
+                return RunSpec::try_from(patient).ok();
+            }
+        }
+    }
+    Some(plan)
+}
+
+/// Whether the red run of a smaller plan would pass without its finding, which the plan's own calls
+/// and faults have brought about.
+pub(super) fn could_pass(plan: &Plan, proofs: &Proofs, summary: &RunSummary) -> bool {
+    // Otherwise the shrinker would leave out every call, and let the drawn probes find the bug.
+    let lists_all_calls = plan.script.as_ref().is_some_and(|script| !script.probes);
+    let has_probed = matches!(
+        summary.recovery,
+        Recovery::Recovered { .. } | Recovery::NotRecovered { .. }
+    );
+    proofs.missed.is_empty() && !(lists_all_calls && has_probed)
+}
+
+#[cfg(test)]
+#[cfg(feature = "cli")]
+mod tests {
+    use std::time::Duration;
+
+    use testimony_engine::{Draft, Nanos, Script};
+
+    use super::*;
+    use crate::running::planning;
+
+    fn demanding() -> RunSpec {
+        let scenario = "seed = 1
+            lab = 'sim'
+            require_availability = 0.5
+            require_progress = '3s'
+            require_recovery = '40s'";
+        let draft = Draft::from_toml(scenario).unwrap();
+        let info = planning::targets::info(&draft).unwrap();
+        planning::resolved(draft, &info, None).unwrap()
+    }
+
+    /// The plan without its faults, with half of its time, and with listed calls.
+    fn smaller_plans(plan: &Plan) -> [Plan; 3] {
+        let mut calm = plan.clone();
+        calm.injections.clear();
+        let mut listed = plan.clone();
+        listed.script = Some(Script::default());
+        [calm, plan.until(plan.time / 2), listed]
+    }
+
+    #[test]
+    fn a_smaller_plan_keeps_only_the_requirements_that_were_meant_for_its_load() {
+        let original = Original::new(&demanding(), None);
+        let fitted = smaller_plans(&demanding()).map(|plan| original.fit(&plan).unwrap());
+        let requirements = fitted.each_ref().map(|plan| {
+            let keys = plan.keys();
+            assert!(keys.shrunk);
+            [
+                keys.require_availability.is_some(),
+                keys.require_progress.is_some(),
+                keys.require_recovery.is_some(),
+            ]
+        });
+        assert_eq!(requirements, [[true; 3], [false, true, true], [false; 3]]);
+        assert_eq!(fitted[2].recovery, Duration::from_secs(40));
+    }
+
+    #[test]
+    fn a_finding_against_a_requirement_keeps_the_load_that_it_was_meant_for() {
+        for (symptom, expected) in [
+            (Symptom::LowAvailability, [true, false, false]),
+            (Symptom::NoProgress, [true, true, false]),
+            (Symptom::SlowRecovery, [true, true, false]),
+            (Symptom::Outage, [true; 3]),
+        ] {
+            let stall = Finding::new(FindingKind::Stall, Nanos::ZERO, Vec::new(), String::new());
+            let original = Original::new(&demanding(), Some(&stall.showing(symptom)));
+            let are_tried = smaller_plans(&demanding()).map(|plan| original.fit(&plan).is_some());
+            assert_eq!(are_tried, expected);
+        }
+    }
+}
