@@ -27,13 +27,13 @@ struct IdiomLimit {
 const LIMITS: [IdiomLimit; 5] = [
     IdiomLimit {
         idiom: Idiom::ArgumentCalledIt,
-        count: 3379,
+        count: 3368,
         name: "closure arguments called `it`",
         advice: "name the argument for what it is",
     },
     IdiomLimit {
         idiom: Idiom::PackedAssignment,
-        count: 1806,
+        count: 1804,
         name: "assignments packed into tuples",
         advice: "write one `let` for each value",
     },
@@ -45,7 +45,7 @@ const LIMITS: [IdiomLimit; 5] = [
     },
     IdiomLimit {
         idiom: Idiom::MatchOnBool,
-        count: 359,
+        count: 357,
         name: "matches on a bool",
         advice: "write an `if`",
     },
