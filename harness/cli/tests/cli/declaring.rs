@@ -303,7 +303,7 @@ mod slow {
             ),
             ("sleep 1", repeat, 4, "No line in workload/output matches"),
             ("echo fine", "", 4, "before half of the time"),
-            ("exit 1", "", 4, "add the code to `finding_codes`"),
+            ("exit 1", "", 4, "add the code to its `finding_codes`"),
             ("exit 10", "", 4, "may never have worked"),
             ("echo fine; sleep 4", "", 4, "since the faults began"),
             (
@@ -351,7 +351,7 @@ mod slow {
         file(at, "asserts.sh", "");
         with(at, &[workload], RUN)
             .exits_with(4)
-            .says(&["no assertion was met"]);
+            .says(&["met no assertion"]);
         file(at, "asserts.sh", asserting("always", false));
         with(
             at,

@@ -216,14 +216,16 @@ fn a_simulated_hunt_keeps_the_durations_and_gaps_of_its_scenario() {
                     duration = '100ms..300ms'\ngap = '100ms'\noverlap = 0";
     let raft = testimony_systems::bundled::raft::info();
     let hunt = Hunt::new(Draft::from_toml(scenario).unwrap(), raft, Choices::new()).unwrap();
+    // A seed may draw a single fault, so the pairs are counted over all seeds.
+    let mut pairs = 0;
     for seed in seeds(12) {
         let run = run(&plan_of(&hunt, seed));
         assert_eq!(run.summary.shortcomings(), [], "{seed}");
         assert_eq!(run.breach, None, "{seed}");
         let mut records: Vec<InjectionRecord> = lines(&run.injections);
         records.sort_by_key(|record| record.requested_at);
-        assert!(records.len() >= 2, "{seed}: {records:?}");
         for pair in records.windows(2) {
+            pairs += 1;
             let healed = pair[0].ended_at.unwrap();
             assert!(pair[1].requested_at >= healed + gap, "{seed}: {pair:?}");
             // A killed node counts as healed only once it has started again.
@@ -232,4 +234,5 @@ fn a_simulated_hunt_keeps_the_durations_and_gaps_of_its_scenario() {
             assert!(!is_pause || lasted <= longest, "{seed}: {pair:?}");
         }
     }
+    assert!(pairs >= 12, "{pairs}");
 }
