@@ -19,6 +19,7 @@ mod monitoring;
 mod pace;
 mod processes;
 mod quiet;
+mod readers;
 mod real_time;
 mod recovery;
 pub mod signal;
@@ -46,6 +47,7 @@ use final_reads::FinalReads;
 use injections::Injections;
 use pace::Pace;
 use processes::{Caller, Processes, Purpose};
+use readers::PastReads;
 use real_time::RealTime;
 use signal::{Command, Phase, Signal};
 
@@ -85,6 +87,8 @@ pub struct Conductor {
     served: BTreeSet<NodeName>,
     /// When each node got its first update after the last heal, or its first call that failed.
     asked: BTreeMap<NodeName, Nanos>,
+    /// `None` for a stored plan whose run must not get further final reads.
+    past_reads: Option<PastReads>,
     /// The final reads, once the workload's last calls have ended.
     final_reads: Option<FinalReads>,
     /// The time of the last `WakeAt`, until it has come.
@@ -137,6 +141,7 @@ impl Conductor {
             healed_at: None,
             served: BTreeSet::new(),
             asked: BTreeMap::new(),
+            past_reads: spec.has_whole_ending().then(PastReads::default),
             final_reads: None,
             armed: None,
             interruptions: 0,
@@ -338,6 +343,7 @@ impl Conductor {
         match open.purpose {
             Purpose::Work => {
                 self.workload.observe(process, &open.call, ending);
+                self.note_read(&open, ending);
                 if completed {
                     self.note_completed(&open.call);
                 }
@@ -433,14 +439,14 @@ impl Conductor {
     fn plan_final_reads(&self) -> FinalReads {
         let mut chance = Chance::new(self.plan.seed, "final reads");
         let is_everywhere = self.plan.quiet_time().is_some();
-        FinalReads::new(
+        let reads = FinalReads::new(
             self.keys_to_read(),
             &self.remaining(),
             (!is_everywhere).then_some(self.plan.workload.final_reads),
             &mut chance,
             self.reads_begin(),
-        )
-        .taking_turns(self.real_time.is_some())
+        );
+        self.insist_on_answers(reads.taking_turns(self.real_time.is_some()))
     }
 
     /// When the final reads begin, if the workload's last call has just ended. The recording's

@@ -3,6 +3,7 @@
 //! Most keys are read. A queue is emptied, and a log whose elements are read one by one is gone
 //! through: such a look takes as many calls as there are values, and one more that finds the end.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use testimony_history::{Call, Ending, Value};
@@ -17,14 +18,15 @@ use crate::workload::Workload;
 const RETRY_FIRST: Duration = Duration::from_millis(50);
 const RETRY_MAX: Duration = Duration::from_millis(800);
 
-/// One key to be read, asking one node first. A retry goes to the next node, unless every node
-/// has to answer.
+/// One key to be read, asking one node first.
 #[derive(Clone, Debug)]
 struct FinalRead {
     key: Value,
     /// How many values it has shown, or the offset that it has come to.
     shown: u64,
     node: usize,
+    /// Whether this very node has to answer. Otherwise a retry goes to the next node.
+    is_pinned: bool,
     state: ReadState,
     pause: Duration,
 }
@@ -44,8 +46,8 @@ pub(super) struct FinalReads {
     nodes: Vec<NodeName>,
     reads: Vec<FinalRead>,
     takes_turns: bool,
-    /// Whether a key counts as read only if every node has answered.
-    is_everywhere: bool,
+    /// The nodes that get a pinned read of each key that they have failed to read.
+    readers: BTreeSet<NodeName>,
 }
 
 impl FinalReads {
@@ -66,6 +68,7 @@ impl FinalReads {
                 key: key.clone(),
                 shown: 0,
                 node: (first + step) % nodes.len(),
+                is_pinned: is_everywhere,
                 state: ReadState::Waiting(now),
                 pause: RETRY_FIRST,
             }));
@@ -75,7 +78,7 @@ impl FinalReads {
             nodes: nodes.to_vec(),
             reads,
             takes_turns: false,
-            is_everywhere,
+            readers: BTreeSet::new(),
         }
     }
 
@@ -86,6 +89,29 @@ impl FinalReads {
             takes_turns,
             ..self
         }
+    }
+
+    /// Makes the `readers` answer each key whose read has `failed` there, or will, even if another
+    /// node answers it.
+    pub(super) fn insisting_on(
+        mut self,
+        readers: BTreeSet<NodeName>,
+        failed: &BTreeMap<Value, BTreeSet<NodeName>>,
+    ) -> Self {
+        self.readers = readers;
+        let mut firsts = self.reads.clone();
+        firsts.dedup_by(|next, first| next.key == first.key);
+        for first in firsts {
+            for name in failed.get(&first.key).into_iter().flatten() {
+                if let Some(node) = self.nodes.iter().position(|node| node == name) {
+                    self.ask_again(FinalRead {
+                        node,
+                        ..first.clone()
+                    });
+                }
+            }
+        }
+        self
     }
 
     /// A read that may start at `now`: its number, what it calls, the node it asks.
@@ -116,13 +142,28 @@ impl FinalReads {
         let Ending::Ok(answer) = ending else {
             read.state = ReadState::Waiting(now + read.pause);
             read.pause = (read.pause * 2).min(RETRY_MAX);
-            read.node = (read.node + usize::from(!self.is_everywhere)) % nodes;
+            if !read.is_pinned {
+                let failed = read.clone();
+                read.node = (read.node + 1) % nodes;
+                self.ask_again(failed);
+            }
             return;
         };
         self.calls += 1;
         match workload.reads_on(read.shown, answer) {
             Some(next) => (read.shown, read.state) = (next, ReadState::Waiting(now)),
             None => read.state = ReadState::Completed,
+        }
+    }
+
+    fn ask_again(&mut self, failed: FinalRead) {
+        let is_asked =
+            |read: &FinalRead| read.is_pinned && read.node == failed.node && read.key == failed.key;
+        if self.readers.contains(&self.nodes[failed.node]) && !self.reads.iter().any(is_asked) {
+            self.reads.push(FinalRead {
+                is_pinned: true,
+                ..failed
+            });
         }
     }
 
@@ -148,19 +189,32 @@ impl FinalReads {
         keys: &[Value],
         matters: impl Fn(&Value) -> bool,
     ) -> FinalReadCounts {
-        let completed = |read: &FinalRead| read.state == ReadState::Completed;
-        let was_read = |key: &Value| {
-            let mut reads = self.reads.iter().filter(|read| read.key == *key);
-            reads.clone().any(completed) && (!self.is_everywhere || reads.all(completed))
-        };
-        let unread: Vec<&Value> = keys.iter().filter(|key| !was_read(key)).collect();
-        let missing = unread.iter().copied().filter(|key| matters(key));
+        let mut keys_read = 0;
+        let mut missing = Vec::new();
+        for key in keys {
+            match self.unread(key) {
+                None => keys_read += 1,
+                Some(name) if matters(key) => missing.push(name),
+                Some(_) => {}
+            }
+        }
         FinalReadCounts {
             keys: count(keys.len()),
-            keys_read: count(keys.len() - unread.len()),
+            keys_read,
             completed: self.calls,
-            missing: missing.map(plain).collect(),
+            missing,
         }
+    }
+
+    /// The name of a key that was not read, with the node that has failed it if another has not.
+    fn unread(&self, key: &Value) -> Option<String> {
+        let is_completed = |read: &FinalRead| read.state == ReadState::Completed;
+        let mut reads = self.reads.iter().filter(|read| read.key == *key);
+        if !reads.clone().any(is_completed) {
+            return Some(plain(key));
+        }
+        let failed = reads.find(|read| read.is_pinned && !is_completed(read))?;
+        Some(format!("{} at {}", plain(key), self.nodes[failed.node]))
     }
 }
 

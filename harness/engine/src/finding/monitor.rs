@@ -467,6 +467,11 @@ impl Monitor {
         self.ended.iter().any(is_death)
     }
 
+    /// Whether a fault has damaged the node's data, or has taken the node for good.
+    pub(crate) fn has_spoilt(&self, node: &NodeName) -> bool {
+        self.faults.has_spoilt(node)
+    }
+
     fn has_any_died(&self) -> bool {
         !self.ended.iter().all(Ended::is_expected)
     }

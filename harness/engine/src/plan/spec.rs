@@ -69,6 +69,12 @@ impl RunSpec {
         &self.virtual_lab
     }
 
+    /// Whether the run has today's ending. Only a virtual plan from before 0.1.4 has not; see
+    /// [`Virtual::ending`].
+    pub fn has_whole_ending(&self) -> bool {
+        self.virtual_lab.ending || !self.lab_kind().row().has_interleavings
+    }
+
     /// The other keys and tables.
     pub fn keys(&self) -> &ScenarioKeys {
         &self.keys

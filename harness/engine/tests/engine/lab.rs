@@ -62,6 +62,8 @@ pub(crate) struct Real {
     pub(crate) last_read: Duration,
     /// A key whose calls all time out from this phase on.
     pub(crate) stuck: Option<(Value, Phase)>,
+    /// A node whose reads all fail from this phase on.
+    pub(crate) unreadable: Option<(NodeName, Phase)>,
 }
 
 /// One operation as the lab saw it.
@@ -491,6 +493,8 @@ impl<'a> Lab<'a> {
         let dead = self.options.dies_after.is_some_and(|limit| done > limit) && !lives_on;
         let (after, ending) = if dead || self.is_killed(node) {
             (millis(1), Ending::Fail("connection refused".into()))
+        } else if call.f == Function::Read && self.is_unreadable(node) {
+            (millis(1), Ending::Fail("status-500".into()))
         } else if self.is_down(node) || self.is_stuck(&call) {
             (self.plan.call_timeout, Ending::Info("timeout".into()))
         } else {
@@ -500,6 +504,12 @@ impl<'a> Lab<'a> {
         let slower = self.options.real.as_ref().filter(|_| is_last);
         let slower = slower.map_or(Duration::ZERO, |real| real.last_read);
         self.later(after + slower, Happening::Reply(index, ending));
+    }
+
+    fn is_unreadable(&self, node: &NodeName) -> bool {
+        let real = self.options.real.as_ref();
+        let unreadable = real.and_then(|real| real.unreadable.as_ref());
+        unreadable.is_some_and(|(name, from)| name == node && self.conductor.phase() >= *from)
     }
 
     fn is_stuck(&self, call: &Call) -> bool {

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use testimony_engine::{Command, Draft, Nanos, Phase, Plan, Shortcoming, Trouble};
+use testimony_engine::{Command, Draft, Nanos, NodeName, Phase, Plan, Shortcoming, Trouble};
 
 use crate::fixture::{resolve, short_plan};
 use crate::lab::{self, Options, Outcome, Real};
@@ -175,6 +175,24 @@ fn the_final_reads_go_on_while_they_make_progress() {
     };
     let reads = run(&plan, slow).summary.final_reads;
     assert!(reads.keys > 2 && reads.keys_read == reads.keys, "{reads:?}");
+}
+
+#[test]
+fn a_node_that_has_stopped_answering_reads_is_named_unless_it_never_answered_them() {
+    // Each key is read at one node of five, so it is mostly an earlier failure that asks n2.
+    let plan = listed("workload.final_reads = 1\nnemesis.kinds = []", &[]);
+    let reads_if_unreadable = |from| {
+        let real = Real {
+            unreadable: Some((NodeName::numbered(2), from)),
+            ..Real::default()
+        };
+        run(&plan, real).summary.final_reads
+    };
+    let reads = reads_if_unreadable(Phase::Faults);
+    assert!(reads.keys_read * 2 < reads.keys, "{reads:?}");
+    assert!(reads.missing.iter().all(|key| key.ends_with(" at n2")));
+    let reads = reads_if_unreadable(Phase::WarmUp);
+    assert_eq!(reads.keys_read, reads.keys);
 }
 
 #[test]

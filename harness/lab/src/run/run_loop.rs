@@ -176,7 +176,7 @@ impl RunLoop {
             death_notes,
             breaks,
             deaths: Vec::new(),
-            writes_ending: plan.virtual_lab().ending || !plan.lab_kind().row().has_interleavings,
+            writes_ending: plan.has_whole_ending(),
             tally: Tally::default(),
             wake: None,
             ticks,

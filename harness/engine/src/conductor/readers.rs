@@ -1,0 +1,101 @@
+//! The nodes that have to answer a final read themselves.
+//!
+//! A final read that fails moves on to the next node, because in many systems only some nodes
+//! answer reads. That would hide a node that fails a key for ever after a restart. So if the
+//! warm-up has shown that any node answers any read, each node is asked at the end for the keys
+//! whose last read it has failed, until it answers.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use testimony_history::{Ending, Value};
+
+use super::Conductor;
+use super::final_reads::FinalReads;
+use super::processes::OpenCall;
+use super::signal::Phase;
+use crate::cluster::node::NodeName;
+use crate::units::nanos::Nanos;
+
+/// Fewer reads may all have met the node that owns their key by chance.
+const READS_MIN: u64 = 10;
+
+/// What became of the workload's reads.
+#[derive(Clone, Debug, Default)]
+pub(super) struct PastReads {
+    warm_up: WarmUpReads,
+    /// For each key, the nodes at which its last read has failed.
+    failed: BTreeMap<Value, BTreeSet<NodeName>>,
+}
+
+#[derive(Clone, Debug, Default)]
+struct WarmUpReads {
+    /// When the first one completed. Those that were invoked earlier may fail for want of a leader.
+    first_completed: Option<Nanos>,
+    completed: u64,
+    nodes: BTreeSet<NodeName>,
+    has_failed: bool,
+}
+
+impl WarmUpReads {
+    fn note(&mut self, open: &OpenCall, ending: &Ending, now: Nanos) {
+        if matches!(ending, Ending::Ok(_)) {
+            self.first_completed.get_or_insert(now);
+            self.completed += 1;
+            self.nodes.insert(open.node.clone());
+        } else if self
+            .first_completed
+            .is_some_and(|first| open.invoked_at >= first)
+        {
+            self.has_failed = true;
+        }
+    }
+
+    fn show_that_any_node_reads(&self) -> bool {
+        !self.has_failed && self.completed >= READS_MIN && self.nodes.len() > 1
+    }
+}
+
+impl Conductor {
+    pub(super) fn note_read(&mut self, open: &OpenCall, ending: &Ending) {
+        if self.shows_service(&open.call) {
+            return;
+        }
+        let Some(past) = &mut self.past_reads else {
+            return;
+        };
+        if self.phase == Phase::WarmUp {
+            past.warm_up.note(open, ending, self.now);
+        }
+        let Some(key) = &open.call.key else {
+            return;
+        };
+        if !matches!(ending, Ending::Ok(_)) {
+            let nodes = past.failed.entry(key.clone()).or_default();
+            nodes.insert(open.node.clone());
+        } else if let Some(nodes) = past.failed.get_mut(key) {
+            nodes.remove(&open.node);
+        }
+    }
+
+    /// The same reads, in which each node that serves has to answer what it has failed.
+    ///
+    /// A simulation stays as it is, since its bytes depend on its plan alone. A correct node may
+    /// refuse to read what a fault has damaged or taken for good.
+    pub(super) fn insist_on_answers(&self, reads: FinalReads) -> FinalReads {
+        let Some(past) = &self.past_reads else {
+            return reads;
+        };
+        if !past.warm_up.show_that_any_node_reads()
+            || self.real_time.is_none()
+            || self.monitor.is_decided()
+            || self.nodes.iter().any(|node| self.monitor.has_spoilt(node))
+        {
+            return reads;
+        }
+        let mut readers = BTreeSet::from_iter(self.remaining());
+        for silent in self.silent() {
+            readers.remove(&silent);
+        }
+        reads.insisting_on(readers, &past.failed)
+    }
+}
