@@ -170,8 +170,11 @@ pub(super) fn accuse_recurrence(
         }
     };
     finding.severity = Severity::Violation;
-    finding.excuse = None;
     finding.text += " That is a finding, because an earlier run of this plan showed it too.";
+    if finding.excuse.take() == Some(Excuse::UnlistedExit) {
+        finding.text += " A mistake in that program which only faults reach looks the same, so \
+                         read its output first.";
+    }
     let after_violations = findings.partition_point(Finding::is_violation);
     findings.insert(after_violations, finding);
 }
