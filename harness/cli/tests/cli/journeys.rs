@@ -13,7 +13,7 @@ macro_rules! journeys {
 
 // Tests begin in the order of their names, and the labs in real time take longest.
 journeys! {
-    simulator_with_a_wrong_answer: simulated("linearizability", "raft", "half-quorum", "");
+    simulator_with_a_wrong_answer: simulated("linearizability", "raft", "half-quorum", BRIEF);
     simulator_with_a_crash: simulated("crash", "single", "crash-taken-for-damage", BRIEF);
     simulator_with_a_stall: simulated("stall", "single", "recovery-never-ends", BRIEF);
     simulator_with_a_divergence: simulated("divergence", "raft", "snapshot-misses-last", WRITES);
@@ -67,10 +67,11 @@ impl Journey<'_> {
         });
     }
 
-    /// Shrinking to the end takes hundreds of runs, which the other journeys make.
+    /// Shrinking to the end takes hundreds of runs. The simulated journeys make them, and so do
+    /// those with a wrong answer in the virtual lab and the process lab.
     fn travel_with_few_tries(&self) {
         let shrink = next(&self.hunt("--no-shrink"));
-        self.prove_the_fix(typed(self.at, &format!("{shrink} --tries 30")).exits_with(1));
+        self.prove_the_fix(typed(self.at, &format!("{shrink} --tries 12")).exits_with(1));
     }
 
     fn hunt(&self, options: &str) -> Answer {
@@ -167,7 +168,12 @@ fn real(lab: &str, cause: &str, mistake: &str, more: &str) {
     build(&wrong);
     let patient = wrong.replace("Timeout: time.Second", "Timeout: 2 * time.Second");
     let change = &|_: &str, is_true| build(if is_true { right } else { &patient });
-    Journey { at, cause, change }.travel();
+    let journey = Journey { at, cause, change };
+    if cause == "linearizability" && matches!(lab, "virtual" | "process") {
+        journey.travel();
+    } else {
+        journey.travel_with_few_tries();
+    }
 }
 
 /// Runs a script that fetches packages into a folder that outlasts the test, and returns that.

@@ -142,7 +142,11 @@ mod slow {
     #[test]
     fn a_kill_from_outside_and_a_crash_that_is_switched_off_only_break_the_run() {
         for (end, keys, why) in [
-            ("os.kill(os.getpid(), 9)", "", "Another process may have ended it"),
+            (
+                "os.kill(os.getpid(), 9)",
+                "",
+                "Another process may have ended it",
+            ),
             ("os.abort()", "findings.crash = false", "does not count"),
         ] {
             let keys = format!("recovery = '1s'\n{keys}");
