@@ -3,6 +3,8 @@
 //! Most keys are read. A queue is emptied, and a log whose elements are read one by one is gone
 //! through: such a look takes as many calls as there are values, and one more that finds the end.
 
+pub(super) mod readers;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
@@ -93,7 +95,7 @@ impl FinalReads {
 
     /// Makes the `readers` answer each key whose read has `failed` there, or will, even if another
     /// node answers it.
-    pub(super) fn insisting_on(
+    fn insisting_on(
         mut self,
         readers: BTreeSet<NodeName>,
         failed: &BTreeMap<Value, BTreeSet<NodeName>>,

@@ -9,11 +9,11 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use testimony_history::{Ending, Value};
 
-use super::Conductor;
-use super::final_reads::FinalReads;
-use super::processes::OpenCall;
-use super::signal::Phase;
+use super::FinalReads;
 use crate::cluster::node::NodeName;
+use crate::conductor::Conductor;
+use crate::conductor::processes::OpenCall;
+use crate::conductor::signal::Phase;
 use crate::units::nanos::Nanos;
 
 /// Fewer reads may all have met the node that owns their key by chance.
@@ -21,7 +21,7 @@ const READS_MIN: u64 = 10;
 
 /// What became of the workload's reads.
 #[derive(Clone, Debug, Default)]
-pub(super) struct PastReads {
+pub(in crate::conductor) struct PastReads {
     warm_up: WarmUpReads,
     /// For each key, the nodes at which its last read has failed.
     failed: BTreeMap<Value, BTreeSet<NodeName>>,
@@ -56,7 +56,7 @@ impl WarmUpReads {
 }
 
 impl Conductor {
-    pub(super) fn note_read(&mut self, open: &OpenCall, ending: &Ending) {
+    pub(in crate::conductor) fn note_read(&mut self, open: &OpenCall, ending: &Ending) {
         if self.shows_service(&open.call) {
             return;
         }
@@ -81,7 +81,7 @@ impl Conductor {
     ///
     /// A simulation stays as it is, since its bytes depend on its plan alone. A correct node may
     /// refuse to read what a fault has damaged or taken for good.
-    pub(super) fn insist_on_answers(&self, reads: FinalReads) -> FinalReads {
+    pub(in crate::conductor) fn insist_on_answers(&self, reads: FinalReads) -> FinalReads {
         let Some(past) = &self.past_reads else {
             return reads;
         };
