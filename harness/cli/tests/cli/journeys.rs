@@ -96,7 +96,9 @@ impl Journey<'_> {
             "{}",
             fixed.stdout
         );
-        let gate = typed(self.at, "run").exits_with(0).says(&["PASS"]);
+        // At ten calls a second, a drawn seed may have no update for a node in the short patience.
+        let gate = typed(self.at, "run --rate 50");
+        let gate = gate.exits_with(0).says(&["PASS"]);
         gate.complains(&["testimony-regressions/"]);
     }
 
