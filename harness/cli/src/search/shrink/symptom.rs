@@ -53,7 +53,7 @@ impl Symptom {
     }
 
     /// The plan that lists the calls of a run. A stall shows only in probes, and without them a
-    /// node that hangs where it used to crash would pass for fixed.
+    /// node that hangs instead of crashing would pass for fixed.
     pub(super) fn listing(&self, plan: &Plan, events: &[Event]) -> Plan {
         let mut listed = plan.scripted(events);
         if let Some(script) = &mut listed.script {

@@ -96,8 +96,8 @@ struct Waiting {
     pause: u64,
     last_event: u64,
     last_completion: u64,
-    /// The longest time for which clients have kept asking. A wait that is no longer is not kept,
-    /// unless it may earn a warning.
+    /// The longest time for which clients have kept asking. A wait is kept only if it exceeds this
+    /// time, or may earn a warning.
     record: u64,
     outages: Vec<Outage>,
 }
