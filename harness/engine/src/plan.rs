@@ -38,6 +38,7 @@ pub use spec::compose::Compose;
 pub(crate) use spec::hunt_keys::HuntKeys;
 pub use spec::hunt_keys::{Choices, SimKeys, Values};
 pub use spec::keys::{ScenarioKeys, Server, ServerProgram};
+pub use spec::known::KnownFinding;
 pub use spec::tempo::{Tempo, Until};
 pub use target_info::{BugInfo, RunProfile, TargetInfo};
 

@@ -3,6 +3,7 @@
 pub(crate) mod exits;
 #[doc(hidden)]
 pub mod journal;
+pub(crate) mod log_kinds;
 pub(crate) mod output;
 pub mod power;
 pub mod record;

@@ -2,7 +2,7 @@
 
 pub(crate) mod standstill;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 use testimony_consensus::replica::StartError;
@@ -33,6 +33,8 @@ pub struct SimRun {
     pub strikes: Option<StrikeLog>,
     /// For how much of it the cluster served.
     pub served: Served,
+    /// The different lines that real servers of its nodes would have logged.
+    pub log: BTreeSet<String>,
     /// What the simulator saw at its end.
     pub ending: EndRecord,
     /// Why the simulator ended it early, if it did.

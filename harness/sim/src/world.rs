@@ -9,7 +9,7 @@ pub(super) mod faults;
 pub(super) mod nodes;
 mod stopping;
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
 
 use testimony_consensus::NodeId;
@@ -79,6 +79,7 @@ pub(super) struct World<'a> {
     pub(super) hasty: bool,
     shuffles_after_pause: bool,
     served: Served,
+    log: BTreeSet<String>,
     looks: u64,
     started: bool,
     finished: bool,
@@ -177,6 +178,7 @@ impl<'a> World<'a> {
             hasty: matches!(bug, Some(Bug::AckBeforeFsync | Bug::WriteWithoutSync)),
             shuffles_after_pause: plan.keys().sim.shuffle_after_pause,
             served: Served::default(),
+            log: BTreeSet::new(),
             looks: 0,
             started: false,
             finished: false,
@@ -497,6 +499,7 @@ impl<'a> World<'a> {
             findings,
             strikes,
             served: self.served,
+            log: self.log,
             ending: self.conductor.monitor().end_record(self.now),
             broke_off: self.broke_off,
         })

@@ -22,13 +22,17 @@ use std::time::Duration;
 
 use crate::fault::FaultKind;
 use crate::plan::draft::{Draft, NemesisDraft};
-use crate::plan::{Choices, HuntKeys, Plan, PlanError, RunProfile, RunSpec, TargetInfo};
+use crate::plan::{
+    Choices, HuntKeys, KnownFinding, Plan, PlanError, RunProfile, RunSpec, TargetInfo,
+};
 use crate::units::pattern::LinePattern;
+use crate::workload::WorkloadKind;
 use bounds::Bounds;
 use load::Load;
 use repertoire::Repertoire;
 use run::Run;
 
+pub use crate::recording::log_kinds::LogKinds;
 pub use crate::recording::served::Served;
 pub use failover::failover_in;
 pub use settings::Promises;
@@ -47,6 +51,8 @@ pub struct Hunt {
     /// Three, unless the scenario or the target needs another size. Among three, each vote counts.
     few_nodes: u32,
     keys: HuntKeys,
+    /// The entries of `hunt.known` that are only a pattern.
+    known_patterns: Vec<LinePattern>,
     load: Load,
     repertoire: Repertoire,
     bounds: Bounds,
@@ -95,7 +101,9 @@ impl Hunt {
             ..scenario.clone()
         };
         let repertoire = Repertoire::new(&scenario, &target, &usual);
+        let known_patterns = keys.known.iter().filter_map(KnownFinding::bare_pattern);
         let hunt = Hunt {
+            known_patterns: known_patterns.cloned().collect(),
             few_nodes: Plan::resolve(small, &target).map_or(usual.nodes, |plan| plan.nodes),
             load: Load::new(&scenario, &target, &usual),
             bounds: Bounds::new(&scenario, &repertoire),
@@ -157,9 +165,24 @@ impl Hunt {
         self.keys.failover = Some(failover);
     }
 
-    /// The patterns of the causes that the scenario knows already, and asks to look past.
-    pub fn known_causes(&self) -> &[LinePattern] {
+    /// The findings that the scenario knows already, and asks to look past.
+    pub fn known_findings(&self) -> &[KnownFinding] {
         &self.keys.known
+    }
+
+    /// Those of the [known findings](Self::known_findings) that are only a pattern.
+    pub fn known_causes(&self) -> &[LinePattern] {
+        &self.known_patterns
+    }
+
+    /// The workloads that its runs may have. There are none if a program makes the calls.
+    pub fn workloads(&self) -> Vec<WorkloadKind> {
+        if self.usual.workload_program().is_some() {
+            return Vec::new();
+        }
+        let usual = self.usual.workload.name;
+        let is_possible = |kind: &WorkloadKind| *kind == usual || self.load.may_draw(*kind);
+        WorkloadKind::all().filter(is_possible).collect()
     }
 
     /// The kinds of faults that its runs may have.

@@ -4,6 +4,7 @@ mod abilities;
 pub(super) mod compose;
 pub(super) mod hunt_keys;
 pub(super) mod keys;
+pub(super) mod known;
 pub(super) mod own_test;
 pub(super) mod tempo;
 mod triggers;

@@ -1,5 +1,6 @@
 //! A regular expression that a scenario gives for lines of output.
 
+use std::borrow::Cow;
 use std::fmt;
 use std::sync::LazyLock;
 
@@ -14,12 +15,18 @@ pub struct LinePattern(Regex);
 impl LinePattern {
     /// Whether a part of the line matches, as a terminal shows it.
     pub fn is_in(&self, line: &str) -> bool {
-        static COLOUR: LazyLock<Regex> =
-            LazyLock::new(|| Regex::new(r"\x1b\[[0-9;]*m").expect("a regular expression"));
-        match line.contains('\x1b') {
-            true => self.0.is_match(&COLOUR.replace_all(line, "")),
-            false => self.0.is_match(line),
-        }
+        self.0.is_match(&without_colours(line))
+    }
+}
+
+/// The line without the sequences that colour it in a terminal.
+pub(crate) fn without_colours(line: &str) -> Cow<'_, str> {
+    static COLOUR: LazyLock<Regex> =
+        LazyLock::new(|| Regex::new(r"\x1b\[[0-9;]*m").expect("a regular expression"));
+    if line.contains('\x1b') {
+        COLOUR.replace_all(line, "")
+    } else {
+        Cow::Borrowed(line)
     }
 }
 

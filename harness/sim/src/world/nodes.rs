@@ -329,6 +329,7 @@ impl<'a> World<'a> {
     fn note(&mut self, place: usize, note: &Note) {
         self.before_log(place, || log_line(note));
         self.report(place, || NodeEvent::Log(log_line(note)));
+        self.log.insert(log_line(note));
         match note {
             Note::Leads(_) => self.costs.leaders += 1,
             Note::Campaigns(_) => self.costs.elections += 1,

@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
+use super::known::KnownFinding;
 use crate::chance::Chance;
-use crate::units::pattern::LinePattern;
 use crate::units::span;
 
 /// The values that a hunt may give to settings or variables, by their names.
@@ -27,7 +27,7 @@ pub(crate) struct HuntKeys {
     pub(crate) backlog: Option<u64>,
     /// The findings that the hunt counts and looks past.
     #[serde(skip_serializing_if = "Vec::is_empty")]
-    pub(crate) known: Vec<LinePattern>,
+    pub(crate) known: Vec<KnownFinding>,
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub(crate) settings: Choices,
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
@@ -83,6 +83,21 @@ impl TryFrom<Vec<String>> for Values {
 }
 
 impl Values {
+    pub(super) fn texts(&self) -> &[String] {
+        &self.0
+    }
+
+    /// Whether the value is one of them, or lies in one of their ranges.
+    pub(super) fn contains(&self, value: &str) -> bool {
+        self.texts().iter().any(|text| {
+            let Some((min, max, unit)) = range(text) else {
+                return text == value;
+            };
+            let number = value.strip_suffix(unit).map(str::parse::<u64>);
+            matches!(number, Some(Ok(number)) if (min..=max).contains(&number))
+        })
+    }
+
     /// One of the values. Within a range, each doubling is as likely as any other.
     pub(crate) fn draw(&self, chance: &mut Chance) -> String {
         let text = &self.0[chance.index(self.0.len())];
