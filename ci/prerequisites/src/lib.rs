@@ -19,6 +19,7 @@ const HISTORIES: &str = "TESTIMONY_HISTORIES";
 /// Everything whose absence can skip a test.
 const KNOWN: &[&str] = &[
     "cc",
+    "chromium",
     "clocks",
     "containers",
     "etcd",

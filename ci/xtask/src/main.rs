@@ -7,7 +7,8 @@ use anyhow::Result;
 use clap::{Parser, Subcommand};
 
 use crate::measure::{
-    bench_table, build_cost, campaigns, costs, hunts, known_bugs, readme, shrinking, speed,
+    bench_table, build_cost, campaigns, costs, hunts, json_reference, known_bugs, readme,
+    shrinking, speed,
 };
 use crate::rules::{layers, public, tidy};
 use crate::systems::claim::ClaimArgs;
@@ -86,6 +87,8 @@ enum Chore {
         #[arg(long, default_value = "60s")]
         time: String,
     },
+    /// Write the manual's reference of JSON fields, from the types that are printed.
+    Json,
     /// Regenerate the example of a violation in the README and the manual, with its pictures.
     Readme,
     /// Compare the processor time of `cargo build --release` and `cargo test --workspace` with that
@@ -158,6 +161,7 @@ fn run(chore: &Chore) -> Result<ExitCode> {
             time: time.clone(),
         }
         .write(),
+        Chore::Json => json_reference::write(),
         Chore::Readme => readme::write(),
         Chore::BuildCost { against } => build_cost::compare(against),
         Chore::Matrix(matrix) => return Ok(exit_code(matrix.run())),

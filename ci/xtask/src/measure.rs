@@ -5,6 +5,7 @@ pub(crate) mod build_cost;
 pub(crate) mod campaigns;
 pub(crate) mod costs;
 pub(crate) mod hunts;
+pub(crate) mod json_reference;
 pub(crate) mod known_bugs;
 pub(crate) mod readme;
 mod region;

@@ -21,6 +21,7 @@
     expect(unused, reason = "the commands are left out")
 )]
 
+mod answer;
 mod campaign;
 #[cfg(feature = "cli")]
 mod commands;

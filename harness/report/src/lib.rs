@@ -26,6 +26,7 @@ pub use findings::file::{MANY, completes_too_few};
 pub use findings::property::verdict_name;
 pub use findings::report::{Detail, Report, Timings};
 pub use findings::run::RunFacts;
+pub use findings::run::finding::Violation;
 pub use findings::run::logs::{LogFile, LogLine};
 pub use findings::run::stops::NumberedOperation;
 pub use findings::stopped_early::StoppedEarly;
@@ -45,7 +46,9 @@ pub use compat::{check_report::CheckReport, run_report::RunReport};
 
 /// The page of many runs.
 pub mod campaign {
-    pub use crate::formats::html::campaign::{CampaignPage, CauseEntry, RunEntry, ShardEntry};
+    pub use crate::overview::campaign::{
+        CampaignPage, CauseEntry, KnownEntry, PageTable, RunEntry, ShardEntry,
+    };
 }
 
 /// Output for GitHub Actions: annotations on standard output, and a step summary in Markdown.

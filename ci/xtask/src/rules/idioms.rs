@@ -27,31 +27,31 @@ struct IdiomLimit {
 const LIMITS: [IdiomLimit; 5] = [
     IdiomLimit {
         idiom: Idiom::ArgumentCalledIt,
-        count: 3368,
+        count: 3_281,
         name: "closure arguments called `it`",
         advice: "name the argument for what it is",
     },
     IdiomLimit {
         idiom: Idiom::PackedAssignment,
-        count: 1804,
+        count: 1_783,
         name: "assignments packed into tuples",
         advice: "write one `let` for each value",
     },
     IdiomLimit {
         idiom: Idiom::FilterAsIf,
-        count: 361,
+        count: 356,
         name: "uses of `.filter(|_| condition)`",
         advice: "write an `if`",
     },
     IdiomLimit {
         idiom: Idiom::MatchOnBool,
-        count: 357,
+        count: 350,
         name: "matches on a bool",
         advice: "write an `if`",
     },
     IdiomLimit {
         idiom: Idiom::PackedParameter,
-        count: 123,
+        count: 122,
         name: "parameters packed into tuples",
         advice: "pass the values one by one, or in a struct",
     },

@@ -1,16 +1,27 @@
 //! What became of each run of one shard: passes are counted, and the others grouped by cause.
 
+pub(crate) mod activity;
+pub(crate) mod cause;
+pub(crate) mod circumstances;
+pub(crate) mod counts;
+pub(crate) mod hunt_facts;
+pub(crate) mod record;
+
 use std::collections::{BTreeMap, BTreeSet};
-use std::fmt;
 
 use serde::{Deserialize, Serialize};
 use testimony_report::RunOutcome;
 
-use crate::campaign::schedule::{FirstRun, Part, RunId};
+use crate::campaign::schedule::{FirstRun, Part};
 use crate::judge::own_coverage::OwnCoverage;
+use activity::Activity;
+use cause::Cause;
+use circumstances::CircumstanceCounts;
+use counts::Counts;
+use hunt_facts::HuntFacts;
 
-/// The runs of one shard.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+/// The runs of one shard. The fields with a default are absent from the files of older releases.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub(crate) struct Account {
     pub(crate) part: Part,
     /// How many runs it has; `None` if only the time limits them.
@@ -31,9 +42,12 @@ pub(crate) struct Account {
     pub(crate) panics: BTreeMap<String, String>,
     #[serde(default, skip_serializing_if = "OwnCoverage::is_empty")]
     pub(crate) coverage: OwnCoverage,
-    /// How many runs had each of the causes that the scenario knows. They have not passed.
+    /// How many runs each entry of `hunt.known` has covered. They have not passed.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
-    pub(crate) known: BTreeMap<String, u64>,
+    pub(crate) known: Counts,
+    /// The same runs by their causes.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) known_causes: Vec<Cause>,
     /// Whether its hunt may use faults, but has only made runs that were to have none.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) lacks_faults: bool,
@@ -43,52 +57,25 @@ pub(crate) struct Account {
     /// The seeds whose runs the end of a hunt has cut short before they showed any symptom.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub(crate) unfinished: BTreeSet<u64>,
-}
-
-/// The runs that did not pass for one reason.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-pub(crate) struct Cause {
-    pub(crate) outcome: RunOutcome,
-    /// What its runs have in common beside their kind.
-    #[serde(rename = "cause")]
-    pub(crate) signature: String,
-    pub(crate) count: u64,
-    /// The seed of each run. Older files name only their first broken and undecided ones.
-    pub(crate) seeds: Vec<u64>,
-    /// The first runs of a hunt that are among them.
-    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
-    pub(crate) first_runs: BTreeSet<FirstRun>,
-    /// Whether its runs had a symptom that nothing has explained. A hunt forgives none of those.
+    /// Whether a person has ended it.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub(crate) open: bool,
-    /// The run with the fewest operations.
-    pub(crate) smallest: Found,
-}
-
-/// A run that did not pass.
-#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
-pub(crate) struct Found {
-    pub(crate) seed: u64,
-    /// Its kind, such as `linearizability`, `invariant`, `unavailable` or `broken`.
-    pub(crate) finding: String,
-    pub(crate) what: String,
-    /// The command that does it again.
-    pub(crate) command: String,
-    /// Where the recording is; empty if only the command is left.
-    pub(crate) folder: String,
+    pub(crate) interrupted: bool,
+    /// The signatures that also showed in runs which count for another finding.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub(crate) further_signatures: BTreeSet<String>,
+    /// How many broken runs of a repeated plan only completed too few of their listed calls.
+    #[serde(skip)]
+    pub(crate) unserved: u64,
+    #[serde(default, skip_serializing_if = "Activity::is_empty")]
+    pub(crate) activity: Activity,
+    /// That of a hunt's first runs. Every shard makes those, so it is not added up.
+    #[serde(default, skip_serializing_if = "Activity::is_empty")]
+    pub(crate) first_activity: Activity,
+    /// What the passing runs of a hunt had.
+    #[serde(default, skip_serializing_if = "CircumstanceCounts::is_empty")]
+    pub(crate) passing: CircumstanceCounts,
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(crate) interleaving: Option<u64>,
-    /// Present if it is none of the campaign's seeds, but comes before them.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(crate) first_run: Option<FirstRun>,
-    /// Its lab, if that is not the campaign's.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(crate) lab: Option<String>,
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(crate) operations: Option<u64>,
-    /// Where the recording of its shrunk plan is.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(crate) shrunk: Option<String>,
+    pub(crate) hunt: Option<HuntFacts>,
 }
 
 impl Account {
@@ -96,19 +83,7 @@ impl Account {
         Account {
             part,
             planned,
-            finished: false,
-            runs: 0,
-            passed: 0,
-            operations: 0,
-            faults: 0,
-            virtual_micros: 0,
-            causes: Vec::new(),
-            panics: BTreeMap::new(),
-            known: BTreeMap::new(),
-            lacks_faults: false,
-            first_runs: BTreeMap::new(),
-            unfinished: BTreeSet::new(),
-            coverage: OwnCoverage::default(),
+            ..Account::default()
         }
     }
 
@@ -119,27 +94,36 @@ impl Account {
         causes.fold(passed, |sum, it| sum.saturating_add(it.count))
     }
 
-    /// How many broken runs have an open proof.
-    pub(crate) fn open_runs(&self) -> u64 {
-        let is_open = |cause: &&Cause| cause.open && cause.outcome == RunOutcome::Broken;
-        let open = self.causes.iter().filter(is_open);
-        open.fold(0, |sum, cause| sum.saturating_add(cause.count))
+    /// Its causes, the known ones too.
+    pub(crate) fn all_causes(&self) -> impl Iterator<Item = &Cause> {
+        self.causes.iter().chain(&self.known_causes)
     }
 
-    /// How many of a hunt's first runs passed, or else did not.
-    pub(crate) fn first_runs_that(&self, have_passed: bool) -> u64 {
-        let counts = |outcome: &&RunOutcome| (**outcome == RunOutcome::Pass) == have_passed;
-        self.first_runs.values().filter(counts).count() as u64
+    pub(crate) fn all_causes_mut(&mut self) -> impl Iterator<Item = &mut Cause> {
+        self.causes.iter_mut().chain(&mut self.known_causes)
     }
 
-    /// Adds runs to the cause that they belong to, and returns that.
-    pub(crate) fn note(&mut self, cause: Cause) -> &Cause {
-        let known = self.causes.iter().position(|it| it.key() == cause.key());
-        match known {
-            Some(known) => self.causes[known].absorb(cause),
-            None => self.causes.push(cause),
+    /// Adds runs to the cause that they belong to.
+    pub(crate) fn note(&mut self, cause: Cause) {
+        let causes = match &cause.known {
+            Some(known) => {
+                counts::add_to(&mut self.known, &known.entry, cause.count);
+                &mut self.known_causes
+            }
+            None => &mut self.causes,
+        };
+        match causes.iter_mut().find(|other| other.key() == cause.key()) {
+            Some(same) => same.absorb(&cause),
+            None => causes.push(cause),
         }
-        &self.causes[known.unwrap_or(self.causes.len() - 1)]
+    }
+
+    /// Drops the counts by which failing and passing runs are compared. They are most of its size.
+    pub(crate) fn forget_circumstances(&mut self) {
+        self.passing = CircumstanceCounts::default();
+        for cause in self.all_causes_mut() {
+            cause.circumstances = CircumstanceCounts::default();
+        }
     }
 
     /// One account of several attempts at a shard, in which each seed counts once. A violation,
@@ -153,6 +137,8 @@ impl Account {
         let mut best = attempts.pop()?;
         for other in attempts.iter().rev() {
             best.clear_broken_runs(other);
+            best.further_signatures
+                .extend(other.further_signatures.clone());
             best.panics.extend(other.panics.clone());
             best.coverage.assertions.extend(&other.coverage.assertions);
         }
@@ -201,7 +187,13 @@ impl Account {
         let moved: u64 = milder.map(|it| it.drop_seeds(|it| new.contains(&it))).sum();
         let count = new.len() as u64;
         self.passed = self.passed.saturating_sub(count.saturating_sub(moved));
+        // The circumstances of a cause cannot be split by seed.
+        let mut circumstances = CircumstanceCounts::default();
+        if new.len() == cause.seeds.len() {
+            circumstances.add(&cause.circumstances);
+        }
         self.note(Cause {
+            circumstances,
             count: count + first_runs.len() as u64,
             seeds: Vec::from_iter(new),
             first_runs,
@@ -210,120 +202,12 @@ impl Account {
     }
 }
 
-impl Cause {
-    /// The cause of one run. Without a `signature`, the words of the run stand for it.
-    pub(crate) fn of(outcome: RunOutcome, signature: Option<String>, found: Found) -> Self {
-        Cause {
-            outcome,
-            signature: signature.unwrap_or_else(|| gist(&found.what)),
-            count: 1,
-            seeds: Vec::from_iter(found.first_run.is_none().then_some(found.seed)),
-            first_runs: BTreeSet::from_iter(found.first_run),
-            open: false,
-            smallest: found,
-        }
-    }
-
-    pub(crate) fn key(&self) -> (RunOutcome, bool, &str, &str) {
-        (
-            self.outcome,
-            self.open,
-            &self.smallest.finding,
-            &self.signature,
-        )
-    }
-
-    /// Whether no pass of another attempt outweighs its runs.
-    fn stands(&self) -> bool {
-        self.outcome > RunOutcome::Broken || self.open
-    }
-
-    /// Joins those with the same key. The worst come first, and of them the most frequent.
-    pub(crate) fn grouped(causes: impl IntoIterator<Item = Cause>) -> Vec<Cause> {
-        let mut groups: BTreeMap<_, Cause> = BTreeMap::new();
-        for cause in causes {
-            let (outcome, open, kind, signature) = cause.key();
-            let key = (outcome, open, kind.to_owned(), signature.to_owned());
-            match groups.get_mut(&key) {
-                Some(known) => known.absorb(cause),
-                None => drop(groups.insert(key, cause)),
-            }
-        }
-        let mut groups = Vec::from_iter(groups.into_values());
-        groups.iter_mut().for_each(|it| it.seeds.sort_unstable());
-        groups.sort_by_key(|it| std::cmp::Reverse((it.outcome, it.open, it.count)));
-        groups
-    }
-
-    fn absorb(&mut self, other: Cause) {
-        self.count = self.count.saturating_add(other.count);
-        self.seeds.extend(other.seeds);
-        self.first_runs.extend(other.first_runs);
-        if other.smallest.size() < self.smallest.size() {
-            self.smallest = other.smallest;
-        }
-    }
-
-    /// Returns how many it has dropped.
-    fn drop_seeds(&mut self, goes: impl Fn(u64) -> bool) -> u64 {
-        let before = self.seeds.len();
-        self.seeds.retain(|seed| !goes(*seed));
-        let dropped = (before - self.seeds.len()) as u64;
-        self.count = self.count.saturating_sub(dropped);
-        dropped
-    }
-}
-
-impl Found {
-    pub(crate) fn id(&self) -> RunId {
-        RunId {
-            seed: self.seed,
-            interleaving: self.interleaving,
-            first_run: self.first_run,
-        }
-    }
-
-    /// Older files have no sizes, and of their runs one with a recording is the best example.
-    fn size(&self) -> (u64, bool, u64) {
-        let operations = self.operations.unwrap_or(u64::MAX);
-        (operations, self.folder.is_empty(), self.seed)
-    }
-
-    /// The first line of its words, without a full stop.
-    pub(crate) fn brief(&self) -> &str {
-        let line = self.what.lines().next().unwrap_or_default();
-        line.trim_end_matches('.')
-    }
-}
-
-impl fmt::Display for Found {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let kind = &self.finding;
-        let what = self.what.trim_end_matches('.');
-        write!(f, "{}: {kind}: {what}; again: {}", self.id(), self.command)?;
-        if !self.folder.is_empty() {
-            write!(f, " (recorded in {})", self.folder)?;
-        }
-        let shrunk = self.shrunk.as_ref();
-        shrunk.map_or(Ok(()), |it| write!(f, " (shrunk in {it})"))
-    }
-}
-
-/// The first words of a reason, without its numbers, names of nodes and keys, and values.
-fn gist(what: &str) -> String {
-    const WORDS: usize = 8;
-    let is_word = |word: &&str| !word.is_empty() && word.chars().all(char::is_alphabetic);
-    let words = what
-        .split_whitespace()
-        .map(|word| word.trim_end_matches([',', '.', ':', ';']));
-    Vec::from_iter(words.filter(is_word).take(WORDS)).join(" ")
-}
-
 #[cfg(test)]
 mod tests {
     use RunOutcome::{Broken, Pass, Undecided, Violation};
     use testimony_engine::Chance;
 
+    use super::cause::Found;
     use super::*;
 
     const RUNS: usize = 6;
@@ -346,7 +230,7 @@ mod tests {
             };
             match outcome {
                 Pass => account.passed += 1,
-                _ => drop(account.note(Cause::of(*outcome, None, found))),
+                _ => account.note(Cause::of(*outcome, None, found)),
             }
         }
         account
@@ -382,26 +266,5 @@ mod tests {
             accounts.reverse();
             assert_eq!(Account::of_attempts(accounts), Some(account));
         }
-    }
-
-    #[test]
-    fn reasons_that_differ_in_names_and_numbers_only_have_one_cause_and_its_smallest_run() {
-        let runs = [
-            (90, "n1 and n2 both led term 7"),
-            (40, "n3 and n1 both led term 12"),
-            (10, "n1 panics: oops"),
-        ];
-        let causes = (0..).zip(runs).map(|(seed, (operations, what))| {
-            let found = Found {
-                seed,
-                what: what.to_owned(),
-                operations: Some(operations),
-                ..Found::default()
-            };
-            Cause::of(Violation, None, found)
-        });
-        let groups = Cause::grouped(causes).into_iter();
-        let groups = Vec::from_iter(groups.map(|it| (it.seeds, it.smallest.seed)));
-        assert_eq!(groups, [(vec![0, 1], 1), (vec![2], 2)]);
     }
 }

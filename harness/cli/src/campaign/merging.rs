@@ -1,5 +1,8 @@
 //! Adds up the results of shards, which may come in any order and more than once.
 
+pub(crate) mod earlier;
+pub(crate) mod files;
+
 use std::collections::BTreeMap;
 
 use anyhow::{Context, Result, bail, ensure};
@@ -41,6 +44,9 @@ impl Merger {
         for (seed, why) in results.troubles {
             whole.list_trouble(seed, why);
         }
+        if let Some(hunts) = results.earlier {
+            whole.remember(hunts);
+        }
         for account in results.accounts {
             let attempts = self.attempts.entry(account.part).or_default();
             if !attempts.contains(&account) {
@@ -57,6 +63,10 @@ impl Merger {
         let mut whole = self.whole.context("there are no shards to merge")?;
         let attempts = self.attempts.into_values();
         whole.accounts = Vec::from_iter(attempts.filter_map(Account::of_attempts));
+        // A shard may have been compared with one of its siblings.
+        if let Some(hunts) = whole.earlier.take() {
+            whole.remember(hunts);
+        }
         for pair in whole.accounts.windows(2) {
             let (one, other) = (pair[0].part, pair[1].part);
             ensure!(

@@ -15,12 +15,15 @@ use testimony_engine::{RunSpec, Shortcoming};
 use testimony_report::{RunOutcome, counted};
 use testimony_sim::Simulator;
 
+use crate::campaign::account::cause::Cause;
 use crate::campaign::decision::FORGIVEN_SHARE;
+use crate::campaign::decision::repeats::Settlement;
 use crate::campaign::results::Results;
 use crate::campaign::run_result::RunResult;
 use crate::campaign::schedule::{RunId, Seeds};
 use crate::campaign::subject::{Method, Subject};
-use crate::campaign::sweep::{Place, Sweep};
+use crate::campaign::sweep::{Jobs, Place, StopRule, Sweep};
+use crate::campaign::views::files::ResultFiles;
 use crate::campaign::workers::{self, Urge, Workers};
 use crate::files::disk;
 use crate::files::run_folder::RunFolder;
@@ -30,14 +33,10 @@ use crate::judge::rate::Rate;
 use crate::running::runner::Runner;
 use crate::shell::console;
 use crate::shell::failure::Failure;
-use crate::shell::interrupts::{self, Second};
 use crate::shell::limits::Limits;
-use crate::shell::stopwatch::Stopwatch;
 
 /// So many runs may test nothing, beyond the share that a hunt allows.
 const UNTESTED_SPARE: u64 = 3;
-const NO_SDK: &str =
-    "no program wrote to its file for assertions: build with the SDK, and initialise it";
 
 /// A plan that is to be repeated.
 pub(crate) struct Repetition<'a> {
@@ -72,24 +71,24 @@ pub(crate) enum Goal {
     Absence(Rate),
 }
 
-/// What the runs came to.
-#[derive(Default)]
+/// What the ledger of the runs says about the finding.
 pub(crate) struct Repeated {
     pub(crate) rate: Rate,
     /// How many runs were made, whatever became of them.
     pub(crate) made: u64,
-    /// How many runs had another finding, and the first of those findings.
-    pub(crate) others: (u64, Option<String>),
+    /// How many runs had another finding.
+    pub(crate) others: u64,
+    /// The first of those findings.
+    pub(crate) other_finding: Option<String>,
     /// The red run that ended it.
     pub(crate) red: Option<JudgedRun>,
     pub(crate) is_interrupted: bool,
     /// Whether a run had a symptom that nothing explains. No number of passes outweighs that.
     pub(crate) has_open_run: bool,
-    /// How many runs have tested nothing, and why the last did not.
-    untested: (u64, String),
-    /// How many runs count although too few of their listed calls have completed.
-    unserved: u64,
-    /// The first panic that a node survived.
+    /// How many runs have tested nothing.
+    pub(crate) untested: u64,
+    why_untested: String,
+    /// A panic that a node survived.
     panic: Option<String>,
 }
 
@@ -97,66 +96,89 @@ impl Repetition<'_> {
     /// # Errors
     /// If too many runs test nothing, or the user has to change something.
     pub(crate) fn until(&self, goal: Goal) -> Result<Repeated, Failure> {
-        // Even a single run has a process of its own, which this one has to outlive.
-        interrupts::listen(Second::IsCounted);
+        let mut sweep = self.sweep()?;
         fs::create_dir_all(self.out)?;
         let scratch = tempfile::tempdir_in(self.out)?;
-        let spec = self.plan;
-        let jobs = workers::jobs(self.jobs, spec.lab_kind(), true)?;
         let runner = Runner {
             simulator: self.simulator,
             announces: false,
             ..Runner::new(Runs::unlimited(scratch.path()), self.limits)
         };
+        let jobs = sweep.jobs.count;
         let workers = Workers::apart(runner, self.earlier.clone(), jobs);
-        let (mut repeated, watch) = (Repeated::default(), Stopwatch::start());
-        let end = self.duration.map(|it| it.saturating_add(self.grace));
-        let urge = || Urge::at(watch, end, spec.lab_kind());
-        let make = |id: RunId| workers.perform_until(id, varied(spec, id.seed)?, &urge);
-        if let Goal::Rate(earlier) = goal {
-            repeated.rate = earlier;
-        }
-        let is_late = || {
-            self.duration
-                .is_some_and(|it| watch.seconds() >= it.as_secs_f64())
+        let watch = sweep.watch;
+        let end = self.duration.map(|time| time.saturating_add(self.grace));
+        let urge = || Urge::at(watch, end, self.plan.lab_kind());
+        let make = |id: RunId| {
+            let mut run = workers.perform_until(id, varied(self.plan, id.seed)?, &urge)?;
+            run.settlement = self.settlement(&run);
+            run.is_unfinished = run.is_interrupted && !run.is_judged();
+            Ok(run)
         };
+        let mut red = None;
+        let mut repeated = self.read(&sweep.results, goal);
         // Runs that test nothing are made up for in a further round.
-        while !repeated.is_over(goal) && (repeated.made == 0 || !is_late()) {
-            let sweep = Sweep {
-                follows_load: false,
-                seeds: Seeds {
-                    first: self.first + repeated.made,
-                    count: repeated
-                        .passes_wanted(goal)
-                        .map(|it| it - repeated.rate.runs),
-                    interleavings: None,
-                    shard: None,
-                },
-                duration: self.duration,
-                stops_at: None,
-                jobs,
-                place: Place::Workers,
-                out: self.out,
-                watch,
-            };
-            let mut results = Results::new(Subject::here(Method::Run, spec, None), &sweep.seeds);
+        while red.is_none() && !repeated.is_over(goal) && !sweep.is_late() {
+            if let Some(passes) = repeated.passes_wanted(goal) {
+                sweep.end_after(passes - repeated.rate.runs);
+            }
             let mut failure = None;
-            let swept = sweep.run(&mut results, &make, &mut |results, run| {
-                results.add(&run);
+            sweep.run(&make, &mut |results, run| {
+                let so_far = self.read(results, goal);
                 if jobs == 1 {
-                    console::progress(&format!("run {}: {}", repeated.made + 1, run.in_brief()));
+                    console::progress(&format!("run {}: {}", so_far.made, run.in_brief()));
                 }
-                failure = failure
-                    .take()
-                    .or(self.count(&run, goal, &mut repeated).err());
-                failure.is_none() && !repeated.is_over(goal)
-            });
-            repeated.is_interrupted |= swept.is_interrupted;
-            failure.or(swept.failure).map_or(Ok(()), Err)?;
+                if let Err(error) = self.keep_or_remove(&run, goal, &mut red) {
+                    failure.get_or_insert(error);
+                }
+                failure.is_none() && red.is_none() && !so_far.is_over(goal)
+            })?;
+            failure.map_or(Ok(()), Err)?;
+            repeated = self.read(&sweep.results, goal);
         }
-        match repeated.is_hopeless() && repeated.red.is_none() && !repeated.is_interrupted {
-            true => Err(Failure::Broken(anyhow!("{}", repeated.remarks().trim()))),
-            false => Ok(repeated),
+        if repeated.is_hopeless() && red.is_none() && !repeated.is_interrupted {
+            return Err(Failure::Broken(anyhow!("{}", repeated.remarks().trim())));
+        }
+        repeated.red = red;
+        Ok(repeated)
+    }
+
+    fn sweep(&self) -> Result<Sweep, Failure> {
+        let seeds = Seeds {
+            first: self.first,
+            count: None,
+            interleavings: None,
+            shard: None,
+        };
+        let jobs = Jobs::new(
+            workers::jobs(self.jobs, self.plan.lab_kind(), true)?,
+            Place::Workers,
+        );
+        let stop = StopRule {
+            duration: self.duration,
+            outcome: None,
+        };
+        let subject = Subject::here(Method::Run, self.plan, None);
+        Ok(Sweep::new(
+            subject,
+            seeds,
+            jobs,
+            stop,
+            ResultFiles::default(),
+        ))
+    }
+
+    /// What a run counts as among the others, if not as its own outcome.
+    fn settlement(&self, run: &RunResult) -> Option<Settlement> {
+        let blame = run.proofs.open.map(|open| open.blame);
+        if self.lacks_sdk(run) {
+            Some(Settlement::LacksSdk)
+        } else if self.is_only_unserved(run) {
+            Some(Settlement::Unserved)
+        } else if run.is_open() && blame == Some(Blame::Machine) {
+            Some(Settlement::Replaced)
+        } else {
+            None
         }
     }
 
@@ -176,49 +198,72 @@ impl Repetition<'_> {
         run.outcome == RunOutcome::Broken && !run.is_open() && is_unserved && has_faults
     }
 
-    /// Counts a run, and removes its folder unless it ends the repetition.
-    fn count(&self, run: &RunResult, goal: Goal, repeated: &mut Repeated) -> Result<(), Failure> {
-        let is_red = run.outcome == RunOutcome::Violation;
-        let is_same = |finding| run.signature.as_deref() == Some(finding);
-        let is_hit = is_red && self.finding.is_none_or(is_same);
-        repeated.made += 1;
-        let panic = run.panics.first().map(|it| it.1.clone());
-        repeated.panic = repeated.panic.take().or(panic);
-        if is_red && !is_hit {
-            repeated.others.0 += 1;
-            repeated.others.1.get_or_insert_with(|| run.in_brief());
-        }
-        let is_hidden = is_red && !is_hit && matches!(goal, Goal::Absence(_));
-        // Under another seed a fault may keep the few calls of a shrunk plan from completing. Such
-        // a run was judged whole, but a system that serves in fewer than half is not tested.
-        let is_unserved = self.is_only_unserved(run) && 2 * repeated.unserved < repeated.rate.runs;
-        repeated.unserved += u64::from(is_unserved);
-        if self.lacks_sdk(run) {
-            repeated.untested = (repeated.untested.0 + 1, NO_SDK.to_owned());
-        } else if run.outcome == RunOutcome::Pass || is_unserved || (is_red && !is_hidden) {
-            repeated.rate.runs += 1;
-            repeated.rate.hits += u64::from(is_hit);
-        } else if !run.is_interrupted {
-            repeated.untested.0 += 1;
-            // The reason that keeps the goal from being reached is the one to tell.
-            if !repeated.has_open_run {
-                repeated.untested.1 = run.cause.clone().unwrap_or_default().1;
-            }
-            // The further runs are the repeats of one that a measurement blames on the machine.
-            let blame = run.proofs.open.map(|open| open.blame);
-            repeated.has_open_run |= run.is_open() && blame != Some(Blame::Machine);
-        }
+    fn is_the_finding(&self, signature: Option<&str>) -> bool {
+        self.finding.is_none() || self.finding == signature
+    }
+
+    /// Removes the folder of a run, unless it is the first `red` one that ends the repetition.
+    fn keep_or_remove(
+        &self,
+        run: &RunResult,
+        goal: Goal,
+        red: &mut Option<JudgedRun>,
+    ) -> Result<(), Failure> {
         let Some(folder) = run.folder().map(Path::new) else {
             return Ok(());
         };
-        if !is_red || is_hidden || matches!(goal, Goal::Rate(_)) || repeated.red.is_some() {
+        let would_end = match goal {
+            Goal::Rate(_) => false,
+            Goal::Absence(_) => self.is_the_finding(run.signature.as_deref()),
+            Goal::Passes(_) | Goal::Fix(_) => true,
+        };
+        if run.outcome != RunOutcome::Violation || !would_end || red.is_some() {
             return disk::remove(folder);
         }
         let kept = RunFolder::open(folder)?.move_into(self.out)?;
-        let mut judged = JudgedRun::of(kept, self.limits)?;
-        judged.write();
-        repeated.red = Some(judged);
+        red.insert(JudgedRun::of(kept, self.limits)?).write();
         Ok(())
+    }
+
+    fn read(&self, results: &Results, goal: Goal) -> Repeated {
+        let is_other = |cause: &&Cause| {
+            cause.outcome == RunOutcome::Violation && !self.is_the_finding(Some(&cause.signature))
+        };
+        let is_untested = |cause: &&Cause| {
+            let hides_it = matches!(goal, Goal::Absence(_)) && is_other(cause);
+            cause.outcome != RunOutcome::Violation || hides_it
+        };
+        let others = results.count_where(is_other);
+        let untested = results.count_where(is_untested);
+        let hits = results.count(RunOutcome::Violation) - others;
+        let mut rate = Rate::of(hits, results.runs() - untested);
+        if let Goal::Rate(earlier) = goal {
+            rate = rate.and(earlier);
+        }
+        // Under another seed a fault may keep the few calls of a shrunk plan from completing. Such
+        // a run was judged whole, but a system that serves in fewer than half is not tested.
+        let unserved = results.sum(|account| account.unserved).min(rate.runs);
+        rate.runs += unserved;
+        let causes = || results.accounts.iter().flat_map(|account| &account.causes);
+        // The reason that keeps the goal from being reached is the one to tell.
+        let obstacle = causes()
+            .filter(is_untested)
+            .max_by_key(|cause| (cause.open, cause.count));
+        let other = causes().find(is_other).map(|cause| &cause.smallest);
+        Repeated {
+            rate,
+            made: results.runs() + results.unfinished().len() as u64,
+            others,
+            other_finding: other.map(|run| format!("{}: {}", run.finding, run.brief())),
+            red: None,
+            is_interrupted: results.is_interrupted(),
+            has_open_run: obstacle.is_some_and(|cause| cause.open),
+            untested: untested - unserved,
+            why_untested: obstacle
+                .map(|cause| cause.smallest.what.clone())
+                .unwrap_or_default(),
+            panic: results.panics().into_iter().next(),
+        }
     }
 }
 
@@ -229,7 +274,7 @@ impl Repeated {
         if self.has_open_run {
             return None;
         }
-        was.passes_needed_beside(self.untested.0)
+        was.passes_needed_beside(self.untested)
     }
 
     /// Whether the runs show that the rate `was` has fallen.
@@ -250,11 +295,12 @@ impl Repeated {
 
     /// Lines about the runs that did not count and about a panic, if there were any.
     pub(crate) fn remarks(&self) -> String {
-        let (count, why) = &self.untested;
+        let count = self.untested;
+        let why = &self.why_untested;
         let all = counted(self.made, "run");
         let untested =
             format!("{count} of {all} tested nothing, and may have hidden the finding: {why}");
-        let lines = (*count > 0)
+        let lines = (count > 0)
             .then_some(&untested)
             .into_iter()
             .chain(&self.panic);
@@ -263,14 +309,14 @@ impl Repeated {
 
     fn is_over(&self, goal: Goal) -> bool {
         let is_reached = match self.passes_wanted(goal) {
-            Some(passes) => self.rate.runs >= passes || self.red.is_some(),
+            Some(passes) => self.rate.runs >= passes,
             None => self.rate.is_known(),
         };
         is_reached || self.is_interrupted || self.is_hopeless()
     }
 
     fn is_hopeless(&self) -> bool {
-        self.untested.0 > UNTESTED_SPARE + self.made / FORGIVEN_SHARE
+        self.untested > UNTESTED_SPARE + self.made / FORGIVEN_SHARE
     }
 }
 

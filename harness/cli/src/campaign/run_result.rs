@@ -1,21 +1,25 @@
 //! The little that is kept of one of many runs. It can be handed from one process to another.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use crate::campaign::decision::repeats::Settlement;
-use crate::judge::judged_run::proofs::Proofs;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use testimony_engine::finding::FindingKind;
 use testimony_engine::hunt::{Served, failover_in};
 use testimony_engine::trigger::StrikeLog;
 use testimony_engine::{RunSpec, RunSummary};
-use testimony_report::{HarmKind, RunOutcome, counted};
+use testimony_report::{HarmKind, RunOutcome, Violation, counted};
 use testimony_sim::{SimOptions, Simulator};
 
+use crate::campaign::account::activity::Activity;
+use crate::campaign::account::cause::KnownAs;
+use crate::campaign::account::circumstances::Circumstances;
+use crate::campaign::decision::repeats::Settlement;
 use crate::campaign::schedule::RunId;
 use crate::files::run_folder::RunFolder;
 use crate::judge::judged_run::JudgedRun;
+use crate::judge::judged_run::proofs::Proofs;
 use crate::judge::own_coverage::OwnCoverage;
 use crate::running::rendered::Rendered;
 use crate::running::simulation;
@@ -32,17 +36,19 @@ pub(crate) struct RunResult {
     /// The outcome of the run by itself. Among many it [counts as](Self::counts_as) another.
     pub(crate) outcome: RunOutcome,
     pub(crate) proofs: Proofs,
-    /// What a hunt's repeats have made of its open proof.
+    /// What the other runs of its plan make of it.
     pub(crate) settlement: Option<Settlement>,
     /// See [`testimony_report::Report::cause`].
     pub(crate) cause: Option<(String, String)>,
     /// See [`testimony_report::Report::signature`].
     pub(crate) signature: Option<String>,
-    /// See [`testimony_report::Report::violations`].
-    pub(crate) violations: Vec<String>,
+    /// See [`testimony_report::Report::signatures`].
+    pub(crate) signatures: BTreeSet<String>,
+    /// See [`testimony_report::Report::separate_violations`]. A hunt removes the known ones.
+    pub(crate) violations: Vec<Violation>,
     /// The entry of `hunt.known` that explains them. The run then ends no sweep, as if it had
     /// passed, and is counted apart.
-    pub(crate) known_cause: Option<String>,
+    pub(crate) known_cause: Option<KnownAs>,
     pub(crate) served: Served,
     /// See [`testimony_report::Report::harm`]. A run in memory has none.
     pub(crate) harm: Option<HarmKind>,
@@ -65,6 +71,20 @@ pub(crate) struct RunResult {
     /// Its plan, if it had one.
     #[serde(skip)]
     pub(crate) plan: Option<RunSpec>,
+    /// The different lines that the nodes of a run in memory have logged.
+    #[serde(skip)]
+    pub(crate) log: BTreeSet<String>,
+    #[serde(skip)]
+    pub(crate) drawn: Option<Drawn>,
+}
+
+/// What a hunt knows of one of its runs, beside the result.
+pub(crate) struct Drawn {
+    /// The settings of the system and its lab that a hunt might vary.
+    pub(crate) settings: BTreeMap<String, String>,
+    /// Those of them that differ from the scenario's.
+    pub(crate) unusual: BTreeMap<String, String>,
+    pub(crate) circumstances: Circumstances,
 }
 
 impl RunResult {
@@ -79,6 +99,7 @@ impl RunResult {
             settlement: None,
             cause: Some((RunOutcome::Broken.name().to_owned(), why)),
             signature: None,
+            signatures: BTreeSet::new(),
             violations: Vec::new(),
             known_cause: None,
             served: Served::default(),
@@ -94,6 +115,8 @@ impl RunResult {
             refuses_value_size: false,
             rendered: None,
             plan: None,
+            log: BTreeSet::new(),
+            drawn: None,
         }
     }
 
@@ -116,14 +139,73 @@ impl RunResult {
     /// Whether it had a symptom that nothing has explained, so that it may hide a bug.
     pub(crate) fn is_open(&self) -> bool {
         let is_untested = matches!(self.outcome, RunOutcome::Broken | RunOutcome::Undecided);
-        let is_forgiven = self.settlement == Some(Settlement::Forgiven);
+        let is_forgiven = self.settlement.is_some_and(Settlement::forgives);
         is_untested && self.proofs.open.is_some() && !is_forgiven
     }
 
     /// Whether the system ran at all. A workload program may pass by its assertions alone.
     pub(crate) fn has_answered(&self) -> bool {
-        self.summary.completed() > 0
-            || matches!(self.outcome, RunOutcome::Pass | RunOutcome::Violation)
+        self.summary.completed() > 0 || self.is_judged()
+    }
+
+    /// Whether it has passed or has a finding.
+    pub(crate) fn is_judged(&self) -> bool {
+        matches!(self.outcome, RunOutcome::Pass | RunOutcome::Violation)
+    }
+
+    pub(crate) fn workload(&self) -> Option<&'static str> {
+        let plan = self.plan.as_ref()?;
+        if plan.workload_program().is_some() {
+            return Some("program");
+        }
+        Some(plan.workload.name.name())
+    }
+
+    /// The kinds of faults that took effect, and the names of the user's own that did.
+    pub(crate) fn faults(&self) -> BTreeSet<String> {
+        let kinds = self.summary.injections.iter();
+        let kinds = kinds.filter(|(_, counts)| counts.verified > 0);
+        let mut faults = BTreeSet::from_iter(kinds.map(|(kind, _)| kind.name().to_owned()));
+        let own = self.coverage.faults.iter().filter(|(_, count)| **count > 0);
+        faults.extend(own.map(|(name, _)| name.clone()));
+        faults
+    }
+
+    /// What went on in it, as one of many runs in this lab.
+    pub(crate) fn activity(&self, lab: &str) -> Activity {
+        let mut activity = Activity {
+            operations: self.summary.completed(),
+            strikes: self.strikes.injections.len() as u64 + self.unlogged_strikes,
+            failovers: self.summary.leader_changes,
+            rare_events: self.strikes.rare.clone(),
+            ..Activity::default()
+        };
+        for (kind, counts) in &self.summary.injections {
+            if counts.verified > 0 {
+                activity
+                    .faults
+                    .insert(kind.name().to_owned(), counts.verified);
+            }
+        }
+        if let Some(workload) = self.workload() {
+            activity.workloads.insert(workload.to_owned(), 1);
+            if self.is_judged() {
+                let faults = self.faults().into_iter().map(|fault| (fault, 1));
+                activity.pairs.insert(workload.to_owned(), faults.collect());
+            }
+        }
+        // A run in which nothing was answered has not tested its settings.
+        if let Some(plan) = &self.plan
+            && self.has_answered()
+        {
+            activity.runs_with_faults = plan.fault_kinds().next().is_some().into();
+            activity.real_time_runs = (plan.lab != lab).into();
+            activity.backlog = self.strikes.backlog.unwrap_or(0);
+            activity.called_micros = micros(self.served.length());
+            activity.outage_micros = micros(self.served.outages());
+            activity.fixed_settings = self.drawn.as_ref().map(|drawn| drawn.settings.clone());
+        }
+        activity
     }
 
     /// Simulates a plan in memory. Only a run that `measures` looks for its failover.
@@ -141,13 +223,14 @@ impl RunResult {
                 if measures {
                     result.failover = failover_in(&lines(&files.injections), &lines(&files.status));
                 }
-                let length = Duration::from(files.costs.length).as_micros();
-                result.virtual_micros = u64::try_from(length).unwrap_or(u64::MAX);
+                result.virtual_micros = micros(files.costs.length.into());
                 result.summary = files.summary.clone();
                 result.strikes = run.strikes.take().unwrap_or_default();
                 result.served = run.served;
+                result.log = std::mem::take(&mut run.log);
                 let assessed = simulation::judge(&plan, run, limits);
                 result.violations = assessed.violations;
+                result.signatures = assessed.signatures;
                 result.proofs = assessed.proofs;
                 (result.outcome, result.signature) = (assessed.outcome, assessed.signature);
                 result.cause = assessed.cause.map(|(kind, what)| (kind.to_owned(), what));
@@ -175,7 +258,8 @@ impl RunResult {
             proofs: Proofs::of(&judged.decision),
             cause: report.cause().map(|(kind, what)| (kind.to_owned(), what)),
             signature: report.signature(),
-            violations: report.violations(),
+            signatures: report.signatures(),
+            violations: report.separate_violations(),
             served: judged.served,
             summary: run.map(|it| it.summary.clone()).unwrap_or_default(),
             unlogged_strikes: if strikes.is_none() {
@@ -212,6 +296,10 @@ impl RunResult {
             counted(self.summary.leader_changes, "election") + " won",
         )
     }
+}
+
+fn micros(time: Duration) -> u64 {
+    u64::try_from(time.as_micros()).unwrap_or(u64::MAX)
 }
 
 fn lines<T: DeserializeOwned>(file: &[u8]) -> Vec<T> {

@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 use crate::campaign::schedule::shard::Shard;
 
 /// Of the seeds from `first` up to but not including `end`, every so-many-th.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub(crate) struct Part {
     pub(crate) first: u64,
     /// [`u64::MAX`] if only the time limits the seeds.
@@ -210,6 +210,19 @@ impl<T> Schedule<T> {
 
     pub(crate) fn is_closed(&self) -> bool {
         self.is_closed
+    }
+
+    pub(crate) fn seeds(&self) -> &Seeds {
+        &self.seeds
+    }
+
+    /// Ends the seeds so many after those that have begun.
+    pub(crate) fn end_after(&mut self, more: u64) {
+        self.seeds.count = Some(self.begun.saturating_add(more));
+    }
+
+    pub(crate) fn open(&mut self) {
+        self.is_closed = false;
     }
 
     /// No further run begins. Those that have begun still count.

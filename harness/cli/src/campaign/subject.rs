@@ -7,12 +7,13 @@ use serde::{Deserialize, Serialize};
 use testimony_engine::{LabKind, RunSpec, quoted};
 use xxhash_rust::xxh64::xxh64;
 
-use crate::campaign::account::Found;
+use crate::campaign::account::cause::Found;
 use crate::shell::program;
 
 /// The options that say which runs are made and where they go, but not what a run is.
-const WITH_A_VALUE: [&str; 14] = [
+const WITH_A_VALUE: [&str; 15] = [
     "--color",
+    "--earlier",
     "--failure-file",
     "--for",
     "--interleavings",

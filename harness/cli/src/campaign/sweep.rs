@@ -1,18 +1,18 @@
-//! The loop over the seeds of one shard, which `run`, `hunt` and `simulate` share. It makes several
-//! runs at a time, counts them, shows the progress, and keeps the shard's file up to date.
+//! The one loop that makes many runs. A command gives it a source of runs and a rule for stopping.
+//! It makes several at a time, enters them into the ledger, shows the progress, and keeps the files
+//! of the results up to date.
 
-use std::fs;
-use std::io::Write;
-use std::path::{Path, PathBuf};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use testimony_report::{RunOutcome, counted};
 
 use crate::campaign::results::Results;
+use crate::campaign::review::Review;
 use crate::campaign::run_result::RunResult;
 use crate::campaign::schedule::{RunId, Schedule, Seeds};
-use crate::files::disk::write_to;
+use crate::campaign::subject::Subject;
+use crate::campaign::views::files::ResultFiles;
 use crate::shell::console::{Bar, TOLD_EVERY};
 use crate::shell::failure::Failure;
 use crate::shell::interrupts::{self, Second};
@@ -20,26 +20,40 @@ use crate::shell::processor::Processor;
 use crate::shell::stopwatch::Stopwatch;
 use crate::shell::{console, pool};
 
-/// So many violations reach the shard's file at once. Later ones wait for a second or so.
+/// So many violations reach the files at once. Later ones wait for a few seconds.
 const SAVED_AT_ONCE: u64 = 100;
 const BAR_STEPS: u32 = 1_000;
 /// How often a job that waits for the processor looks again.
 const POLL: Duration = Duration::from_millis(100);
 
-/// Which runs to make, and how.
-pub(crate) struct Sweep<'a> {
-    pub(crate) seeds: Seeds,
+/// The runs of one shard: those that are made, and those that are left.
+pub(crate) struct Sweep {
+    pub(crate) results: Results,
+    pub(crate) jobs: Jobs,
+    pub(crate) stop: StopRule,
+    pub(crate) files: ResultFiles,
+    pub(crate) watch: Stopwatch,
+    schedule: Schedule<Result<RunResult, Failure>>,
+    /// Whether the files could not be written, which is said only once.
+    has_complained: bool,
+}
+
+/// How many runs go on at once, and where.
+#[derive(Clone, Copy)]
+pub(crate) struct Jobs {
+    pub(crate) count: usize,
+    place: Place,
+    /// Whether a run begins beside others only while the processor has room.
+    follows_load: bool,
+}
+
+/// What ends a sweep before its last seed.
+#[derive(Clone, Copy)]
+pub(crate) struct StopRule {
     /// No run but the first begins after this time.
     pub(crate) duration: Option<Duration>,
-    /// A run with this outcome or a worse one ends the sweep.
-    pub(crate) stops_at: Option<RunOutcome>,
-    pub(crate) jobs: usize,
-    /// Whether a run begins beside others only while the processor has room.
-    pub(crate) follows_load: bool,
-    pub(crate) place: Place,
-    /// Where a shard keeps its file.
-    pub(crate) out: &'a Path,
-    pub(crate) watch: Stopwatch,
+    /// A run with this outcome or a worse one is the last.
+    pub(crate) outcome: Option<RunOutcome>,
 }
 
 /// Where the runs are made.
@@ -55,73 +69,137 @@ pub(crate) enum Place {
 
 /// Makes the run of a seed. An error ends the sweep.
 pub(crate) type Perform<'a> = dyn Fn(RunId) -> Result<RunResult, Failure> + Sync + 'a;
-/// Adds a run to the results, and does what else the command does with it. Returns whether the
-/// sweep is to go on.
-pub(crate) type Count<'a> = dyn FnMut(&mut Results, RunResult) -> bool + Send + 'a;
-
-/// How a sweep ended, if not by itself.
-#[derive(Default)]
-pub(crate) struct Swept {
-    pub(crate) is_interrupted: bool,
-    pub(crate) failure: Option<Failure>,
-}
+/// Gets each run once the results have counted it. Returns whether the sweep is to go on.
+pub(crate) type AfterRun<'a> = dyn FnMut(&Results, RunResult) -> bool + Send + 'a;
 
 /// What the jobs share.
 struct Shared<'a, 'b> {
-    sweep: &'a Sweep<'a>,
-    schedule: Schedule<Result<RunResult, Failure>>,
-    results: &'a mut Results,
-    count: &'a mut Count<'b>,
-    swept: Swept,
+    sweep: &'a mut Sweep,
+    after_run: &'a mut AfterRun<'b>,
+    failure: Option<Failure>,
     /// Whether the time ended the sweep.
     is_timed_out: bool,
     /// How many runs are in progress.
     running: usize,
     processor: Processor,
     bar: Option<Bar>,
-    /// When the sweep began, when a line is next due, and when the shard's file is, in seconds.
+    /// How many runs the results had when the jobs began.
+    runs_before: u64,
+    /// When the jobs began, when a line is next due, and when the files are, in seconds.
     begun_at: f64,
     line_due: f64,
     file_due: f64,
 }
 
-impl Sweep<'_> {
-    /// Makes the runs until the seeds or the time are used up, or something ends the sweep.
-    pub(crate) fn run(
-        &self,
-        results: &mut Results,
-        make: &Perform<'_>,
-        count: &mut Count<'_>,
-    ) -> Swept {
-        let (is_alone, in_memory) = (self.place == Place::Here, self.place == Place::Memory);
-        if in_memory {
-            interrupts::listen(Second::Exits);
-        } else if self.seeds.planned() != Some(1) || !is_alone {
-            interrupts::listen(Second::IsCounted);
-        }
-        let (bar, now) = (|| Bar::of(BAR_STEPS.into()), self.watch.seconds());
-        let shared = Mutex::new(Shared {
-            sweep: self,
-            schedule: Schedule::new(self.seeds.clone(), in_memory),
-            results,
+impl Jobs {
+    pub(crate) fn new(count: usize, place: Place) -> Self {
+        Jobs {
             count,
-            swept: Swept::default(),
+            place,
+            follows_load: false,
+        }
+    }
+
+    /// Up to so many workers, as long as the processor has room for them.
+    pub(crate) fn while_idle(count: usize) -> Self {
+        Jobs {
+            count,
+            place: Place::Workers,
+            follows_load: true,
+        }
+    }
+}
+
+impl Sweep {
+    /// Its time counts from now on.
+    pub(crate) fn new(
+        subject: Subject,
+        seeds: Seeds,
+        jobs: Jobs,
+        stop: StopRule,
+        files: ResultFiles,
+    ) -> Self {
+        Sweep {
+            results: Results::new(subject, &seeds),
+            schedule: Schedule::new(seeds, jobs.place == Place::Memory),
+            jobs,
+            stop,
+            files,
+            watch: Stopwatch::start(),
+            has_complained: false,
+        }
+    }
+
+    pub(crate) fn seeds(&self) -> &Seeds {
+        self.schedule.seeds()
+    }
+
+    /// Has the next call of [`run`](Self::run) make so many runs.
+    pub(crate) fn end_after(&mut self, more: u64) {
+        self.schedule.end_after(more);
+    }
+
+    /// Whether its time is up. The first run is made however late it is.
+    pub(crate) fn is_late(&self) -> bool {
+        let is_over = |time: Duration| self.watch.left_of(time).is_zero();
+        self.schedule.begun() > 0 && self.stop.duration.is_some_and(is_over)
+    }
+
+    /// Enters a run into the ledger. A command does so only for a run that is none of the seeds.
+    pub(crate) fn count(&mut self, run: &RunResult) {
+        self.results.add(run);
+        self.results.seconds = self.watch.seconds();
+    }
+
+    /// From now on a Ctrl-C lets the runs in progress end. A single run sees to that itself.
+    pub(crate) fn listen_for_interrupts(&self) {
+        match self.jobs.place {
+            Place::Memory => interrupts::listen(Second::Exits),
+            Place::Here if self.seeds().planned() == Some(1) => {}
+            Place::Here | Place::Workers => interrupts::listen(Second::IsCounted),
+        }
+    }
+
+    /// Makes runs until the seeds or the time are used up, or something ends the sweep.
+    ///
+    /// # Errors
+    /// The first failure of `make`. The results still have the other runs.
+    pub(crate) fn run(
+        &mut self,
+        make: &Perform<'_>,
+        after_run: &mut AfterRun<'_>,
+    ) -> Result<(), Failure> {
+        self.listen_for_interrupts();
+        self.schedule.open();
+        let is_alone = self.jobs.place == Place::Here;
+        let planned = self
+            .seeds()
+            .planned()
+            .and_then(|runs| usize::try_from(runs).ok());
+        let jobs = self.jobs.count.min(planned.unwrap_or(usize::MAX));
+        let now = self.watch.seconds();
+        let shared = Mutex::new(Shared {
+            runs_before: self.results.runs(),
+            sweep: self,
+            after_run,
+            failure: None,
             is_timed_out: false,
             running: 0,
             processor: Processor::watch(),
-            bar: (!is_alone).then(bar).flatten(),
+            bar: if is_alone {
+                None
+            } else {
+                Bar::of(BAR_STEPS.into())
+            },
             begun_at: now,
             line_due: if is_alone { f64::MAX } else { now + TOLD_EVERY },
             file_due: 0.0,
         });
         lock(&shared).tick();
-        let planned = self.seeds.planned().and_then(|it| usize::try_from(it).ok());
-        let (jobs, work) = (self.jobs.min(planned.unwrap_or(usize::MAX)), || {
+        if is_alone {
             work(&shared, make);
-        });
-        match is_alone {
-            true => work(),
-            false => pool::side_by_side(jobs, &work, &mut || lock(&shared).tick()),
+        } else {
+            pool::side_by_side(jobs, &|| work(&shared, make), &mut || lock(&shared).tick());
         }
         shared
             .into_inner()
@@ -129,21 +207,15 @@ impl Sweep<'_> {
             .end()
     }
 
-    /// Writes the shard's file, if this is a shard. A reader never sees half of it.
-    pub(crate) fn save(&self, results: &mut Results) {
-        results.seconds = self.watch.seconds();
-        let Some(path) = self.file() else { return };
-        let fresh = path.with_extension("part");
-        let write = || {
-            fs::create_dir_all(self.out)?;
-            write_to(&fresh, |out| out.write_all(results.to_json().as_bytes()))?;
-            Ok(fs::rename(&fresh, &path)?)
-        };
-        console::survive(write());
-    }
-
-    fn file(&self) -> Option<PathBuf> {
-        Some(self.out.join(self.seeds.shard?.file_name()))
+    /// Writes the files of the results. If that fails, the outcome stays as it is.
+    pub(crate) fn save(&mut self) {
+        if self.files.is_empty() {
+            return;
+        }
+        let written = self.files.write(&Review::of(&self.results));
+        if !self.has_complained {
+            self.has_complained = !console::survive(written);
+        }
     }
 }
 
@@ -168,27 +240,25 @@ fn lock<'m, 'a, 'b>(shared: &'m Mutex<Shared<'a, 'b>>) -> MutexGuard<'m, Shared<
 
 impl Shared<'_, '_> {
     fn has_room(&mut self) -> bool {
-        !self.sweep.follows_load || self.running == 0 || self.processor.has_room()
+        !self.sweep.jobs.follows_load || self.running == 0 || self.processor.has_room()
     }
 
     fn begin(&mut self) -> Option<(u64, RunId)> {
         self.hear_interrupts();
-        let is_over = |time: Duration| self.sweep.watch.seconds() >= time.as_secs_f64();
-        let is_late = self.schedule.begun() > 0 && self.sweep.duration.is_some_and(is_over);
-        if is_late {
-            self.is_timed_out |= !self.schedule.is_closed();
-            self.schedule.close();
+        if self.sweep.is_late() {
+            self.is_timed_out |= !self.sweep.schedule.is_closed();
+            self.sweep.schedule.close();
         }
-        self.schedule.begin().inspect(|_| self.running += 1)
+        self.sweep.schedule.begin().inspect(|_| self.running += 1)
     }
 
     fn hear_interrupts(&mut self) {
-        if interrupts::count() == 0 || self.swept.is_interrupted {
+        if interrupts::count() == 0 {
             return;
         }
-        self.swept.is_interrupted = true;
-        self.schedule.close();
-        if self.sweep.place != Place::Here {
+        self.sweep.schedule.close();
+        let was_heard = std::mem::replace(&mut self.sweep.results.own().interrupted, true);
+        if !was_heard && self.sweep.jobs.place != Place::Here {
             console::tell(
                 "interrupted: ending the runs that have begun; press Ctrl-C again to stop at once",
             );
@@ -197,27 +267,28 @@ impl Shared<'_, '_> {
 
     fn finish(&mut self, ticket: u64, result: Result<RunResult, Failure>) {
         self.running -= 1;
-        let stops = |run: &RunResult| self.sweep.stops_at.is_some_and(|it| run.counts_as() >= it);
+        let stops_at = self.sweep.stop.outcome;
+        let stops = |run: &RunResult| stops_at.is_some_and(|outcome| run.counts_as() >= outcome);
         let is_last = result.as_ref().map_or(true, stops);
-        for result in self.schedule.finish(ticket, result, is_last) {
+        for result in self.sweep.schedule.finish(ticket, result, is_last) {
             match result {
                 Ok(run) => self.count(run),
-                Err(failure) => drop(self.swept.failure.get_or_insert(failure)),
+                Err(failure) => drop(self.failure.get_or_insert(failure)),
             }
         }
         self.tick();
     }
 
     fn count(&mut self, run: RunResult) {
-        let (is_interrupted, is_red) =
-            (run.is_interrupted, run.counts_as() == RunOutcome::Violation);
-        let causes = self.results.own().causes.len();
-        if !(self.count)(self.results, run) || is_interrupted {
-            self.schedule.close();
+        let is_red = run.counts_as() == RunOutcome::Violation;
+        let causes_before = self.sweep.results.own().causes.len();
+        self.sweep.count(&run);
+        let is_new = self.sweep.results.own().causes.len() > causes_before;
+        let results = &self.sweep.results;
+        if !(self.after_run)(results, run) || results.is_interrupted() {
+            self.sweep.schedule.close();
         }
-        self.swept.is_interrupted |= is_interrupted;
-        let is_new = self.results.own().causes.len() > causes;
-        if is_red && (is_new || self.results.count(RunOutcome::Violation) <= SAVED_AT_ONCE) {
+        if is_red && (is_new || results.count(RunOutcome::Violation) <= SAVED_AT_ONCE) {
             self.file_due = 0.0;
         }
     }
@@ -239,20 +310,25 @@ impl Shared<'_, '_> {
             console::progress(&format!("{now:.0} s: {}", self.progress(now).1));
         }
         if now >= self.file_due {
-            self.sweep.save(self.results);
-            // However long the file gets, a twentieth of the time goes into writing it.
-            self.file_due = now + (20.0 * (self.sweep.watch.seconds() - now)).max(1.0);
+            self.sweep.save();
+            // However long the files get, a hundredth of the time goes into writing them.
+            self.file_due = now + (100.0 * (self.sweep.watch.seconds() - now)).max(1.0);
         }
     }
 
     /// The share of the work that is done, and the same in words.
     fn progress(&self, now: f64) -> (f64, String) {
-        let (runs, planned) = (self.results.runs(), self.sweep.seeds.planned());
+        let runs = self.sweep.results.runs();
+        let planned = self.sweep.seeds().planned();
         let spent = now - self.begun_at;
-        let by_runs = planned.filter(|_| runs > 0);
-        let by_runs = by_runs.map(|it| spent * it.saturating_sub(runs) as f64 / runs as f64);
+        let made = runs - self.runs_before;
+        let mut by_runs = None;
+        if made > 0 {
+            by_runs = planned.map(|all| spent * all.saturating_sub(runs) as f64 / made as f64);
+        }
         let by_time = self
             .sweep
+            .stop
             .duration
             .map(|it| (it.as_secs_f64() - now).max(0.0));
         let left = by_runs.into_iter().chain(by_time).reduce(f64::min);
@@ -260,8 +336,10 @@ impl Shared<'_, '_> {
             Some(planned) => format!("{runs} of {}", counted(planned, "run")),
             None => counted(runs, "run"),
         };
-        let findings = counted(self.results.count(RunOutcome::Violation), "finding");
-        if self.running > 0 && (self.schedule.is_closed() || by_time.is_some_and(|it| it <= 0.0)) {
+        let findings = counted(self.sweep.results.count(RunOutcome::Violation), "finding");
+        if self.running > 0
+            && (self.sweep.schedule.is_closed() || by_time.is_some_and(|it| it <= 0.0))
+        {
             return (
                 1.0,
                 format!("{done}, {findings}; waiting for the runs that have begun"),
@@ -279,12 +357,14 @@ impl Shared<'_, '_> {
         }
     }
 
-    fn end(self) -> Swept {
-        let account = self.results.own();
-        let has_made_all = account.planned.is_some_and(|it| account.runs >= it);
-        let is_cut_short = self.swept.failure.is_some() || self.swept.is_interrupted;
+    fn end(self) -> Result<(), Failure> {
+        let account = self.sweep.results.own();
+        let has_made_all = account
+            .planned
+            .is_some_and(|planned| account.runs >= planned);
+        let is_cut_short = self.failure.is_some() || account.interrupted;
         account.finished = (has_made_all || self.is_timed_out) && !is_cut_short;
-        self.sweep.save(self.results);
-        self.swept
+        self.sweep.save();
+        self.failure.map_or(Ok(()), Err)
     }
 }

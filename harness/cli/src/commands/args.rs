@@ -34,6 +34,7 @@ pub(crate) use internal::{
     EnterArguments, ExecArguments, FirstArguments, NodeArguments, ShardArguments, WorkerArguments,
 };
 pub(crate) use maelstrom::{MaelstromCommand, MaelstromTest};
+pub(crate) use options::FormatArgs;
 pub(crate) use running::{
     ClientArguments, ReplayArguments, RunArguments, SharedArguments, SimulateArguments,
 };
@@ -127,7 +128,7 @@ pub(crate) enum Command {
     /// List the targets and their planted bugs.
     Targets(TargetsArguments),
     /// Show which labs, faults and systems work on this machine, and how to enable the rest.
-    Doctor,
+    Doctor(FormatArgs),
     /// Write a commented scenario file to start from.
     #[command(after_help = examples::INIT)]
     Init(InitArguments),
@@ -224,7 +225,7 @@ pub(crate) struct CheckArguments {
     #[arg(help_heading = heading::PROPERTY)]
     pub(crate) min_completed: Option<u32>,
     /// Print one JSON object instead of text (an array for several files).
-    #[arg(long)]
+    #[arg(long, overrides_with = "json")]
     pub(crate) json: bool,
     /// Write verdict.json and the witness or counterexample into this folder.
     #[arg(long, value_name = "DIR", alias = "directory", short = 'd')]
@@ -275,6 +276,8 @@ pub(crate) struct ShrinkArguments {
     pub(crate) reading: Reading,
     #[command(flatten)]
     pub(crate) limits: Limits,
+    #[command(flatten)]
+    pub(crate) format: FormatArgs,
 }
 
 #[derive(Debug, Args)]
@@ -322,6 +325,8 @@ pub(crate) struct ConvertArguments {
     pub(crate) sort_by_time: bool,
     #[command(flatten)]
     pub(crate) reading: Reading,
+    #[command(flatten)]
+    pub(crate) format: FormatArgs,
 }
 
 #[derive(Debug, Args)]
@@ -345,6 +350,8 @@ pub(crate) struct InitArguments {
     /// merges.
     #[arg(long, value_name = "COMPOSE_FILE")]
     pub(crate) from: Vec<String>,
+    #[command(flatten)]
+    pub(crate) format: FormatArgs,
 }
 
 /// The kind of scenario that `init` writes.
@@ -364,12 +371,16 @@ pub(crate) enum InitKind {
 pub(crate) struct ManualArguments {
     /// The page's name, such as `tutorial`.
     pub(crate) page: Option<String>,
+    #[command(flatten)]
+    pub(crate) format: FormatArgs,
 }
 
 #[derive(Debug, Args)]
 pub(crate) struct CompletionsArguments {
     /// The shell.
     pub(crate) shell: clap_complete::Shell,
+    #[command(flatten)]
+    pub(crate) format: FormatArgs,
 }
 
 #[derive(Debug, Args)]
@@ -377,6 +388,8 @@ pub(crate) struct ManArguments {
     /// Write testimony.1, and a page for each command, into this folder.
     #[arg(long, value_name = "DIR")]
     pub(crate) out: Option<PathBuf>,
+    #[command(flatten)]
+    pub(crate) format: FormatArgs,
 }
 
 #[cfg(test)]

@@ -18,11 +18,11 @@ use tracing_subscriber::filter::{LevelFilter, Targets};
 use tracing_subscriber::fmt;
 use tracing_subscriber::prelude::*;
 
+use crate::campaign::views::files::ResultFiles;
 use crate::campaign::workers;
 use crate::commands::args::Arguments;
 use crate::commands::args::Command;
 use crate::commands::args::ExecArguments;
-use crate::commands::args::HuntArguments;
 use crate::commands::args::MaelstromCommand;
 use crate::commands::args::MaelstromTest;
 use crate::commands::args::ReplayArguments;
@@ -34,6 +34,7 @@ use crate::commands::fixing::{self, bisect, confirm, keep};
 use crate::commands::histories::{check, convert, explain, follow, shrink};
 use crate::commands::terminal::Diagnostics;
 use crate::commands::{doctor, init, maelstrom, manual, targets};
+use crate::files::run_folder::PAGE;
 use crate::files::{browser, pack};
 use crate::running::runner;
 use crate::shell::failure::Failure;
@@ -59,15 +60,17 @@ pub fn main() -> ExitCode {
             shared: SharedArguments { storage, .. },
             ..
         })
-        | Command::Hunt(HuntArguments {
-            shared: SharedArguments { storage, .. },
-            ..
-        })
         | Command::Replay(ReplayArguments { storage, .. })
         | Command::Maelstrom(MaelstromCommand::Test(MaelstromTest { storage, .. }))
             if storage.open && !arguments.inside =>
         {
-            browser::after(&storage.out, || dispatch(&arguments))
+            browser::after(&storage.out.join("latest").join(PAGE), || {
+                dispatch(&arguments)
+            })
+        }
+        Command::Hunt(hunt) if hunt.storage.open && !arguments.inside => {
+            let page = ResultFiles::usual_page(&hunt.storage.out, hunt.shard);
+            browser::after(&page, || dispatch(&arguments))
         }
         _ => dispatch(&arguments),
     };
@@ -142,7 +145,7 @@ fn carry_out(command: &Command) -> Result<RunOutcome, Failure> {
         Command::Report(arguments) => report::run(arguments),
         Command::Convert(arguments) => convert::run(arguments),
         Command::Targets(arguments) => targets::run(arguments),
-        Command::Doctor => doctor::run(),
+        Command::Doctor(format) => doctor::run(*format),
         Command::Init(arguments) => init::run(arguments),
         Command::Client(arguments) => client::run(arguments),
         Command::Manual(arguments) => manual::page(arguments),

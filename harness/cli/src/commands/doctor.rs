@@ -5,18 +5,23 @@ use std::fmt::Write as _;
 use std::net::{Ipv4Addr, TcpListener};
 
 use anyhow::Context;
+use serde::Serialize;
 use testimony_engine::{FaultKind, LabKind, TargetInfo};
 use testimony_lab::netns::{self, Support};
 use testimony_report::RunOutcome;
 use testimony_systems::{TargetOptions, scenario, target, targets};
 
+use crate::answer::Answer;
+use crate::commands::args::FormatArgs;
 use crate::commands::terminal;
 use crate::running::virtual_lab;
 use crate::shell::failure::Failure;
 use crate::shell::program;
 
 /// One thing that is there, or what to do about it.
-struct Finding {
+#[derive(Serialize)]
+struct Prerequisite {
+    /// Its name.
     what: String,
     /// What to do, if it is missing.
     missing: Option<String>,
@@ -25,13 +30,33 @@ struct Finding {
 /// A lab, and whether it works.
 struct Examined {
     kind: LabKind,
-    findings: Vec<Finding>,
+    needs: Vec<Prerequisite>,
     faults: BTreeSet<FaultKind>,
     works: bool,
 }
 
+#[derive(Serialize)]
+struct DoctorJson<'a> {
+    /// The labs. The outcome is `broken` if the process lab does not work.
+    labs: Vec<LabJson<'a>>,
+    /// The third-party systems that Testimony can test.
+    systems: &'a [Prerequisite],
+}
+
+#[derive(Serialize)]
+struct LabJson<'a> {
+    /// Its name.
+    name: &'static str,
+    /// Whether it works on this machine.
+    works: bool,
+    /// What it needs.
+    needs: &'a [Prerequisite],
+    /// The faults that it can inject, if it works.
+    faults: &'a BTreeSet<FaultKind>,
+}
+
 /// Looks, and says what it saw. Without the process lab it exits 4: nothing else needs less.
-pub(crate) fn run() -> Result<RunOutcome, Failure> {
+pub(crate) fn run(format: FormatArgs) -> Result<RunOutcome, Failure> {
     let labs = [
         process_lab(),
         virtual_lab(),
@@ -41,23 +66,38 @@ pub(crate) fn run() -> Result<RunOutcome, Failure> {
     ];
     let mut text = String::new();
     for lab in &labs {
-        describe(&mut text, &format!("{} lab", lab.kind), &lab.findings);
+        describe(&mut text, &format!("{} lab", lab.kind), &lab.needs);
         let faults: Vec<&str> = lab.faults.iter().map(|kind| kind.name()).collect();
         if lab.works {
             line(&mut text, &format!("  faults   {}", faults.join(", ")));
         }
     }
-    describe(&mut text, "systems", &systems());
+    let systems = systems();
+    describe(&mut text, "systems", &systems);
     for lab in &labs {
         let verb = if lab.works { "works" } else { "does not work" };
         line(&mut text, &format!("The {} lab {verb} here.", lab.kind));
     }
-    terminal::answer(&text)?;
-    Ok(if labs[0].works {
+    let outcome = if labs[0].works {
         RunOutcome::Pass
     } else {
         RunOutcome::Broken
-    })
+    };
+    if format.json {
+        let labs = labs.iter().map(|lab| LabJson {
+            name: lab.kind.name(),
+            works: lab.works,
+            needs: &lab.needs,
+            faults: &lab.faults,
+        });
+        let fields = DoctorJson {
+            labs: labs.collect(),
+            systems: &systems,
+        };
+        text = Answer::new(outcome, fields, None).to_line();
+    }
+    terminal::answer(&text)?;
+    Ok(outcome)
 }
 
 /// What `netns::try_from_outside` calls this program for.
@@ -72,9 +112,9 @@ pub(crate) fn try_out() -> Result<u8, Failure> {
     Ok(RunOutcome::Pass.exit_code())
 }
 
-fn describe(text: &mut String, title: &str, findings: &[Finding]) {
+fn describe(text: &mut String, title: &str, needs: &[Prerequisite]) {
     line(text, title);
-    for Finding { what, missing } in findings {
+    for Prerequisite { what, missing } in needs {
         match missing {
             None => line(text, &format!("  ok       {what}")),
             Some(advice) => line(text, &format!("  missing  {what}: {advice}")),
@@ -88,12 +128,12 @@ fn line(text: &mut String, line: &str) {
 }
 
 fn process_lab() -> Examined {
-    let findings = vec![loopback(), processes(), own_program(), run_folder()];
-    let works = findings.iter().all(|finding| finding.missing.is_none());
+    let needs = vec![loopback(), processes(), own_program(), run_folder()];
+    let works = needs.iter().all(|need| need.missing.is_none());
     Examined {
         kind: LabKind::Process,
         faults: possible(LabKind::Process).filter(|_| works).collect(),
-        findings,
+        needs,
         works,
     }
 }
@@ -103,7 +143,7 @@ fn virtual_lab() -> Examined {
     Examined {
         kind: LabKind::Virtual,
         works: missing.is_none(),
-        findings: vec![Finding {
+        needs: vec![Prerequisite {
             what: "the box".to_owned(),
             missing,
         }],
@@ -129,13 +169,13 @@ fn netns_lab() -> Examined {
         .filter(|support| support.missing.is_some())
         .flat_map(|support| support.faults.iter().copied())
         .collect();
-    let findings = supports.into_iter().map(|support| Finding {
+    let needs = supports.into_iter().map(|support| Prerequisite {
         what: support.what,
         missing: support.missing,
     });
     Examined {
         kind: LabKind::Netns,
-        findings: findings.collect(),
+        needs: needs.collect(),
         faults: possible(LabKind::Netns)
             .filter(|kind| works && !lost.contains(kind))
             .collect(),
@@ -145,11 +185,11 @@ fn netns_lab() -> Examined {
 
 fn compose_lab() -> Examined {
     let needs = testimony_lab::compose::requirements().into_iter();
-    let findings = Vec::from_iter(needs.map(|(what, missing)| Finding { what, missing }));
+    let needs = Vec::from_iter(needs.map(|(what, missing)| Prerequisite { what, missing }));
     Examined {
         kind: LabKind::Compose,
-        works: findings.iter().all(|finding| finding.missing.is_none()),
-        findings,
+        works: needs.iter().all(|need| need.missing.is_none()),
+        needs,
         faults: possible(LabKind::Compose).collect(),
     }
 }
@@ -157,7 +197,7 @@ fn compose_lab() -> Examined {
 fn simulated_lab() -> Examined {
     Examined {
         kind: LabKind::Sim,
-        findings: Vec::new(),
+        needs: Vec::new(),
         faults: possible(LabKind::Sim).collect(),
         works: true,
     }
@@ -168,7 +208,7 @@ fn possible(lab: LabKind) -> impl Iterator<Item = FaultKind> {
 }
 
 /// Those that others wrote, and their distributions pack.
-fn systems() -> Vec<Finding> {
+fn systems() -> Vec<Prerequisite> {
     let foreign = |info: &TargetInfo| {
         let labs = || info.labs.iter().map(|lab| LabKind::of(lab));
         info.name != scenario::NAME
@@ -179,7 +219,7 @@ fn systems() -> Vec<Finding> {
     infos.map(|info| system(info.name)).collect()
 }
 
-fn system(name: String) -> Finding {
+fn system(name: String) -> Prerequisite {
     let options = TargetOptions {
         program: "/proc/self/exe".into(),
         mode: None,
@@ -187,42 +227,42 @@ fn system(name: String) -> Finding {
         settings: Default::default(),
     };
     let missing = target(&name, options).err();
-    Finding {
+    Prerequisite {
         what: name,
         missing: missing.map(|error| error.to_string()),
     }
 }
 
-fn loopback() -> Finding {
+fn loopback() -> Prerequisite {
     let bound = TcpListener::bind((Ipv4Addr::LOCALHOST, 0));
     let advice = bound
         .err()
         .map(|error| format!("127.0.0.1 cannot be bound ({error}); bring up lo"));
-    Finding {
+    Prerequisite {
         what: "loopback network".to_owned(),
         missing: advice,
     }
 }
 
-fn processes() -> Finding {
-    Finding {
+fn processes() -> Prerequisite {
+    Prerequisite {
         what: "process faults: kill, stop, continue".to_owned(),
         missing: testimony_lab::sees_processes().err(),
     }
 }
 
-fn own_program() -> Finding {
+fn own_program() -> Prerequisite {
     let found = program::path().and_then(std::fs::metadata);
     let advice = found.err().map(|error| {
         format!("this program starts its servers from its own file, which is not there ({error})")
     });
-    Finding {
+    Prerequisite {
         what: "the bundled servers".to_owned(),
         missing: advice,
     }
 }
 
-fn run_folder() -> Finding {
+fn run_folder() -> Prerequisite {
     let here = std::env::current_dir().and_then(|folder| {
         let probe = folder.join(".testimony-doctor");
         std::fs::write(&probe, b"x")?;
@@ -231,7 +271,7 @@ fn run_folder() -> Finding {
     let advice = here
         .err()
         .map(|error| format!("run folders are made here ({error}); give --out"));
-    Finding {
+    Prerequisite {
         what: "a writable folder for runs".to_owned(),
         missing: advice,
     }

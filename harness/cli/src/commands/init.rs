@@ -5,10 +5,13 @@ use std::io::Write;
 use std::path::Path;
 
 use anyhow::{Context, anyhow};
+use serde::Serialize;
 use testimony_lab::compose::{self, Suggestion};
 use testimony_report::RunOutcome;
 
+use crate::answer::{Answer, NextStep};
 use crate::commands::args::{InitArguments, InitKind};
+use crate::commands::terminal;
 use crate::shell::console;
 use crate::shell::failure::Failure;
 
@@ -34,6 +37,12 @@ const CLIENT: &str = include_str!("init/client.toml");
 const PROGRAM: &str = include_str!("init/client.py");
 const PROGRAM_FILE: &str = "client.py";
 
+#[derive(Serialize)]
+struct InitJson {
+    /// The files that were written, the scenario first.
+    files: Vec<String>,
+}
+
 /// Writes the file, and never over one that is there.
 pub(crate) fn run(arguments: &InitArguments) -> Result<RunOutcome, Failure> {
     let (path, kind) = (&arguments.file, arguments.target);
@@ -42,9 +51,11 @@ pub(crate) fn run(arguments: &InitArguments) -> Result<RunOutcome, Failure> {
         files => from_compose_files(files, kind)?,
     };
     create(path, &text)?;
+    let mut files = vec![path.display().to_string()];
     // Commands run in the present folder, wherever the scenario is.
     if matches!(kind, InitKind::Client) && !Path::new(PROGRAM_FILE).exists() {
         create(PROGRAM_FILE.as_ref(), PROGRAM)?;
+        files.push(PROGRAM_FILE.to_owned());
         console::tell(&format!(
             "{PROGRAM_FILE}: fill in the calls of your system's library"
         ));
@@ -53,7 +64,12 @@ pub(crate) fn run(arguments: &InitArguments) -> Result<RunOutcome, Failure> {
         "{}: {first}run it with `testimony run {0}`",
         path.display()
     ));
-    Ok(RunOutcome::Pass)
+    let mut next = NextStep::on("run", path);
+    if !matches!(kind, InitKind::Raft) {
+        next = next.after("fill in these files");
+    }
+    let object = Answer::new(RunOutcome::Pass, InitJson { files }, Some(next));
+    Ok(terminal::conclude(arguments.format, "", &object))
 }
 
 fn create(path: &Path, text: &str) -> Result<(), Failure> {

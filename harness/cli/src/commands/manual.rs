@@ -5,9 +5,13 @@ use std::fs;
 
 use anyhow::{Context, anyhow};
 use clap::CommandFactory;
+use serde::Serialize;
 use testimony_report::RunOutcome;
 
-use crate::commands::args::{Arguments, CompletionsArguments, ManArguments, ManualArguments};
+use crate::answer::Answer;
+use crate::commands::args::{
+    Arguments, CompletionsArguments, FormatArgs, ManArguments, ManualArguments,
+};
 use crate::commands::terminal;
 use crate::shell::failure::Failure;
 
@@ -79,6 +83,8 @@ const APPENDIX: &[(&str, &[Page])] = &[
         pages![
             "reference/limits",
             "reference/runs",
+            "reference/json",
+            "reference/hunt-results",
             "concepts/findings",
             "reference/timing",
             "reference/workload-rules",
@@ -156,19 +162,32 @@ const ALIASES: &[(&str, &str)] = &[
     ("your-model", "recording"),
 ];
 
+#[derive(Serialize)]
+struct DocumentJson<'a> {
+    /// The page, the list of pages or the script. It is empty if `man --out` wrote files instead.
+    text: &'a str,
+}
+
+fn print(format: FormatArgs, text: &str) -> Result<RunOutcome, Failure> {
+    if format.json {
+        terminal::answer(&Answer::new(RunOutcome::Pass, DocumentJson { text }, None).to_line())?;
+    } else {
+        terminal::verbatim(|out| out.write_all(text.as_bytes()))?;
+    }
+    Ok(RunOutcome::Pass)
+}
+
 /// Prints the page with the given name or link, or else the list of pages.
 pub(crate) fn page(arguments: &ManualArguments) -> Result<RunOutcome, Failure> {
     let Some(typed) = &arguments.page else {
-        terminal::answer(&contents())?;
-        return Ok(RunOutcome::Pass);
+        return print(arguments.format, &contents());
     };
     let alias = ALIASES.iter().find(|(old, _)| *old == stem(typed));
     let name = alias.map_or(stem(typed), |(_, new)| new);
     let found = all_pages().find(|(path, _)| stem(path) == name);
     let unknown = || anyhow!("no page is called {typed:?}\n{}", contents().trim_end());
     let (_, text) = found.ok_or_else(unknown).map_err(Failure::usage)?;
-    terminal::verbatim(|out| out.write_all(text.as_bytes()))?;
-    Ok(RunOutcome::Pass)
+    print(arguments.format, text)
 }
 
 /// The name of a page: `etcd` for `../results/systems/etcd.md#locks`.
@@ -203,21 +222,21 @@ pub(crate) fn completions(arguments: &CompletionsArguments) -> Result<RunOutcome
         .subcommands(all.get_subcommands().filter(|it| !it.is_hide_set()));
     let mut script = Vec::new();
     clap_complete::generate(arguments.shell, &mut shown, "testimony", &mut script);
-    terminal::verbatim(|out| out.write_all(&script))?;
-    Ok(RunOutcome::Pass)
+    print(arguments.format, &String::from_utf8_lossy(&script))
 }
 
 /// Prints the man page, or writes all of them.
 pub(crate) fn man(arguments: &ManArguments) -> Result<RunOutcome, Failure> {
     let program = Arguments::command().disable_help_subcommand(true);
+    let mut page = String::new();
     match &arguments.out {
-        None => terminal::verbatim(|out| clap_mangen::Man::new(program).render(out))?,
+        None => page = terminal::text_of(|out| clap_mangen::Man::new(program).render(out))?,
         Some(folder) => fs::create_dir_all(folder)
             .and_then(|()| clap_mangen::generate_to(program, folder))
             .with_context(|| format!("the man pages cannot be written to {}", folder.display()))
             .map_err(Failure::usage)?,
     }
-    Ok(RunOutcome::Pass)
+    print(arguments.format, &page)
 }
 
 #[cfg(test)]

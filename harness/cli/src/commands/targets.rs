@@ -1,12 +1,14 @@
 //! `testimony targets`: what can be tested, and which mistakes can be planted.
 
+use std::collections::BTreeMap;
 use std::fmt::Write as _;
 
-use serde_json::json;
-use testimony_engine::TargetInfo;
+use serde::Serialize;
+use testimony_engine::{LabKind, TargetInfo};
 use testimony_report::RunOutcome;
 use testimony_systems::targets;
 
+use crate::answer::{NextStep, WithNext};
 use crate::commands::args::TargetsArguments;
 use crate::commands::terminal;
 use crate::shell::failure::Failure;
@@ -24,22 +26,44 @@ pub(crate) fn run(arguments: &TargetsArguments) -> Result<RunOutcome, Failure> {
     Ok(RunOutcome::Pass)
 }
 
+#[derive(Serialize)]
+struct TargetJson<'a> {
+    /// Its name.
+    name: &'a str,
+    /// Its modes.
+    modes: &'a [String],
+    /// The labs that it runs in.
+    labs: &'a [String],
+    /// The models of its workloads.
+    models: Vec<&'static str>,
+    /// The bugs that can be planted in it.
+    bugs: Vec<&'a str>,
+    /// The faults that it supports.
+    faults: Vec<&'static str>,
+    /// Its settings, with their defaults.
+    settings: &'a BTreeMap<String, String>,
+}
+
 fn as_json(targets: &[TargetInfo]) -> String {
-    let entry = |target: &TargetInfo| {
-        json!({
-            "name": target.name,
-            "modes": target.modes,
-            "labs": target.labs,
-            "models": target.models.iter().map(|model| model.name()).collect::<Vec<_>>(),
-            "bugs": target.bugs.iter().map(|bug| bug.name.as_str()).collect::<Vec<_>>(),
-            "faults": target.faults.iter().map(|kind| kind.name()).collect::<Vec<_>>(),
-            "settings": target.settings,
-        })
-    };
-    format!(
-        "{}\n",
-        targets.iter().map(entry).collect::<serde_json::Value>()
-    )
+    let entries = targets.iter().map(|target| {
+        let fields = TargetJson {
+            name: &target.name,
+            modes: &target.modes,
+            labs: &target.labs,
+            models: target.models.iter().map(|model| model.name()).collect(),
+            bugs: target.bugs.iter().map(|bug| bug.name.as_str()).collect(),
+            faults: target.faults.iter().map(|kind| kind.name()).collect(),
+            settings: &target.settings,
+        };
+        // Any other target needs a scenario or an installed server.
+        let is_bundled = target
+            .labs
+            .iter()
+            .any(|lab| LabKind::of(lab).is_simulated());
+        let next = is_bundled.then(|| NextStep::new(format!("run --target {}", target.name)));
+        WithNext::new(fields, next).to_json()
+    });
+    format!("[{}]\n", Vec::from_iter(entries).join(","))
 }
 
 fn as_text(targets: &[TargetInfo]) -> String {

@@ -9,9 +9,12 @@ use anyhow::Context;
 use clap::ColorChoice;
 use indicatif::{ProgressBar, ProgressStyle};
 use rustix::fs::FileType;
+use serde::Serialize;
+use testimony_report::RunOutcome;
 use testimony_report::text::Layout;
 
-use crate::commands::args::GlobalArgs;
+use crate::answer::Answer;
+use crate::commands::args::{FormatArgs, GlobalArgs};
 use crate::shell::console::{self, Console, Importance};
 use crate::shell::escaping::{Destination, escaped};
 use crate::shell::failure::Failure;
@@ -102,9 +105,17 @@ pub(crate) fn answer_with(
     if is_file || !(to.is_github || io::stdout().is_terminal()) {
         return verbatim(write);
     }
+    let text = text_of(write)?;
+    verbatim(|out| out.write_all(escaped(&text, to).as_bytes()))
+}
+
+/// What would have been written.
+pub(crate) fn text_of(
+    write: impl FnOnce(&mut dyn Write) -> io::Result<()>,
+) -> Result<String, Failure> {
     let mut bytes = Vec::new();
     write(&mut bytes)?;
-    verbatim(|out| out.write_all(escaped(&String::from_utf8_lossy(&bytes), to).as_bytes()))
+    Ok(String::from_utf8_lossy(&bytes).into_owned())
 }
 
 /// Has our own text written to stdout as it is. A reader that stops early changes nothing: the exit
@@ -124,6 +135,20 @@ pub(crate) fn verbatim(
 /// Writes a verdict to stdout. If that is a file on a full disk, the exit code still tells it.
 pub(crate) fn verdict(text: &str) {
     console::survive(answer(text));
+}
+
+/// Writes the text or the object, as was typed, and returns the outcome.
+pub(crate) fn conclude(
+    format: FormatArgs,
+    text: &str,
+    object: &Answer<impl Serialize>,
+) -> RunOutcome {
+    if format.json {
+        verdict(&object.to_line());
+    } else {
+        verdict(text);
+    }
+    object.outcome()
 }
 
 /// Whether what goes to a stream may be coloured.

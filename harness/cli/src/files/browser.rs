@@ -1,9 +1,8 @@
 //! `--open`: shows a report in a browser.
 
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::process::{Command, Stdio};
 
-use crate::files::run_folder::PAGE;
 use crate::shell::console;
 
 const OPENER: &str = if cfg!(target_os = "macos") {
@@ -38,14 +37,14 @@ pub(crate) fn open(page: &Path) {
     }
 }
 
-/// Opens the report of the last run that `work` leaves in `out`. It goes by `latest`, since the
-/// runs may be in namespaces, which a browser would not outlive.
-pub(crate) fn after<T>(out: &Path, work: impl FnOnce() -> T) -> T {
-    let latest = || -> Option<PathBuf> { out.join("latest").join(PAGE).canonicalize().ok() };
-    let before = latest();
+/// Opens a page if `work` has written it. The work itself may be in namespaces, which a browser
+/// would not outlive.
+pub(crate) fn after<T>(page: &Path, work: impl FnOnce() -> T) -> T {
+    let written_at = || page.metadata().and_then(|about| about.modified()).ok();
+    let before = written_at();
     let done = work();
-    if let Some(page) = latest().filter(|page| Some(page) != before.as_ref()) {
-        open(&page);
+    if written_at().is_some_and(|time| Some(time) != before) {
+        open(page);
     }
     done
 }

@@ -1,12 +1,13 @@
 //! Judges a run from its folder, and writes its evidence and its report there.
 
-mod node_logs;
+pub(crate) mod node_logs;
 pub(crate) mod proofs;
 mod restarts;
 
 use std::fs;
 use std::path::Path;
 
+use serde::Serialize;
 use serde_json::json;
 use testimony_checker::Verdict;
 use testimony_engine::finding::own::Assertions;
@@ -20,6 +21,7 @@ use testimony_report::{Decision, decide};
 use testimony_report::{Figures, LogFile, Report, RunOutcome, power, recap};
 use testimony_sim::Simulator;
 
+use crate::answer::{NextStep, WithNext};
 use crate::files::history_file::HistoryFile;
 use crate::files::reading::options::Reading;
 use crate::files::run_folder::{PAGE, RunArtifacts, RunFolder, model};
@@ -52,6 +54,15 @@ pub(crate) struct JudgedRun {
     pub(crate) strike_log: Option<StrikeLog>,
     #[cfg(feature = "cli")]
     traffic: Option<testimony_lab::maelstrom::MessageCounts>,
+}
+
+#[derive(Serialize)]
+pub(crate) struct RunJson<'a> {
+    #[serde(flatten)]
+    report: Report<'a>,
+    /// The run's folder. In the `verdict.json` of a simulated or virtual run it is `.`, and `next`
+    /// is meant for that folder, because such a run's files are the same wherever they lie.
+    path: String,
 }
 
 /// Why a run does not pass although its history does.
@@ -213,12 +224,37 @@ impl JudgedRun {
         }
         report.command = match is_simulated(plan) {
             true if plan.target == Simulator::OWN_TARGET => self.replay("FOLDER", self.outcome()),
-            true => "testimony run plan.toml   (in this folder: the same bytes again)".to_owned(),
+            true => "testimony run plan.toml   # in this folder: the same bytes again".to_owned(),
             false => self.replay(".", report.outcome()),
         };
         report.replay = self.exact_replay(".");
         report.name = format!("{}-{}", plan.target, plan.seed);
         report
+    }
+
+    /// The next command, if the run is red.
+    pub(crate) fn next(&self) -> Option<NextStep> {
+        self.next_for(self.folder())
+    }
+
+    fn next_for(&self, folder: &Path) -> Option<NextStep> {
+        if self.outcome() != RunOutcome::Violation {
+            return None;
+        }
+        NextStep::after_red_run(self.plan(), folder)
+    }
+
+    /// The object of `--json`.
+    pub(crate) fn json(&self) -> WithNext<RunJson<'_>> {
+        self.json_for(self.folder())
+    }
+
+    fn json_for(&self, folder: &Path) -> WithNext<RunJson<'_>> {
+        let fields = RunJson {
+            report: self.report(),
+            path: folder.display().to_string(),
+        };
+        WithNext::new(fields, self.next_for(folder))
     }
 
     /// The report with the folder as it is called on this machine.
@@ -360,7 +396,13 @@ impl JudgedRun {
     pub(crate) fn write(&mut self) {
         let (report, folder) = (self.report(), &self.folder);
         console::survive(self.checked.write_evidence(folder.path()));
-        console::survive(folder.write("verdict.json", (report.to_json() + "\n").as_bytes()));
+        let path = if has_fixed_bytes(self.plan()) {
+            Path::new(".")
+        } else {
+            folder.path()
+        };
+        let verdict = self.json_for(path).to_json() + "\n";
+        console::survive(folder.write("verdict.json", verdict.as_bytes()));
         self.has_page = console::survive(folder.write(PAGE, report.to_html().as_bytes()));
     }
 }

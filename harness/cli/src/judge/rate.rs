@@ -14,15 +14,55 @@ const DOUBT: f64 = 0.01;
 const STRETCH_MAX: u64 = 5;
 /// ...or to this number, if that is more.
 const STRETCHED_PASSES: u64 = 50;
+/// No machine makes more runs, and the statistics of a larger count would take long.
+pub(crate) const RUNS_MAX: u64 = 100_000_000;
 
 /// So many runs of a plan were judged, and so many of them showed the finding.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Rate {
+    /// How many of the runs had it.
     pub(crate) hits: u64,
+    /// How many runs were judged.
     pub(crate) runs: u64,
 }
 
 impl Rate {
+    /// The rate of counts from a file, which may be damaged.
+    pub(crate) fn of(hits: u64, runs: u64) -> Self {
+        let runs = runs.min(RUNS_MAX);
+        Rate {
+            hits: hits.min(runs),
+            runs,
+        }
+    }
+
+    /// The rate over the runs of both.
+    pub(crate) fn and(self, other: Rate) -> Self {
+        Rate::of(self.hits + other.hits, self.runs + other.runs)
+    }
+
+    /// The share of the runs that are hits.
+    pub(crate) fn share(self) -> f64 {
+        self.hits as f64 / self.runs.max(1) as f64
+    }
+
+    /// The chance of at least so many hits among these runs, if the hits of both rates had fallen
+    /// on their runs at random. This is Fisher's exact test, with one side.
+    pub(crate) fn chance_of_lead_over(self, other: Rate) -> f64 {
+        let all_hits = self.hits + other.hits;
+        let all_ways = ln_ways(self.runs + other.runs, all_hits);
+        let mut sum = 0.0;
+        for hits in self.hits..=all_hits.min(self.runs) {
+            let ways = ln_ways(self.runs, hits) + ln_ways(other.runs, all_hits - hits);
+            let term = (ways - all_ways).exp();
+            sum += term;
+            if term <= sum * f64::EPSILON && self.share() > other.share() {
+                break;
+            }
+        }
+        sum
+    }
+
     /// Whether more runs would gain little.
     pub(crate) fn is_known(self) -> bool {
         self.hits >= HITS_ENOUGH
@@ -50,9 +90,7 @@ impl Rate {
         if dropped == 0 {
             return Some(least);
         }
-        // Every further dropped run brings a further chance to be lucky, so each gets less doubt.
-        let doubt = DOUBT / (10 * dropped * dropped) as f64;
-        let is_enough = |passes| chance_of_fewer(dropped + 1, passes + dropped, rate) <= doubt;
+        let is_enough = |passes| disproves(rate, passes, dropped);
         let most = least.saturating_mul(STRETCH_MAX).max(STRETCHED_PASSES);
         let (mut few, mut enough) = (least, most);
         while few + 1 < enough {
@@ -62,6 +100,11 @@ impl Rate {
             }
         }
         is_enough(enough).then_some(enough)
+    }
+
+    /// Whether so many passes, beside so many runs that tested nothing, show that it has fallen.
+    pub(crate) fn has_fallen_after(self, passes: u64, dropped: u64) -> bool {
+        self.hits > 0 && disproves(lower_end(self.hits, self.runs), passes, dropped)
     }
 
     /// How many runs show the finding in 19 of 20 cases, if its rate is as measured.
@@ -84,6 +127,14 @@ impl fmt::Display for Rate {
             hits => write!(f, "1 in {}", (self.runs + hits / 2) / hits),
         }
     }
+}
+
+/// Whether a finding of this rate would hardly have spared the passes, even if every dropped run
+/// had it.
+fn disproves(rate: f64, passes: u64, dropped: u64) -> bool {
+    // Every further dropped run brings a further chance to be lucky, so each gets less doubt.
+    let doubt = DOUBT / (10.0 * (dropped as f64).powi(2)).max(1.0);
+    passes > 0 && chance_of_fewer(dropped + 1, passes + dropped, rate) <= doubt
 }
 
 /// After how many runs a finding of this rate has stayed hidden with at most this chance.
@@ -111,14 +162,41 @@ fn lower_end(hits: u64, runs: u64) -> f64 {
 
 /// The binomial chance of fewer than so many hits. Its terms are too small for anything but their
 /// logarithms.
+#[expect(
+    clippy::cast_possible_truncation,
+    clippy::cast_sign_loss,
+    reason = "the casts saturate, and either end may be rounded"
+)]
 fn chance_of_fewer(hits: u64, runs: u64, rate: f64) -> f64 {
-    let (of_hit, of_miss) = (rate.ln(), (-rate).ln_1p());
-    let (mut term, mut sum) = (runs as f64 * of_miss, 0.0);
-    for seen in 0..hits.min(runs) {
+    let of_hit = rate.ln();
+    let of_miss = (-rate).ln_1p();
+    // The terms that are more than ten standard deviations from the mean add nothing.
+    let mean = runs as f64 * rate;
+    let reach = 10.0 * (mean * (1.0 - rate)).sqrt() + 30.0;
+    let first = (mean - reach) as u64;
+    let end = hits.min(runs).min((mean + reach) as u64);
+    let mut term = ln_ways(runs, first) + first as f64 * of_hit + (runs - first) as f64 * of_miss;
+    let mut sum = 0.0;
+    for seen in first..end {
         sum += term.exp();
         term += ((runs - seen) as f64 / (seen + 1) as f64).ln() + of_hit - of_miss;
     }
     sum
+}
+
+/// The logarithm of the number of ways to choose so many of all.
+fn ln_ways(all: u64, chosen: u64) -> f64 {
+    ln_factorial(all) - ln_factorial(chosen) - ln_factorial(all - chosen)
+}
+
+/// From 21 on this is Stirling's series, which is then right to nine places.
+fn ln_factorial(number: u64) -> f64 {
+    if number <= 20 {
+        return ((1..=number).product::<u64>() as f64).ln();
+    }
+    let n = number as f64;
+    let correction = 1.0 / (12.0 * n) - 1.0 / (360.0 * n.powi(3));
+    n * n.ln() - n + 0.5 * (std::f64::consts::TAU * n).ln() + correction
 }
 
 #[cfg(test)]
@@ -188,6 +266,41 @@ mod tests {
         let was = Rate { hits: 10, runs: 60 };
         let needed = [0, 1, 7].map(|dropped| was.passes_needed_beside(dropped));
         assert_eq!(needed, [Some(54), Some(107), None]);
+    }
+
+    #[test]
+    fn the_chance_of_a_lead_is_the_share_of_all_deals_that_have_it() {
+        for first_runs in 1..8 {
+            let hits_of_first = |deal: u32| u64::from((deal % (1 << first_runs)).count_ones());
+            for seen in 0..256_u32 {
+                let deals = (0..256_u32).filter(|deal| deal.count_ones() == seen.count_ones());
+                let first = Rate::of(hits_of_first(seen), first_runs);
+                let second = Rate::of(u64::from(seen.count_ones()) - first.hits, 8 - first_runs);
+                let leading = deals
+                    .clone()
+                    .filter(|deal| hits_of_first(*deal) >= first.hits);
+                let expected = leading.count() as f64 / deals.count() as f64;
+                assert!((first.chance_of_lead_over(second) - expected).abs() < 1e-9);
+            }
+        }
+    }
+
+    #[test]
+    fn the_interval_of_millions_of_runs_is_that_of_the_normal_distribution() {
+        let [low, high] = Rate::of(2_000_000, 4_000_000).interval();
+        let half_width = 1.96 * 0.5 / 2_000.0;
+        assert!((0.5 - low - half_width).abs() < 1e-6, "{low}");
+        assert!((high - 0.5 - half_width).abs() < 1e-6, "{high}");
+    }
+
+    #[test]
+    fn a_rate_has_fallen_after_the_passes_that_it_needs() {
+        let was = Rate::of(10, 60);
+        for dropped in 0..3 {
+            let needed = was.passes_needed_beside(dropped).unwrap();
+            assert!(was.has_fallen_after(needed, dropped));
+            assert!(!was.has_fallen_after(needed - 1, dropped));
+        }
     }
 
     #[test]

@@ -1,12 +1,14 @@
 //! Judges one of many simulated runs in memory. It gets the outcome that its folder would get, but
 //! no evidence: that is made when the run is kept.
 
+use std::collections::BTreeSet;
+
 use super::judged_run::proofs::Proofs;
 use testimony_engine::InjectionRecord;
 use testimony_engine::RunSpec;
 use testimony_history::Event;
 use testimony_report::decide;
-use testimony_report::{HarmKind, RunOutcome};
+use testimony_report::{HarmKind, RunOutcome, Violation};
 use testimony_sim::Simulated;
 
 use crate::files::history_file::HistoryFile;
@@ -24,8 +26,10 @@ pub(crate) struct Assessed {
     pub(crate) cause: Option<(&'static str, String)>,
     /// See [`testimony_report::Report::signature`].
     pub(crate) signature: Option<String>,
-    /// See [`testimony_report::Report::violations`].
-    pub(crate) violations: Vec<String>,
+    /// See [`testimony_report::Report::separate_violations`].
+    pub(crate) violations: Vec<Violation>,
+    /// See [`testimony_report::Report::signatures`].
+    pub(crate) signatures: BTreeSet<String>,
     pub(crate) proofs: Proofs,
 }
 
@@ -38,6 +42,7 @@ impl Assessed {
             cause,
             signature: None,
             violations: Vec::new(),
+            signatures: BTreeSet::new(),
             proofs: Proofs::of_lost_run(),
         }
     }
@@ -93,6 +98,7 @@ pub(crate) fn judge(
         proofs: Proofs::of(&decision),
         cause: report.cause(),
         signature: report.signature(),
-        violations: report.violations(),
+        violations: report.separate_violations(),
+        signatures: report.signatures(),
     }
 }

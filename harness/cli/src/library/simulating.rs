@@ -4,20 +4,22 @@ use std::env;
 use std::path::Path;
 use std::time::Duration;
 
-use crate::campaign::account::Found;
 use anyhow::{Context, anyhow};
 use testimony_consensus::Replica;
 use testimony_consensus::machine::store::Store;
 use testimony_engine::plan::Choices;
 use testimony_engine::{Draft, RunSpec, quoted};
 use testimony_report::RunOutcome;
+use xxhash_rust::xxh64::xxh64;
 
 use super::options::Options;
 use super::protocol::{NOT_DETERMINISTIC, Protocol};
 use super::report::{Error, Report, passed};
 use super::watchdog::{self, PATIENCE};
 use crate::campaign::regressions;
+use crate::campaign::review::Review;
 use crate::campaign::subject::Method;
+use crate::campaign::views::files::ResultFiles;
 use crate::files::run_folder::RunFolder;
 use crate::files::runs::{Runs, Storage};
 use crate::judge::judged_run::{JudgedRun, REPLAY};
@@ -25,6 +27,7 @@ use crate::running::planning::Overrides;
 use crate::running::runner::Runner;
 use crate::search;
 use crate::search::hunt::setup::{HuntOptions, HuntSetup};
+use crate::search::hunt::{FirstFinding, Hunted};
 use crate::search::shrink::ShrinkOptions;
 use crate::shell::console;
 use crate::shell::failure::Failure;
@@ -152,19 +155,22 @@ fn test(protocol: Protocol, method: Method, options: &Options) -> Result<Report,
 
 fn search(protocol: Protocol, setup: &mut HuntSetup<'_>) -> Result<Report, Failure> {
     setup.announce();
-    let mut hunted = search::hunt::run(setup, &Vec::new)?;
+    let out = &setup.options.storage.out;
+    let mut hunted = Hunted::new(setup, result_files(setup))?;
+    hunted.run(setup, &Vec::new)?;
     let first = hunted.keep_findings(&setup.options);
+    let results = &hunted.sweep.results;
     let mut report = Report {
-        outcome: hunted.results.outcome(),
-        text: hunted.tally.to_text(&hunted.results),
+        outcome: results.outcome(),
+        text: Review::of(results).to_summary() + &hunted.sweep.files.to_line(),
         folder: None,
     };
-    let Some((Found { seed, .. }, run)) = first else {
-        let troubled = hunted.results.troubles.keys().next();
+    let Some(FirstFinding { found, run }) = first else {
+        let troubled = results.troubles.keys().next();
         if let Some(&seed) = troubled.filter(|_| report.outcome != RunOutcome::Pass)
             && let Ok(run) = setup
                 .plan(setup.draft(seed)?)
-                .and_then(|it| replay(protocol, &it, hunted.sweep.out))
+                .and_then(|it| replay(protocol, &it, out))
         {
             report.text += &format!("\n{}", run.text);
             report.folder = run.folder;
@@ -178,14 +184,30 @@ fn search(protocol: Protocol, setup: &mut HuntSetup<'_>) -> Result<Report, Failu
     }
     let is_new = !hunted.is_regression;
     let shrinks = is_new && setup.options.method == Method::Hunt;
-    let small = shrinks.then(|| shrunk(protocol, folder, SHRINKING, hunted.sweep.out));
+    let small = shrinks.then(|| shrunk(protocol, folder, SHRINKING, out));
     let small = small.and_then(|it| it.inspect_err(|it| console::tell(&it.to_string())).ok());
     let (text, folder) = small.map_or((run.text, Some(folder.into())), |it| (it.text, it.folder));
     report.text += &format!("\n{text}");
     if is_new {
+        let seed = found.seed;
         report.text += &format!("find it again, on any machine: {SEED}={seed} cargo test\n");
     }
     Ok(Report { folder, ..report })
+}
+
+/// The tests of a crate share their folder and run at once, so each scenario has files of its own.
+fn result_files(setup: &HuntSetup<'_>) -> ResultFiles {
+    if setup.options.method != Method::Hunt {
+        return ResultFiles::default();
+    }
+    let hash = xxh64(setup.usual.to_toml().as_bytes(), 0) >> u32::BITS;
+    ResultFiles::beside(
+        setup
+            .options
+            .storage
+            .out
+            .join(format!("hunt-{hash:08x}.json")),
+    )
 }
 
 /// The first seed and the number of seeds, if they are given.

@@ -27,7 +27,7 @@ impl Rendered {
         Rendered {
             folder: run.folder().display().to_string(),
             text: run.text(),
-            json: run.report().to_json(),
+            json: run.json().to_json(),
             case: report.to_junit(),
             annotation: report.to_annotation(),
             warnings,

@@ -1,177 +1,190 @@
 //! Measures the failover, and then runs the seeds of a hunt until it is decided or its time is up.
 
+mod checkout;
+mod evidence;
+mod examples;
 mod first_runs;
-mod reach;
 pub(crate) mod real_time;
 mod remembered;
 mod repeating;
 mod runs;
 pub(crate) mod setup;
-mod tally;
 
 use std::time::Duration;
 
-use crate::campaign::account::Found;
+use chrono::{SecondsFormat, Utc};
 use testimony_engine::hunt::Hunt;
 use testimony_engine::span;
 use testimony_report::RunOutcome;
 
+use crate::campaign::account::cause::Found;
+use crate::campaign::account::hunt_facts::HuntFacts;
 use crate::campaign::regressions::Regressions;
 use crate::campaign::results::Results;
+use crate::campaign::review::Review;
 use crate::campaign::run_result::RunResult;
 use crate::campaign::schedule::{RunId, Seeds};
 use crate::campaign::subject::{Method, Subject};
-use crate::campaign::sweep::{Place, Sweep};
-use crate::campaign::workers;
-use crate::campaign::workers::GRACE;
+use crate::campaign::sweep::{Jobs, Place, StopRule, Sweep};
+use crate::campaign::views::files::ResultFiles;
+use crate::campaign::workers::{self, GRACE};
 use crate::files::run_folder::RunFolder;
 use crate::running::rendered::Rendered;
+use crate::running::runner::Runner;
 use crate::shell::failure::Failure;
-use crate::shell::interrupts::{self, Second};
-use crate::shell::stopwatch::Stopwatch;
 use crate::shell::{chance, console, limits};
+use examples::Examples;
 use real_time::FindLabs;
 use runs::HuntRuns;
 use setup::{HuntOptions, HuntSetup};
-use tally::Tally;
 
-/// So many causes get a recording and are shown in full.
+/// In the simulator, the smallest runs of so many causes get a recording.
 const CAUSES_KEPT: usize = 10;
 const USUAL_DURATION: Duration = Duration::from_secs(600);
 /// Clusters in real time mostly wait, but each needs its memory.
 const REAL_TIME_JOBS_MAX: usize = 8;
 
 /// A hunt and what it has come to.
-pub(crate) struct Hunted<'a> {
-    pub(crate) sweep: Sweep<'a>,
-    pub(crate) results: Results,
-    pub(crate) tally: Tally,
+pub(crate) struct Hunted {
+    pub(crate) sweep: Sweep,
+    examples: Examples,
     /// Whether a kept regression is red again.
     pub(crate) is_regression: bool,
 }
 
-pub(crate) fn run<'a>(
-    setup: &mut HuntSetup<'a>,
-    real_time: &FindLabs<'a>,
-) -> Result<Hunted<'a>, Failure> {
-    let mut hunted = Hunted::new(setup)?;
-    let runs = HuntRuns::new(setup.options, &hunted.sweep, real_time);
-    if hunted.sweep.place == Place::Workers {
-        interrupts::listen(Second::IsCounted);
-    }
-    hunted.try_regressions(setup)?;
-    if setup.options.method == Method::Hunt {
-        hunted.make_first_runs(setup, &runs)?;
-    }
-    let Hunted {
-        sweep,
-        results,
-        tally,
-        ..
-    } = &mut hunted;
-    tally.failover = span::format(setup.hunt.failover());
-    if is_decided(setup.options, results, tally) || runs.is_too_late() {
-        tally.is_out_of_time |= runs.is_too_late();
-        sweep.save(results);
-        return Ok(hunted);
-    }
-    let (first_seed, failover) = (tally.first_seed, &tally.failover);
-    console::progress(&format!(
-        "seeds from {first_seed}, with faults timed for a failover of {failover}"
-    ));
-    let setup = &*setup;
-    let make = |id: RunId| runs.perform_seed(setup, id);
-    let swept = sweep.run(results, &make, &mut |results, run| {
-        count(setup, tally, results, run);
-        !tally.is_hopeless(results)
-    });
-    tally.dropped = runs.dropped();
-    tally.is_interrupted |= swept.is_interrupted;
-    if let Some(failure) = swept.failure {
-        console::unless_violation(failure, results.outcome())?;
-    }
-    Ok(hunted)
+/// The run whose report a hunt shows.
+pub(crate) struct FirstFinding {
+    pub(crate) found: Found,
+    pub(crate) run: Rendered,
 }
 
-impl<'a> Hunted<'a> {
-    fn new(setup: &HuntSetup<'a>) -> Result<Self, Failure> {
+impl Hunted {
+    /// A hunt that has not begun.
+    pub(crate) fn new(setup: &HuntSetup<'_>, files: ResultFiles) -> Result<Self, Failure> {
+        evidence::check_known(setup)?;
         let options = setup.options;
         // Shards that each drew a seed would not be of one campaign.
         let drawn = || options.shard.map_or_else(chance::seed, |_| 0) / Hunt::ROUND * Hunt::ROUND;
-        let follows_load = options.jobs.is_none() && setup.can_share_real_time();
+        let seeds = Seeds {
+            first: setup.first_seed.unwrap_or_else(drawn),
+            count: options.runs,
+            interleavings: None,
+            shard: options.shard,
+        };
         let usual_duration = options.runs.is_none().then_some(USUAL_DURATION);
-        let sweep = Sweep {
-            seeds: Seeds {
-                first: setup.first_seed.unwrap_or_else(drawn),
-                count: options.runs,
-                interleavings: None,
-                shard: options.shard,
-            },
+        let stop = StopRule {
             duration: options.duration.or(usual_duration),
-            stops_at: (!options.keep_going).then_some(RunOutcome::Violation),
-            jobs: match follows_load {
-                true => (2 * limits::cores()).min(REAL_TIME_JOBS_MAX),
-                false => workers::jobs(options.jobs, setup.lab, true)?,
-            },
-            follows_load,
-            place: if setup.lab.is_simulated() {
-                Place::Memory
-            } else {
-                Place::Workers
-            },
-            out: &options.storage.out,
-            watch: Stopwatch::start(),
+            outcome: (!options.keep_going).then_some(RunOutcome::Violation),
         };
         let subject = Subject::here(options.method, &setup.usual, setup.scenario.as_deref());
-        let mut tally = Tally::default();
-        tally.first_seed = sweep.seeds.first;
-        tally.weaker_lab.clone_from(&setup.weaker_lab);
+        let mut sweep = Sweep::new(subject, seeds, jobs(setup)?, stop, files);
+        sweep.results.own().hunt = Some(facts(setup));
         Ok(Hunted {
-            results: Results::new(subject, &sweep.seeds),
             sweep,
-            tally,
+            examples: Examples::default(),
             is_regression: false,
         })
     }
 
-    /// Records the smallest run of each cause, and returns that of the first.
-    pub(crate) fn keep_findings(&mut self, options: &HuntOptions<'_>) -> Option<(Found, Rendered)> {
-        let (mut runner, mut first) = (options.runner(), None);
-        let mut causes = self.results.own().causes.clone();
-        causes.retain(|it| it.outcome == RunOutcome::Violation);
-        // The first comes last, so that `latest` points to it.
-        for cause in causes.iter().take(CAUSES_KEPT).rev() {
-            let run = self.tally.take_smallest_run(cause);
-            let recorded = run.and_then(|run| {
-                run.rendered.or_else(|| {
-                    let judged = runner.perform(&run.plan?);
-                    let judged = judged.inspect_err(|it| console::tell(&it.to_string()));
-                    Some(Rendered::of(&judged.ok()?))
-                })
-            });
-            first = recorded.map(|run| (cause.smallest.clone(), run));
-            if let Some((smallest, run)) = &first {
-                self.results
-                    .change_run(smallest.id(), &|found| found.folder.clone_from(&run.folder));
-            }
+    pub(crate) fn run<'a>(
+        &mut self,
+        setup: &mut HuntSetup<'a>,
+        real_time: &FindLabs<'a>,
+    ) -> Result<(), Failure> {
+        let runs = HuntRuns::new(setup.options, &self.sweep, real_time);
+        self.sweep.listen_for_interrupts();
+        // If the hunt is killed, its files must not be those of an earlier one that passed.
+        self.sweep.save();
+        self.try_regressions(setup)?;
+        if setup.options.method == Method::Hunt {
+            self.make_first_runs(setup, &runs)?;
         }
-        if let Ok(recorded) = RunFolder::open(first.as_ref()?.1.folder.as_ref()) {
-            recorded.point_latest_here(self.sweep.out);
+        self.facts().failover = span::format(setup.hunt.failover());
+        let mut swept = Ok(());
+        if !self.is_decided(setup.options) && !runs.is_too_late() {
+            swept = self.run_seeds(setup, &runs);
+        }
+        self.facts().is_out_of_time = runs.is_too_late();
+        self.facts().dropped = runs.dropped().iter().map(ToString::to_string).collect();
+        self.sweep.save();
+        let outcome = self.sweep.results.outcome();
+        swept.or_else(|failure| console::unless_violation(failure, outcome).map(drop))
+    }
+
+    fn run_seeds(&mut self, setup: &HuntSetup<'_>, runs: &HuntRuns<'_, '_>) -> Result<(), Failure> {
+        console::progress(&format!(
+            "seeds from {}, with faults timed for a failover of {}",
+            self.sweep.seeds().first,
+            span::format(setup.hunt.failover())
+        ));
+        let make = |id: RunId| runs.perform_seed(setup, id);
+        self.sweep.run(&make, &mut |results, run| {
+            tell(setup, results, &run);
+            self.examples.offer(results, run);
+            !self.examples.is_hopeless(results)
+        })
+    }
+
+    /// Why the system has not answered a single call in the runs that were made.
+    pub(crate) fn why_nothing_ran(&self) -> Option<&str> {
+        self.examples.why_nothing_ran(&self.sweep.results)
+    }
+
+    /// Records the smallest run of each finding and of each open symptom, for the page to link to.
+    pub(crate) fn keep_findings(&mut self, options: &HuntOptions<'_>) -> Option<FirstFinding> {
+        let review = Review::of(&self.sweep.results);
+        let has_finding = !review.findings.is_empty();
+        let open = review
+            .troubles
+            .into_iter()
+            .filter(|trouble| trouble.cause.open);
+        let groups = review.findings.into_iter().chain(open).chain(review.known);
+        let smallest = Vec::from_iter(groups.take(CAUSES_KEPT).map(|group| group.cause.smallest));
+        let mut runner = options.runner();
+        let mut first = None;
+        // The first comes last, so that no other makes room for itself by removing it.
+        for found in smallest.into_iter().rev() {
+            first = self
+                .record(&found, &mut runner)
+                .map(|run| FirstFinding { found, run });
+        }
+        self.sweep.save();
+        if !has_finding {
+            return None;
+        }
+        if let Ok(recorded) = RunFolder::open(first.as_ref()?.run.folder.as_ref()) {
+            recorded.point_latest_here(&options.storage.out);
         }
         first
     }
 
+    /// The recording of a run. Only a simulated run can be made again to get one.
+    fn record(&mut self, found: &Found, runner: &mut Runner<'_>) -> Option<Rendered> {
+        let run = self.examples.take(found.id(), &found.folder)?;
+        if run.rendered.is_some() {
+            return run.rendered;
+        }
+        let plan = run.plan.filter(|plan| plan.lab_kind().is_simulated())?;
+        let judged = runner.perform(&plan);
+        let judged = judged.inspect_err(|failure| console::tell(&failure.to_string()));
+        let rendered = Rendered::of(&judged.ok()?);
+        self.sweep.results.change_run(found.id(), &|kept| {
+            if kept.folder.is_empty() {
+                kept.folder.clone_from(&rendered.folder);
+            }
+        });
+        Some(rendered)
+    }
+
     fn try_regressions(&mut self, setup: &HuntSetup<'_>) -> Result<(), Failure> {
         let options = setup.options;
+        let duration = self.sweep.stop.duration;
         let regressions = Regressions {
             usual: &setup.usual,
             overrides: options.overrides,
             jobs: options.jobs,
             shard: options.shard,
-            time_limit: self
-                .sweep
-                .duration
-                .map(|it| (self.sweep.watch, it.saturating_add(GRACE))),
+            time_limit: duration.map(|time| (self.sweep.watch, time.saturating_add(GRACE))),
             limits: options.limits,
             simulator: options.simulator,
             out: &options.storage.out,
@@ -180,47 +193,89 @@ impl<'a> Hunted<'a> {
             && let Some(red) = regressions.first_red()?
         {
             self.is_regression = true;
-            self.tally.add(&mut self.results, red);
+            self.sweep.count(&red);
+            self.examples.regression = Some(red);
         }
         Ok(())
     }
+
+    fn facts(&mut self) -> &mut HuntFacts {
+        self.sweep.results.own().hunt.get_or_insert_default()
+    }
+
+    fn is_decided(&self, options: HuntOptions<'_>) -> bool {
+        let results = &self.sweep.results;
+        let has_found = results.count(RunOutcome::Violation) > 0 && !options.keep_going;
+        has_found || results.is_interrupted() || self.examples.is_hopeless(results)
+    }
 }
 
-/// Counts one of the hunt's runs, and tells what became of it.
-fn count(setup: &HuntSetup<'_>, tally: &mut Tally, results: &mut Results, run: RunResult) {
-    if run.is_unfinished {
-        return tally.add_unfinished(results, &run);
+fn jobs(setup: &HuntSetup<'_>) -> Result<Jobs, Failure> {
+    if setup.options.jobs.is_none() && setup.can_share_real_time() {
+        let most = (2 * limits::cores()).min(REAL_TIME_JOBS_MAX);
+        return Ok(Jobs::while_idle(most));
     }
-    let is_hunt = setup.options.method == Method::Hunt;
-    let mut name = run.id.to_string();
-    if run
+    let count = workers::jobs(setup.options.jobs, setup.lab, true)?;
+    let place = if setup.lab.is_simulated() {
+        Place::Memory
+    } else {
+        Place::Workers
+    };
+    Ok(Jobs::new(count, place))
+}
+
+#[expect(
+    clippy::disallowed_methods,
+    reason = "hunts are ordered by their starts"
+)]
+fn facts(setup: &HuntSetup<'_>) -> HuntFacts {
+    let hunt = &setup.hunt;
+    let mut facts = HuntFacts {
+        started: Utc::now().to_rfc3339_opts(SecondsFormat::Micros, true),
+        commits: checkout::commit().into_iter().collect(),
+        weaker_lab: setup.weaker_lab.clone(),
+        known_entries: hunt
+            .known_findings()
+            .iter()
+            .map(ToString::to_string)
+            .collect(),
+        ..HuntFacts::default()
+    };
+    if setup.options.method == Method::Hunt {
+        let mut kinds = hunt.fault_kinds();
+        kinds.sort_unstable();
+        facts.faults = kinds.iter().map(ToString::to_string).collect();
+        facts.workloads = hunt.workloads().iter().map(ToString::to_string).collect();
+    }
+    facts
+}
+
+/// Tells what became of a run that the results have just counted.
+fn tell(setup: &HuntSetup<'_>, results: &Results, run: &RunResult) {
+    if run.is_unfinished {
+        return;
+    }
+    let is_seed = run.id.first_run.is_none();
+    let is_in_real_time = run
         .plan
         .as_ref()
-        .is_some_and(|plan| plan.lab_kind() != setup.lab)
-    {
-        tally.real_time_runs += u64::from(run.has_answered());
-        name.extend(run.id.first_run.is_none().then_some(", in real time"));
-    } else if is_hunt && run.id.first_run.is_none() {
+        .is_some_and(|plan| plan.lab_kind() != setup.lab);
+    let mut name = run.id.to_string();
+    if is_seed && is_in_real_time {
+        name += ", in real time";
+    } else if is_seed && setup.options.method == Method::Hunt {
         name += &format!(" ({})", setup.hunt.describe(run.id.seed));
     }
     let line = format!("{name}: {}", run.in_brief());
-    let is_first = results.count(RunOutcome::Pass) == 0 && run.id.first_run.is_none();
-    let is_told = run.rendered.is_some() || is_first;
-    if is_hunt {
-        tally.reach.add(setup, &run);
-        results.own().lacks_faults = tally.reach.lacks_all_faults();
-    }
-    if tally.add(results, run) {
+    let alike = results.count_where(|cause| Some(&cause.signature) == run.signature.as_ref());
+    let own_pass = u64::from(run.outcome == RunOutcome::Pass);
+    let has_passed_before = results.count(RunOutcome::Pass) > own_pass;
+    if run.counts_as() == RunOutcome::Violation && alike == 1 {
         // A hunt may take hours and be killed: what it has found by then is known.
         console::tell(&line);
-    } else if is_told {
+    } else if run.rendered.is_some() || (is_seed && !has_passed_before) {
         console::progress(&line);
     } else {
         console::detail(&line);
     }
-}
-
-fn is_decided(options: HuntOptions<'_>, results: &Results, tally: &Tally) -> bool {
-    let has_found = results.count(RunOutcome::Violation) > 0 && !options.keep_going;
-    has_found || tally.is_interrupted || tally.is_hopeless(results)
 }

@@ -70,6 +70,11 @@ pub(crate) struct Shrunk {
     pub(crate) folder: PathBuf,
     /// How much smaller it is, and its story.
     pub(crate) text: String,
+    /// Its finding.
+    pub(crate) what: String,
+    /// How many calls it has made, and how many of its faults took effect.
+    pub(crate) operations: u64,
+    pub(crate) faults: u64,
 }
 
 pub(crate) fn shrink(options: &ShrinkOptions) -> Result<Shrunk, Failure> {
@@ -122,8 +127,14 @@ fn told(mut text: String, again: &JudgedRun) -> Shrunk {
     if let Some(page) = again.page() {
         let _ = writeln!(text, "\nreport: {page}");
     }
-    let folder = again.folder().to_owned();
-    Shrunk { folder, text }
+    let summary = report.run.as_ref().map(|run| run.summary);
+    Shrunk {
+        folder: again.folder().to_owned(),
+        text,
+        what: report.in_a_sentence(),
+        operations: summary.map_or(0, |summary| summary.invoked()),
+        faults: summary.map_or(0, |summary| summary.all_injections().verified),
+    }
 }
 
 /// The plan that lists the strikes of a run in place of its triggers, so that each is counted, and

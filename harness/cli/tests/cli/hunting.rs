@@ -25,7 +25,20 @@ fn a_hunt_of_a_correct_protocol_passes_and_says_what_it_covered() {
             "% of the time",
             "never had",
         ]);
-    assert!(!folder.path().join("runs").exists());
+    assert_eq!(folder.path().join("runs").read_dir().unwrap().count(), 2);
+    assert_eq!(
+        json(&text_of(folder.path(), "runs/results.json"))["outcome"],
+        "pass"
+    );
+    let page = text_of(folder.path(), "runs/index.html");
+    for words in [
+        "Nothing found in 8 runs",
+        "never had",
+        "availability",
+        "runs no server",
+    ] {
+        assert!(page.contains(words), "{words}");
+    }
 }
 
 #[test]

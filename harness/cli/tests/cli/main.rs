@@ -16,10 +16,12 @@ mod fixing;
 mod following;
 mod harness;
 mod headlines;
+mod hunt_results;
 mod hunting;
 mod isolation;
 #[cfg(feature = "slow-tests")]
 mod journeys;
+mod json;
 mod keeping;
 #[cfg(feature = "slow-tests")]
 mod laws;

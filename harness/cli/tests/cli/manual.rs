@@ -124,7 +124,7 @@ fn the_explained_report_is_real_and_its_json_fields_are_listed() {
     let verdict: serde_json::Value = serde_json::from_str(&verdict).unwrap();
     let run = printed.split_whitespace().last().unwrap();
     assert_eq!(printed.replace(run, "runs/latest"), shown);
-    let page = text_of(&root(), "docs/reference/runs.md");
+    let page = text_of(&root(), "docs/reference/json.md");
     for field in verdict.as_object().unwrap().keys() {
         assert!(page.contains(&format!("`{field}`")), "{field} is missing");
     }

@@ -32,7 +32,7 @@ pub fn check_understood(report: &CheckReport<'_>, tally: &Tally) -> String {
 
 /// Adds the levels of a history of transactions, if it is one, to an object that this module wrote.
 pub fn with_levels(object: String, assessment: Option<&Assessment>) -> String {
-    let longer = assessment.map(|it| joined(&object, &isolation::levels(it)));
+    let longer = assessment.map(|levels| joined(&object, &json!(isolation::levels(levels))));
     longer.unwrap_or(object)
 }
 

@@ -1,6 +1,7 @@
 //! Output for GitHub Actions: annotations on standard output, and a step summary in Markdown.
 
 mod annotations;
+mod campaign;
 pub(crate) mod markdown;
 mod page;
 
@@ -31,14 +32,7 @@ const VALUE_MAX: usize = 40;
 impl Report<'_> {
     /// The report as a step summary, in GitHub's Markdown.
     pub fn to_markdown(&self) -> String {
-        let mut out = String::new();
-        let sign = match self.outcome() {
-            RunOutcome::Pass => "✅",
-            RunOutcome::Violation => "❌",
-            RunOutcome::Undecided | RunOutcome::Broken => "⚠️",
-        };
-        let outcome = phrase::sentence(self.outcome().name());
-        let _ = writeln!(out, "## {sign} {outcome}: {}\n", plain(&self.title()));
+        let mut out = heading(self.outcome(), &self.title());
         if let Some(harm) = Harm::of(self) {
             let _ = writeln!(out, "**{}.**\n", plain(&harm.headline));
         }
@@ -64,13 +58,27 @@ impl Report<'_> {
     }
 }
 
-/// The annotation and the step summary of a hunt that has neither passed nor found anything.
-pub fn of_hunt(outcome: RunOutcome, summary: &str) -> (String, String) {
-    let title = format!("the hunt is {outcome}");
-    let annotation = annotations::command("error", &format!("Testimony: {title}"), summary);
-    let heading = phrase::sentence(&title);
-    let section = format!("## ⚠️ {heading}\n\n{}\n", block("text", summary));
-    (annotation, section)
+/// The annotation of a hunt that has neither passed nor found anything.
+pub fn of_hunt(outcome: RunOutcome, summary: &str) -> String {
+    annotations::command(
+        "error",
+        &format!("Testimony: the hunt is {outcome}"),
+        summary,
+    )
+}
+
+/// The heading of a step summary.
+fn heading(outcome: RunOutcome, title: &str) -> String {
+    let sign = match outcome {
+        RunOutcome::Pass => "✅",
+        RunOutcome::Violation => "❌",
+        RunOutcome::Undecided | RunOutcome::Broken => "⚠️",
+    };
+    format!(
+        "## {sign} {}: {}\n\n",
+        phrase::sentence(outcome.name()),
+        plain(title)
+    )
 }
 
 /// The step summary of a run that broke off before there was anything to judge.

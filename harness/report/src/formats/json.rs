@@ -35,6 +35,7 @@ impl Serialize for Report<'_> {
                 file: &self.name,
                 model: self.model.name(),
                 outcome: self.outcome(),
+                exit_code: self.outcome().exit_code(),
                 understood: self.tally.as_ref().map(|it| Understood::of(self, it)),
                 judged: self.judgement.map(|it| judged(self, it)),
                 warnings: warnings(self),
@@ -50,54 +51,79 @@ impl Serialize for Report<'_> {
 /// The JSON fields of a verdict, in the order in which they are written.
 #[derive(Debug, Serialize)]
 struct Judged<'a> {
+    /// The result for the history alone.
     verdict: &'static str,
+    /// The promise that was checked, if not linearizability.
     #[serde(skip_serializing_if = "Option::is_none")]
     promise: Option<String>,
+    /// Whether each other promise holds.
     #[serde(skip_serializing_if = "Option::is_none")]
     other_promises: Option<Json>,
+    /// The counts of a queue's elements that no dequeue returned.
     #[serde(skip_serializing_if = "Option::is_none")]
     undelivered: Option<Json>,
+    /// The counts of a promise that needs no search, such as those of lost elements.
     #[serde(skip_serializing_if = "Option::is_none")]
     census: Option<Json>,
     /// Present if the keys pass one by one, and no order across them was found or ruled out.
     #[serde(skip_serializing_if = "Option::is_none")]
     across_keys: Option<&'static str>,
+    /// How many operations were checked.
     operations: usize,
+    /// How many keys were checked apart.
     partitions: usize,
     #[serde(flatten)]
     timings: Option<Seconds>,
+    /// How many steps the checker took.
     steps: u64,
+    /// How many configurations it stored.
     stored: u64,
+    /// The algorithms that it used.
     algorithms: Vec<&'static str>,
+    /// The key of a violation, or the key that is undecided.
     #[serde(skip_serializing_if = "Option::is_none")]
     key: Option<Json>,
+    /// The contradiction in one sentence.
     #[serde(skip_serializing_if = "Option::is_none")]
     headline: Option<&'a str>,
+    /// Its explanation.
     #[serde(skip_serializing_if = "<[String]>::is_empty")]
     sentences: &'a [String],
+    /// The operations that prove it.
     #[serde(skip_serializing_if = "Option::is_none")]
     counterexample: Option<Shrunk<'a>>,
+    /// How stale the reads were, and which weaker guarantees hold.
     #[serde(skip_serializing_if = "Option::is_none")]
     consistency: Option<Consistency>,
+    /// The `reason` why there is no verdict, and how far the search came.
     #[serde(skip_serializing_if = "Option::is_none")]
     undecided: Option<Undecided<'a>>,
 }
 
 #[derive(Debug, Serialize)]
 struct Seconds {
+    /// The time for reading. A run in virtual time has none of these three.
     parse_seconds: f64,
+    /// The time for the verdict.
     check_seconds: f64,
+    /// The time for the evidence.
     explain_seconds: f64,
 }
 
 #[derive(Debug, Serialize)]
 struct Shrunk<'a> {
+    /// How many they are.
     operations: usize,
+    /// How many they were shrunk from.
     original_operations: usize,
+    /// What has judged them again.
     confirmed_by: &'static str,
+    /// The `index` of each invocation that is at fault.
     marked: Vec<u64>,
+    /// The cycle among them, as edges with `from`, `to` and `why`.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     cycle: Vec<Edge>,
+    /// How shrinking has weakened an `operation`, as a `text`.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     notes: Vec<Relaxed<'a>>,
     /// Updates that were recorded as failed, and of which one would explain all of it.
@@ -149,19 +175,28 @@ struct Hard<'a> {
 
 #[derive(Debug, Serialize)]
 struct File<'a> {
+    /// The name of the input.
     file: &'a str,
+    /// The model that it was judged by.
     model: &'static str,
+    /// For a run's folder it is that of the run, whose `finding`, `findings` and `shortcomings` are
+    /// then added.
     outcome: RunOutcome,
+    /// The exit code of that outcome.
+    exit_code: u8,
+    /// How the file was read.
     #[serde(skip_serializing_if = "Option::is_none")]
     understood: Option<Understood<'a>>,
     #[serde(flatten)]
     judged: Option<Judged<'a>>,
+    /// What else to know about the file.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     warnings: Vec<String>,
+    /// The damage of a violation, with its `kind`.
     #[serde(skip_serializing_if = "Option::is_none")]
     harm: Option<Harm>,
     #[serde(flatten)]
-    levels: Option<Json>,
+    levels: Option<isolation::Levels>,
 }
 
 fn warnings(report: &Report<'_>) -> Vec<String> {

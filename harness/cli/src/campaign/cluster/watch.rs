@@ -11,7 +11,7 @@ use crate::campaign::cluster::engine::Engine;
 use crate::campaign::cluster::folder::CampaignFolder;
 use crate::campaign::cluster::job::{Job, Retry};
 use crate::campaign::merging::Merger;
-use crate::campaign::page;
+use crate::campaign::merging::files::run_by_name;
 use crate::campaign::results::Results;
 use crate::shell::console::{Bar, TOLD_EVERY};
 use crate::shell::failure::Failure;
@@ -197,7 +197,7 @@ impl<'a> Watch<'a> {
                     continue;
                 };
                 let runs = self.folder.runs_of(shard, number);
-                results.relocate(&|folder| page::by_its_name(folder, &runs));
+                results.relocate(&|folder| run_by_name(folder, &runs));
                 // A hunt may have taken another lab on this node. What it has found still counts.
                 let (outcome, text) = (results.outcome(), results.to_text());
                 if let Err(error) = merger.add(results) {

@@ -27,7 +27,7 @@ pub(crate) struct Repeat {
     pub(crate) accuses: Option<Proof>,
 }
 
-/// What became of a run with an open proof, unless a repeat was a violation.
+/// What a run that has no finding, and has not tested all that it should, counts as among many.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum Settlement {
     /// A measurement blames the machine, and a repeat has seen the proof.
@@ -40,6 +40,12 @@ pub(crate) enum Settlement {
     Unsettled,
     /// The hunt's time ended while the run waited.
     CutShort,
+    /// A measurement blames the machine, and its plan is run many times anyway.
+    Replaced,
+    /// It is one of many runs of a plan, and only completed too few of its listed calls.
+    Unserved,
+    /// It passed, but could not have shown the failed assertion that is looked for.
+    LacksSdk,
 }
 
 /// The next step after these runs of one plan, of which the first is open and none is a violation.
@@ -74,10 +80,19 @@ pub(crate) fn next(runs: &[Proofs], has_control: &dyn Fn(Proof) -> bool) -> Next
 }
 
 impl Settlement {
+    /// Whether its run's symptom hides no bug.
+    pub(crate) fn forgives(self) -> bool {
+        matches!(self, Settlement::Forgiven | Settlement::Replaced)
+    }
+
     /// What its run counts as.
     pub(crate) fn outcome(self) -> RunOutcome {
         match self {
-            Settlement::Forgiven | Settlement::Recurred => RunOutcome::Broken,
+            Settlement::Forgiven
+            | Settlement::Recurred
+            | Settlement::Replaced
+            | Settlement::Unserved
+            | Settlement::LacksSdk => RunOutcome::Broken,
             Settlement::Unexplained | Settlement::Unsettled | Settlement::CutShort => {
                 RunOutcome::Undecided
             }
@@ -97,6 +112,10 @@ impl fmt::Display for Settlement {
             }
             Settlement::Unsettled => "No repeat could settle that.",
             Settlement::CutShort => "The time of --for ended while the run waited.",
+            Settlement::Replaced | Settlement::Unserved => "Other runs take its place.",
+            Settlement::LacksSdk => {
+                "no program wrote to its file for assertions: build with the SDK, and initialise it"
+            }
         })
     }
 }

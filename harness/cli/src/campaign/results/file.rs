@@ -1,108 +1,64 @@
-//! Results as JSON: what a shard and `merge` write, and what `merge` reads.
+//! Reads the results that any release has written as JSON.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use anyhow::{Result, ensure};
-use serde::{Deserialize, Serialize};
+use serde::{Deserialize, Deserializer};
+use serde_json::Value as Json;
 use testimony_engine::LabKind;
 use testimony_engine::finding::FindingKind;
 use testimony_report::RunOutcome;
 
 use super::Results;
-use crate::campaign::account::{Account, Cause, Found};
+use crate::campaign::account::Account;
+use crate::campaign::account::cause::{Cause, Found};
+use crate::campaign::account::record::HuntRecord;
 use crate::campaign::schedule::Part;
 use crate::campaign::subject::{Method, Subject};
 
-/// The fields without a default are those that `simulate --json` has always had.
-#[derive(Serialize, Deserialize)]
+/// The fields that cannot be derived from others. Those without a default are the ones that
+/// `simulate --json` has always had.
+#[derive(Deserialize)]
 struct ResultsFile {
-    #[serde(skip_deserializing)]
-    outcome: String,
     #[serde(default)]
     command: Method,
     target: String,
-    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[serde(default)]
     bug: Option<String>,
     #[serde(default)]
     lab: Option<String>,
     #[serde(default)]
     with: String,
-    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[serde(default)]
     scenario: Option<String>,
     parts: Vec<Part>,
-    /// How many runs were made.
-    seeds: u64,
     operations: u64,
     virtual_seconds: f64,
     seconds: f64,
     passed: u64,
-    #[serde(skip_deserializing)]
-    violations: u64,
     undecided: u64,
     broken: u64,
-    #[serde(skip_deserializing)]
-    missing: Vec<String>,
-    #[serde(skip_deserializing)]
-    notes: Vec<String>,
-    #[serde(skip_deserializing)]
-    causes: Vec<CauseRow>,
     findings: Vec<Found>,
-    #[serde(default)]
+    #[serde(default, deserialize_with = "troubles_by_seed")]
     troubles: BTreeMap<u64, String>,
     #[serde(default)]
     shards: Vec<Account>,
+    #[serde(default)]
+    earlier_hunts: Option<Vec<HuntRecord>>,
 }
 
-/// A cause over all shards.
-#[derive(Serialize)]
-struct CauseRow {
-    outcome: RunOutcome,
-    kind: String,
-    cause: String,
-    count: u64,
-    smallest: Found,
+/// A hunt without shards prints its troubles as a list of causes, which its account has too.
+fn troubles_by_seed<'de, D: Deserializer<'de>>(from: D) -> Result<BTreeMap<u64, String>, D::Error> {
+    match Json::deserialize(from)? {
+        Json::Array(_) => Ok(BTreeMap::new()),
+        by_seed => serde_json::from_value(by_seed).map_err(serde::de::Error::custom),
+    }
 }
 
 impl Results {
-    pub(crate) fn to_json(&self) -> String {
-        let row = |cause: Cause| CauseRow {
-            outcome: cause.outcome,
-            kind: cause.smallest.finding.clone(),
-            cause: cause.signature,
-            count: cause.count,
-            smallest: cause.smallest,
-        };
-        let subject = self.subject.clone();
-        let file = ResultsFile {
-            outcome: self.outcome().name().to_owned(),
-            command: subject.method,
-            target: subject.target,
-            bug: subject.bug,
-            lab: Some(subject.lab),
-            with: subject.with,
-            scenario: subject.scenario,
-            parts: Vec::from_iter(self.accounts.iter().map(|it| it.part)),
-            seeds: self.runs(),
-            operations: self.sum(|it| it.operations),
-            virtual_seconds: self.virtual_seconds(),
-            seconds: self.seconds,
-            passed: self.count(RunOutcome::Pass),
-            violations: self.count(RunOutcome::Violation),
-            undecided: self.count(RunOutcome::Undecided),
-            broken: self.count(RunOutcome::Broken),
-            missing: self.missing(),
-            notes: self.notes.clone(),
-            causes: Vec::from_iter(self.causes().into_iter().map(row)),
-            findings: Vec::from_iter(self.findings.values().cloned()),
-            troubles: self.troubles.clone(),
-            shards: self.accounts.clone(),
-        };
-        serde_json::to_string(&file).expect("it is words and numbers") + "\n"
-    }
-
     pub(crate) fn from_json(json: &[u8]) -> Result<Self> {
-        let mut file: ResultsFile = serde_json::from_slice(json)?;
+        let mut file: ResultsFile = serde_json::from_slice(&as_utf8(json))?;
         ensure!(!file.parts.is_empty(), "it names no seeds");
         if let Some(part) = file.parts.iter().find(|it| !it.is_valid()) {
             anyhow::bail!("there is no {part}");
@@ -124,6 +80,7 @@ impl Results {
             seconds: file.seconds,
             accounts,
             troubles: file.troubles,
+            earlier: file.earlier_hunts,
             ..Results::default()
         };
         file.findings.into_iter().for_each(|it| results.list(it));
@@ -164,7 +121,7 @@ impl ResultsFile {
         let account_of = |part: &Part| {
             let planned = part.share_of(part.end - part.first);
             let mut account = Account::new(*part, Some(planned));
-            account.causes = Cause::grouped(causes.remove(part).unwrap_or_default());
+            account.causes = Cause::grouped(&causes.remove(part).unwrap_or_default());
             let failed = account.causes.iter().map(|it| it.count);
             let failed = failed.fold(0, u64::saturating_add);
             account.passed = passes.min(planned.saturating_sub(failed));
@@ -234,4 +191,17 @@ fn cause_of(found: &Found) -> Cause {
     let is_of_nodes = of_nodes.iter().any(|it| it.word() == found.finding);
     let signature = (!is_of_nodes).then(|| found.finding.clone());
     Cause::of(RunOutcome::Violation, signature, found.clone())
+}
+
+/// PowerShell's `>` writes UTF-16, and some editors put a byte order mark before UTF-8.
+fn as_utf8(bytes: &[u8]) -> std::borrow::Cow<'_, [u8]> {
+    let Some(wide) = bytes.strip_prefix(b"\xff\xfe") else {
+        return bytes.strip_prefix(b"\xef\xbb\xbf").unwrap_or(bytes).into();
+    };
+    let units = wide
+        .chunks_exact(2)
+        .map(|unit| u16::from_le_bytes([unit[0], unit[1]]));
+    String::from_utf16_lossy(&Vec::from_iter(units))
+        .into_bytes()
+        .into()
 }

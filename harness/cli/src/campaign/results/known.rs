@@ -5,16 +5,41 @@ use std::collections::BTreeMap;
 use testimony_report::{RunOutcome, counted};
 
 use super::Results;
+use crate::campaign::account::cause::Cause;
+use crate::campaign::account::counts::{Counts, add_all, add_to, total};
 
 impl Results {
-    /// How many runs of all shards had each known cause.
-    pub(crate) fn known(&self) -> BTreeMap<&str, u64> {
-        let mut all = BTreeMap::<&str, u64>::new();
-        for (cause, runs) in self.accounts.iter().flat_map(|it| &it.known) {
-            let sum = all.entry(cause).or_default();
-            *sum = sum.saturating_add(*runs);
+    pub(crate) fn known_causes(&self) -> Vec<Cause> {
+        Cause::grouped(
+            self.accounts
+                .iter()
+                .flat_map(|account| &account.known_causes),
+        )
+    }
+
+    /// How many runs of all shards each entry of `hunt.known` has covered.
+    pub(crate) fn known(&self) -> Counts {
+        let mut counts = Counts::new();
+        let mut causes_by_entry: BTreeMap<&str, Vec<&Cause>> = BTreeMap::new();
+        for account in &self.accounts {
+            // Older releases kept only the counts.
+            if account.known_causes.is_empty() {
+                add_all(&mut counts, &account.known);
+            }
+            for cause in &account.known_causes {
+                if let Some(known) = &cause.known {
+                    causes_by_entry.entry(&known.entry).or_default().push(cause);
+                }
+            }
         }
-        all
+        for (entry, causes) in causes_by_entry {
+            add_to(&mut counts, entry, Cause::count_all(causes));
+        }
+        counts
+    }
+
+    pub(crate) fn known_runs(&self) -> u64 {
+        total(self.known().into_values())
     }
 
     pub(crate) fn known_in_words(&self) -> impl Iterator<Item = String> {

@@ -12,7 +12,11 @@ pub(crate) struct MergeArguments {
     /// The results of shards: what `--shard K/N --json` printed, or the folders that they wrote.
     #[arg(required = true)]
     pub(crate) files: Vec<PathBuf>,
-    /// Where to write index.html.
+    /// Mark each finding as new, ongoing or gone, by an earlier hunt's results.json or its folder;
+    /// may be repeated.
+    #[arg(long, value_name = "FILE")]
+    pub(crate) earlier: Vec<PathBuf>,
+    /// Where to write index.html and results.json.
     #[arg(long, value_name = "DIR", default_value = "runs")]
     pub(crate) out: PathBuf,
     /// Print one JSON object instead of text.

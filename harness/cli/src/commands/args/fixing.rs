@@ -6,6 +6,7 @@ use std::time::Duration;
 use clap::Args;
 
 use super::heading;
+use super::options::FormatArgs;
 use crate::running::planning::Overrides;
 use crate::shell::limits::Limits;
 
@@ -23,6 +24,8 @@ pub(crate) struct ConfirmArguments {
     pub(crate) duration: Option<Duration>,
     #[command(flatten)]
     pub(crate) repeating: Repeating,
+    #[command(flatten)]
+    pub(crate) format: FormatArgs,
 }
 
 #[derive(Debug, Args)]
@@ -42,6 +45,8 @@ pub(crate) struct BisectArguments {
     pub(crate) build: String,
     #[command(flatten)]
     pub(crate) repeating: Repeating,
+    #[command(flatten)]
+    pub(crate) format: FormatArgs,
 }
 
 // How a plan is repeated.
@@ -68,6 +73,8 @@ pub(crate) struct KeepArguments {
     pub(crate) out: PathBuf,
     #[command(flatten)]
     pub(crate) limits: Limits,
+    #[command(flatten)]
+    pub(crate) format: FormatArgs,
 }
 
 #[derive(Debug, Args)]
@@ -77,4 +84,6 @@ pub(crate) struct PackArguments {
     /// The file to write. [default: the folder's name with .tar.gz]
     #[arg(long, short, value_name = "FILE")]
     pub(crate) output: Option<PathBuf>,
+    #[command(flatten)]
+    pub(crate) format: FormatArgs,
 }

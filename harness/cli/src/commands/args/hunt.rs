@@ -1,6 +1,7 @@
 //! The options of `testimony hunt`.
 
 use std::ops::Deref;
+use std::path::PathBuf;
 use std::time::Duration;
 
 use clap::{Arg, Args};
@@ -19,6 +20,10 @@ pub(crate) struct HuntArguments {
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(1..))]
     #[arg(hide = true, conflicts_with = "seeds")]
     pub(crate) runs: Option<u64>,
+    /// Mark each finding as new, ongoing or gone, by an earlier hunt's results.json or its folder;
+    /// may be repeated.
+    #[arg(long, value_name = "FILE", help_heading = heading::OUTPUT)]
+    pub(crate) earlier: Vec<PathBuf>,
     /// Keep a finding as it was found. Otherwise it is shrunk, in the sim and the virtual lab.
     #[arg(long, help_heading = heading::SEARCH)]
     pub(crate) no_shrink: bool,
@@ -69,7 +74,8 @@ fn with_help_of_hunt(option: Arg) -> Arg {
         "rate" => "Operations a second, over all clients. [default: varies]",
         "workload" => "The operations, such as `register`, `queue` or `txn`. [default: varies]",
         "nemesis" => "Use only these faults, and the strikes that are like them",
-        "keep_going" => "Go on after a finding, and group the findings by their cause",
+        "keep_going" => "Go on after a finding, and group the runs by their findings",
+        "open" => "Open the hunt's page in a browser",
         "jobs" => "How many runs at a time. [default: one per core, or in real time what fits]",
         "dry_run" => "Show the run of the first seed, and start nothing",
         _ => return option,

@@ -242,3 +242,11 @@ options!(Storage, |typed: StorageArgs| Storage {
     keep_data: typed.keep_data,
     open: typed.open,
 });
+
+// The `next` of a JSON object has `--json` already, and a script may well add it again.
+#[derive(Clone, Copy, Debug, Args)]
+pub(crate) struct FormatArgs {
+    /// Print one JSON object instead of text.
+    #[arg(long, overrides_with = "json", help_heading = heading::OUTPUT)]
+    pub(crate) json: bool,
+}

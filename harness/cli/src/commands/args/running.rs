@@ -11,6 +11,7 @@ use testimony_engine::plan::promise::PROMISE;
 use testimony_engine::{ClientPlace, FaultKind};
 
 use super::heading;
+use super::options::FormatArgs;
 use super::values::parse_seeds;
 use crate::campaign::schedule::shard::{Shard, parse_shard};
 use crate::files::runs::Storage;
@@ -101,7 +102,7 @@ pub(crate) struct SharedArguments {
     #[arg(long, help_heading = heading::SEARCH)]
     pub(crate) no_regressions: bool,
     /// Print one JSON object instead of text.
-    #[arg(long, help_heading = heading::OUTPUT)]
+    #[arg(long, overrides_with = "json", help_heading = heading::OUTPUT)]
     pub(crate) json: bool,
     #[command(flatten)]
     pub(crate) limits: Limits,
@@ -209,6 +210,8 @@ pub(crate) struct ClientArguments {
     /// The program and its arguments. [default: the scenario's]
     #[arg(last = true, value_name = "PROGRAM")]
     pub(crate) program: Vec<String>,
+    #[command(flatten)]
+    pub(crate) format: FormatArgs,
 }
 
 // The options that say what a run is judged by.
@@ -259,7 +262,7 @@ pub(crate) struct ReplayArguments {
     /// Stop a virtual or simulated run to look inside: at `finding`, a time such as 1.5s, op:N or
     /// injection:N as the report numbers them, or the first line with log:TEXT or NODE:TEXT.
     #[arg(long, value_name = "WHEN")]
-    #[arg(conflicts_with_all = ["until_violation", "interleavings", "require_recovery", "open"])]
+    #[arg(conflicts_with_all = ["until_violation", "interleavings", "require_recovery", "open", "json"])]
     pub(crate) stop_at: Option<When>,
     /// Run this shell command for each stopped node, and then end. gdb and py-spy are given the
     /// process; other commands can use {pid}, {node} and {data}.
@@ -275,4 +278,6 @@ pub(crate) struct ReplayArguments {
     pub(crate) storage: Storage,
     #[command(flatten)]
     pub(crate) limits: Limits,
+    #[command(flatten)]
+    pub(crate) format: FormatArgs,
 }

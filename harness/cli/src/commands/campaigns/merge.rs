@@ -1,28 +1,32 @@
 //! `testimony merge`: what the shards of a campaign came to together.
 
 use std::fs;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
 use anyhow::{Context, anyhow};
 use testimony_report::RunOutcome;
 
-use crate::campaign::merging::Merger;
-use crate::campaign::page;
+use crate::answer::NextStep;
+use crate::campaign::merging::{Merger, earlier, files};
 use crate::campaign::results::Results;
+use crate::campaign::review::Review;
+use crate::campaign::subject::Method;
+use crate::campaign::views::files::ResultFiles;
+use crate::campaign::views::json::Lists;
 use crate::commands::args::MergeArguments;
+use crate::commands::clusters::output;
 use crate::commands::terminal;
-use crate::files::disk;
 use crate::shell::console;
 use crate::shell::failure::Failure;
 
-const HINT: &str = "`run` and `hunt` write such results only with --shard K/N; 1/1 takes all seeds";
+const HINT: &str = "name a hunt's results.json, or what `run` or `hunt` wrote with --shard K/N";
 
 /// Reads one file at a time, so that only the largest has to fit into memory.
 pub(crate) fn run(arguments: &MergeArguments) -> Result<RunOutcome, Failure> {
     let (mut merger, mut unreadable) = (Merger::default(), Vec::new());
     for typed in &arguments.files {
         let files = match typed.is_dir() {
-            true => shard_files(typed),
+            true => files::of_shards(typed),
             false => vec![typed.clone()],
         };
         for file in files {
@@ -45,6 +49,7 @@ pub(crate) fn run(arguments: &MergeArguments) -> Result<RunOutcome, Failure> {
     } else {
         whole.notes = unreadable;
     }
+    earlier::add_to(&mut whole, &arguments.earlier);
     let outcome = present(&whole, &arguments.out, arguments.json);
     // Input that is incomplete is a usage error, but no failure hides a violation.
     match whole.missing().into_iter().next() {
@@ -53,64 +58,27 @@ pub(crate) fn run(arguments: &MergeArguments) -> Result<RunOutcome, Failure> {
     }
 }
 
-/// Writes the page, and says the results.
+/// Writes the page and the JSON file, and says the results.
 pub(super) fn present(results: &Results, out: &Path, json: bool) -> RunOutcome {
-    let page = page::write(results, out);
-    terminal::verdict(&match json {
-        true => results.to_json(),
-        false => results.to_text(),
-    });
-    console::survive(page.map(|it| console::progress(&format!("page: {}", it.display()))));
+    let review = Review::of(results);
+    let files = ResultFiles::of_whole(out);
+    console::survive(files.write(&review));
+    output::summarise_step(&review);
+    let answer = if json {
+        review.to_json(Lists::OfRuns, &files)
+    } else if results.subject.method == Method::Hunt || results.earlier.is_some() {
+        results.to_text() + &review.to_rows() + &NextStep::line_of(review.next().as_ref())
+    } else {
+        results.to_text()
+    };
+    terminal::verdict(&answer);
+    files.to_line().lines().for_each(console::progress);
     results.outcome()
 }
 
-/// The files that shards have left in a folder or below it, but not in their runs.
-fn shard_files(folder: &Path) -> Vec<PathBuf> {
-    let mut files = Vec::new();
-    for entry in disk::entries(folder) {
-        let name = entry.file_name().unwrap_or_default().to_string_lossy();
-        if name.starts_with("shard-") && name.ends_with(".json") && entry.is_file() {
-            files.push(entry);
-        } else if disk::is_folder(&entry) && !entry.join("plan.toml").exists() {
-            files.extend(shard_files(&entry));
-        }
-    }
-    files.sort();
-    files
-}
-
-/// `None` for the file of a shard that was killed before it had printed its results.
 fn read(bytes: &[u8], file: &Path) -> Result<Option<Results>, Failure> {
-    let mut results = match Results::from_json(&as_utf8(bytes)) {
-        Ok(results) => results,
-        Err(error) if error.downcast_ref().is_some_and(serde_json::Error::is_eof) => {
-            return Ok(None);
-        }
-        Err(error) => {
-            let what = format!("{} does not hold the results of a shard", file.display());
-            return Err(Failure::usage_with_hint(error.context(what), Some(HINT)));
-        }
-    };
-    let beside = file.parent().unwrap_or(Path::new(""));
-    results.relocate(&|folder| {
-        let named = Path::new(folder).parent().unwrap_or(Path::new(""));
-        let places = [beside, &beside.join(named), named];
-        let found = places.iter().find_map(|it| page::by_its_name(folder, it));
-        // It may be on the shard's machine still.
-        found.or_else(|| Some(folder.to_owned()))
-    });
-    Ok(Some(results))
-}
-
-/// PowerShell's `>` writes UTF-16, and some editors put a byte order mark before UTF-8.
-fn as_utf8(bytes: &[u8]) -> std::borrow::Cow<'_, [u8]> {
-    let Some(wide) = bytes.strip_prefix(b"\xff\xfe") else {
-        return bytes.strip_prefix(b"\xef\xbb\xbf").unwrap_or(bytes).into();
-    };
-    let units = wide
-        .chunks_exact(2)
-        .map(|it| u16::from_le_bytes([it[0], it[1]]));
-    String::from_utf16_lossy(&Vec::from_iter(units))
-        .into_bytes()
-        .into()
+    files::parse(bytes, file).map_err(|error| {
+        let what = format!("{} does not hold the results of a shard", file.display());
+        Failure::usage_with_hint(error.context(what), Some(HINT))
+    })
 }

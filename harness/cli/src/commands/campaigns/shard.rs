@@ -12,6 +12,7 @@ use anyhow::anyhow;
 use rustix::process::{Pid, Signal, WaitOptions, kill_process, wait};
 use testimony_report::RunOutcome;
 
+use crate::campaign::account::Account;
 use crate::campaign::cluster::bundle::{self, Extent};
 use crate::campaign::cluster::job::{REGRESSIONS_TEXT, SCENARIO_TEXT};
 use crate::campaign::cluster::log::{self, Frame, ShardEnd};
@@ -178,7 +179,14 @@ impl Relay<'_> {
         }
         let now = self.clock.seconds();
         let is_due = (has_news || now >= self.due) && (is_last || self.bytes < PLANS_UP_TO);
-        if let Some(results) = self.results.as_ref().filter(|_| is_due).cloned() {
+        if is_due && let Some(mut results) = self.results.clone() {
+            if !is_last {
+                // Hundreds of copies of these would leave no room in the log for the runs.
+                results
+                    .accounts
+                    .iter_mut()
+                    .for_each(Account::forget_circumstances);
+            }
             self.due = now + (now / 20.0).max(2.0);
             self.send(&Frame::Results(results.to_json().into_bytes()).to_line())?;
             self.relay_runs(&results, &runs)?;

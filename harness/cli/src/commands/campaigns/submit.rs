@@ -169,9 +169,6 @@ fn conclude(watch: &Watch<'_>, path: &Path, json: bool) -> Result<RunOutcome, Fa
             logs.display()
         )),
     })?;
-    console::survive(
-        fs::write(path.join("results.json"), results.to_json()).map_err(Failure::from),
-    );
     let outcome = merge::present(&results, path, json);
     match watch.is_refused() {
         true => console::unless_violation(refusal(), outcome),

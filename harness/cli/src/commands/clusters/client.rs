@@ -1,14 +1,17 @@
 //! `testimony client --check`: finds a client program's lies before they accuse a system.
 
+use std::path::Path;
 use std::sync::Arc;
 
 use anyhow::anyhow;
+use serde::Serialize;
 use testimony_engine::scenario::ClientProgram;
 use testimony_engine::{Draft, NemesisDraft};
 use testimony_lab::LabError;
 use testimony_report::RunOutcome;
 use testimony_systems::scenario::{self, Finding};
 
+use crate::answer::{Answer, NextStep};
 use crate::commands::args::ClientArguments;
 use crate::commands::terminal;
 use crate::files::run_folder::RunFolder;
@@ -18,6 +21,20 @@ use crate::running::planning::targets::info;
 use crate::running::{scenario_file, secrets};
 use crate::shell::console;
 use crate::shell::failure::Failure;
+
+#[derive(Serialize)]
+struct ClientJson<'a> {
+    /// The trials. The outcome is `broken` if the program failed one.
+    trials: Vec<TrialJson<'a>>,
+}
+
+#[derive(Serialize)]
+struct TrialJson<'a> {
+    /// What a correct program does.
+    claim: &'a str,
+    /// What this one did instead.
+    failure: Option<&'a str>,
+}
 
 /// A client that lies is a broken harness, not a violation.
 pub(crate) fn run(arguments: &ClientArguments) -> Result<RunOutcome, Failure> {
@@ -67,7 +84,7 @@ pub(crate) fn run(arguments: &ClientArguments) -> Result<RunOutcome, Failure> {
     secrets::remove_from(folder.path(), &secrets);
     let ended = secrets::redact(ended, &secrets);
     match target.findings() {
-        Some(findings) => show(findings),
+        Some(findings) => show(findings, arguments, path.as_deref()),
         None => ended.map(|_| RunOutcome::Broken).map_err(unexamined),
     }
 }
@@ -88,7 +105,11 @@ fn unexamined(failure: Failure) -> Failure {
     failure
 }
 
-fn show(findings: &[Finding]) -> Result<RunOutcome, Failure> {
+fn show(
+    findings: &[Finding],
+    arguments: &ClientArguments,
+    scenario: Option<&Path>,
+) -> Result<RunOutcome, Failure> {
     let is_honest = findings.iter().all(|finding| finding.lie.is_none());
     let (outcome, title) = match is_honest {
         true => (
@@ -100,6 +121,21 @@ fn show(findings: &[Finding]) -> Result<RunOutcome, Failure> {
             "BROKEN  the client program could accuse a correct system",
         ),
     };
+    if arguments.format.json {
+        let trials = findings.iter().map(|finding| TrialJson {
+            claim: finding.claim,
+            failure: finding.lie.as_deref(),
+        });
+        let fields = ClientJson {
+            trials: trials.collect(),
+        };
+        let mut next = None;
+        if is_honest && arguments.program.is_empty() {
+            next = scenario.map(|path| NextStep::on("run", path));
+        }
+        terminal::answer(&Answer::new(outcome, fields, next).to_line())?;
+        return Ok(outcome);
+    }
     let lines = findings.iter().map(|finding| match &finding.lie {
         None => format!("  yes  {}\n", finding.claim),
         Some(lie) => format!("  NO   {}\n       {lie}\n", finding.claim),

@@ -5,21 +5,25 @@ mod lab;
 use std::os::unix::process::CommandExt;
 use std::path::PathBuf;
 
-use crate::campaign::account::Found;
-use crate::search::hunt::setup::HuntSetup;
 use anyhow::Context;
-use testimony_engine::{LabKind, RunSpec, quoted};
+use testimony_engine::{LabKind, RunSpec};
 use testimony_report::RunOutcome;
 use testimony_report::junit::Case;
 
-use super::output::Output;
-use super::{dry_run, namespaces, shrink_run};
+use super::output::{self, Output};
+use super::{dry_run, namespaces};
+use crate::answer::NextStep;
+use crate::campaign::merging::earlier;
+use crate::campaign::review::Review;
 use crate::campaign::sweep::Sweep;
+use crate::campaign::views::files::ResultFiles;
+use crate::campaign::views::json::Lists;
 use crate::commands::args::HuntArguments;
 use crate::commands::terminal;
 use crate::running::rendered::Rendered;
 use crate::running::scenario_file;
-use crate::search::hunt::{self, Hunted};
+use crate::search::hunt::setup::HuntSetup;
+use crate::search::hunt::{FirstFinding, Hunted};
 use crate::search::shrink::{self, ShrinkOptions, Shrunk};
 use crate::shell::failure::Failure;
 use crate::shell::{chance, console, interrupts, program};
@@ -49,8 +53,11 @@ pub(crate) fn run(arguments: &HuntArguments, inside: bool) -> Result<u8, Failure
     }
     setup.announce();
     let usual = setup.usual.clone();
-    let mut hunted = hunt::run(&mut setup, &|| choice.in_real_time(&usual))?;
-    if let Some(why) = hunted.tally.why_nothing_ran(&hunted.results)
+    let files = ResultFiles::of_hunt(&arguments.storage.out, arguments.shard);
+    let mut hunted = Hunted::new(&setup, files)?;
+    earlier::add_to(&mut hunted.sweep.results, &arguments.earlier);
+    hunted.run(&mut setup, &|| choice.in_real_time(&usual))?;
+    if let Some(why) = hunted.why_nothing_ran()
         && let Some(next) = choice.after(&setup, why)
     {
         console::tell(&format!(
@@ -59,81 +66,91 @@ pub(crate) fn run(arguments: &HuntArguments, inside: bool) -> Result<u8, Failure
         ));
         return start_again_in(&next);
     }
-    let seconds = hunted.results.seconds;
     let first = hunted.keep_findings(&setup.options);
-    // The finding is in the files also if the hunt is killed while it shrinks.
-    hunted.sweep.save(&mut hunted.results);
-    if let Some((found, run)) = &first {
-        output.annotate(found.seed, run);
-    } else if hunted.tally.why_no_pass(&hunted.results).is_some() {
-        output.annotate_doubt(&hunted.results, &hunted.tally.to_text(&hunted.results));
+    let mut sweep = hunted.sweep;
+    // CI gets the finding also if the hunt is killed while it shrinks.
+    let review = Review::of(&sweep.results);
+    output::summarise_step(&review);
+    output.annotate_doubt(&review);
+    if let Some(first) = &first {
+        output.annotate(first.found.seed, &first.run);
     }
-    output.add(case(&hunted, first.as_ref().map(|it| &it.1)));
+    output.add(case(&review, first.as_ref().map(|first| &first.run)));
     output.close();
-    let next = first.map(|first| tell_and_shrink(arguments, &mut hunted, &first));
-    let Hunted {
-        mut results, tally, ..
-    } = hunted;
-    // How soon a hunt finds a bug does not include the shrinking.
-    results.seconds = seconds;
-    terminal::verdict(&match (arguments.json, arguments.shard) {
-        (true, Some(_)) => results.to_json(),
-        (true, None) => tally.to_json(&results),
-        (false, _) => tally.to_text(&results) + &next.unwrap_or_default(),
-    });
+    if let Some(first) = &first {
+        tell_and_shrink(arguments, &mut sweep, first);
+    }
+    terminal::verdict(&answer(arguments, &sweep));
     if !setup.names_a_system {
         output.warn(scenario_file::BUNDLED);
     }
-    Ok(results.outcome().exit_code())
+    Ok(sweep.results.outcome().exit_code())
 }
 
-/// A hunt is one test case, since it passes although a few of its runs have tested nothing.
-fn case(hunted: &Hunted<'_>, finding: Option<&Rendered>) -> Case {
-    let (results, summary) = (&hunted.results, hunted.tally.to_text(&hunted.results));
+fn answer(arguments: &HuntArguments, sweep: &Sweep) -> String {
+    let review = Review::of(&sweep.results);
+    if !arguments.json {
+        review.to_summary() + &sweep.files.to_line() + &NextStep::line_of(review.next().as_ref())
+    } else if arguments.shard.is_some() {
+        review.to_json(Lists::OfRuns, &sweep.files)
+    } else {
+        review.to_json(Lists::OfCauses, &sweep.files)
+    }
+}
+
+/// A hunt is one test case, since it passes although a few of its runs have tested nothing. GitLab
+/// shows that case as the job's summary, so it begins with the marks.
+fn case(review: &Review<'_>, finding: Option<&Rendered>) -> Case {
+    let results = review.results;
+    let summary = review.to_summary();
     let headline = summary.lines().next().unwrap_or_default();
+    let mut message = finding.map_or(headline, |run| &run.case.message).to_owned();
+    if let Some(marks) = review.marks_in_words() {
+        message = format!("{marks}: {message}");
+    }
+    let mut text = summary;
+    text.extend(finding.map(|run| format!("\n{}", run.case.text)));
     Case {
         name: format!("hunt of {}", results.subject.system()),
         seconds: results.seconds,
         outcome: results.outcome(),
-        message: finding.map_or(headline, |it| &it.case.message).to_owned(),
-        text: finding.map_or("", |it| &it.case.text).to_owned() + &summary,
-        properties: vec![("first seed".to_owned(), hunted.tally.first_seed.to_string())],
+        message,
+        text,
+        properties: vec![("first seed".to_owned(), results.first_seed().to_string())],
     }
 }
 
-/// Tells the finding before it shrinks it, which may take minutes. Returns the line that names the
-/// next command.
-fn tell_and_shrink(
-    arguments: &HuntArguments,
-    hunted: &mut Hunted<'_>,
-    (found, first): &(Found, Rendered),
-) -> String {
-    match arguments.json {
-        true => console::tell(&format!("the finding is recorded in {}", first.folder)),
-        false => terminal::verdict(&format!("{}\n", first.text)),
+/// Tells the finding before it shrinks it, which may take minutes.
+fn tell_and_shrink(arguments: &HuntArguments, sweep: &mut Sweep, first: &FirstFinding) {
+    let FirstFinding { found, run } = first;
+    if arguments.json {
+        console::tell(&format!("the finding is recorded in {}", run.folder));
+    } else {
+        terminal::verdict(&format!("{}\n", run.text));
     }
-    let Hunted { sweep, results, .. } = hunted;
-    let lab = found.lab.as_ref().unwrap_or(&results.subject.lab);
-    let is_repeatable = LabKind::of(lab).row().repeatable;
-    let shrunk = is_repeatable.then(|| shrink(arguments, sweep, &first.folder));
-    let Some(Shrunk { folder, text }) = shrunk.flatten() else {
-        return shrink_run::next_after(&first.folder);
+    let lab = found.lab.as_ref().unwrap_or(&sweep.results.subject.lab);
+    if !LabKind::of(lab).row().repeatable {
+        return;
+    }
+    let Some(shrunk) = shrink(arguments, sweep, &run.folder) else {
+        return;
     };
-    let folder = folder.display().to_string();
-    results.change_run(found.id(), &|kept| kept.shrunk = Some(folder.clone()));
-    sweep.save(results);
+    let folder = shrunk.folder.display().to_string();
+    sweep
+        .results
+        .change_run(found.id(), &|kept| kept.shrunk = Some(folder.clone()));
+    sweep.save();
     if !arguments.json {
-        terminal::verdict(&format!("{text}\n"));
+        terminal::verdict(&format!("{}\n", shrunk.text));
     }
-    format!("next: testimony confirm {}\n", quoted(&folder))
 }
 
 /// Shrinks a run with the hunt's jobs, and in what is left of its time.
-fn shrink(arguments: &HuntArguments, sweep: &Sweep<'_>, folder: &str) -> Option<Shrunk> {
+fn shrink(arguments: &HuntArguments, sweep: &Sweep, folder: &str) -> Option<Shrunk> {
     if arguments.no_shrink || interrupts::count() > 0 {
         return None;
     }
-    let time_left = sweep.duration.map(|it| sweep.watch.left_of(it));
+    let time_left = sweep.stop.duration.map(|it| sweep.watch.left_of(it));
     if time_left.is_some_and(|it| it.is_zero()) {
         console::progress("the time of --for is used up, so the finding is not shrunk");
         return None;
@@ -142,7 +159,7 @@ fn shrink(arguments: &HuntArguments, sweep: &Sweep<'_>, folder: &str) -> Option<
     let shrunk = shrink::shrink(&ShrinkOptions {
         time_left,
         jobs: arguments.jobs,
-        ..ShrinkOptions::of(folder.as_ref(), sweep.out, &arguments.limits)
+        ..ShrinkOptions::of(folder.as_ref(), &arguments.storage.out, &arguments.limits)
     });
     shrunk.inspect_err(|it| console::tell(&it.to_string())).ok()
 }

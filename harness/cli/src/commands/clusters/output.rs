@@ -4,12 +4,13 @@ use std::fs::OpenOptions;
 use std::io::{self, Write};
 use std::path::{Path, PathBuf};
 
-use crate::campaign::results::Results;
-use serde_json::json;
+use serde::Serialize;
 use testimony_report::RunOutcome;
 use testimony_report::github::{self, Annotations, Page};
 use testimony_report::junit::{self, Case};
 
+use crate::answer::Answer;
+use crate::campaign::review::Review;
 use crate::commands::args::SharedArguments;
 use crate::commands::terminal;
 use crate::files::disk::write_to;
@@ -30,6 +31,14 @@ pub(crate) struct Output {
     cases: Vec<Case>,
     /// Where GitHub runs this.
     step: Option<Step>,
+}
+
+#[derive(Serialize)]
+struct LostRunJson<'a> {
+    /// The run's seed.
+    seed: u64,
+    /// Why it broke off.
+    error: &'a str,
 }
 
 impl Output {
@@ -84,12 +93,13 @@ impl Output {
         }
     }
 
-    /// Shows in the step of a job on GitHub why a hunt without a finding has not passed.
-    pub(crate) fn annotate_doubt(&mut self, results: &Results, summary: &str) {
-        if let Some(step) = &mut self.step {
-            let (annotation, section) = github::of_hunt(results.outcome(), summary);
-            command(&annotation);
-            step.append(&section);
+    /// Annotates the job on GitHub if a hunt has neither passed nor found anything.
+    pub(crate) fn annotate_doubt(&self, review: &Review<'_>) {
+        if self.step.is_some() && review.why_no_pass().is_some() {
+            command(&github::of_hunt(
+                review.results.outcome(),
+                &review.to_summary(),
+            ));
         }
     }
 
@@ -103,9 +113,17 @@ impl Output {
     pub(crate) fn lose(&mut self, seed: u64, interleaving: Option<u64>, failure: &Failure) {
         let (outcome, error) = (RunOutcome::Broken, failure.to_string());
         if self.json && !self.is_shard {
-            let object = json!({ "outcome": outcome, "seed": seed, "error": error });
+            let object = Answer::new(
+                outcome,
+                LostRunJson {
+                    seed,
+                    error: &error,
+                },
+                None,
+            )
+            .to_line();
             self.objects
-                .push(((seed, interleaving), object.to_string()));
+                .push(((seed, interleaving), object.trim_end().to_owned()));
         }
         let properties = vec![("seed".to_owned(), seed.to_string())];
         self.cases.push(Case {
@@ -160,6 +178,13 @@ impl Output {
         write_to(path, |out| {
             junit::write(&format!("testimony {}", self.command), cases, out)
         })
+    }
+}
+
+/// Shows the findings of many runs, with their marks, in the summary of a job on GitHub.
+pub(crate) fn summarise_step(review: &Review<'_>) {
+    if let Some(mut step) = Step::here() {
+        step.append(&review.to_page(Path::new(".")).to_markdown());
     }
 }
 

@@ -5,18 +5,28 @@ mod stopped_nodes;
 mod stopped_replicas;
 
 use anyhow::anyhow;
+use serde::Serialize;
 use testimony_engine::{Draft, LabKind, RunSpec};
 use testimony_report::{RunOutcome, counted};
 
+use crate::answer::{Answer, NextStep, WithNext};
 use crate::commands::args::ReplayArguments;
-use crate::commands::clusters::shrink_run;
 use crate::commands::terminal;
 use crate::files::run_folder::RunFolder;
 use crate::files::runs::{Hold, Runs};
+use crate::judge::judged_run::{JudgedRun, RunJson};
 use crate::running::runner::Runner;
 use crate::running::stopping::When;
 use crate::running::{planning, scenario_file};
 use crate::shell::failure::Failure;
+
+#[derive(Serialize)]
+struct ReplayJson<'a> {
+    /// How many runs were made.
+    runs: u64,
+    /// The last run with the worst outcome, as `run` prints it.
+    run: Option<WithNext<RunJson<'a>>>,
+}
 
 /// Repeats a run until a violation, or as often as asked, and says how many were red.
 pub(crate) fn run(arguments: &ReplayArguments) -> Result<RunOutcome, Failure> {
@@ -36,7 +46,8 @@ pub(crate) fn run(arguments: &ReplayArguments) -> Result<RunOutcome, Failure> {
         ..Runner::new(Runs::new(&arguments.storage), &arguments.limits)
     };
     let mut outcome = RunOutcome::Pass;
-    let (mut runs, mut red) = (0, None);
+    let mut runs = 0;
+    let mut worst = None;
     for number in tries {
         let interleaved = arguments
             .interleavings
@@ -45,24 +56,27 @@ pub(crate) fn run(arguments: &ReplayArguments) -> Result<RunOutcome, Failure> {
         let judged = runner.repeat(interleaved.as_ref().unwrap_or(&plan), &earlier)?;
         runs += 1;
         outcome = outcome.worse(judged.outcome());
-        terminal::verdict(&judged.text());
-        if judged.outcome() == RunOutcome::Violation {
-            red = Some(judged.folder().display().to_string());
-            break;
+        if !arguments.format.json {
+            terminal::verdict(&judged.text());
         }
-        if judged.is_interrupted() {
+        let is_last = outcome == RunOutcome::Violation || judged.is_interrupted();
+        if judged.outcome() == outcome {
+            worst = Some(judged);
+        }
+        if is_last {
             break;
         }
     }
-    terminal::verdict(&format!(
-        "{} of {} found a violation\n",
-        u8::from(red.is_some()),
-        counted(runs, "run")
-    ));
-    if let Some(folder) = red {
-        terminal::verdict(&shrink_run::next_after(&folder));
-    }
-    Ok(outcome)
+    let next = worst.as_ref().and_then(JudgedRun::next);
+    let text = format!(
+        "{} of {} found a violation\n{}",
+        u8::from(outcome == RunOutcome::Violation),
+        counted(runs, "run"),
+        NextStep::line_of(next.as_ref())
+    );
+    let run = worst.as_ref().map(JudgedRun::json);
+    let object = Answer::new(outcome, ReplayJson { runs, run }, next);
+    Ok(terminal::conclude(arguments.format, &text, &object))
 }
 
 fn stop(

@@ -5,20 +5,23 @@ use std::path::Path;
 use std::time::Duration;
 
 use anyhow::anyhow;
-use testimony_engine::{Draft, FaultKind, Plan, RunSpec};
+use testimony_engine::{Draft, Plan, RunSpec};
 use testimony_report::{RunOutcome, counted};
 use testimony_sim::Simulator;
 
+use crate::answer::NextStep;
+use crate::campaign::account::counts::Counts;
 use crate::campaign::regressions::Regressions;
-use crate::campaign::results::Results;
+use crate::campaign::review::Review;
 use crate::campaign::run_result::RunResult;
 use crate::campaign::schedule::{RunId, Seeds};
 use crate::campaign::subject::{Method, Subject};
-use crate::campaign::sweep::{Perform, Place, Sweep, Swept};
+use crate::campaign::sweep::{Jobs, Perform, Place, StopRule, Sweep};
+use crate::campaign::views::files::ResultFiles;
+use crate::campaign::views::json::Lists;
 use crate::campaign::workers::{self, Workers};
 use crate::commands::args::RunArguments;
 use crate::commands::clusters::output::Output;
-use crate::commands::clusters::shrink_run;
 use crate::commands::terminal;
 use crate::files::run_folder::RunFolder;
 use crate::files::runs::Runs;
@@ -27,7 +30,6 @@ use crate::running::planning::{overridden, resolved, warn_of_unused_keys};
 use crate::running::runner::Runner;
 use crate::running::scenario_file;
 use crate::shell::failure::Failure;
-use crate::shell::stopwatch::Stopwatch;
 use crate::shell::{chance, console};
 
 /// Said after a single pass.
@@ -81,22 +83,18 @@ pub(crate) fn sweep(
     let usual = plan(arguments, draft, scenario, first)?;
     warn_of_unused_keys(&usual, draft);
     let jobs = workers::jobs(arguments.jobs, usual.lab_kind(), seeds.shard.is_some())?;
-    let mut results = Results::new(Subject::here(Method::Run, &usual, scenario), &seeds);
-    let jobs = if seeds.planned() == Some(1) { 1 } else { jobs };
-    let sweep = Sweep {
-        follows_load: false,
-        jobs,
-        seeds,
-        duration: None,
-        stops_at: (!arguments.keep_going).then_some(RunOutcome::Broken),
-        place: if jobs > 1 {
-            Place::Workers
-        } else {
-            Place::Here
-        },
-        out,
-        watch: Stopwatch::start(),
+    let jobs = if jobs == 1 || seeds.planned() == Some(1) {
+        Jobs::new(1, Place::Here)
+    } else {
+        Jobs::new(jobs, Place::Workers)
     };
+    let stop = StopRule {
+        duration: None,
+        outcome: (!arguments.keep_going).then_some(RunOutcome::Broken),
+    };
+    let subject = Subject::here(Method::Run, &usual, scenario);
+    let files = ResultFiles::of_shard(out, arguments.shard);
+    let mut sweep = Sweep::new(subject, seeds, jobs, stop, files);
     let runner = Runner {
         to_the_end: arguments.to_the_end,
         require_recovery: arguments.require_recovery,
@@ -104,41 +102,33 @@ pub(crate) fn sweep(
     };
     let earlier = scenario.and_then(|path| RunFolder::open(path.parent()?).ok());
     if let Some(red) = regression(arguments, &usual, scenario)? {
-        results.add(&red);
+        sweep.count(&red);
         red.rendered
             .into_iter()
             .for_each(|it| output.show(red.id.seed, None, it));
         if !arguments.keep_going {
-            sweep.save(&mut results);
-            return conclude(arguments, &sweep, &results, Swept::default(), output);
+            sweep.save();
+            return conclude(arguments, &sweep, None, output);
         }
     }
-    let workers = Workers::new(runner, earlier, sweep.jobs);
+    let workers = Workers::new(runner, earlier, jobs.count);
     // Planning warns of some things, which a single run is not to say twice.
     let make = |id| match id == first {
         true => workers.perform(id, usual.clone()),
         false => workers.perform(id, plan(arguments, draft, scenario, id)?),
     };
-    let (swept, tried) = show_each(&sweep, &mut results, &make, output);
-    let outcome = conclude(arguments, &sweep, &results, swept, output)?;
-    if outcome == RunOutcome::Pass && results.runs() > 1 && arguments.shard.is_none() {
-        tell_untried(draft, &usual, &tried);
+    let failure = show_each(&mut sweep, &make, output);
+    let outcome = conclude(arguments, &sweep, failure, output)?;
+    if outcome == RunOutcome::Pass && sweep.results.runs() > 1 && arguments.shard.is_none() {
+        tell_untried(draft, &usual, &sweep.results.activity().faults);
     }
     Ok(outcome)
 }
 
-/// Makes the runs and shows them. Returns also the kinds of faults that took effect.
-fn show_each(
-    sweep: &Sweep<'_>,
-    results: &mut Results,
-    make: &Perform<'_>,
-    output: &mut Output,
-) -> (Swept, BTreeSet<FaultKind>) {
-    let (mut lost, mut tried) = (None, BTreeSet::new());
-    let mut swept = sweep.run(results, make, &mut |results, run: RunResult| {
-        results.add(&run);
-        let faults = run.summary.injections.iter();
-        tried.extend(faults.filter(|it| it.1.verified > 0).map(|it| *it.0));
+/// Makes the runs and shows them. Returns the failure that ended them, if one did.
+fn show_each(sweep: &mut Sweep, make: &Perform<'_>, output: &mut Output) -> Option<Failure> {
+    let mut lost = None;
+    let swept = sweep.run(make, &mut |_, run: RunResult| {
         let RunId {
             seed, interleaving, ..
         } = run.id;
@@ -151,12 +141,11 @@ fn show_each(
         output.show(seed, interleaving, rendered);
         true
     });
-    swept.failure = swept.failure.or(lost);
-    (swept, tried)
+    swept.err().or(lost)
 }
 
 /// Each seed draws only some kinds of faults, so a few seeds may pass without the one that matters.
-fn tell_untried(draft: &Draft, usual: &RunSpec, tried: &BTreeSet<FaultKind>) {
+fn tell_untried(draft: &Draft, usual: &RunSpec, tried: &Counts) {
     let Ok(info) = info(draft) else { return };
     let drawn = (0..SEEDS_SAMPLED).filter_map(|seed| {
         let (seed, time) = (Some(seed), Some(usual.time.min(TIME_SAMPLED)));
@@ -171,7 +160,8 @@ fn tell_untried(draft: &Draft, usual: &RunSpec, tried: &BTreeSet<FaultKind>) {
         .ok()
     });
     let kinds = BTreeSet::from_iter(drawn.flat_map(|it| it.injections).map(|it| it.kind));
-    let untried = Vec::from_iter(kinds.difference(tried).map(|it| it.name())).join(", ");
+    let names = kinds.iter().map(|kind| kind.name());
+    let untried = Vec::from_iter(names.filter(|name| !tried.contains_key(*name))).join(", ");
     if !untried.is_empty() {
         console::tell(&format!(
             "warning: these seeds never tried {untried}; more --seeds or a longer --time would"
@@ -203,43 +193,42 @@ fn regression(
 
 fn conclude(
     arguments: &RunArguments,
-    sweep: &Sweep<'_>,
-    results: &Results,
-    swept: Swept,
+    sweep: &Sweep,
+    failure: Option<Failure>,
     output: &mut Output,
 ) -> Result<RunOutcome, Failure> {
+    let results = &sweep.results;
     let left = sweep
-        .seeds
+        .seeds()
         .planned()
         .unwrap_or(0)
         .saturating_sub(results.runs());
-    if swept.is_interrupted && left > 0 {
+    if results.is_interrupted() && left > 0 {
         let what = arguments.interleavings.as_ref().map_or("seed", |_| "run");
         output.leave_out(&format!("{} left out", counted(left, what)));
     }
-    if swept.failure.is_none() || results.runs() > 0 {
+    if failure.is_none() || results.runs() > 0 {
         output.close();
     }
     // Runs that began later have moved the link, but the last run of all is the one that failed.
     let failed = results.causes().into_iter().next();
-    let failed = failed.filter(|_| sweep.jobs > 1 && !arguments.keep_going);
+    let failed = failed.filter(|_| sweep.jobs.count > 1 && !arguments.keep_going);
     if let Some(folder) = failed.and_then(|it| RunFolder::open(it.smallest.folder.as_ref()).ok()) {
-        folder.point_latest_here(sweep.out);
+        folder.point_latest_here(&arguments.storage.out);
     }
-    match (arguments.shard, arguments.json) {
-        (Some(_), true) => terminal::verdict(&results.to_json()),
-        (Some(_), false) => terminal::verdict(&results.to_text()),
-        (None, false) if sweep.jobs > 1 => terminal::verdict(&results.to_text()),
-        (None, _) => {}
+    let review = Review::of(results);
+    let is_shard = arguments.shard.is_some();
+    if arguments.json && is_shard {
+        terminal::verdict(&review.to_json(Lists::OfRuns, &sweep.files));
+    } else if is_shard {
+        terminal::verdict(&results.to_text());
+    } else if !arguments.json {
+        if sweep.jobs.count > 1 {
+            terminal::verdict(&results.to_text());
+        }
+        terminal::verdict(&NextStep::line_of(review.next().as_ref()));
     }
-    let red = results
-        .causes()
-        .into_iter()
-        .find(|it| it.outcome == RunOutcome::Violation);
-    if let Some(red) = red.filter(|_| !arguments.json && arguments.shard.is_none()) {
-        terminal::verdict(&shrink_run::next_after(&red.smallest.folder));
-    }
-    match swept.failure {
+    match failure {
         Some(failure) => console::unless_violation(failure, results.outcome()),
         None => Ok(results.outcome()),
     }

@@ -1,13 +1,28 @@
 //! `testimony shrink` on a run.
 
-use testimony_engine::NodeSource;
+use serde::Serialize;
 use testimony_report::RunOutcome;
 
+use crate::answer::{Answer, NextStep};
 use crate::commands::args::ShrinkArguments;
 use crate::commands::terminal;
 use crate::files::run_folder::RunFolder;
-use crate::search::shrink::{ShrinkOptions, Shrunk, shrink};
+use crate::search::shrink::{ShrinkOptions, shrink};
 use crate::shell::failure::Failure;
+
+#[derive(Default, Serialize)]
+pub(crate) struct ShrinkJson {
+    /// The folder of the shrunk run, or the file of `--output`.
+    pub(crate) path: Option<String>,
+    /// The finding, or why there is none.
+    pub(crate) what: String,
+    /// How many operations are left.
+    pub(crate) operations: Option<u64>,
+    /// How many faults are left in a shrunk run.
+    pub(crate) faults: Option<u64>,
+    /// The text of a shrunk history, unless `--output` names a file for it.
+    pub(crate) history: Option<String>,
+}
 
 /// Whether `shrink` has a plan to make smaller there: the folder of a run in virtual time, or of a
 /// run with a finding and no counterexample.
@@ -22,30 +37,21 @@ pub(crate) fn is_for(arguments: &ShrinkArguments) -> bool {
 
 /// Makes the plan smaller, carries the result out, and says what is left and what happens in it.
 pub(crate) fn run(arguments: &ShrinkArguments) -> Result<RunOutcome, Failure> {
-    let Shrunk { folder, text } = shrink(&ShrinkOptions {
+    let shrunk = shrink(&ShrinkOptions {
         tries: arguments.tries,
         within: arguments.within,
         jobs: arguments.jobs,
         ..ShrinkOptions::of(&arguments.input, &arguments.out, &arguments.limits)
     })?;
-    let folder = testimony_engine::quoted(&folder.display().to_string());
-    terminal::verdict(&format!("{text}next: testimony confirm {folder}\n"));
-    Ok(RunOutcome::Violation)
-}
-
-/// The line that names the next command for a red run that has not been shrunk by this command.
-pub(crate) fn next_after(folder: &str) -> String {
-    let plan = RunFolder::open(folder.as_ref())
-        .ok()
-        .and_then(|it| it.plan().ok());
-    let command = match plan.as_ref().map(|it| (it.lab_kind().row(), &it.script)) {
-        // An external cluster keeps its state from one try to the next.
-        Some((lab, script)) if lab.nodes == NodeSource::Running || script.is_some() => "confirm",
-        Some((lab, _)) if lab.repeatable => "shrink",
-        _ => "shrink --plan",
+    let next = NextStep::on("confirm", &shrunk.folder);
+    let text = format!("{}{next}\n", shrunk.text);
+    let fields = ShrinkJson {
+        path: Some(shrunk.folder.display().to_string()),
+        what: shrunk.what,
+        operations: Some(shrunk.operations),
+        faults: Some(shrunk.faults),
+        history: None,
     };
-    format!(
-        "next: testimony {command} {}\n",
-        testimony_engine::quoted(folder)
-    )
+    let object = Answer::new(RunOutcome::Violation, fields, Some(next));
+    Ok(terminal::conclude(arguments.format, &text, &object))
 }

@@ -17,14 +17,14 @@ use crate::campaign::results::Results;
 use crate::campaign::run_result::RunResult;
 use crate::campaign::schedule::{RunId, Seeds};
 use crate::campaign::subject::{Method, Subject};
-use crate::campaign::sweep::{Place, Sweep};
+use crate::campaign::sweep::{Jobs, Place, StopRule, Sweep};
+use crate::campaign::views::files::ResultFiles;
 use crate::commands::args::SimulateArguments;
 use crate::commands::terminal;
 use crate::files::runs::Runs;
 use crate::running::runner::Runner;
 use crate::running::{planning, scenario_file};
 use crate::shell::failure::Failure;
-use crate::shell::stopwatch::Stopwatch;
 use crate::shell::{console, interrupts, limits};
 
 /// Runs the seeds.
@@ -40,17 +40,18 @@ pub(crate) fn run(arguments: &SimulateArguments) -> Result<RunOutcome, Failure> 
     let plan = |seed| plan(&draft, &info, seed, scenario.as_deref());
     // What is wrong with the plan is wrong with that of every seed: say it once, before the start.
     planning::warn_of_unused_keys(&plan(arguments.seeds.start)?, &draft);
-    let sweep = Sweep {
-        follows_load: false,
-        seeds: Seeds::of(&arguments.seeds, arguments.shard),
+    let out = arguments.out.as_deref().unwrap_or(Path::new("runs"));
+    let seeds = Seeds::of(&arguments.seeds, arguments.shard);
+    let jobs = Jobs::new(
+        arguments.jobs.unwrap_or_else(limits::cores).max(1),
+        Place::Memory,
+    );
+    let stop = StopRule {
         duration: None,
-        stops_at: (!arguments.keep_going).then_some(RunOutcome::Violation),
-        jobs: arguments.jobs.unwrap_or_else(limits::cores).max(1),
-        place: Place::Memory,
-        out: arguments.out.as_deref().unwrap_or(Path::new("runs")),
-        watch: Stopwatch::start(),
+        outcome: (!arguments.keep_going).then_some(RunOutcome::Violation),
     };
-    let mut results = Results::new(subject(arguments, &draft), &sweep.seeds);
+    let files = ResultFiles::of_shard(out, arguments.shard);
+    let mut sweep = Sweep::new(subject(arguments, &draft), seeds, jobs, stop, files);
     let make = |id: RunId| {
         Ok(match plan(id.seed) {
             Ok(plan) => {
@@ -60,26 +61,26 @@ pub(crate) fn run(arguments: &SimulateArguments) -> Result<RunOutcome, Failure> 
         })
     };
     let mut others = Vec::new();
-    let swept = sweep.run(&mut results, &make, &mut |results, run| {
-        results.add(&run);
-        match results.found(&run) {
+    sweep.run(&make, &mut |results, run| {
+        match results.cause_of(&run) {
             // A campaign may take hours, and be killed: what it has found by then is known.
-            Some(found) if run.outcome == RunOutcome::Violation => {
+            Some(cause) if run.outcome == RunOutcome::Violation => {
                 if arguments.keep_going {
-                    console::tell(&found.to_string());
+                    console::tell(&cause.smallest.to_string());
                 }
             }
             _ => others.extend(arguments.out.as_ref().map(|_| run.id.seed)),
         }
         true
-    });
-    console::survive(keep(arguments, sweep.out, &plan, &others, &mut results));
-    sweep.save(&mut results);
+    })?;
+    console::survive(keep(arguments, out, &plan, &others, &mut sweep.results));
+    sweep.save();
+    let results = &sweep.results;
     terminal::verdict(&match arguments.json {
         true => results.to_json(),
         false => results.to_list(),
     });
-    if swept.is_interrupted {
+    if results.is_interrupted() {
         results.missing().iter().for_each(|it| console::tell(it));
     }
     if !is_named {

@@ -6,10 +6,12 @@ mod work_tree;
 use std::collections::BTreeSet;
 
 use anyhow::anyhow;
+use serde::Serialize;
 use testimony_engine::RunSpec;
 use testimony_report::RunOutcome;
 
 use super::red_run::RedRun;
+use crate::answer::{Answer, NextStep};
 use crate::campaign::repetition::{Goal, Repetition};
 use crate::commands::args::BisectArguments;
 use crate::commands::terminal;
@@ -35,6 +37,16 @@ struct Bisection<'a> {
     plan: RunSpec,
     rate: Rate,
     tree: WorkTree,
+}
+
+#[derive(Serialize)]
+struct BisectJson<'a> {
+    /// The first bad commit. If commits were skipped, it is one of several.
+    commits: &'a [String],
+    /// The signature of the finding.
+    cause: &'a str,
+    /// How many passes made a commit good.
+    passes_needed: u64,
 }
 
 pub(crate) fn run(arguments: &BisectArguments) -> Result<RunOutcome, Failure> {
@@ -66,9 +78,15 @@ pub(crate) fn run(arguments: &BisectArguments) -> Result<RunOutcome, Failure> {
             "UNDECIDED  some commits were skipped, so the first bad commit is one of",
         ),
     };
-    let (lines, run) = (String::from_iter(lines), red.word());
-    terminal::verdict(&format!("{headline}\n{lines}next: testimony keep {run}\n"));
-    Ok(outcome)
+    let next = NextStep::on("keep", red.folder.path());
+    let text = format!("{headline}\n{}{next}\n", String::from_iter(lines));
+    let fields = BisectJson {
+        commits: &suspects,
+        cause: &red.signature,
+        passes_needed: passes,
+    };
+    let object = Answer::new(outcome, fields, Some(next));
+    Ok(terminal::conclude(arguments.format, &text, &object))
 }
 
 impl Bisection<'_> {

@@ -2,19 +2,107 @@
 
 use std::time::Duration;
 
+use serde::Serialize;
 use testimony_report::{RunOutcome, counted};
 
 use super::red_run::RedRun;
+use crate::answer::{Answer, NextStep};
 use crate::campaign::regressions;
-use crate::campaign::repetition::{Goal, Repetition};
+use crate::campaign::repetition::{Goal, Repeated, Repetition};
 use crate::commands::args::ConfirmArguments;
 use crate::commands::terminal;
-use crate::running::planning;
+use crate::judge::rate::Rate;
+use crate::running::{planning, scenario_file};
 use crate::shell::console;
 use crate::shell::failure::Failure;
 
 /// How long a rate is measured unless another time is typed.
 const USUAL_DURATION: Duration = Duration::from_secs(600);
+
+#[derive(Clone, Copy, Serialize)]
+#[serde(rename_all = "kebab-case")]
+enum Confirmation {
+    Confirmed,
+    Fixed,
+    NotFixed,
+    AnotherFinding,
+    Undecided,
+}
+
+#[derive(Serialize)]
+struct ConfirmJson<'a> {
+    /// `confirmed` or `undecided`. With `--fixed` it is `fixed`, `not-fixed`, `another-finding` or
+    /// `undecided`.
+    result: Confirmation,
+    /// The signature of the finding.
+    cause: &'a str,
+    /// Its measured rate.
+    rate: Rate,
+    /// The ends of that rate's 95 % interval.
+    interval: [f64; 2],
+    /// How many passes a fix needs. Null if no number would do.
+    passes_needed: Option<u64>,
+    /// With `--fixed`: the rate in the runs of this command.
+    now: Option<Rate>,
+    /// How many runs this command made.
+    made: u64,
+    /// How many of them tested nothing.
+    untested: u64,
+    /// How many of them had another finding.
+    other_findings: u64,
+    /// Why runs tested nothing, and a panic that a node survived.
+    remarks: Vec<String>,
+    /// With `--fixed`: the folder of the run that failed.
+    path: Option<String>,
+}
+
+/// How a test of a fix ended.
+struct FixVerdict {
+    result: Confirmation,
+    text: String,
+    next: Option<NextStep>,
+}
+
+impl<'a> ConfirmJson<'a> {
+    fn new(result: Confirmation, red: &'a RedRun, rate: Rate, repeated: &Repeated) -> Self {
+        ConfirmJson {
+            result,
+            cause: &red.signature,
+            rate,
+            interval: rate.interval(),
+            passes_needed: rate.passes_needed(),
+            now: None,
+            made: repeated.made,
+            untested: repeated.untested,
+            other_findings: repeated.others,
+            remarks: repeated
+                .remarks()
+                .lines()
+                .map(|line| line.trim().to_owned())
+                .collect(),
+            path: repeated
+                .red
+                .as_ref()
+                .map(|run| run.folder().display().to_string()),
+        }
+    }
+
+    fn conclude(
+        self,
+        arguments: &ConfirmArguments,
+        text: &str,
+        next: Option<NextStep>,
+    ) -> RunOutcome {
+        let outcome = match self.result {
+            Confirmation::Fixed => RunOutcome::Pass,
+            Confirmation::Undecided => RunOutcome::Undecided,
+            Confirmation::Confirmed | Confirmation::NotFixed | Confirmation::AnotherFinding => {
+                RunOutcome::Violation
+            }
+        };
+        terminal::conclude(arguments.format, text, &Answer::new(outcome, self, next))
+    }
+}
 
 pub(crate) fn run(arguments: &ConfirmArguments) -> Result<RunOutcome, Failure> {
     let red = RedRun::open(&arguments.run, &arguments.repeating.limits)?;
@@ -37,17 +125,18 @@ fn measure(mut red: RedRun, arguments: &ConfirmArguments) -> Result<RunOutcome, 
     red.store(&plan, repeated.rate, repeated.made)?;
     let (rate, mut remarks) = (repeated.rate, repeated.remarks());
     let (run, as_measured) = (red.word(), red.words_for(&plan));
-    if let (count, Some(first)) = &repeated.others {
-        let runs = counted(*count, "run");
+    if let Some(first) = &repeated.other_finding {
+        let runs = counted(repeated.others, "run");
         remarks += &format!("  {runs} had another finding, such as {first}\n");
     }
     let (signature, in_full) = (&red.signature, rate.in_full());
     let Some(passes) = rate.passes_needed() else {
-        terminal::verdict(&format!(
-            "UNDECIDED  the finding did not come back: {signature}\n  {in_full}\n{remarks}\
-             next: testimony confirm {as_measured} --for 1h\n"
-        ));
-        return Ok(RunOutcome::Undecided);
+        let next = NextStep::new(format!("confirm {as_measured} --for 1h"));
+        let text = format!(
+            "UNDECIDED  the finding did not come back: {signature}\n  {in_full}\n{remarks}{next}\n"
+        );
+        let fields = ConfirmJson::new(Confirmation::Undecided, &red, rate, &repeated);
+        return Ok(fields.conclude(arguments, &text, Some(next)));
     };
     if !rate.is_known() {
         remarks += "  the same command measures further, and then fewer passes are needed\n";
@@ -59,12 +148,19 @@ fn measure(mut red: RedRun, arguments: &ConfirmArguments) -> Result<RunOutcome, 
         remarks +=
             "  this rate holds only with these options; `keep` writes the plan without them\n";
     }
-    terminal::verdict(&format!(
+    let text = format!(
         "CONFIRMED  {rate}: {signature}\n  {in_full}\n  a fix needs {passes} passes in a \
          row; after your change, add --fixed to this command\n{remarks}next: testimony bisect \
          {as_measured} GOOD..BAD --build CMD, or testimony keep {run}\n"
-    ));
-    Ok(RunOutcome::Violation)
+    );
+    // `bisect` needs commits that only a person knows, and `keep` would drop the options.
+    let next = if as_measured == run {
+        NextStep::new(format!("keep {run}"))
+    } else {
+        red.test_of_fix(&plan).after("fix the bug")
+    };
+    let fields = ConfirmJson::new(Confirmation::Confirmed, &red, rate, &repeated);
+    Ok(fields.conclude(arguments, &text, Some(next)))
 }
 
 fn test_fix(red: &RedRun, arguments: &ConfirmArguments) -> Result<RunOutcome, Failure> {
@@ -79,60 +175,70 @@ fn test_fix(red: &RedRun, arguments: &ConfirmArguments) -> Result<RunOutcome, Fa
         ..red.repetition(&plan, &arguments.repeating)
     };
     let repeated = repetition.until(Goal::Fix(was))?;
-    let (now, remarks) = (repeated.rate, repeated.remarks());
-    let counts = format!("was {was}; {} in {} now", now.hits, now.runs);
-    let again = format!("testimony confirm {} --fixed", red.words_for(&plan));
-    let (outcome, text) = match &repeated.red {
-        Some(found) if found.report().signature().as_ref() == Some(&red.signature) => (
-            RunOutcome::Violation,
-            format!(
-                "{}\nNOT FIXED  {counts}\n{remarks}next: change the code, and then {again}",
-                found.text()
-            ),
-        ),
-        Some(other) => (
-            RunOutcome::Violation,
-            format!(
-                "{}\nANOTHER FINDING  this is not \"{}\", which {counts}\n{remarks}next: testimony \
-                 confirm {}",
-                other.text(),
-                red.signature,
-                testimony_engine::quoted(&other.folder().display().to_string())
-            ),
-        ),
-        None if repeated.has_fallen_from(was) => (
-            RunOutcome::Pass,
-            format!(
-                "FIXED  {counts}\n  with 99 % confidence the rate has fallen below {:.2} %, the \
-                 lower end of its interval\n{remarks}next: testimony {}",
-                100.0 * was.interval()[0],
-                after_the_fix(red)
-            ),
-        ),
-        None => {
-            let (why, next) = match repeated.passes_needed(was) {
-                Some(passes) => (
-                    format!("a fix needs {passes} passes, and the next try counts from 0"),
-                    again,
-                ),
-                None => (
-                    "the runs that tested nothing could hold the old rate".to_owned(),
-                    format!("remove what broke those runs, and then {again}"),
-                ),
-            };
-            let text = format!("UNDECIDED  {counts}, but {why}\n{remarks}next: {next}");
-            (RunOutcome::Undecided, text)
-        }
+    let verdict = judge_fix(red, was, &repeated, red.test_of_fix(&plan));
+    let next_line = NextStep::line_of(verdict.next.as_ref());
+    let text = format!("{}\n{}{next_line}", verdict.text, repeated.remarks());
+    let fields = ConfirmJson {
+        now: Some(repeated.rate),
+        passes_needed: repeated.passes_needed(was),
+        ..ConfirmJson::new(verdict.result, red, was, &repeated)
     };
-    terminal::verdict(&(text + "\n"));
-    Ok(outcome)
+    Ok(fields.conclude(arguments, &text, verdict.next))
 }
 
-/// The command that follows a proven fix. `keep` would write a kept plan's file anew.
-fn after_the_fix(red: &RedRun) -> String {
-    let (regression, _) = regressions::file_of(&red.plan, &red.what, 1);
-    match regression.exists() {
-        true => "run".to_owned(),
-        false => format!("keep {}", red.word()),
+fn judge_fix(red: &RedRun, was: Rate, repeated: &Repeated, again: NextStep) -> FixVerdict {
+    let counts = format!(
+        "was {was}; {} in {} now",
+        repeated.rate.hits, repeated.rate.runs
+    );
+    match &repeated.red {
+        Some(found) if found.report().signature().as_ref() == Some(&red.signature) => FixVerdict {
+            result: Confirmation::NotFixed,
+            text: format!("{}\nNOT FIXED  {counts}", found.text()),
+            next: Some(again.after("change the code")),
+        },
+        Some(other) => FixVerdict {
+            result: Confirmation::AnotherFinding,
+            text: format!(
+                "{}\nANOTHER FINDING  this is not \"{}\", which {counts}",
+                other.text(),
+                red.signature
+            ),
+            next: Some(NextStep::on("confirm", other.folder())),
+        },
+        None if repeated.has_fallen_from(was) => FixVerdict {
+            result: Confirmation::Fixed,
+            text: format!(
+                "FIXED  {counts}\n  with 99 % confidence the rate has fallen below {:.2} %, the \
+                 lower end of its interval",
+                100.0 * was.interval()[0],
+            ),
+            next: after_the_fix(red),
+        },
+        None if let Some(passes) = repeated.passes_needed(was) => FixVerdict {
+            result: Confirmation::Undecided,
+            text: format!(
+                "UNDECIDED  {counts}, but a fix needs {passes} passes, and the next try counts \
+                 from 0"
+            ),
+            next: Some(again),
+        },
+        None => FixVerdict {
+            result: Confirmation::Undecided,
+            text: format!(
+                "UNDECIDED  {counts}, but the runs that tested nothing could hold the old rate"
+            ),
+            next: Some(again.after("remove what broke those runs")),
+        },
     }
+}
+
+/// The command that follows a proven fix. `keep` would write a kept plan's file anew, and without
+/// the usual scenario `run` would test another system.
+fn after_the_fix(red: &RedRun) -> Option<NextStep> {
+    let (regression, _) = regressions::file_of(&red.plan, &red.what, 1);
+    if !regression.exists() {
+        return Some(NextStep::on("keep", red.folder.path()));
+    }
+    scenario_file::or_usual(None).map(|_| NextStep::new("run".to_owned()))
 }

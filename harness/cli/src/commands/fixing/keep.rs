@@ -3,13 +3,16 @@
 use std::fs;
 use std::io::Write;
 
+use serde::Serialize;
 use testimony_report::{RunOutcome, counted};
 
 use super::red_run::RedRun;
+use crate::answer::{Answer, NextStep};
 use crate::campaign::regressions;
 use crate::commands::args::KeepArguments;
 use crate::commands::terminal;
 use crate::files::disk::write_to;
+use crate::judge::rate::Rate;
 use crate::search::shrink::{self, ShrinkOptions};
 use crate::shell::console;
 use crate::shell::failure::Failure;
@@ -18,6 +21,16 @@ use crate::shell::failure::Failure;
 const FEW_RUNS: u64 = 5;
 /// How often a plan is run at most in virtual time.
 const RUNS_MAX: u64 = 200;
+
+#[derive(Serialize)]
+struct KeepJson {
+    /// The regression's file, which you should commit.
+    path: String,
+    /// How often `run` and `hunt` try it.
+    runs: u64,
+    /// The measured rate of its finding. It has no runs if `confirm` has not measured it.
+    rate: Rate,
+}
 
 pub(crate) fn run(arguments: &KeepArguments) -> Result<RunOutcome, Failure> {
     let red = smallest(RedRun::open(&arguments.run, &arguments.limits)?, arguments)?;
@@ -31,19 +44,25 @@ pub(crate) fn run(arguments: &KeepArguments) -> Result<RunOutcome, Failure> {
     let (path, text) = regressions::file_of(plan, &red.what, runs);
     fs::create_dir_all(regressions::FOLDER)?;
     write_to(&path, |out| out.write_all(text.as_bytes()))?;
-    let (path, runs, run) = (path.display(), counted(runs, "run"), red.word());
-    let (rate, next) = match rate.hits {
-        0 => ("unknown".to_owned(), format!("testimony confirm {run}")),
-        _ => (
-            rate.to_string(),
-            format!("fix the bug, and then testimony confirm {run} --fixed"),
-        ),
+    let path = path.display().to_string();
+    let is_measured = rate.hits > 0;
+    let next = if is_measured {
+        red.test_of_fix(plan).after("fix the bug")
+    } else {
+        NextStep::on("confirm", red.folder.path())
     };
-    terminal::verdict(&format!(
-        "KEPT  {path}\n  commit it: `run` and `hunt` now begin with {runs} of this plan, whose rate \
-         is {rate}\nnext: {next}\n"
-    ));
-    Ok(RunOutcome::Pass)
+    let text = format!(
+        "KEPT  {path}\n  commit it: `run` and `hunt` now begin with {} of this plan, whose rate is \
+         {}\n{next}\n",
+        counted(runs, "run"),
+        if is_measured {
+            rate.to_string()
+        } else {
+            "unknown".to_owned()
+        },
+    );
+    let object = Answer::new(RunOutcome::Pass, KeepJson { path, runs, rate }, Some(next));
+    Ok(terminal::conclude(arguments.format, &text, &object))
 }
 
 /// The run with the smallest plan of this finding. A plan with a measured rate stays as it is,

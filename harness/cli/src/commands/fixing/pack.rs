@@ -5,14 +5,28 @@ use std::{fs, io};
 use flate2::Compression;
 use flate2::write::GzEncoder;
 use indicatif::DecimalBytes;
+use serde::Serialize;
 use testimony_report::{RunOutcome, counted};
 
+use crate::answer::{Answer, NextStep};
 use crate::commands::args::PackArguments;
 use crate::commands::terminal;
 use crate::files::disk::write_to;
 use crate::files::pack::{self, Contents};
 use crate::files::run_folder::RunFolder;
 use crate::shell::failure::Failure;
+
+#[derive(Serialize)]
+struct PackJson {
+    /// The file that was written.
+    path: String,
+    /// How many files it holds.
+    files: usize,
+    /// Its size.
+    bytes: u64,
+    /// The files that were left out, since they may hold a secret.
+    left_out: Vec<String>,
+}
 
 pub(crate) fn run(arguments: &PackArguments) -> Result<RunOutcome, Failure> {
     let run = RunFolder::open(&arguments.run)?.path().canonicalize()?;
@@ -29,8 +43,12 @@ pub(crate) fn run(arguments: &PackArguments) -> Result<RunOutcome, Failure> {
         gzip.try_finish()
     })?;
     let files = counted(contents.files.len() as u64, "file");
-    let bytes = DecimalBytes(fs::metadata(&path)?.len());
-    let mut text = format!("PACKED  {}: {files}, {bytes}\n", path.display());
+    let bytes = fs::metadata(&path)?.len();
+    let mut text = format!(
+        "PACKED  {}: {files}, {}\n",
+        path.display(),
+        DecimalBytes(bytes)
+    );
     for path in &contents.left_out {
         text += &format!(
             "  left out, since it may hold a secret: {}\n",
@@ -41,7 +59,18 @@ pub(crate) fn run(arguments: &PackArguments) -> Result<RunOutcome, Failure> {
         text +=
             "  it holds the files of your project that the run has read; `tar -tf` lists them\n";
     }
-    let word = testimony_engine::quoted(&path.display().to_string());
-    terminal::verdict(&format!("{text}next: testimony replay {word}\n"));
-    Ok(RunOutcome::Pass)
+    let next = NextStep::on("replay", &path);
+    text += &format!("{next}\n");
+    let fields = PackJson {
+        path: path.display().to_string(),
+        files: contents.files.len(),
+        bytes,
+        left_out: contents
+            .left_out
+            .iter()
+            .map(|file| file.display().to_string())
+            .collect(),
+    };
+    let object = Answer::new(RunOutcome::Pass, fields, Some(next));
+    Ok(terminal::conclude(arguments.format, &text, &object))
 }

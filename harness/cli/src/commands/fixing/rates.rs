@@ -8,12 +8,10 @@ use serde::{Deserialize, Serialize};
 use testimony_engine::{RunSpec, quoted};
 
 use crate::files::run_folder::RunFolder;
-use crate::judge::rate::Rate;
+use crate::judge::rate::{RUNS_MAX, Rate};
 use crate::shell::failure::Failure;
 
 const FILE: &str = "rate.json";
-/// No machine makes more runs, and the interval of a larger count would take long.
-const RUNS_MAX: u64 = 100_000_000;
 
 /// The contents of the file. Runs under different settings are never added up.
 #[derive(Default, Serialize, Deserialize)]

@@ -8,6 +8,7 @@ use testimony_report::RunOutcome;
 use testimony_sim::Simulator;
 
 use super::rates::{Measured, Rates, Settings};
+use crate::answer::NextStep;
 use crate::campaign::repetition::Repetition;
 use crate::campaign::workers::GRACE;
 use crate::commands::args::Repeating;
@@ -80,6 +81,11 @@ impl RedRun {
     /// The run's folder and the options that make `plan` of its plan, as words of a command.
     pub(super) fn words_for(&self, plan: &RunSpec) -> String {
         self.word() + &self.settings(plan).options()
+    }
+
+    /// The command that tests a fix with runs of `plan`.
+    pub(super) fn test_of_fix(&self, plan: &RunSpec) -> NextStep {
+        NextStep::new(format!("confirm {} --fixed", self.words_for(plan)))
     }
 
     fn settings(&self, plan: &RunSpec) -> Settings {

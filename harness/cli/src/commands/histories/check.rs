@@ -11,6 +11,7 @@ use testimony_history::intake::read_account;
 use testimony_report::junit::Case;
 use testimony_report::{Report, RunOutcome, junit};
 
+use crate::answer::{NextStep, WithNext};
 use crate::commands::args::CheckArguments;
 use crate::commands::histories::elle;
 use crate::commands::terminal;
@@ -156,8 +157,11 @@ impl Answers {
         }
         let can_replay = path.join("plan.toml").exists() && !arguments.reading.names_a_property();
         if can_replay && case.outcome == RunOutcome::Violation {
-            let folder = testimony_engine::quoted(&path.display().to_string());
-            text += &format!("next: testimony replay {folder}\n");
+            let next = NextStep::on("replay", path);
+            text += &format!("{next}\n");
+            if let Some(object) = self.objects.last_mut() {
+                *object = with_next(&next, object);
+            }
         }
         self.say(case, &text, arguments);
     }
@@ -166,7 +170,7 @@ impl Answers {
     fn answer(&mut self, report: &Report<'_>, arguments: &CheckArguments) -> String {
         match (arguments.json, arguments.reading.is_elle_cli) {
             (true, true) => self.objects.push(elle::with_validity(report)),
-            (true, false) => self.objects.push(report.to_json()),
+            (true, false) => self.objects.push(WithNext::new(report, None).to_json()),
             (false, _) => return report.to_text(console::installed().layout()),
         }
         String::new()
@@ -211,16 +215,31 @@ impl Answers {
 
 /// The JSON of a history, with the outcome of its run and the reasons for that.
 fn with_outcome_of(run: &Objection, history: &str) -> String {
-    let parse = |json| serde_json::from_str::<Map<String, Json>>(json).unwrap_or_default();
     let mut object = parse(history);
     let mut of_run = parse(&run.json);
-    for field in ["outcome", "finding", "findings", "shortcomings"] {
+    for field in [
+        "outcome",
+        "exit_code",
+        "finding",
+        "findings",
+        "shortcomings",
+    ] {
         object.extend(of_run.remove_entry(field));
     }
     if let Some(valid) = object.get_mut("valid?") {
         *valid = elle::validity_in_json(run.case.outcome);
     }
     Json::Object(object).to_string()
+}
+
+fn with_next(next: &NextStep, history: &str) -> String {
+    let mut object = parse(history);
+    object.insert("next".to_owned(), next.for_programs().into());
+    Json::Object(object).to_string()
+}
+
+fn parse(object: &str) -> Map<String, Json> {
+    serde_json::from_str(object).unwrap_or_default()
 }
 
 fn leave_evidence(checked: &Checked, report: &Report<'_>, arguments: &CheckArguments) {

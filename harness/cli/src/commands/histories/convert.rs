@@ -4,9 +4,11 @@ use std::io::{self, Write};
 use std::path::Path;
 
 use anyhow::anyhow;
+use serde::Serialize;
 use testimony_history::{Format, Recording, write, write_csv};
 use testimony_report::{RunOutcome, counted};
 
+use crate::answer::{Answer, NextStep};
 use crate::commands::args::ConvertArguments;
 use crate::commands::terminal;
 use crate::files::compression;
@@ -25,6 +27,16 @@ enum ConvertOutput {
     History(Format),
     /// A table for other programs, which is not read back.
     Csv,
+}
+
+#[derive(Serialize)]
+struct ConvertJson {
+    /// The file that was written.
+    path: Option<String>,
+    /// How many events it has.
+    events: usize,
+    /// The converted text, if the output is `-`.
+    history: Option<String>,
 }
 
 /// Reads, converts, writes. The history is judged only to try the doubts about how it was read.
@@ -47,7 +59,18 @@ pub(crate) fn run(arguments: &ConvertArguments) -> Result<RunOutcome, Failure> {
         console::tell(&format!("warning: {name}: {doubt}. {fate}"));
     }
     complete_header(&mut recording, &reading)?;
-    if arguments.output.as_os_str() == "-" {
+    let mut fields = ConvertJson {
+        path: None,
+        events: recording.events.len(),
+        history: None,
+    };
+    let mut next = None;
+    let is_printed = arguments.output.as_os_str() == "-";
+    if is_printed && arguments.format.json {
+        fields.history = Some(terminal::text_of(|mut out| {
+            output.write(&recording, &mut out)
+        })?);
+    } else if is_printed {
         terminal::answer_with(|mut out| output.write(&recording, &mut out))?;
     } else {
         write_to(&arguments.output, |out| {
@@ -59,8 +82,13 @@ pub(crate) fn run(arguments: &ConvertArguments) -> Result<RunOutcome, Failure> {
         })?;
         let events = counted(recording.events.len() as u64, "event");
         console::tell(&format!("{}: {events}", arguments.output.display()));
+        fields.path = Some(arguments.output.display().to_string());
+        if let ConvertOutput::History(_) = output {
+            next = Some(NextStep::on("check", &arguments.output));
+        }
     }
-    Ok(RunOutcome::Pass)
+    let object = Answer::new(RunOutcome::Pass, fields, next);
+    Ok(terminal::conclude(arguments.format, "", &object))
 }
 
 /// What the person said about the history belongs into its header.

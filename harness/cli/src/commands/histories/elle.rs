@@ -4,6 +4,7 @@ use serde::Serialize;
 use serde_json::Value as Json;
 use testimony_report::{Report, RunOutcome};
 
+use crate::answer::WithNext;
 use crate::commands::args::{CheckArguments, ElleOutput};
 use crate::shell::console;
 
@@ -51,7 +52,7 @@ pub(super) fn with_validity(report: &Report<'_>) -> String {
         report: &'a Report<'a>,
     }
     let valid = validity_in_json(report.outcome());
-    serde_json::to_string(&WithValidity { valid, report }).expect("a report is JSON")
+    WithNext::new(WithValidity { valid, report }, None).to_json()
 }
 
 pub(super) fn validity_in_json(outcome: RunOutcome) -> Json {

@@ -6,12 +6,14 @@ use std::thread;
 use std::time::Duration;
 
 use anyhow::anyhow;
+use serde::Serialize;
 use serde_json::{Value as Json, json};
 use testimony_checker::StreamVerdict;
 use testimony_history::Model;
 use testimony_report::junit::Case;
 use testimony_report::{MANY, RunOutcome, completes_too_few, verdict_name};
 
+use crate::answer::Answer;
 use crate::commands::args::CheckArguments;
 use crate::commands::histories::check::Answers;
 use crate::commands::histories::elle;
@@ -227,7 +229,7 @@ impl Followed {
         let outcome = RunOutcome::of(end.verdict.standing(), false, is_untested);
         let text = format!("{}: {}\n", self.name, self.text(outcome));
         match arguments.json {
-            true => terminal::verdict(&format!("{}\n", self.json(outcome))),
+            true => terminal::verdict(&Answer::new(outcome, self.json(), None).to_line()),
             false => terminal::verdict(&text),
         }
         Case {
@@ -277,29 +279,62 @@ impl Followed {
         )
     }
 
-    fn json(&self, outcome: RunOutcome) -> Json {
+    fn json(&self) -> FollowJson<'_> {
         let end = &self.end;
-        let mut object = json!({
-            "file": self.name,
-            "outcome": outcome,
-            "followed": true,
-            "verdict": verdict_name(end.property, end.verdict.standing()),
-        });
+        let mut fields = FollowJson {
+            file: &self.name,
+            followed: true,
+            verdict: verdict_name(end.property, end.verdict.standing()),
+            model: end.model.name(),
+            operations: end.operations,
+            partitions: end.keys,
+            violation: None,
+            undecided: None,
+        };
         if let StreamVerdict::Illegal(violation) = &end.verdict {
-            object["key"] = key_of(violation);
-            object["event"] = violation.event.index.into();
-            object["line"] = violation.event.line.into();
-            return object;
+            fields.violation = Some(ViolationJson {
+                key: key_of(violation),
+                event: violation.event.index,
+                line: violation.event.line.into(),
+            });
         }
-        object["model"] = end.model.name().into();
-        object["operations"] = end.operations.into();
-        object["partitions"] = end.keys.into();
         if let StreamVerdict::Undecided(why) = &end.verdict {
             let reason = why.reason.to_string();
-            object["undecided"] = json!({ "reason": reason, "partitions": why.partitions });
+            fields.undecided = Some(json!({ "reason": reason, "partitions": why.partitions }));
         }
-        object
+        fields
     }
+}
+
+#[derive(Serialize)]
+struct FollowJson<'a> {
+    /// The name of the input.
+    file: &'a str,
+    /// Always true. It tells this object from that of a full check.
+    followed: bool,
+    /// The result for the history.
+    verdict: &'static str,
+    /// The model that it was followed with.
+    model: &'static str,
+    /// How many operations were read.
+    operations: u64,
+    /// How many keys they have.
+    partitions: usize,
+    #[serde(flatten)]
+    violation: Option<ViolationJson>,
+    /// The `reason` why there is no verdict, and for how many `partitions`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    undecided: Option<Json>,
+}
+
+#[derive(Serialize)]
+struct ViolationJson {
+    /// The key of a violation.
+    key: Json,
+    /// The index of the event that showed it.
+    event: u64,
+    /// The line of that event.
+    line: Json,
 }
 
 /// Each message is a Ctrl-C. Without the means to hear it, Ctrl-C ends the program as ever.

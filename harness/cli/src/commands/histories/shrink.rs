@@ -5,8 +5,9 @@ use std::io::Write;
 use testimony_report::text::Layout;
 use testimony_report::{RunOutcome, counted};
 
+use crate::answer::{Answer, NextStep};
 use crate::commands::args::ShrinkArguments;
-use crate::commands::clusters::shrink_run;
+use crate::commands::clusters::shrink_run::{self, ShrinkJson};
 use crate::commands::terminal;
 use crate::files::disk::write_to;
 use crate::judge::checked::Checked;
@@ -26,12 +27,26 @@ pub(crate) fn run(arguments: &ShrinkArguments) -> Result<RunOutcome, Failure> {
         &arguments.limits,
     )?;
     let report = checked.report();
+    let mut fields = ShrinkJson {
+        what: report.in_a_sentence(),
+        ..ShrinkJson::default()
+    };
+    let conclude = |fields, next| {
+        terminal::conclude(
+            arguments.format,
+            "",
+            &Answer::new(report.outcome(), fields, next),
+        )
+    };
     let Some(found) = report.counterexample() else {
         console::tell(&report.to_text(Layout::new(false)));
-        return Ok(report.outcome());
+        return Ok(conclude(fields, None));
     };
     let write = |out: &mut dyn Write| report.write_counterexample(out);
     let written = match &arguments.output {
+        None if arguments.format.json => {
+            terminal::text_of(write).map(|text| fields.history = Some(text))
+        }
         None => terminal::answer_with(write),
         Some(path) => write_to(path, |out| write(out)),
     };
@@ -41,6 +56,16 @@ pub(crate) fn run(arguments: &ShrinkArguments) -> Result<RunOutcome, Failure> {
         "{operations} of {from}: {}",
         found.explanation.headline
     ));
-    console::survive(written);
-    Ok(report.outcome())
+    fields.operations = Some(operations as u64);
+    let mut next = None;
+    if console::survive(written)
+        && let Some(path) = &arguments.output
+    {
+        fields.path = Some(path.display().to_string());
+        next = Some(NextStep::on("check", path));
+    }
+    if arguments.input.join("plan.toml").exists() && !arguments.reading.names_a_property() {
+        next = Some(NextStep::on("confirm", &arguments.input));
+    }
+    Ok(conclude(fields, next))
 }

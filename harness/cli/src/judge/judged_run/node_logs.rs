@@ -16,7 +16,7 @@ const RARE: usize = 20;
 const REMARKS_MAX: usize = 2_000;
 
 /// The output files that hold anything.
-pub(super) fn files(folder: &Path, plan: &Plan) -> Vec<LogFile> {
+pub(crate) fn files(folder: &Path, plan: &Plan) -> Vec<LogFile> {
     let nodes = plan.node_names();
     let of_node = |node: &str| OutputSizes::STREAMS.map(|stream| LogFile::new(node, stream));
     let all = nodes.iter().flat_map(|node| of_node(node.as_str()));

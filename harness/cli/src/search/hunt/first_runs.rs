@@ -11,8 +11,8 @@ use super::remembered::RememberedFailover;
 use super::repeating::FIRST_RUNS_SEED;
 use super::runs::HuntRuns;
 use super::setup::HuntSetup;
-use super::tally::NoFailover;
-use super::{Hunted, is_decided};
+use super::{Hunted, tell};
+use crate::campaign::account::hunt_facts::NoFailover;
 use crate::campaign::run_result::RunResult;
 use crate::campaign::schedule::{FirstRun, RunId};
 use crate::shell::console::{self, TOLD_EVERY};
@@ -20,7 +20,7 @@ use crate::shell::failure::Failure;
 use crate::shell::pool;
 use crate::shell::stopwatch::Stopwatch;
 
-impl Hunted<'_> {
+impl Hunted {
     pub(super) fn make_first_runs(
         &mut self,
         setup: &mut HuntSetup<'_>,
@@ -75,13 +75,13 @@ impl Hunted<'_> {
                 return Ok(());
             }
         }
-        if in_vain.is_some() && self.results.count(RunOutcome::Violation) == 0 {
+        if in_vain.is_some() && self.sweep.results.count(RunOutcome::Violation) == 0 {
             console::progress(&format!(
                 "no other node was seen to take over, so the hunt assumes a failover of {}; set \
                  `hunt.failover` to give that time and to skip the measuring",
                 span::format(setup.hunt.failover())
             ));
-            self.tally.no_failover = in_vain;
+            self.facts().no_failover = in_vain;
         }
         Ok(())
     }
@@ -92,7 +92,7 @@ impl Hunted<'_> {
         setup: &HuntSetup<'_>,
         runs: &HuntRuns<'_, '_>,
     ) -> Result<(), Failure> {
-        if is_decided(setup.options, &self.results, &self.tally) {
+        if self.is_decided(setup.options) {
             return Ok(());
         }
         for lab in runs.real_time.all(setup.hunt.failover()) {
@@ -125,7 +125,7 @@ impl Hunted<'_> {
         draft: &Draft,
         name: FirstRun,
     ) -> Result<Option<RunResult>, Failure> {
-        if is_decided(setup.options, &self.results, &self.tally) || runs.is_too_late() {
+        if self.is_decided(setup.options) || runs.is_too_late() {
             return Ok(None);
         }
         let what = match name {
@@ -151,6 +151,9 @@ impl Hunted<'_> {
     }
 
     fn count(&mut self, setup: &HuntSetup<'_>, run: RunResult) {
-        super::count(setup, &mut self.tally, &mut self.results, run);
+        self.sweep.count(&run);
+        self.sweep.save();
+        tell(setup, &self.sweep.results, &run);
+        self.examples.offer(&self.sweep.results, run);
     }
 }

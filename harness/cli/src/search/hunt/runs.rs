@@ -14,6 +14,7 @@ use anyhow::anyhow;
 use testimony_engine::{Draft, FaultKind, RunSpec};
 use testimony_report::RunOutcome;
 
+use super::evidence;
 use super::setup::{HuntOptions, HuntSetup};
 use crate::campaign::run_result::RunResult;
 use crate::campaign::schedule::{FirstRun, RunId};
@@ -46,14 +47,14 @@ pub(super) struct HuntRuns<'a, 'b> {
 }
 
 impl<'a, 'b> HuntRuns<'a, 'b> {
-    pub(super) fn new(options: HuntOptions<'a>, sweep: &Sweep<'_>, find: &'b FindLabs<'a>) -> Self {
+    pub(super) fn new(options: HuntOptions<'a>, sweep: &Sweep, find: &'b FindLabs<'a>) -> Self {
         HuntRuns {
             real_time: RealTimeLabs::new(find),
             control: OnceLock::new(),
             has_answered: AtomicBool::new(false),
-            workers: Workers::apart(options.runner(), None, sweep.jobs),
+            workers: Workers::apart(options.runner(), None, sweep.jobs.count),
             watch: sweep.watch,
-            time_limit: sweep.duration.map(|it| it.saturating_add(GRACE)),
+            time_limit: sweep.stop.duration.map(|it| it.saturating_add(GRACE)),
             stopped_at: OnceLock::new(),
             effects: Mutex::default(),
             refuses_large_values: AtomicBool::new(false),
@@ -116,15 +117,10 @@ impl<'a, 'b> HuntRuns<'a, 'b> {
         if self.needs_repeat(setup, &run) {
             run = self.settled(setup, draft, run)?;
         }
-        let known_causes = setup.hunt.known_causes();
-        let known = |words: &String| known_causes.iter().find(|cause| cause.is_in(words));
-        if run.violations.iter().all(|words| known(words).is_some()) {
-            run.known_cause = run
-                .violations
-                .first()
-                .and_then(known)
-                .map(ToString::to_string);
+        if setup.options.method == Method::Hunt {
+            run.drawn = evidence::describe(setup, &run);
         }
+        evidence::look_past_known(&setup.hunt, &mut run);
         if run.counts_as() == RunOutcome::Violation && !setup.options.keep_going {
             self.stopped_at
                 .get_or_init(|| Duration::from_secs_f64(self.watch.seconds()));

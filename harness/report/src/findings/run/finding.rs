@@ -1,10 +1,32 @@
 //! A run's findings about its nodes, in the words that all formats share.
 
+use std::collections::BTreeSet;
+
+use serde::{Deserialize, Serialize};
 use testimony_engine::finding::{Finding, FindingKind, Severity, Symptom};
 
 use crate::findings::property;
 use crate::findings::report::Report;
 use crate::words::phrase;
+
+/// A wrong answer or a finding about nodes, as a list of many runs keeps it.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct Violation {
+    /// The name of a property or of a finding, such as `linearizability` or `crash`.
+    pub kind: String,
+    /// What happened in this run.
+    pub what: String,
+    /// What the violation has in common with those of other runs.
+    pub signature: String,
+}
+
+impl Violation {
+    /// The text that a pattern of `hunt.known` is matched with.
+    pub fn text(&self) -> String {
+        format!("{}: {}", self.kind, self.what)
+    }
+}
 
 impl Report<'_> {
     /// The signature shared by all violations of the same bug: the name of the broken property, or
@@ -19,13 +41,41 @@ impl Report<'_> {
         }
     }
 
-    /// The violations that may each have a cause of their own, as `kind: what`: the run's
-    /// [cause](Self::cause), and its first finding. Later findings mostly follow from the first.
+    /// The [separate violations](Self::separate_violations), each as `kind: what`.
     pub fn violations(&self) -> Vec<String> {
-        let cause = self.counterexample().and_then(|_| self.cause());
-        let first = self.finding().map(|it| (it.kind.word(), brief(it)));
-        let all = cause.into_iter().chain(first);
-        all.map(|(kind, what)| format!("{kind}: {what}")).collect()
+        Vec::from_iter(self.separate_violations().iter().map(Violation::text))
+    }
+
+    /// The violations that may each have a cause of their own: the run's [cause](Self::cause), and
+    /// its first finding. Later findings mostly follow from the first.
+    pub fn separate_violations(&self) -> Vec<Violation> {
+        let mut violations = Vec::new();
+        if self.counterexample().is_some()
+            && let Some((kind, what)) = self.cause()
+            && let Some(signature) = self.signature()
+        {
+            violations.push(Violation {
+                kind: kind.to_owned(),
+                what,
+                signature,
+            });
+        }
+        violations.extend(self.finding().map(|first| Violation {
+            kind: first.kind.word().to_owned(),
+            what: brief(first),
+            signature: first.cause.clone(),
+        }));
+        violations
+    }
+
+    /// The signatures of all its violations, also of those that follow from another.
+    pub fn signatures(&self) -> BTreeSet<String> {
+        let findings = self.findings().filter(|finding| finding.is_violation());
+        let mut signatures = BTreeSet::from_iter(findings.map(|finding| finding.cause.clone()));
+        if self.counterexample().is_some() {
+            signatures.insert(property::name(self.property).to_owned());
+        }
+        signatures
     }
 
     /// The first finding, if it is a failed assertion or a forbidden log line. That is the cause of

@@ -1,4 +1,4 @@
-//! The page of a campaign: one row for each cause, with links to the reports of its runs.
+//! The page of a hunt or a campaign: its findings and its coverage, with links to its runs.
 //!
 //! Like every page it has no script. Its filter is a row of radio buttons, and rules of style.
 
@@ -9,114 +9,18 @@ use testimony_engine::scenario::secrets::percent_encoded;
 
 use super::page::{self, Banner, command, section, tiles};
 use crate::decision::outcome::RunOutcome;
+use crate::overview::campaign::{CampaignPage, CauseEntry, KnownEntry, PageTable, RunEntry};
 use crate::words::phrase::{self, counted};
 
 /// Only the page of a campaign has this.
 const MARK: &str = "<!-- testimony campaign -->";
 /// So many missing shards are named in the banner. The rest follow below it.
 const WARNINGS_MAX: usize = 3;
-const STYLE: &str = "\
-    .filter > input { margin: 0 4px 12px 0; } .filter > label { margin-right: 16px; }\n\
-    .causes pre.command { margin: 6px 0; } .causes summary { margin: 2px 0; }\n";
-
-/// The combined results of a campaign's shards.
-#[derive(Clone, Debug)]
-#[non_exhaustive]
-pub struct CampaignPage {
-    /// The outcome of the whole campaign.
-    pub outcome: RunOutcome,
-    /// A description of the system under test.
-    pub what: String,
-    /// The runs that were not made, in sentences.
-    pub missing: Vec<String>,
-    /// Further remarks on shards, in sentences.
-    pub notes: Vec<String>,
-    /// Why runs did not pass, the worst first.
-    pub causes: Vec<CauseEntry>,
-    /// The shards that are there.
-    pub shards: Vec<ShardEntry>,
-}
-
-/// The runs that did not pass for one reason.
-#[derive(Clone, Debug)]
-#[non_exhaustive]
-pub struct CauseEntry {
-    /// The outcome of these runs.
-    pub outcome: RunOutcome,
-    /// Their kind, such as `linearizability` or `crash`.
-    pub kind: String,
-    /// How many they are.
-    pub count: u64,
-    /// The one with the fewest operations.
-    pub smallest: RunEntry,
-    /// Some of the others.
-    pub others: Vec<RunEntry>,
-}
-
-/// A run that did not pass.
-#[derive(Clone, Debug, Default)]
-#[non_exhaustive]
-pub struct RunEntry {
-    /// Its seed.
-    pub seed: u64,
-    /// Its name, if it is none of the seeds but comes before them.
-    pub name: Option<String>,
-    /// How many operations it completed, if that is known.
-    pub operations: Option<u64>,
-    /// A description of the result.
-    pub what: String,
-    /// The command that repeats it.
-    pub command: String,
-    /// The path of its report, from the folder of the campaign's page.
-    pub page: Option<String>,
-    /// The same of its shrunk run.
-    pub shrunk_page: Option<String>,
-}
-
-/// The counts of one shard.
-#[derive(Clone, Debug, Default)]
-#[non_exhaustive]
-pub struct ShardEntry {
-    /// Which shard it is.
-    pub name: String,
-    /// Whether it made all of its runs.
-    pub is_finished: bool,
-    /// How many it made.
-    pub runs: u64,
-    /// How many passed, had a finding, were undecided and were broken.
-    pub outcomes: [u64; 4],
-    /// How many operations they completed.
-    pub operations: u64,
-    /// How many faults took effect in them.
-    pub faults: u64,
-}
-
-impl CauseEntry {
-    /// A cause that lists only its smallest run so far.
-    pub fn new(outcome: RunOutcome, kind: String, count: u64, smallest: RunEntry) -> Self {
-        CauseEntry {
-            outcome,
-            kind,
-            count,
-            smallest,
-            others: Vec::new(),
-        }
-    }
-}
+/// With more shards than this, their table is folded.
+const SHARDS_UNFOLDED: usize = 20;
+const OUTCOME_WORDS: [&str; 4] = ["passed", "with a finding", "undecided", "broken"];
 
 impl CampaignPage {
-    /// A page without shards.
-    pub fn new(outcome: RunOutcome, what: String) -> Self {
-        CampaignPage {
-            outcome,
-            what,
-            missing: Vec::new(),
-            notes: Vec::new(),
-            causes: Vec::new(),
-            shards: Vec::new(),
-        }
-    }
-
     /// Whether [`CampaignPage::to_html`] has written this.
     pub fn is_one(html: &str) -> bool {
         html.contains(MARK)
@@ -125,141 +29,193 @@ impl CampaignPage {
     /// The page. Its size grows with the causes and the shards, and not with the runs.
     pub fn to_html(&self) -> String {
         let remarks = self.missing.iter().skip(WARNINGS_MAX).chain(&self.notes);
-        let remarks = Vec::from_iter(remarks.map(|it| phrase::sentence(it)));
+        let remarks = Vec::from_iter(remarks.map(|remark| phrase::sentence(remark)));
+        let causes =
+            |wanted: fn(&&CauseEntry) -> bool| Vec::from_iter(self.causes.iter().filter(wanted));
+        let findings = causes(|cause| cause.is_red());
+        let known = causes(|cause| cause.known_as.is_some());
+        let troubles = causes(|cause| cause.outcome != RunOutcome::Violation);
         let content = html! {
             (PreEscaped(MARK))
-            (tiles(&self.counts()))
-            @if !self.causes.is_empty() { (section("Runs that did not pass", &self.cause_table())) }
-            (section("Shards", &html! {
-                @if !remarks.is_empty() { ul { @for remark in &remarks { li { (remark) } } } }
-                (self.shard_table())
-            }))
+            style { (PreEscaped(include_str!("campaign.css"))) }
+            (tiles(&self.tiles()))
+            @if !remarks.is_empty() { ul { @for remark in &remarks { li { (remark) } } } }
+            @if !findings.is_empty() { (section("Findings", &filtered(&findings))) }
+            (cause_section("Known findings", &known))
+            (table_section(&self.earlier))
+            (cause_section("Open and untested runs", &troubles))
+            @for table in &self.tables { (table_section(table)) }
+            @if self.shards.len() > 1 { (section("Shards", &self.shard_table())) }
         };
         page::page(&self.banner(), &content)
     }
 
-    fn sum(&self, of: impl Fn(&ShardEntry) -> u64) -> u64 {
-        self.shards.iter().map(of).fold(0, u64::saturating_add)
-    }
-
     fn banner(&self) -> Banner {
-        let (runs, red) = (
-            counted(self.sum(|it| it.runs), "run"),
-            self.sum(|it| it.outcomes[1]),
-        );
-        let causes = self
-            .causes
-            .iter()
-            .filter(|it| it.outcome == RunOutcome::Violation);
-        let title = match self.outcome {
-            RunOutcome::Pass => format!("Nothing found in {runs}"),
-            RunOutcome::Violation => {
-                let causes = counted(causes.count() as u64, "cause");
-                format!("{} in {runs}, with {causes}", counted(red, "finding"))
-            }
-            RunOutcome::Undecided => "No pass: the checker could not decide some runs".to_owned(),
-            RunOutcome::Broken if self.missing.is_empty() => "No pass: runs were broken".to_owned(),
-            RunOutcome::Broken => "No pass: runs are missing".to_owned(),
-        };
         let warnings = self.missing.iter().take(WARNINGS_MAX);
         Banner {
             outcome: self.outcome,
             what: self.what.clone(),
-            title,
-            meaning: Vec::new(),
-            warnings: Vec::from_iter(warnings.map(|it| format!("{it}."))),
-        }
-    }
-
-    fn counts(&self) -> Vec<(String, String)> {
-        let outcomes = ["passed", "with a finding", "undecided", "broken"];
-        let outcomes = (0..)
-            .zip(outcomes)
-            .map(|(at, word)| (self.sum(|it| it.outcomes[at]), word));
-        let work = [
-            (self.sum(|it| it.operations), "operations"),
-            (self.sum(|it| it.faults), "faults"),
-        ];
-        // Older files do not count their faults.
-        let counts = outcomes.chain(work.into_iter().filter(|it| it.0 > 0));
-        Vec::from_iter(counts.map(|(count, word)| (count.to_string(), word.to_owned())))
-    }
-
-    fn cause_table(&self) -> Markup {
-        let mut kinds: Vec<&str> = Vec::new();
-        let mut number_of = |kind| {
-            kinds.iter().position(|it| *it == kind).unwrap_or_else(|| {
-                kinds.push(kind);
-                kinds.len() - 1
-            })
-        };
-        let rows = Vec::from_iter(
-            self.causes
+            title: self.title(),
+            meaning: self
+                .sentences
                 .iter()
-                .map(|it| (number_of(it.kind.as_str()), it)),
-        );
-        let mut style = STYLE.to_owned();
-        for at in 0..kinds.len() {
-            let others = format!("#kind-{at}:checked ~ div .cause:not(.kind-{at})");
-            let _ = writeln!(style, "{others} {{ display: none; }}");
+                .map(|words| phrase::sentence(words) + ".")
+                .collect(),
+            warnings: warnings.map(|warning| format!("{warning}.")).collect(),
         }
-        html! {
-            style { (PreEscaped(style)) }
-            div.filter {
-                input #kinds type="radio" name="kind" checked;
-                label for="kinds" { "all kinds" }
-                @for (at, kind) in kinds.iter().enumerate() {
-                    input id={ "kind-" (at) } type="radio" name="kind";
-                    label for={ "kind-" (at) } { (kind) }
-                }
-                div.scroll { table.causes {
-                    thead { tr { th { "kind" } th.number { "runs" } th { "smallest run" } } }
-                    tbody { @for (at, cause) in rows { (cause_row(at, cause)) } }
-                } }
-            }
+    }
+
+    fn tiles(&self) -> Vec<(String, String)> {
+        let counts = self.counts();
+        let mut numbers = Vec::from_iter(counts.outcomes.into_iter().zip(OUTCOME_WORDS));
+        let optional = [
+            (counts.known, "with a known finding"),
+            (counts.operations, "operations"),
+            // Older files do not count their faults.
+            (counts.faults, "faults"),
+        ];
+        numbers.extend(optional.into_iter().filter(|(count, _)| *count > 0));
+        let texts = numbers
+            .into_iter()
+            .map(|(count, words)| (count.to_string(), words.to_owned()));
+        let mut tiles = Vec::from_iter(texts);
+        if let Some(percent) = self.availability {
+            tiles.push((format!("{percent} %"), "availability".to_owned()));
         }
+        tiles
     }
 
     fn shard_table(&self) -> Markup {
-        let heads = [
-            "runs",
-            "passed",
-            "with a finding",
-            "undecided",
-            "broken",
-            "operations",
-        ];
         html! {
-            div.scroll { table {
-                thead { tr { th { "shard" } @for head in heads { th.number { (head) } } } }
-                tbody { @for shard in &self.shards {
-                    tr.marked[!shard.is_finished] {
-                        td { (shard.name) @if !shard.is_finished { ", unfinished" } }
-                        td.number { (shard.runs) }
-                        @for count in shard.outcomes { td.number { (count) } }
-                        td.number { (shard.operations) }
-                    }
+            details open[self.shards.len() <= SHARDS_UNFOLDED] {
+                summary { (counted(self.shards.len() as u64, "shard")) }
+                div.scroll { table {
+                    thead { tr {
+                        th { "shard" }
+                        th.number { "runs" }
+                        @for head in OUTCOME_WORDS { th.number { (head) } }
+                        th.number { "operations" }
+                    } }
+                    tbody { @for shard in &self.shards {
+                        tr.marked[!shard.is_finished] {
+                            td { (shard.name) @if !shard.is_finished { ", unfinished" } }
+                            td.number { (shard.runs) }
+                            @for count in shard.outcomes { td.number { (count) } }
+                            td.number { (shard.operations) }
+                        }
+                    } }
                 } }
-            } }
+            }
         }
     }
 }
 
-fn cause_row(kind: usize, cause: &CauseEntry) -> Markup {
-    let (shown, others) = (cause.others.len() as u64, cause.count.saturating_sub(1));
+/// The findings, below a button for each of their kinds.
+fn filtered(findings: &[&CauseEntry]) -> Markup {
+    let mut kinds = Vec::from_iter(findings.iter().map(|finding| &finding.kind));
+    kinds.sort();
+    kinds.dedup();
+    let mut style = String::new();
+    for number in 0..kinds.len() {
+        let others = format!("#kind-{number}:checked ~ div:not(.kind-{number})");
+        let _ = writeln!(style, "{others} {{ display: none; }}");
+    }
     html! {
-        tr class={ "cause kind-" (kind) } {
-            td.bad[cause.outcome == RunOutcome::Violation] { (cause.kind) }
-            td.number { (cause.count) }
-            td.words {
-                (run_line(&cause.smallest))
-                (command(&cause.smallest.command))
-                @if shown > 0 { details {
-                    summary { @if shown < others { (shown) " of " } (counted(others, "other run")) }
-                    ul { @for run in &cause.others { li { (run_line(run)) } } }
-                } }
+        style { (PreEscaped(style)) }
+        p.note {
+            "Runs are grouped by what went wrong. One finding may hold several bugs, and several "
+            "findings may be one bug."
+        }
+        div.filter {
+            @if kinds.len() > 1 {
+                input #kinds type="radio" name="kind" checked;
+                label for="kinds" { "all kinds" }
+                @for (number, kind) in kinds.iter().enumerate() {
+                    input id={ "kind-" (number) } type="radio" name="kind";
+                    label for={ "kind-" (number) } { (kind) }
+                }
+            }
+            @for finding in findings {
+                @let number = kinds.partition_point(|kind| **kind < finding.kind);
+                div class={ "kind-" (number) } { (cause_card(finding)) }
             }
         }
+    }
+}
+
+fn cause_section(title: &str, causes: &[&CauseEntry]) -> Markup {
+    let cards = html! { @for cause in causes { (cause_card(cause)) } };
+    html! { @if !causes.is_empty() { (section(title, &cards)) } }
+}
+
+fn cause_card(cause: &CauseEntry) -> Markup {
+    let shown = cause.others.len() as u64;
+    let others = cause.count.saturating_sub(1);
+    html! {
+        article.cause.red[cause.is_red()] {
+            h3 {
+                @for mark in &cause.marks { span.mark data-mark=(mark) { (mark) } " " }
+                (cause.name())
+            }
+            dl {
+                dt { "runs" }
+                dd { @if let Some(rate) = &cause.rate { (rate) } @else { (cause.count) } }
+                @if let Some(history) = &cause.history { dt { "history" } dd { (history) } }
+                @if let Some(entry) = &cause.known_as { dt { "known as" } dd { code { (entry) } } }
+                @if let Some(link) = cause.issue_link() {
+                    dt { "issue" } dd { a href=(link) rel="noreferrer" { (link) } }
+                }
+                dt { "smallest run" }
+                dd {
+                    (run_line(&cause.smallest))
+                    @if let Some(drawn) = &cause.drawn { div.note { (drawn) } }
+                }
+                dt { "repeat it" } dd { (command(&cause.smallest.command)) }
+                @if let Some(next) = &cause.next { dt { "next" } dd { (command(next)) } }
+            }
+            @if !cause.shared.rows.is_empty() { (table(&cause.shared)) }
+            @if shown > 0 { details {
+                summary { @if shown < others { (shown) " of " } (counted(others, "other run")) }
+                ul { @for run in &cause.others { li { (run_line(run)) } } }
+            } }
+            @if let Some(entry) = &cause.suggestion { (suggestion(entry, cause.count)) }
+        }
+    }
+}
+
+fn suggestion(entry: &KnownEntry, runs: u64) -> Markup {
+    html! {
+        details {
+            summary {
+                "An entry of " code { "hunt.known" } " that would cover " (entry.covers) " of "
+                (counted(runs, "run"))
+            }
+            @for warning in &entry.warnings { p { (warning) } }
+            p { "Append this to the scenario:" }
+            (command(&entry.table))
+            p { "If the scenario has a list " code { "known = [...]" } ", add this to it instead:" }
+            (command(&entry.inline))
+        }
+    }
+}
+
+fn table_section(content: &PageTable) -> Markup {
+    html! { @if !content.rows.is_empty() { (section(&content.title, &table(content))) } }
+}
+
+fn table(content: &PageTable) -> Markup {
+    html! {
+        div.scroll { table.texts.counts[content.has_counts] {
+            @if !content.heads.is_empty() {
+                thead { tr { @for head in &content.heads { th { (head) } } } }
+            }
+            tbody { @for (name, cells) in content.rows.iter().filter_map(|row| row.split_first()) {
+                tr {
+                    th scope="row" { (name) }
+                    @for cell in cells { td.never[content.has_counts && cell == "0"] { (cell) } }
+                }
+            } }
+        } }
     }
 }
 
@@ -296,7 +252,13 @@ mod tests {
         let mut page = CampaignPage::new(RunOutcome::Violation, evil.to_owned());
         page.causes = vec![CauseEntry::new(page.outcome, evil.to_owned(), 1, run)];
         (page.missing, page.notes) = (vec![evil.to_owned()], vec![evil.to_owned()]);
+        let mut table = PageTable::new(evil, &[evil]);
+        table.rows.push(vec![evil.to_owned(); 2]);
+        page.earlier = table;
+        page.causes[0].marks.push(format!("\">{evil}"));
+        page.causes[0].issue = Some("javascript:alert(1)".to_owned());
         let html = page.to_html();
+        assert!(!html.contains("javascript:") && !page.to_markdown().contains("<script"));
         assert!(!html.contains("<script") && CampaignPage::is_one(&html));
         assert!(
             html.contains(r#"href="javascript%3Ax%20%231/../report.html""#),

@@ -1,5 +1,6 @@
 //! Isolation levels as JSON.
 
+use serde::Serialize;
 use serde_json::{Map, Value as Json, json};
 use testimony_checker::transactions::{Assessment, Contradiction, Dependency};
 use testimony_history::{Level, Outcome};
@@ -8,19 +9,43 @@ use crate::findings::property::names;
 use crate::words::phrase;
 
 /// The fields that a history of transactions has besides.
-pub(crate) fn levels(assessment: &Assessment) -> Json {
+#[derive(Debug, Serialize)]
+pub(crate) struct Levels {
+    /// The anomalies of a history of transactions.
+    anomalies: Vec<String>,
+    /// The weakest levels that it violates.
+    broken_at: Vec<&'static str>,
+    /// The evidence: the `transactions` and `dependencies` of each violation.
+    contradictions: Vec<Json>,
+    /// The level that was asked for.
+    level: Option<&'static str>,
+    /// Whether each level holds.
+    levels: Map<String, Json>,
+    /// The strongest levels that hold.
+    strongest: Vec<&'static str>,
+}
+
+pub(crate) fn levels(assessment: &Assessment) -> Levels {
     let levels = assessment
         .levels
         .iter()
         .map(|it| (it.0.to_string(), it.1.name().into()));
-    json!({
-        "level": assessment.asked.map(Level::name),
-        "levels": Map::from_iter(levels),
-        "strongest": names(&assessment.strongest),
-        "broken_at": names(&assessment.broken_at),
-        "anomalies": assessment.anomalies,
-        "contradictions": Json::from_iter(assessment.contradictions.iter().map(contradiction)),
-    })
+    Levels {
+        anomalies: assessment
+            .anomalies
+            .iter()
+            .map(ToString::to_string)
+            .collect(),
+        broken_at: names(&assessment.broken_at),
+        contradictions: assessment
+            .contradictions
+            .iter()
+            .map(contradiction)
+            .collect(),
+        level: assessment.asked.map(Level::name),
+        levels: Map::from_iter(levels),
+        strongest: names(&assessment.strongest),
+    }
 }
 
 fn contradiction(found: &Contradiction) -> Json {

@@ -21,43 +21,69 @@ use crate::overview::harm::Harm;
 
 #[derive(Debug, Serialize)]
 pub(super) struct Run<'a> {
+    /// The result of the whole run.
     outcome: RunOutcome,
+    /// The exit code of that outcome.
     exit_code: u8,
     /// The kind of a violation: the name of a property or of a finding.
     finding: Option<&'static str>,
+    /// The target, with its mode.
     target: String,
+    /// Its planted bug.
     bug: Option<&'a str>,
+    /// The lab.
     lab: &'a str,
+    /// The seed.
     seed: u64,
     #[serde(flatten)]
     judged: Option<Judged<'a>>,
+    /// The `event`, `line`, `key` and `seconds` at which a violation stopped the run.
     #[serde(skip_serializing_if = "Option::is_none")]
     stopped_early: Option<&'a StoppedEarly>,
+    /// All findings about nodes.
     #[serde(skip_serializing_if = "<[_]>::is_empty")]
     findings: &'a [Finding],
+    /// Why the run is broken.
     shortcomings: Vec<String>,
+    /// The text of a violated invariant.
     #[serde(skip_serializing_if = "Option::is_none")]
     invariant: Option<&'a str>,
+    /// The text of a stall.
     #[serde(skip_serializing_if = "Option::is_none")]
     unavailable: Option<&'a str>,
+    /// Whether a virtual run is `repeatable`, with its `unknown_calls` and `differences`.
     #[serde(rename = "virtual", skip_serializing_if = "Option::is_none")]
     repetition: Option<Repetition>,
+    /// The counts of operations and faults.
     summary: &'a RunSummary,
+    /// The errors that clients got.
     errors: Vec<Errors>,
+    /// What else to know about the history.
     warnings: Vec<String>,
+    /// The run's folder, or only a name if the run is in virtual time. Prefer `path`.
     folder: &'a str,
+    /// The command that repeats the run. In virtual time it is meant for the run's folder.
     command: &'a str,
+    /// The name of the system.
     name: String,
+    /// The scenario's variables.
     variables: BTreeMap<String, String>,
+    /// The names of its secrets.
     secrets: BTreeSet<String>,
+    /// The `path` and `version` of a third-party server.
     program: Option<Json>,
+    /// The damage of a violation, with its `kind`.
     harm: Option<Harm>,
+    /// The timeline.
     story: &'a [Step],
+    /// The nodes' logs.
     logs: &'a [LogFile],
+    /// What was tested. Its `warnings` say why a pass is weak.
     coverage: Coverage,
+    /// How much longer the faults took than planned.
     stretched_by_seconds: Option<f64>,
     #[serde(flatten)]
-    levels: Option<Json>,
+    levels: Option<isolation::Levels>,
 }
 
 impl<'a> Run<'a> {

@@ -21,7 +21,8 @@ use crate::shell::failure::Failure;
 use crate::shell::{chance, console, program};
 
 /// The options that a campaign sets itself, or that mean nothing on another machine.
-const NOT_FOR_SHARDS: [&str; 6] = [
+const NOT_FOR_SHARDS: [&str; 7] = [
+    "--earlier",
     "--shard",
     "--out",
     "--json",

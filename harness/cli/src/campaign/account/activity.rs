@@ -1,0 +1,72 @@
+//! What went on in some runs: their faults, workloads, elections and availability.
+
+use std::collections::BTreeMap;
+
+use serde::{Deserialize, Serialize};
+use testimony_engine::trigger::RareCounts;
+
+use super::counts::{Counts, add_all};
+
+/// That of one run, or the sum of many.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(default)]
+pub(crate) struct Activity {
+    pub(crate) operations: u64,
+    /// The injections that took effect, by kind. The strikes are among them.
+    pub(crate) faults: Counts,
+    /// The runs, by workload.
+    pub(crate) workloads: Counts,
+    /// The judged runs, by workload and then by each fault that took effect in them.
+    pub(crate) pairs: BTreeMap<String, Counts>,
+    /// How many runs were to have a fault.
+    pub(crate) runs_with_faults: u64,
+    /// How many runs of a hunt in virtual time were in real time.
+    pub(crate) real_time_runs: u64,
+    pub(crate) strikes: u64,
+    pub(crate) failovers: u64,
+    pub(crate) rare_events: BTreeMap<String, RareCounts>,
+    /// The most updates that a node was kept away for.
+    pub(crate) backlog: u64,
+    /// For how long the clients called, and for how much of that no call completed.
+    pub(crate) called_micros: u64,
+    pub(crate) outage_micros: u64,
+    /// The settings that were the same in all runs. `None` until a run has tested its settings.
+    pub(crate) fixed_settings: Option<BTreeMap<String, String>>,
+}
+
+impl Activity {
+    pub(crate) fn is_empty(&self) -> bool {
+        *self == Activity::default()
+    }
+
+    pub(crate) fn add(&mut self, other: &Activity) {
+        self.operations = self.operations.saturating_add(other.operations);
+        add_all(&mut self.faults, &other.faults);
+        add_all(&mut self.workloads, &other.workloads);
+        for (workload, faults) in &other.pairs {
+            add_all(self.pairs.entry(workload.clone()).or_default(), faults);
+        }
+        self.runs_with_faults = self.runs_with_faults.saturating_add(other.runs_with_faults);
+        self.real_time_runs = self.real_time_runs.saturating_add(other.real_time_runs);
+        self.strikes = self.strikes.saturating_add(other.strikes);
+        self.failovers = self.failovers.saturating_add(other.failovers);
+        for (event, counts) in &other.rare_events {
+            let sum = self.rare_events.entry(event.clone()).or_default();
+            sum.seen = sum.seen.saturating_add(counts.seen);
+            sum.struck = sum.struck.saturating_add(counts.struck);
+        }
+        self.backlog = self.backlog.max(other.backlog);
+        self.called_micros = self.called_micros.saturating_add(other.called_micros);
+        self.outage_micros = self.outage_micros.saturating_add(other.outage_micros);
+        if let Some(theirs) = &other.fixed_settings {
+            let fixed = self.fixed_settings.get_or_insert_with(|| theirs.clone());
+            fixed.retain(|name, value| theirs.get(name) == Some(value));
+        }
+    }
+
+    /// The availability, if any client has called.
+    pub(crate) fn served_percent(&self) -> Option<u64> {
+        let served = self.called_micros.saturating_sub(self.outage_micros);
+        served.saturating_mul(100).checked_div(self.called_micros)
+    }
+}

@@ -1,0 +1,250 @@
+//! The runs that did not pass for one reason, and the smallest of them.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fmt;
+
+use serde::{Deserialize, Serialize};
+use testimony_report::RunOutcome;
+
+use super::circumstances::CircumstanceCounts;
+use crate::campaign::schedule::{FirstRun, RunId};
+
+/// The runs that did not pass for one reason.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub(crate) struct Cause {
+    pub(crate) outcome: RunOutcome,
+    /// What its runs have in common beside their kind.
+    #[serde(rename = "cause")]
+    pub(crate) signature: String,
+    pub(crate) count: u64,
+    /// The seed of each run. Older files name only their first broken and undecided ones.
+    pub(crate) seeds: Vec<u64>,
+    /// The first runs of a hunt that are among them.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub(crate) first_runs: BTreeSet<FirstRun>,
+    /// Whether its runs had a symptom that nothing has explained. A hunt forgives none of those.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) open: bool,
+    /// The run with the fewest operations.
+    pub(crate) smallest: Found,
+    /// Present if the scenario knows these runs already.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) known: Option<KnownAs>,
+    /// What the runs of a hunt's finding had.
+    #[serde(default, skip_serializing_if = "CircumstanceCounts::is_empty")]
+    pub(crate) circumstances: CircumstanceCounts,
+    /// How many of its runs had a second violation that the scenario does not know.
+    #[serde(default)]
+    pub(crate) with_second_finding: u64,
+}
+
+/// What the runs of one cause have in common.
+#[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct CauseKey<'a> {
+    outcome: RunOutcome,
+    open: bool,
+    kind: &'a str,
+    signature: &'a str,
+    known: Option<&'a KnownAs>,
+}
+
+/// The entry of `hunt.known` that covers a run.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub(crate) struct KnownAs {
+    /// Its pattern or signature, and the evidence that it requires.
+    pub(crate) entry: String,
+    /// Its link to an issue.
+    pub(crate) issue: Option<String>,
+}
+
+/// A run that did not pass.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+pub(crate) struct Found {
+    /// Its seed.
+    pub(crate) seed: u64,
+    /// Its kind, such as `linearizability`, `invariant`, `unavailable` or `broken`.
+    pub(crate) finding: String,
+    /// What went wrong.
+    pub(crate) what: String,
+    /// The command that does it again.
+    pub(crate) command: String,
+    /// Where the recording is; empty if only the command is left.
+    #[serde(default)]
+    pub(crate) folder: String,
+    /// Its order of threads, under `--interleavings`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) interleaving: Option<u64>,
+    /// Present if it is none of the campaign's seeds, but comes before them.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) first_run: Option<FirstRun>,
+    /// Its lab, if that is not the campaign's.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) lab: Option<String>,
+    /// The settings that a hunt drew for it, as far as they differ from the scenario's.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub(crate) drawn: BTreeMap<String, String>,
+    /// How many operations it completed.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) operations: Option<u64>,
+    /// Where the recording of its shrunk plan is.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) shrunk: Option<String>,
+}
+
+impl Cause {
+    /// The cause of one run. Without a `signature`, the words of the run stand for it.
+    pub(crate) fn of(outcome: RunOutcome, signature: Option<String>, found: Found) -> Self {
+        Cause {
+            outcome,
+            signature: signature.unwrap_or_else(|| gist(&found.what)),
+            count: 1,
+            seeds: Vec::from_iter(found.first_run.is_none().then_some(found.seed)),
+            first_runs: BTreeSet::from_iter(found.first_run),
+            open: false,
+            smallest: found,
+            known: None,
+            circumstances: CircumstanceCounts::default(),
+            with_second_finding: 0,
+        }
+    }
+
+    pub(crate) fn key(&self) -> CauseKey<'_> {
+        CauseKey {
+            outcome: self.outcome,
+            open: self.open,
+            kind: &self.smallest.finding,
+            signature: &self.signature,
+            known: self.known.as_ref(),
+        }
+    }
+
+    /// Whether no pass of another attempt outweighs its runs.
+    pub(super) fn stands(&self) -> bool {
+        self.outcome > RunOutcome::Broken || self.open
+    }
+
+    /// Joins those with the same key. The worst come first, and of them the most frequent.
+    pub(crate) fn grouped<'a>(causes: impl IntoIterator<Item = &'a Cause>) -> Vec<Cause> {
+        let mut groups: BTreeMap<CauseKey<'_>, Cause> = BTreeMap::new();
+        for cause in causes {
+            let group = groups.entry(cause.key());
+            group
+                .and_modify(|group| group.absorb(cause))
+                .or_insert_with(|| cause.clone());
+        }
+        let mut groups = Vec::from_iter(groups.into_values());
+        for group in &mut groups {
+            group.seeds.sort_unstable();
+        }
+        groups.sort_by_key(|group| std::cmp::Reverse((group.outcome, group.open, group.count)));
+        groups
+    }
+
+    /// How many runs they have together. Each shard makes the first runs, which count only once.
+    pub(crate) fn count_all<'a>(causes: impl IntoIterator<Item = &'a Cause>) -> u64 {
+        let mut seeds: u64 = 0;
+        let mut first_runs = BTreeSet::new();
+        for cause in causes {
+            seeds = seeds.saturating_add(cause.count.saturating_sub(cause.first_runs.len() as u64));
+            first_runs.extend(cause.first_runs.iter().map(|name| (cause.key(), name)));
+        }
+        seeds.saturating_add(first_runs.len() as u64)
+    }
+
+    pub(super) fn absorb(&mut self, other: &Cause) {
+        self.count = Cause::count_all([&*self, other]);
+        self.seeds.extend(&other.seeds);
+        self.first_runs.extend(&other.first_runs);
+        self.circumstances.add(&other.circumstances);
+        let with_second = self
+            .with_second_finding
+            .saturating_add(other.with_second_finding);
+        self.with_second_finding = with_second.min(self.count);
+        if other.smallest.size() < self.smallest.size() {
+            self.smallest = other.smallest.clone();
+        }
+    }
+
+    /// Returns how many it has dropped.
+    pub(super) fn drop_seeds(&mut self, goes: impl Fn(u64) -> bool) -> u64 {
+        let before = self.seeds.len();
+        self.seeds.retain(|seed| !goes(*seed));
+        let dropped = (before - self.seeds.len()) as u64;
+        self.count = self.count.saturating_sub(dropped);
+        dropped
+    }
+}
+
+impl Found {
+    pub(crate) fn id(&self) -> RunId {
+        RunId {
+            seed: self.seed,
+            interleaving: self.interleaving,
+            first_run: self.first_run,
+        }
+    }
+
+    /// Older files have no sizes, and of their runs one with a recording is the best example.
+    fn size(&self) -> impl Ord {
+        let operations = self.operations.unwrap_or(u64::MAX);
+        let is_unrecorded = self.folder.is_empty();
+        (operations, is_unrecorded, self.seed)
+    }
+
+    /// The first line of its words, without a full stop.
+    pub(crate) fn brief(&self) -> &str {
+        let line = self.what.lines().next().unwrap_or_default();
+        line.trim_end_matches('.')
+    }
+}
+
+impl fmt::Display for Found {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let kind = &self.finding;
+        let what = self.what.trim_end_matches('.');
+        write!(f, "{}: {kind}: {what}; again: {}", self.id(), self.command)?;
+        if !self.folder.is_empty() {
+            write!(f, " (recorded in {})", self.folder)?;
+        }
+        let shrunk = self.shrunk.as_ref();
+        shrunk.map_or(Ok(()), |it| write!(f, " (shrunk in {it})"))
+    }
+}
+
+/// The first words of a reason, without its numbers, names of nodes and keys, and values.
+fn gist(what: &str) -> String {
+    const WORDS: usize = 8;
+    let is_word = |word: &&str| !word.is_empty() && word.chars().all(char::is_alphabetic);
+    let words = what
+        .split_whitespace()
+        .map(|word| word.trim_end_matches([',', '.', ':', ';']));
+    Vec::from_iter(words.filter(is_word).take(WORDS)).join(" ")
+}
+
+#[cfg(test)]
+mod tests {
+    use RunOutcome::Violation;
+
+    use super::*;
+
+    #[test]
+    fn reasons_that_differ_in_names_and_numbers_only_have_one_cause_and_its_smallest_run() {
+        let runs = [
+            (90, "n1 and n2 both led term 7"),
+            (40, "n3 and n1 both led term 12"),
+            (10, "n1 panics: oops"),
+        ];
+        let causes = (0..).zip(runs).map(|(seed, (operations, what))| {
+            let found = Found {
+                seed,
+                what: what.to_owned(),
+                operations: Some(operations),
+                ..Found::default()
+            };
+            Cause::of(Violation, None, found)
+        });
+        let groups = Cause::grouped(&Vec::from_iter(causes)).into_iter();
+        let groups = Vec::from_iter(groups.map(|it| (it.seeds, it.smallest.seed)));
+        assert_eq!(groups, [(vec![0, 1], 1), (vec![2], 2)]);
+    }
+}

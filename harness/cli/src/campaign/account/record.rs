@@ -1,0 +1,75 @@
+//! The little that later hunts remember of a hunt.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
+
+use serde::{Deserialize, Serialize};
+
+use super::counts::Counts;
+
+/// So many earlier hunts are remembered: those of more than a year of nights.
+const HUNTS_KEPT: usize = 400;
+
+/// One hunt, with all its shards.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(default)]
+pub(crate) struct HuntRecord {
+    /// Empty in the results of older releases.
+    pub(crate) started: String,
+    pub(crate) commit: Option<String>,
+    pub(crate) seeds: Range<u64>,
+    /// Its lab, the faults and workloads that it could draw, and the settings that it varied.
+    pub(crate) scope: BTreeSet<String>,
+    /// How many runs passed or had a finding.
+    pub(crate) judged: u64,
+    pub(crate) passed: u64,
+    /// How many runs were open or undecided.
+    pub(crate) open: u64,
+    /// By signature.
+    pub(crate) findings: BTreeMap<String, Sighting>,
+    /// The signatures that also showed in runs which count for another finding.
+    pub(crate) further_signatures: BTreeSet<String>,
+}
+
+/// The runs of one hunt that had one finding.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(default)]
+pub(crate) struct Sighting {
+    pub(crate) kind: String,
+    pub(crate) runs: u64,
+    /// How many of them each entry of `hunt.known` covered.
+    #[serde(skip_serializing_if = "Counts::is_empty")]
+    pub(crate) known: Counts,
+}
+
+impl HuntRecord {
+    /// The latest of these hunts that judged a run, each once, and the oldest first.
+    pub(crate) fn in_order(mut hunts: Vec<HuntRecord>) -> Vec<HuntRecord> {
+        hunts.retain(|hunt| hunt.judged > 0);
+        hunts.sort_by(|one, other| one.started.cmp(&other.started));
+        let mut distinct: Vec<HuntRecord> = Vec::new();
+        for hunt in hunts {
+            match distinct.last_mut() {
+                // A hunt's file is also written while the hunt goes on.
+                Some(last) if last.is_same_hunt_as(&hunt) => {
+                    if hunt.judged > last.judged {
+                        *last = hunt;
+                    }
+                }
+                _ => distinct.push(hunt),
+            }
+        }
+        distinct.split_off(distinct.len().saturating_sub(HUNTS_KEPT))
+    }
+
+    fn is_same_hunt_as(&self, other: &HuntRecord) -> bool {
+        if self.started.is_empty() {
+            return self == other;
+        }
+        self.started == other.started && self.seeds.start == other.seeds.start
+    }
+
+    pub(crate) fn shares_seeds_with(&self, other: &HuntRecord) -> bool {
+        self.seeds.start.max(other.seeds.start) < self.seeds.end.min(other.seeds.end)
+    }
+}

@@ -1,0 +1,82 @@
+//! Reads the results of earlier hunts, which `--earlier` names.
+//!
+//! Marks never change the exit code, so a file that cannot be used only gets a warning. The first
+//! night has no file, and a cache may lose one.
+
+use std::fs;
+use std::path::{Path, PathBuf};
+
+use anyhow::{Result, ensure};
+
+use super::{Merger, files};
+use crate::campaign::results::Results;
+use crate::campaign::review::Review;
+use crate::campaign::subject::Subject;
+use crate::campaign::views::files::RESULTS;
+use crate::shell::console;
+
+/// Has the results remember the hunts in these files or folders, and all that those remember.
+pub(crate) fn add_to(results: &mut Results, typed: &[PathBuf]) {
+    if typed.is_empty() {
+        return;
+    }
+    let mut hunts: Vec<Results> = Vec::new();
+    for file in typed.iter().flat_map(|path| files_in(path)) {
+        let read = read(&file, &results.subject);
+        if let Err(error) = read.and_then(|earlier| add_hunt(&mut hunts, earlier)) {
+            let note = format!(
+                "the earlier results in {} are left out, so their findings count as new: {error:#}",
+                file.display()
+            );
+            console::tell(&format!("warning: {note}"));
+            results.notes.push(note);
+        }
+    }
+    let mut records = Vec::new();
+    for mut hunt in hunts {
+        records.extend(hunt.earlier.take().into_iter().flatten());
+        records.push(Review::of(&hunt).record());
+    }
+    results.remember(records);
+}
+
+fn files_in(path: &Path) -> Vec<PathBuf> {
+    if !path.is_dir() {
+        return vec![path.to_owned()];
+    }
+    let whole = path.join(RESULTS);
+    let shards = files::of_shards(path);
+    if whole.exists() || shards.is_empty() {
+        return vec![whole];
+    }
+    shards
+}
+
+fn read(file: &Path, own: &Subject) -> Result<Results> {
+    let earlier = Results::from_json(&fs::read(file)?)?;
+    let subject = &earlier.subject;
+    ensure!(
+        subject.target == own.target && subject.method == own.method,
+        "they are about {subject}"
+    );
+    Ok(earlier)
+}
+
+/// A shard joins the last hunt if that lacks it.
+fn add_hunt(hunts: &mut Vec<Results>, mut earlier: Results) -> Result<()> {
+    let lacks_it = |hunt: &mut Results| {
+        let is_complement = hunt.accounts.iter().all(|own| {
+            let mut others = earlier.accounts.iter().map(|other| other.part);
+            others.all(|other| other != own.part && other.is_sibling_of(own.part))
+        });
+        hunt.subject == earlier.subject && is_complement
+    };
+    if let Some(siblings) = hunts.pop_if(lacks_it) {
+        let mut merger = Merger::default();
+        merger.add(siblings)?;
+        merger.add(earlier)?;
+        earlier = merger.finish()?;
+    }
+    hunts.push(earlier);
+    Ok(())
+}

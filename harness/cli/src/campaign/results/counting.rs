@@ -1,0 +1,139 @@
+//! Enters a run into the account of the shard that this process runs.
+
+use testimony_report::RunOutcome;
+
+use super::{PANICS_KEPT, Results};
+use crate::campaign::account::cause::{Cause, Found};
+use crate::campaign::decision::repeats::Settlement;
+use crate::campaign::run_result::RunResult;
+
+impl Results {
+    pub(in crate::campaign) fn add(&mut self, run: &RunResult) {
+        self.add_remarks(run);
+        let is_first_run = run.id.first_run.is_some();
+        if run.is_unfinished {
+            if !is_first_run {
+                self.own().unfinished.insert(run.id.seed);
+            }
+            return;
+        }
+        self.add_activity(run);
+        if let Some(cause) = self.cause_of(run) {
+            self.add_cause(cause, run);
+        } else if !is_first_run {
+            self.own().passed += 1;
+            if let Some(drawn) = &run.drawn {
+                self.own().passing.add_run(&drawn.circumstances);
+            }
+        }
+    }
+
+    /// Keeps what matters even of a run that is not counted.
+    fn add_remarks(&mut self, run: &RunResult) {
+        let account = self.own();
+        account.interrupted |= run.is_interrupted;
+        account.coverage.extend(&run.coverage);
+        let room = PANICS_KEPT.saturating_sub(account.panics.len());
+        for (cause, text) in run.panics.iter().take(room) {
+            let text = format!("{} ({})", text.trim_end_matches('.'), run.id);
+            account.panics.entry(cause.clone()).or_insert(text);
+        }
+    }
+
+    fn add_activity(&mut self, run: &RunResult) {
+        let activity = run.activity(&self.subject.lab);
+        let account = self.own();
+        if let Some(name) = run.id.first_run {
+            account.first_runs.insert(name, run.counts_as());
+            account.first_activity.add(&activity);
+            return;
+        }
+        account.runs += u64::from(!run.is_extra);
+        account.unserved += u64::from(run.settlement == Some(Settlement::Unserved));
+        account.operations += run.summary.completed();
+        account.faults += run.summary.all_injections().verified;
+        account.virtual_micros += run.virtual_micros;
+        account.activity.add(&activity);
+        let may_use_faults = account
+            .hunt
+            .as_ref()
+            .is_some_and(|hunt| !hunt.faults.is_empty());
+        let has_tested = account.activity.fixed_settings.is_some();
+        account.lacks_faults =
+            may_use_faults && has_tested && account.activity.runs_with_faults == 0;
+    }
+
+    fn add_cause(&mut self, mut cause: Cause, run: &RunResult) {
+        let found = &cause.smallest;
+        let is_seed = found.first_run.is_none();
+        if cause.outcome == RunOutcome::Violation {
+            if cause.known.is_none() {
+                self.list(found.clone());
+            }
+            if is_seed && let Some(drawn) = &run.drawn {
+                cause.circumstances.add_run(&drawn.circumstances);
+            }
+            let further = run
+                .signatures
+                .iter()
+                .filter(|other| **other != cause.signature);
+            self.own().further_signatures.extend(further.cloned());
+        } else if is_seed {
+            self.list_trouble(found.seed, format!("{}: {}", found.finding, found.what));
+        }
+        self.own().note(cause);
+    }
+
+    /// The cause that has only this run. `None` if the run passed.
+    pub(crate) fn cause_of(&self, run: &RunResult) -> Option<Cause> {
+        let outcome = run.settlement.map_or(run.outcome, Settlement::outcome);
+        if outcome == RunOutcome::Pass {
+            return None;
+        }
+        let mut cause = Cause::of(outcome, run.signature.clone(), self.found(run));
+        cause.open = run.is_open();
+        cause.known.clone_from(&run.known_cause);
+        let has_second = run
+            .violations
+            .iter()
+            .any(|other| other.signature != cause.signature);
+        cause.with_second_finding = has_second.into();
+        Some(cause)
+    }
+
+    fn found(&self, run: &RunResult) -> Found {
+        let unnamed = || (run.outcome.name().to_owned(), String::new());
+        let (mut finding, mut what) = run.cause.clone().unwrap_or_else(unnamed);
+        if let Some(settlement) = run.settlement {
+            what = with_settlement(&what, settlement);
+            finding = settlement.outcome().name().to_owned();
+        }
+        let lab = run.plan.as_ref().map(|plan| plan.lab.clone());
+        let drawn = run.drawn.as_ref().map(|drawn| drawn.unusual.clone());
+        let mut found = Found {
+            seed: run.id.seed,
+            finding,
+            what,
+            command: String::new(),
+            folder: run.folder().unwrap_or_default().to_owned(),
+            interleaving: run.id.interleaving,
+            first_run: run.id.first_run,
+            lab: lab.filter(|lab| *lab != self.subject.lab),
+            drawn: drawn.unwrap_or_default(),
+            operations: Some(run.summary.completed()),
+            shrunk: None,
+        };
+        found.command = self.subject.again(&found);
+        found
+    }
+}
+
+/// A run's reason, with the settlement at the end of its first line.
+fn with_settlement(what: &str, settlement: Settlement) -> String {
+    if what.is_empty() {
+        return settlement.to_string();
+    }
+    let (first, rest) = what.split_once('\n').unwrap_or((what, ""));
+    let settled = format!("{}. {settlement}\n{rest}", first.trim_end_matches('.'));
+    settled.trim_end().to_owned()
+}

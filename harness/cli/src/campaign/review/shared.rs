@@ -1,0 +1,365 @@
+//! Finds what the runs of a finding share, and passing runs lack.
+//!
+//! Each circumstance divides the runs into those with it and those without. Fisher's exact test
+//! gives the chance that so many of the failing runs would have it if it did not matter. Hundreds
+//! of circumstances are tried, so that chance is multiplied by their number (Bonferroni). They are
+//! chosen from all runs together, whatever their outcomes, or else the test would not hold.
+
+use std::collections::BTreeMap;
+use std::fmt;
+
+use testimony_engine::hunt::LogKinds;
+
+use crate::campaign::account::circumstances::CircumstanceCounts;
+use crate::campaign::account::counts::{Counts, count_of, total};
+use crate::judge::rate::Rate;
+
+/// The chance that a hunt names anything for any of its findings, if nothing matters.
+const FALSE_HINTS: f64 = 0.03;
+const NAMED_MAX: usize = 5;
+/// One event often logs many lines, which would leave no room for anything else.
+const LINES_NAMED_MAX: usize = 2;
+/// In many runs even a slight difference is beyond chance. To be named, a circumstance must be in
+/// this share of the failing runs, and raise the odds of a failure so many times.
+const SHARE_MIN: f64 = 0.5;
+const ODDS_MIN: f64 = 3.0;
+/// The numbers of a setting are cut into so many parts with about as many runs each.
+const PARTS: u64 = 6;
+
+/// Something that a run has or lacks.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum Circumstance {
+    Setting {
+        name: String,
+        values: ValueSet,
+    },
+    Fault(String),
+    Workload(String),
+    /// A kind of log line.
+    Line(String),
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum ValueSet {
+    One(String),
+    /// Both ends belong to it.
+    Range {
+        low: u64,
+        high: u64,
+        unit: String,
+    },
+}
+
+/// A circumstance that is more frequent in a finding's runs than chance explains.
+#[derive(Clone, Debug)]
+pub(crate) struct SharedCircumstance {
+    pub(crate) circumstance: Circumstance,
+    pub(crate) failing: Rate,
+    pub(crate) passing: Rate,
+    /// Whether fewer passing runs may have had it, because not all of their lines were counted.
+    is_upper_bound: bool,
+    chance: f64,
+}
+
+/// The clearest differences between the runs of one of so many `findings` and the passing runs.
+pub(super) fn find(
+    signature: &str,
+    failing: &CircumstanceCounts,
+    passing: &CircumstanceCounts,
+    findings: usize,
+) -> Vec<SharedCircumstance> {
+    if failing.runs < 2 || passing.is_empty() {
+        return Vec::new();
+    }
+    let mut all = passing.clone();
+    all.add(failing);
+    let candidates = candidates(&all);
+    let chance_max = FALSE_HINTS / (findings * candidates.len()) as f64;
+    let compared = candidates.into_iter();
+    let compared = compared.filter_map(|candidate| compare(candidate, failing, passing));
+    let mut clear = Vec::from_iter(compared.filter(|shared| shared.chance <= chance_max));
+    clear.sort_by(|one, other| one.chance.total_cmp(&other.chance));
+    let mut named = Vec::new();
+    for shared in clear {
+        if named.len() < NAMED_MAX && is_news(&shared.circumstance, signature, &named) {
+            named.push(shared);
+        }
+    }
+    named
+}
+
+/// The circumstances that divide these runs.
+fn candidates(all: &CircumstanceCounts) -> Vec<Circumstance> {
+    let mut candidates = Vec::new();
+    for (name, values) in &all.settings {
+        for values in value_sets(values) {
+            let name = name.clone();
+            candidates.push(Circumstance::Setting { name, values });
+        }
+    }
+    candidates.extend(all.faults.keys().cloned().map(Circumstance::Fault));
+    candidates.extend(all.workloads.keys().cloned().map(Circumstance::Workload));
+    candidates.extend(all.lines.keys().cloned().map(Circumstance::Line));
+    candidates.retain(|candidate| (2..all.runs).contains(&candidate.runs_among(all)));
+    candidates
+}
+
+/// Each word and each frequent number of a setting, and its numbers below and above a few cuts.
+fn value_sets(values: &Counts) -> Vec<ValueSet> {
+    let part = total(values.values().copied()).div_ceil(PARTS);
+    let mut sets = Vec::new();
+    let mut numbers_by_unit: BTreeMap<&str, BTreeMap<u64, u64>> = BTreeMap::new();
+    for (value, runs) in values {
+        let quantity = Quantity::of(value);
+        if quantity.is_none() || *runs >= part {
+            sets.push(ValueSet::One(value.clone()));
+        }
+        if let Some(Quantity { number, unit }) = quantity {
+            numbers_by_unit
+                .entry(unit)
+                .or_default()
+                .insert(number, *runs);
+        }
+    }
+    for (unit, runs_by_number) in numbers_by_unit {
+        let numbers = Vec::from_iter(runs_by_number.keys().copied());
+        let least = numbers[0];
+        let most = numbers[numbers.len() - 1];
+        let mut ranges = vec![ValueSet::between(least, most, unit)];
+        let mut runs_since_cut: u64 = 0;
+        for pair in numbers.windows(2) {
+            runs_since_cut = runs_since_cut.saturating_add(runs_by_number[&pair[0]]);
+            if runs_since_cut >= part || runs_by_number[&pair[1]] >= part {
+                runs_since_cut = 0;
+                ranges.push(ValueSet::between(least, pair[0], unit));
+                ranges.push(ValueSet::between(pair[1], most, unit));
+            }
+        }
+        ranges.retain(|range| !sets.contains(range));
+        sets.extend(ranges);
+    }
+    sets
+}
+
+/// `None` if the difference is too small to help, whatever its chance.
+fn compare(
+    circumstance: Circumstance,
+    failing_runs: &CircumstanceCounts,
+    passing_runs: &CircumstanceCounts,
+) -> Option<SharedCircumstance> {
+    let failing = Rate::of(circumstance.runs_among(failing_runs), failing_runs.runs);
+    if failing.hits < 2 || failing.share() < SHARE_MIN {
+        return None;
+    }
+    let uncounted = match circumstance {
+        Circumstance::Line(_) => passing_runs.lines_uncounted,
+        _ => 0,
+    };
+    let counted = circumstance.runs_among(passing_runs);
+    let passing = Rate::of(counted.saturating_add(uncounted), passing_runs.runs);
+    let for_it = failing.share() * (1.0 - passing.share());
+    let against_it = passing.share() * (1.0 - failing.share());
+    if for_it <= ODDS_MIN * against_it {
+        return None;
+    }
+    Some(SharedCircumstance {
+        circumstance,
+        failing,
+        passing,
+        is_upper_bound: uncounted > 0,
+        chance: failing.chance_of_lead_over(passing),
+    })
+}
+
+/// Whether it says more than the finding itself and the circumstances that are named already.
+fn is_news(circumstance: &Circumstance, signature: &str, named: &[SharedCircumstance]) -> bool {
+    let mut named = named.iter().map(|shared| &shared.circumstance);
+    match circumstance {
+        Circumstance::Setting { name, .. } => !named.any(
+            |other| matches!(other, Circumstance::Setting { name: taken, .. } if taken == name),
+        ),
+        Circumstance::Line(kind) => {
+            let letters = |text: &str| text.replace(|letter: char| !letter.is_alphabetic(), "");
+            let is_quoted = letters(&LogKinds::kind_of(signature)).contains(&letters(kind));
+            let lines = named.filter(|other| matches!(other, Circumstance::Line(_)));
+            !is_quoted && lines.count() < LINES_NAMED_MAX
+        }
+        Circumstance::Fault(_) | Circumstance::Workload(_) => true,
+    }
+}
+
+impl Circumstance {
+    /// How many of these runs had it.
+    pub(super) fn runs_among(&self, runs: &CircumstanceCounts) -> u64 {
+        match self {
+            Circumstance::Setting { name, values } => {
+                let counts = runs.settings.get(name);
+                counts.map_or(0, |counts| values.runs_among(counts))
+            }
+            Circumstance::Fault(name) => count_of(&runs.faults, name),
+            Circumstance::Workload(name) => count_of(&runs.workloads, name),
+            Circumstance::Line(kind) => count_of(&runs.lines, kind),
+        }
+    }
+}
+
+impl ValueSet {
+    fn between(low: u64, high: u64, unit: &str) -> Self {
+        if low == high {
+            return ValueSet::One(format!("{low}{unit}"));
+        }
+        let unit = unit.to_owned();
+        ValueSet::Range { low, high, unit }
+    }
+
+    fn runs_among(&self, counts: &Counts) -> u64 {
+        match self {
+            ValueSet::One(value) => count_of(counts, value),
+            ValueSet::Range { low, high, unit } => {
+                total(counts.iter().filter_map(|(value, runs)| {
+                    let quantity = Quantity::of(value)?;
+                    let is_inside =
+                        quantity.unit == unit && (*low..=*high).contains(&quantity.number);
+                    is_inside.then_some(*runs)
+                }))
+            }
+        }
+    }
+}
+
+/// A value such as `40` or `250ms`.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct Quantity<'a> {
+    unit: &'a str,
+    number: u64,
+}
+
+impl<'a> Quantity<'a> {
+    pub(crate) fn of(value: &'a str) -> Option<Self> {
+        let digits = value.trim_end_matches(char::is_alphabetic);
+        Some(Quantity {
+            unit: &value[digits.len()..],
+            number: digits.parse().ok()?,
+        })
+    }
+}
+
+/// As a scenario writes it.
+impl fmt::Display for ValueSet {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            ValueSet::One(value) => f.write_str(value),
+            ValueSet::Range { low, high, unit } => write!(f, "{low}..{high}{unit}"),
+        }
+    }
+}
+
+impl fmt::Display for Circumstance {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Circumstance::Setting { name, values } => match values {
+                ValueSet::One(value) if value.is_empty() => write!(f, "the default of {name}"),
+                _ => write!(f, "{name} = {values}"),
+            },
+            Circumstance::Fault(name) => write!(f, "the fault {name}"),
+            Circumstance::Workload(name) => write!(f, "the workload {name}"),
+            Circumstance::Line(kind) => write!(f, "the log line \"{kind}\""),
+        }
+    }
+}
+
+impl SharedCircumstance {
+    pub(crate) fn failing_in_words(&self) -> String {
+        format!("{} of {}", self.failing.hits, self.failing.runs)
+    }
+
+    pub(crate) fn passing_in_words(&self) -> String {
+        let bound = if self.is_upper_bound { "at most " } else { "" };
+        format!("{bound}{} of {}", self.passing.hits, self.passing.runs)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use testimony_engine::Chance;
+
+    use super::*;
+    use crate::campaign::account::circumstances::Circumstances;
+
+    /// Runs with a number, a word, one of four workloads, and some of twenty faults and lines.
+    fn runs(count: usize) -> Vec<Circumstances> {
+        let mut chance = Chance::new(1, "runs");
+        let mut runs = vec![Circumstances::default(); count];
+        for run in &mut runs {
+            let wait = format!("{}ms", chance.log_uniform(5, 1_000));
+            run.settings.insert("wait".to_owned(), wait);
+            let engine = chance.one_of(&["lsm", "btree"]).to_owned();
+            run.settings.insert("engine".to_owned(), engine);
+            run.workload = chance.index(4).to_string();
+            for letter in 'a'..='t' {
+                run.faults
+                    .extend(chance.percent(30).then(|| letter.to_string()));
+                let line = chance.percent(30).then(|| format!("line {letter}"));
+                run.log.kinds.extend(line);
+            }
+        }
+        runs
+    }
+
+    fn named(runs: &[Circumstances], mut fails: impl FnMut(&Circumstances) -> bool) -> Vec<String> {
+        let mut failing = CircumstanceCounts::default();
+        let mut passing = CircumstanceCounts::default();
+        for run in runs {
+            let side = if fails(run) {
+                &mut failing
+            } else {
+                &mut passing
+            };
+            side.add_run(run);
+        }
+        let found = find("crash: line b", &failing, &passing, 1).into_iter();
+        let mut named = Vec::from_iter(found.map(|shared| shared.circumstance.to_string()));
+        named.sort();
+        named
+    }
+
+    #[test]
+    fn what_a_failure_needs_is_named_and_nothing_else() {
+        let runs = runs(400);
+        assert_eq!(
+            named(&runs, |run| run.faults.contains("c")
+                && run.settings["engine"] == "lsm"),
+            ["engine = lsm", "the fault c"]
+        );
+        assert_eq!(
+            named(&runs, |run| run.workload == "2"
+                && run.log.kinds.contains("line a")),
+            ["the log line \"line a\"", "the workload 2"]
+        );
+        let short_wait = named(&runs, |run| run.settings["wait"].len() <= "99ms".len());
+        assert!(matches!(&short_wait[..], [range] if range.starts_with("wait = 5..")));
+    }
+
+    #[test]
+    fn the_line_that_a_crash_quotes_is_no_hint() {
+        assert!(named(&runs(100), |run| run.log.kinds.contains("line b")).is_empty());
+    }
+
+    #[test]
+    fn a_line_is_not_named_if_the_passing_runs_may_have_had_it() {
+        let mut runs = runs(100);
+        for run in &mut runs {
+            run.log.is_incomplete = true;
+        }
+        assert!(named(&runs, |run| run.log.kinds.contains("line a")).is_empty());
+    }
+
+    #[test]
+    fn random_outcomes_get_no_hint_in_nineteen_of_twenty_hunts() {
+        let runs = runs(150);
+        let mut chance = Chance::new(1, "outcomes");
+        let percents = [3, 10, 25, 50].repeat(25).into_iter();
+        let hints = percents.map(|percent| named(&runs, |_| chance.percent(percent)));
+        assert!(hints.filter(|named| !named.is_empty()).count() <= 5);
+    }
+}

@@ -1,0 +1,349 @@
+//! Marks a finding as new, ongoing or gone, by following it through a series of hunts.
+//!
+//! A finding is gone once the hunts after its last one have as many passes as `confirm --fixed`
+//! would ask for at its rate. If it shows again after that, it is new again. `trend_cases.txt` has
+//! a case for each rule.
+
+use std::collections::BTreeSet;
+use std::fmt;
+
+use serde::Serialize;
+use testimony_report::counted;
+
+use crate::campaign::account::counts::{count_of, total};
+use crate::campaign::account::record::HuntRecord;
+use crate::judge::rate::{RUNS_MAX, Rate};
+
+/// A rate has clearly risen if it is so many times the earlier one, and that has at most this
+/// chance. The chance is small because every finding is tested every night.
+const RISE_MIN: f64 = 1.5;
+const RISE_CHANCE: f64 = 0.002;
+/// A finding that is gone is listed by so many hunts.
+const GONE_LISTED: u64 = 7;
+/// A commit is named by so many of its digits.
+const COMMIT_DIGITS: usize = 10;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
+#[serde(rename_all = "kebab-case")]
+pub(crate) enum Mark {
+    New,
+    Ongoing,
+    /// The hunt did not have it, and the runs since its last one do not show that it is gone.
+    Unseen,
+    Gone,
+}
+
+/// What became of a finding over several hunts.
+#[derive(Clone, Debug, Serialize)]
+pub(crate) struct Trend {
+    /// `new`, `ongoing`, `unseen` or `gone`.
+    pub(crate) mark: Mark,
+    /// Its rate from the first hunt that had it to the last.
+    pub(crate) rate: Rate,
+    /// How many hunts those are.
+    pub(crate) hunts: u64,
+    /// The commit of the first of them, if that is known.
+    pub(crate) first_commit: Option<String>,
+    /// When the first of them began.
+    pub(crate) first_seen: String,
+    /// Whether it had been gone before that.
+    pub(crate) has_returned: bool,
+    /// Its rate in the earlier hunts, if that of this hunt is clearly higher.
+    pub(crate) risen_from: Option<Rate>,
+    /// How many passes count against it since its last hunt.
+    pub(crate) passes_since: u64,
+    /// How many runs with other findings there were meanwhile. They count for nothing.
+    pub(crate) other_findings_since: u64,
+    /// For `unseen`: how many passes would show that it is gone. Null if open runs could hide it.
+    pub(crate) passes_needed: Option<u64>,
+    /// For `unseen`: the lab, faults, workloads and settings of its last hunt that this one lacks.
+    pub(crate) lacking: Vec<String>,
+}
+
+/// The runs of a series of hunts that belong to one finding.
+#[derive(Clone, Copy)]
+pub(super) struct TrackedFinding<'a> {
+    pub(super) signature: &'a str,
+    /// The runs that these entries of `hunt.known` have covered are those of another bug.
+    pub(super) except: &'a BTreeSet<String>,
+}
+
+/// The hunts since a finding last came up.
+#[derive(Default)]
+struct Episode<'a> {
+    /// From the first that had it to the last.
+    present: Vec<&'a HuntRecord>,
+    /// The later ones that could have shown it.
+    absent: Vec<&'a HuntRecord>,
+    /// For how many hunts it has been gone.
+    gone_for: u64,
+    has_returned: bool,
+}
+
+impl TrackedFinding<'_> {
+    /// Its trend at the last of these hunts. `None` if none had it, or if it is long gone.
+    pub(super) fn through(self, hunts: &[&HuntRecord]) -> Option<Trend> {
+        let episode = self.last_episode(hunts);
+        let latest = *hunts.last()?;
+        let first = *episode.present.first()?;
+        let (last, before) = episode.present.split_last()?;
+        let mark = match episode.gone_for {
+            0 if !self.shows_in(latest) => Mark::Unseen,
+            0 if before.is_empty() => Mark::New,
+            0 => Mark::Ongoing,
+            1..=GONE_LISTED => Mark::Gone,
+            _ => return None,
+        };
+        let since = RunsSince::of(&episode.absent);
+        let mut trend = Trend {
+            mark,
+            rate: self.rate_over(&episode.present),
+            hunts: episode.present.len() as u64,
+            first_commit: first.commit.clone(),
+            first_seen: first.started.clone(),
+            has_returned: episode.has_returned,
+            risen_from: None,
+            passes_since: since.passed,
+            other_findings_since: since.judged.saturating_sub(since.passed),
+            passes_needed: None,
+            lacking: Vec::new(),
+        };
+        if mark == Mark::Ongoing {
+            let was = self.rate_over(&independent(before));
+            let now = self.rate_over(&[latest]);
+            let is_higher = now.share() > RISE_MIN * was.share();
+            if is_higher && now.chance_of_lead_over(was) <= RISE_CHANCE {
+                trend.risen_from = Some(was);
+            }
+        } else if mark == Mark::Unseen {
+            trend.passes_needed = self.rate_to_beat(&episode).passes_needed_beside(since.open);
+            trend.lacking = last.scope.difference(&latest.scope).cloned().collect();
+        }
+        Some(trend)
+    }
+
+    fn last_episode<'a>(self, hunts: &[&'a HuntRecord]) -> Episode<'a> {
+        let mut episode = Episode::default();
+        for &hunt in hunts {
+            if self.shows_in(hunt) {
+                if episode.gone_for > 0 {
+                    episode = Episode::default();
+                    episode.has_returned = true;
+                }
+                episode.present.append(&mut episode.absent);
+                episode.present.push(hunt);
+            } else if episode.gone_for > 0 {
+                episode.gone_for += 1;
+            } else if let Some(last) = episode.present.last()
+                && hunt.scope.is_superset(&last.scope)
+            {
+                episode.absent.push(hunt);
+                let since = RunsSince::of(&episode.absent);
+                if self
+                    .rate_to_beat(&episode)
+                    .has_fallen_after(since.passed, since.open)
+                {
+                    episode.gone_for = 1;
+                }
+            }
+        }
+        episode
+    }
+
+    fn shows_in(self, hunt: &HuntRecord) -> bool {
+        let is_further = hunt.further_signatures.contains(self.signature);
+        self.runs_in(hunt) > 0 || (is_further && !hunt.findings.contains_key(self.signature))
+    }
+
+    fn runs_in(self, hunt: &HuntRecord) -> u64 {
+        let Some(sighting) = hunt.findings.get(self.signature) else {
+            return 0;
+        };
+        let covered = self
+            .except
+            .iter()
+            .map(|entry| count_of(&sighting.known, entry));
+        sighting.runs.saturating_sub(total(covered))
+    }
+
+    fn rate_over(self, hunts: &[&HuntRecord]) -> Rate {
+        let rates = hunts
+            .iter()
+            .map(|hunt| Rate::of(self.runs_in(hunt), hunt.judged));
+        rates.fold(Rate::default(), Rate::and)
+    }
+
+    /// The finding has shown at least once, if only behind another or in a hunt that is left out.
+    fn rate_to_beat(self, episode: &Episode<'_>) -> Rate {
+        let rate = self.rate_over(&independent(&episode.present));
+        Rate::of(rate.hits.max(1), rate.runs)
+    }
+}
+
+/// The runs of the hunts that did not have a finding.
+struct RunsSince {
+    judged: u64,
+    passed: u64,
+    open: u64,
+}
+
+impl RunsSince {
+    fn of(hunts: &[&HuntRecord]) -> Self {
+        let hunts = independent(hunts);
+        let sum = |of: fn(&&HuntRecord) -> u64| total(hunts.iter().map(of)).min(RUNS_MAX);
+        RunsSince {
+            judged: sum(|hunt| hunt.judged),
+            passed: sum(|hunt| hunt.passed),
+            open: sum(|hunt| hunt.open),
+        }
+    }
+}
+
+/// A seed gives the same plan every night, so of hunts that share seeds only the largest counts.
+fn independent<'a>(hunts: &[&'a HuntRecord]) -> Vec<&'a HuntRecord> {
+    let mut by_seed = hunts.to_vec();
+    by_seed.sort_by_key(|hunt| hunt.seeds.start);
+    let mut counted: Vec<&HuntRecord> = Vec::new();
+    for hunt in by_seed {
+        match counted.last_mut() {
+            Some(last) if last.shares_seeds_with(hunt) => {
+                if hunt.judged >= last.judged {
+                    *last = hunt;
+                }
+            }
+            _ => counted.push(hunt),
+        }
+    }
+    counted
+}
+
+impl Mark {
+    pub(crate) fn name(self) -> &'static str {
+        match self {
+            Mark::New => "new",
+            Mark::Ongoing => "ongoing",
+            Mark::Unseen => "unseen",
+            Mark::Gone => "gone",
+        }
+    }
+}
+
+/// The first digits of each commit in the text.
+pub(crate) fn short_commit(commits: &str) -> String {
+    let short = |commit: &str| String::from_iter(commit.chars().take(COMMIT_DIGITS));
+    Vec::from_iter(commits.split(' ').map(short)).join(" or ")
+}
+
+/// All but its mark.
+impl fmt::Display for Trend {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let runs = counted(self.rate.runs, "run");
+        write!(
+            f,
+            "{} of {runs} in {}",
+            self.rate.hits,
+            counted(self.hunts, "hunt")
+        )?;
+        if let Some((day, _)) = self.first_seen.split_once('T') {
+            let verb = if self.has_returned {
+                "came back"
+            } else {
+                "first seen"
+            };
+            write!(f, "; {verb} on {day}")?;
+        }
+        if let Some(commit) = &self.first_commit {
+            write!(f, " at commit {}", short_commit(commit))?;
+        }
+        if let Some(was) = self.risen_from {
+            write!(f, "; its rate has risen from {was}")?;
+        }
+        if matches!(self.mark, Mark::New | Mark::Ongoing) {
+            return Ok(());
+        }
+        write!(f, "; {} passed since", counted(self.passes_since, "run"))?;
+        if self.mark == Mark::Gone {
+            if self.other_findings_since > 0 {
+                write!(f, ", and {} had other findings", self.other_findings_since)?;
+            }
+            Ok(())
+        } else if !self.lacking.is_empty() {
+            write!(
+                f,
+                "; this hunt does not count, as it lacks {}",
+                self.lacking.join(", ")
+            )
+        } else if let Some(needed) = self.passes_needed {
+            write!(
+                f,
+                ", and {needed} with different seeds would show that it is gone"
+            )
+        } else {
+            write!(f, ", but the open runs could hide it")
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn hunt(night: u64, words: &str) -> HuntRecord {
+        let number = |name: &str| {
+            let mut pairs = words.split(' ').filter_map(|word| word.split_once('='));
+            let (_, number) = pairs.find(|(key, _)| *key == name)?;
+            number.parse::<u64>().ok()
+        };
+        let count = |name| number(name).unwrap_or(0);
+        let judged = count("hits") + count("passed") + count("other");
+        let first_seed = number("seed").unwrap_or(night * 1_000_000);
+        let mut hunt = HuntRecord {
+            commit: Some(night.to_string()),
+            seeds: first_seed..first_seed + judged,
+            scope: (0..count("faults"))
+                .map(|fault| fault.to_string())
+                .collect(),
+            judged,
+            passed: count("passed"),
+            open: count("open"),
+            ..HuntRecord::default()
+        };
+        if let Some(runs) = number("hits") {
+            let sighting = hunt.findings.entry("crash".to_owned()).or_default();
+            sighting.runs = runs;
+            sighting.known.insert("entry".to_owned(), count("known"));
+        }
+        if count("behind") > 0 {
+            hunt.further_signatures.insert("crash".to_owned());
+        }
+        hunt
+    }
+
+    fn marked(nights: &str) -> String {
+        let nights = (1..).zip(nights.split(" | "));
+        let hunts = Vec::from_iter(nights.map(|(night, words)| hunt(night, words)));
+        let tracked = TrackedFinding {
+            signature: "crash",
+            except: &["entry".to_owned()].into(),
+        };
+        let Some(trend) = tracked.through(&Vec::from_iter(&hunts)) else {
+            return "not listed".to_owned();
+        };
+        let Rate { hits, runs } = trend.rate;
+        let since = trend.first_commit.unwrap();
+        let mut words = format!("{} {hits}/{runs} since {since}", trend.mark.name());
+        words.extend(trend.risen_from.map(|_| ", risen"));
+        words.extend(trend.has_returned.then_some(", back"));
+        words
+    }
+
+    #[test]
+    fn every_case_gets_its_mark() {
+        let lines = include_str!("trend_cases.txt").lines();
+        let cases = Vec::from_iter(lines.filter_map(|line| line.split_once(" => ")));
+        assert!(cases.len() > 15);
+        for (nights, expected) in cases {
+            assert_eq!(marked(nights), expected, "{nights}");
+        }
+    }
+}

@@ -1,0 +1,423 @@
+//! Results as JSON. `cargo xtask json` makes the manual's reference from these types.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::{Path, PathBuf};
+
+use serde::Serialize;
+use testimony_engine::trigger::RareCounts;
+use testimony_report::RunOutcome;
+
+use super::files::ResultFiles;
+use crate::answer::{Answer, NextStep};
+use crate::campaign::account::Account;
+use crate::campaign::account::cause::{Found, KnownAs};
+use crate::campaign::account::counts::Counts;
+use crate::campaign::account::hunt_facts::NoFailover;
+use crate::campaign::account::record::HuntRecord;
+use crate::campaign::results::Results;
+use crate::campaign::review::reach::Reach;
+use crate::campaign::review::shared::{Circumstance, SharedCircumstance};
+use crate::campaign::review::suggestion::Suggestion;
+use crate::campaign::review::trend::Trend;
+use crate::campaign::review::{EarlierFinding, Group, Review};
+use crate::campaign::schedule::{FirstRun, Part};
+use crate::campaign::subject::Method;
+use crate::files::run_folder::RunFolder;
+use crate::judge::own_coverage::OwnCoverage;
+use crate::judge::rate::Rate;
+
+/// The fields `findings` and `troubles` were released in two forms.
+#[derive(Clone, Copy)]
+pub(crate) enum Lists {
+    OfRuns,
+    /// Only a hunt without `--shard` prints this one.
+    OfCauses,
+}
+
+#[derive(Serialize)]
+struct ResultsJson<'a> {
+    /// `hunt`, `run` or `simulate`.
+    command: Method,
+    /// The name of the system.
+    target: &'a str,
+    /// Its planted bug.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    bug: Option<&'a str>,
+    /// The lab.
+    lab: &'a str,
+    /// The options that all runs have in common.
+    with: &'a str,
+    /// A hash of the scenario and its variables.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    scenario: Option<&'a str>,
+    /// The path of the page.
+    page: Option<String>,
+    /// The path of the file with this object.
+    file: Option<String>,
+    /// The seeds of each shard: every `of`-th from `first` up to `end`, from the `part`-th.
+    parts: Vec<Part>,
+    /// The first seed.
+    first_seed: u64,
+    /// How many seeds were run.
+    seeds: u64,
+    /// The seeds, and the first runs and regressions that did not pass.
+    runs: u64,
+    /// How many seeds passed.
+    passed: u64,
+    /// How many runs had a finding that `hunt.known` does not cover.
+    violations: u64,
+    /// How many runs were undecided.
+    undecided: u64,
+    /// How many runs were broken.
+    broken: u64,
+    /// How many runs each entry of `hunt.known` covered.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    known: Counts,
+    /// How many operations completed.
+    operations: u64,
+    /// The time of all simulated runs.
+    virtual_seconds: f64,
+    /// The time on the clock, without shrinking. Of several shards it is the longest.
+    seconds: f64,
+    /// Whether a signal ended it.
+    interrupted: bool,
+    /// The shards, runs and coverage that a pass would need, in sentences.
+    missing: Vec<String>,
+    /// Remarks that change no outcome.
+    notes: &'a [String],
+    /// The panics that nodes survived.
+    panics: Vec<String>,
+    /// The runs that did not pass, grouped by signature. The worst and most frequent come first.
+    causes: Vec<CauseJson<'a>>,
+    /// The same for the runs that `hunt.known` covers.
+    known_causes: Vec<CauseJson<'a>>,
+    /// With `--earlier`: the findings of those hunts that this one lacks.
+    earlier_findings: &'a [EarlierFinding],
+    #[serde(flatten)]
+    hunt: Option<HuntJson<'a>>,
+    /// Your own `assertions` and `faults`, and which faults stayed `untried`.
+    #[serde(skip_serializing_if = "OwnCoverage::is_empty")]
+    coverage: OwnCoverage,
+    /// The first 100,000 violations, each like `smallest`. A hunt without `--shard` prints one for
+    /// each finding instead, with `kind` and `seeds`. Prefer `causes`, which has one form.
+    findings: FindingList<'a>,
+    /// Why the first ten other runs did not pass, by seed. A hunt without `--shard` prints a list
+    /// like its `findings` instead.
+    troubles: TroubleList<'a>,
+    /// The ledger of each shard, which `merge` reads. Its `causes` have the `seeds` of all runs
+    /// that did not pass.
+    shards: &'a [Account],
+    /// What `--earlier` remembers of earlier hunts.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    earlier_hunts: Option<&'a [HuntRecord]>,
+}
+
+#[derive(Serialize)]
+struct HuntJson<'a> {
+    /// When the hunt began. The fields from here to `weaker_lab` are only those of a hunt.
+    started: &'a str,
+    /// The commit that was checked out.
+    commit: Option<String>,
+    /// The outcome of each run that came before the seeds.
+    first_runs: BTreeMap<FirstRun, RunOutcome>,
+    /// The seeds that `--for` cut short before they had a symptom.
+    unfinished: BTreeSet<u64>,
+    /// The time to replace a leader, which the faults were timed for.
+    failover: &'a str,
+    /// Present if no node took over `within` that time, with the run's `folder`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    no_failover: Option<&'a NoFailover>,
+    /// How many elections were won.
+    failovers: u64,
+    /// How many faults of each kind took effect.
+    faults: &'a Counts,
+    /// How many faults were aimed at events.
+    strikes: u64,
+    /// How often each rare event was `seen` and `struck`.
+    rare_events: &'a BTreeMap<String, RareCounts>,
+    /// How many runs had each workload.
+    workloads: &'a Counts,
+    /// How many judged runs of each workload had each fault.
+    pairs: &'a BTreeMap<String, Counts>,
+    /// How many judged runs had each value of each setting.
+    settings: &'a BTreeMap<String, Counts>,
+    /// The availability.
+    served_percent: Option<u64>,
+    /// The most updates that a node was kept away for.
+    backlog: u64,
+    /// The kinds of faults that the hunt gave up, because they took no effect.
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    dropped: &'a BTreeSet<String>,
+    /// The kinds of faults that it may use, and that no run had.
+    never_injected: Vec<&'a str>,
+    /// The workloads that it may draw, and that no judged run had.
+    never_run: Vec<&'a str>,
+    /// The faults that each workload never met.
+    never_paired: BTreeMap<&'a str, Vec<&'a str>>,
+    /// The settings that were the same in all runs, with their values.
+    never_varied: BTreeMap<String, String>,
+    /// How many runs of a hunt in the virtual lab were in real time.
+    real_time_runs: u64,
+    /// What its labs could not show.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    unexplored: Option<&'static str>,
+    /// For each stronger lab that it could not use: why, what is lost, and what helps.
+    #[serde(skip_serializing_if = "<[_]>::is_empty")]
+    weaker_lab: &'a [String],
+}
+
+#[derive(Serialize)]
+struct CauseJson<'a> {
+    /// `violation`, `undecided` or `broken`.
+    outcome: RunOutcome,
+    /// Its kind, such as `linearizability` or `crash`.
+    kind: &'a str,
+    /// Its signature: what its runs have in common.
+    cause: &'a str,
+    /// How many runs had it.
+    count: u64,
+    /// Whether they had a symptom that nothing has explained.
+    open: bool,
+    /// The rate of a finding.
+    rate: Option<Rate>,
+    /// The run with the fewest operations.
+    smallest: &'a Found,
+    /// Up to five things that its runs have and passing runs lack.
+    shared: Vec<SharedJson<'a>>,
+    /// With `--earlier`: how it compares with those hunts.
+    trend: Option<&'a Trend>,
+    /// The entry of `hunt.known` that covers it.
+    known: Option<&'a KnownAs>,
+    /// An entry of `hunt.known` that would cover it.
+    suggestion: Option<&'a Suggestion>,
+    /// The next command for this finding, if its recording is on this machine.
+    next: Option<String>,
+}
+
+#[derive(Serialize)]
+struct SharedJson<'a> {
+    /// `setting`, `fault`, `workload` or `log`.
+    kind: &'static str,
+    /// Its name, or the log line with `…` in place of numbers.
+    name: &'a str,
+    /// The value of a setting, or a range of values.
+    value: Option<String>,
+    /// How many of the finding's runs had it.
+    failing: Rate,
+    /// How many passing runs had it.
+    passing: Rate,
+}
+
+#[derive(Serialize)]
+#[serde(untagged)]
+enum FindingList<'a> {
+    Runs(Vec<&'a Found>),
+    Causes(Vec<ListedCause<'a>>),
+}
+
+#[derive(Serialize)]
+#[serde(untagged)]
+enum TroubleList<'a> {
+    Runs(&'a BTreeMap<u64, String>),
+    Causes(Vec<ListedCause<'a>>),
+}
+
+/// It also has the fields by which its smallest run can be read back.
+#[derive(Serialize)]
+struct ListedCause<'a> {
+    kind: &'a str,
+    seeds: &'a [u64],
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    first_runs: &'a BTreeSet<FirstRun>,
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    open: bool,
+    seed: u64,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    first_run: Option<FirstRun>,
+    finding: &'a str,
+    what: &'a str,
+    command: &'a str,
+    #[serde(skip_serializing_if = "str::is_empty")]
+    folder: &'a str,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    shrunk: Option<&'a str>,
+}
+
+impl Results {
+    /// The object of results that are kept in no file.
+    pub(crate) fn to_json(&self) -> String {
+        Review::of(self).to_json(Lists::OfRuns, &ResultFiles::default())
+    }
+}
+
+impl Review<'_> {
+    pub(crate) fn to_json(&self, lists: Lists, files: &ResultFiles) -> String {
+        let results = self.results;
+        let subject = &results.subject;
+        let mut causes = Vec::from_iter(self.findings.iter().map(CauseJson::of));
+        causes.sort_by_key(|row| (std::cmp::Reverse(row.count), row.kind, row.cause));
+        causes.extend(self.troubles.iter().map(CauseJson::of));
+        let text_of = |path: &PathBuf| path.display().to_string();
+        let json = ResultsJson {
+            command: subject.method,
+            target: &subject.target,
+            bug: subject.bug.as_deref(),
+            lab: &subject.lab,
+            with: &subject.with,
+            scenario: subject.scenario.as_deref(),
+            page: files.page.as_ref().map(text_of),
+            file: files.json.as_ref().map(text_of),
+            parts: results
+                .accounts
+                .iter()
+                .map(|account| account.part)
+                .collect(),
+            first_seed: results.first_seed(),
+            seeds: results.runs(),
+            runs: results.all_runs(),
+            passed: results.count(RunOutcome::Pass),
+            violations: results.count(RunOutcome::Violation),
+            undecided: results.count(RunOutcome::Undecided),
+            broken: results.count(RunOutcome::Broken),
+            known: results.known(),
+            operations: results.operations(),
+            virtual_seconds: results.virtual_seconds(),
+            seconds: results.seconds,
+            interrupted: results.is_interrupted(),
+            missing: results.missing(),
+            notes: &results.notes,
+            panics: results.panics(),
+            causes,
+            known_causes: self.known.iter().map(CauseJson::of).collect(),
+            earlier_findings: &self.earlier_findings,
+            hunt: self
+                .reach
+                .as_ref()
+                .map(|reach| HuntJson::of(results, reach)),
+            coverage: results.coverage(),
+            findings: match lists {
+                Lists::OfRuns => FindingList::Runs(results.findings.values().collect()),
+                Lists::OfCauses => FindingList::Causes(ListedCause::of_all(&self.findings)),
+            },
+            troubles: match lists {
+                Lists::OfRuns => TroubleList::Runs(&results.troubles),
+                Lists::OfCauses => TroubleList::Causes(ListedCause::of_all(&self.troubles)),
+            },
+            shards: &results.accounts,
+            earlier_hunts: results.earlier.as_deref(),
+        };
+        Answer::new(results.outcome(), json, self.next()).to_line()
+    }
+
+    /// The next command for the first finding whose recording is here.
+    pub(crate) fn next(&self) -> Option<NextStep> {
+        self.findings.iter().find_map(Group::next)
+    }
+}
+
+impl Group {
+    pub(super) fn next(&self) -> Option<NextStep> {
+        let run = &self.cause.smallest;
+        if self.cause.outcome != RunOutcome::Violation || run.folder.is_empty() {
+            return None;
+        }
+        let folder = Path::new(run.shrunk.as_ref().unwrap_or(&run.folder));
+        let plan = RunFolder::open(folder).ok()?.plan().ok()?;
+        if run.shrunk.is_some() {
+            return Some(NextStep::on("confirm", folder));
+        }
+        NextStep::after_red_run(&plan, folder)
+    }
+}
+
+impl<'a> HuntJson<'a> {
+    fn of(results: &Results, reach: &'a Reach) -> Self {
+        let Reach {
+            facts, activity, ..
+        } = reach;
+        HuntJson {
+            started: &facts.started,
+            commit: facts.commit(),
+            first_runs: results.first_runs(),
+            unfinished: results.unfinished(),
+            failover: &facts.failover,
+            no_failover: facts.no_failover.as_ref(),
+            failovers: activity.failovers,
+            faults: &activity.faults,
+            strikes: activity.strikes,
+            rare_events: &activity.rare_events,
+            workloads: &activity.workloads,
+            pairs: &activity.pairs,
+            settings: &reach.settings,
+            served_percent: activity.served_percent(),
+            backlog: activity.backlog,
+            dropped: &facts.dropped,
+            never_injected: reach.never_injected(),
+            never_run: reach.never_run(),
+            never_paired: reach.never_paired(),
+            never_varied: reach.never_varied(),
+            real_time_runs: activity.real_time_runs,
+            unexplored: reach.unexplored(),
+            weaker_lab: &facts.weaker_lab,
+        }
+    }
+}
+
+impl<'a> CauseJson<'a> {
+    fn of(group: &'a Group) -> Self {
+        let cause = &group.cause;
+        CauseJson {
+            outcome: cause.outcome,
+            kind: &cause.smallest.finding,
+            cause: &cause.signature,
+            count: cause.count,
+            open: cause.open,
+            rate: group.rate,
+            smallest: &cause.smallest,
+            shared: group.shared.iter().map(SharedJson::of).collect(),
+            trend: group.trend.as_ref(),
+            known: cause.known.as_ref(),
+            suggestion: group.suggestion.as_ref(),
+            next: group.next().map(|step| step.for_programs()),
+        }
+    }
+}
+
+impl<'a> SharedJson<'a> {
+    fn of(shared: &'a SharedCircumstance) -> Self {
+        let row = |kind, name: &'a String, value| SharedJson {
+            kind,
+            name,
+            value,
+            failing: shared.failing,
+            passing: shared.passing,
+        };
+        match &shared.circumstance {
+            Circumstance::Setting { name, values } => {
+                row("setting", name, Some(values.to_string()))
+            }
+            Circumstance::Fault(name) => row("fault", name, None),
+            Circumstance::Workload(name) => row("workload", name, None),
+            Circumstance::Line(kind) => row("log", kind, None),
+        }
+    }
+}
+
+impl<'a> ListedCause<'a> {
+    fn of_all(groups: &'a [Group]) -> Vec<Self> {
+        let row = |Group { cause, .. }: &'a Group| ListedCause {
+            kind: &cause.smallest.finding,
+            seeds: &cause.seeds,
+            first_runs: &cause.first_runs,
+            open: cause.open,
+            seed: cause.smallest.seed,
+            first_run: cause.smallest.first_run,
+            finding: &cause.smallest.finding,
+            what: &cause.smallest.what,
+            command: &cause.smallest.command,
+            folder: &cause.smallest.folder,
+            shrunk: cause.smallest.shrunk.as_deref(),
+        };
+        groups.iter().map(row).collect()
+    }
+}

@@ -1,0 +1,7 @@
+//! The texts, the JSON and the page of many runs. Each is made from the ledger alone.
+
+pub(crate) mod files;
+pub(crate) mod json;
+mod list;
+pub(crate) mod page;
+mod summary;

@@ -1,0 +1,294 @@
+//! Fills the page of many runs, with links to the recordings that are on this machine.
+
+use std::collections::BTreeMap;
+use std::path::{Component, Path, PathBuf};
+
+use testimony_report::campaign::{
+    CampaignPage, CauseEntry, KnownEntry, PageTable, RunEntry, ShardEntry,
+};
+use testimony_report::counted;
+
+use super::summary::{SummaryRow, drawn_in_words, trouble_label};
+use crate::campaign::account::Account;
+use crate::campaign::account::cause::{Cause, Found};
+use crate::campaign::account::counts::{Counts, total};
+use crate::campaign::review::reach::Reach;
+use crate::campaign::review::shared::Quantity;
+use crate::campaign::review::suggestion::Suggestion;
+use crate::campaign::review::trend::short_commit;
+use crate::campaign::review::{Group, Review};
+use crate::files::run_folder::PAGE;
+
+/// The page lists so many runs of a cause, those with a recording first, and so many causes.
+const RUNS_SHOWN: usize = 100;
+const CAUSES_SHOWN: usize = 300;
+/// A setting with more numbers than this is shown as a range.
+const NUMBERS_SHOWN: usize = 8;
+
+impl Review<'_> {
+    /// The page, for the folder `out`.
+    pub(crate) fn to_page(&self, out: &Path) -> CampaignPage {
+        let results = self.results;
+        let mut page = CampaignPage::new(results.outcome(), results.subject.to_string());
+        page.missing = results.missing();
+        page.notes = [results.notes.clone(), results.panics()].concat();
+        page.sentences.extend(self.marks_in_words());
+        page.sentences
+            .extend(self.why_no_pass().filter(|why| !page.missing.contains(why)));
+        page.shards = results.accounts.iter().map(shard_entry).collect();
+        page.total = Some(self.total());
+        let seeds = results
+            .findings
+            .values()
+            .filter(|found| found.first_run.is_none());
+        let listed = BTreeMap::from_iter(seeds.map(|found| (found.seed, found)));
+        for groups in [&self.findings, &self.known, &self.troubles] {
+            let shown = groups.iter().take(CAUSES_SHOWN);
+            page.causes
+                .extend(shown.map(|group| cause_entry(group, &listed, out)));
+            if groups.len() > CAUSES_SHOWN {
+                let more = counted((groups.len() - CAUSES_SHOWN) as u64, "more group");
+                page.notes
+                    .push(format!("the JSON file lists {more} of runs"));
+            }
+        }
+        page.earlier = PageTable::new("Earlier findings", &["mark", "finding", "history"]);
+        for earlier in self.earlier_findings.iter().take(CAUSES_SHOWN) {
+            let mark = earlier.trend.mark.name().to_owned();
+            page.earlier.rows.push(vec![
+                mark,
+                earlier.signature.clone(),
+                earlier.trend.to_string(),
+            ]);
+        }
+        let mut covered = self.run_rows();
+        covered.extend(self.covered_rows());
+        page.tables
+            .push(row_table("Never covered", self.uncovered_rows()));
+        page.tables.push(row_table("Covered", covered));
+        if let Some(reach) = &self.reach {
+            page.sentences.push(start_in_words(reach, results.seconds));
+            page.availability = reach.activity.served_percent();
+            page.tables
+                .extend([pair_table(reach), setting_table(reach)]);
+        }
+        page
+    }
+
+    fn total(&self) -> ShardEntry {
+        let results = self.results;
+        let mut entry = ShardEntry::default();
+        entry.runs = results.all_runs();
+        entry.outcomes = ShardEntry::OUTCOMES.map(|outcome| results.count(outcome));
+        entry.known = results.known_runs();
+        entry.operations = results.operations();
+        entry.faults = results.faults();
+        entry
+    }
+}
+
+fn start_in_words(reach: &Reach, seconds: f64) -> String {
+    let to_the_minute = reach.facts.started.chars().take("2000-01-01T00:00".len());
+    let started = String::from_iter(to_the_minute).replace('T', " at ");
+    let mut words = format!("the hunt began on {started} UTC and ran for {seconds:.0} s");
+    words.extend(
+        reach
+            .facts
+            .commit()
+            .map(|commit| format!(", at commit {}", short_commit(&commit))),
+    );
+    words
+}
+
+fn shard_entry(account: &Account) -> ShardEntry {
+    let mut entry = ShardEntry::default();
+    entry.name = account.part.to_string();
+    entry.is_finished = account.finished;
+    entry.outcomes = ShardEntry::OUTCOMES.map(|outcome| account.count(outcome));
+    entry.known = total(account.known.values().copied());
+    entry.runs = total(entry.outcomes).saturating_add(entry.known);
+    entry.operations = account.operations;
+    entry.faults = account.faults;
+    entry
+}
+
+fn row_table(title: &str, rows: Vec<SummaryRow>) -> PageTable {
+    let mut table = PageTable::new(title, &[]);
+    table.rows = rows
+        .into_iter()
+        .map(|row| vec![row.label.to_owned(), row.text])
+        .collect();
+    table
+}
+
+fn pair_table(reach: &Reach) -> PageTable {
+    let workloads = reach.workloads();
+    let mut heads = vec!["fault"];
+    heads.extend(&workloads);
+    let mut table = PageTable::new("Runs of each workload under each fault", &heads);
+    table.has_counts = true;
+    for fault in reach.faults() {
+        let mut cells = vec![fault.to_owned()];
+        cells.extend(
+            workloads
+                .iter()
+                .map(|workload| reach.runs_with(workload, fault).to_string()),
+        );
+        table.rows.push(cells);
+    }
+    table
+}
+
+fn setting_table(reach: &Reach) -> PageTable {
+    let mut table = PageTable::new("Settings", &["setting", "values"]);
+    for (name, values) in &reach.settings {
+        table.rows.push(vec![name.clone(), values_in_words(values)]);
+    }
+    table
+}
+
+fn values_in_words(values: &Counts) -> String {
+    let is_number = |value: &&String| Quantity::of(value).is_some();
+    let (mut numbers, mut listed): (Vec<_>, Vec<_>) = values.keys().partition(is_number);
+    numbers.sort_by_cached_key(|&value| Quantity::of(value));
+    let mut parts = Vec::new();
+    if let [least, .., most] = numbers[..]
+        && numbers.len() > NUMBERS_SHOWN
+    {
+        let runs = counted(total(numbers.iter().map(|value| values[*value])), "run");
+        parts.push(format!(
+            "{} values from {least} to {most} ({runs})",
+            numbers.len()
+        ));
+    } else {
+        listed.extend(numbers);
+    }
+    for value in listed {
+        let name = if value.is_empty() {
+            "the default"
+        } else {
+            value
+        };
+        parts.push(format!("{name} ({})", counted(values[value], "run")));
+    }
+    parts.join(", ")
+}
+
+fn cause_entry(group: &Group, listed: &BTreeMap<u64, &Found>, out: &Path) -> CauseEntry {
+    let cause = &group.cause;
+    let kind = cause.smallest.finding.clone();
+    let mut entry = CauseEntry::new(
+        cause.outcome,
+        kind,
+        cause.count,
+        run_entry(&cause.smallest, out),
+    );
+    entry.others = other_runs(cause, listed, out);
+    entry.drawn = drawn_in_words(&cause.smallest);
+    entry.next = group.next().map(|step| step.command());
+    if let Some(rate) = group.rate {
+        entry.signature = Some(cause.signature.clone());
+        entry.rate = Some(rate.in_full());
+    } else {
+        entry.marks.push(trouble_label(group).to_owned());
+    }
+    if let Some(trend) = &group.trend {
+        entry.marks.push(trend.mark.name().to_owned());
+        entry
+            .marks
+            .extend(trend.risen_from.map(|_| "risen".to_owned()));
+        entry.history = Some(trend.to_string());
+    }
+    entry.shared = PageTable::new("", &["what its runs share", "failing runs", "passing runs"]);
+    entry.shared.has_counts = true;
+    for shared in &group.shared {
+        let what = shared.circumstance.to_string();
+        entry.shared.rows.push(vec![
+            what,
+            shared.failing_in_words(),
+            shared.passing_in_words(),
+        ]);
+    }
+    if let Some(known) = &cause.known {
+        entry.known_as = Some(known.entry.clone());
+        entry.issue.clone_from(&known.issue);
+    }
+    entry.suggestion = group
+        .suggestion
+        .as_ref()
+        .map(|suggestion| known_entry(suggestion, cause));
+    entry
+}
+
+fn known_entry(suggestion: &Suggestion, cause: &Cause) -> KnownEntry {
+    let mut entry = KnownEntry::default();
+    entry.table.clone_from(&suggestion.toml);
+    entry.inline.clone_from(&suggestion.inline);
+    entry.covers = suggestion.covers;
+    if suggestion.with_second_finding > 0 {
+        entry.warnings.push(format!(
+            "A second finding keeps {} of the {} red, until it has an entry too.",
+            suggestion.with_second_finding,
+            counted(cause.count, "run")
+        ));
+    }
+    let warning = if suggestion.is_broad {
+        "This entry names only a symptom, and would hide every other bug that has it. Add `log` \
+         with a line that only your bug causes."
+    } else {
+        "Read the run first: the entry also hides any other bug that fits it."
+    };
+    entry.warnings.push(warning.to_owned());
+    entry
+}
+
+fn other_runs(cause: &Cause, listed: &BTreeMap<u64, &Found>, out: &Path) -> Vec<RunEntry> {
+    let is_smallest = |seed: u64| cause.smallest.first_run.is_none() && seed == cause.smallest.seed;
+    let others = cause.seeds.iter().filter(|seed| !is_smallest(**seed));
+    let is_recorded = |seed: &&u64| listed.get(seed).is_some_and(|run| !run.folder.is_empty());
+    let recorded = others.clone().filter(is_recorded);
+    let unrecorded = others.filter(|seed| !is_recorded(seed));
+    let entry = |seed: &u64| {
+        let unlisted = Found {
+            seed: *seed,
+            ..Found::default()
+        };
+        run_entry(listed.get(seed).unwrap_or(&&unlisted), out)
+    };
+    recorded
+        .chain(unrecorded)
+        .take(RUNS_SHOWN)
+        .map(entry)
+        .collect()
+}
+
+fn run_entry(found: &Found, out: &Path) -> RunEntry {
+    let mut entry = RunEntry::default();
+    entry.seed = found.seed;
+    entry.operations = found.operations;
+    entry.name = found.first_run.map(|name| name.to_string());
+    entry.what.clone_from(&found.what);
+    entry.command.clone_from(&found.command);
+    entry.page = link(out, &found.folder);
+    entry.shrunk_page = found.shrunk.as_ref().and_then(|folder| link(out, folder));
+    entry
+}
+
+/// The way from the page's folder to the report of a run, if it has one.
+fn link(out: &Path, run: &str) -> Option<String> {
+    if run.is_empty() {
+        return None;
+    }
+    let (from, to) = (
+        out.canonicalize().ok()?,
+        Path::new(run).join(PAGE).canonicalize().ok()?,
+    );
+    let shared = from.components().zip(to.components());
+    let shared = shared.take_while(|(a, b)| a == b).count();
+    let up = from.components().skip(shared).map(|_| Component::ParentDir);
+    Some(
+        PathBuf::from_iter(up.chain(to.components().skip(shared)))
+            .display()
+            .to_string(),
+    )
+}

@@ -1,0 +1,462 @@
+//! The summary of a hunt: a headline, and rows with a label each. The page shows the same rows.
+
+use std::collections::BTreeMap;
+use std::fmt::Write;
+
+use testimony_report::{RunOutcome, counted};
+
+use crate::campaign::account::cause::Found;
+use crate::campaign::account::counts::total;
+use crate::campaign::account::hunt_facts::NoFailover;
+use crate::campaign::decision::{FORGIVEN_SHARE, Ruling};
+use crate::campaign::review::reach::Reach;
+use crate::campaign::review::{Group, Review};
+use crate::campaign::schedule::FirstRun;
+use crate::campaign::subject::Method;
+
+/// So many reasons for broken runs, and seeds of a cause, are shown.
+const SHOWN: usize = 5;
+/// So many assertions that no run has met are shown.
+const UNMET_SHOWN: usize = 30;
+
+pub(super) struct SummaryRow {
+    pub(super) label: &'static str,
+    /// One line or several.
+    pub(super) text: String,
+}
+
+fn row(label: &'static str, text: impl Into<String>) -> SummaryRow {
+    SummaryRow {
+        label,
+        text: text.into(),
+    }
+}
+
+impl Review<'_> {
+    pub(crate) fn to_summary(&self) -> String {
+        let results = self.results;
+        format!(
+            "{}  {} of {} in the {} lab, for {:.1} s from seed {}\n{}",
+            results.outcome().name().to_uppercase(),
+            results.subject.method.name(),
+            results.subject.system(),
+            results.subject.lab,
+            results.seconds,
+            results.first_seed(),
+            self.to_rows(),
+        )
+    }
+
+    /// The summary without its headline.
+    pub(crate) fn to_rows(&self) -> String {
+        let mut rows = self.finding_rows();
+        rows.extend(self.run_rows());
+        rows.extend(self.covered_rows());
+        // A hunt that ends at its first finding claims nothing about the rest.
+        if !self.has_stopped_at_finding() {
+            rows.extend(self.uncovered_rows());
+        }
+        for trouble in self.troubles.iter().take(SHOWN) {
+            rows.push(row(trouble_label(trouble), in_words(trouble)));
+        }
+        rows.extend(self.why_no_pass().map(|reason| row("no pass", reason)));
+        let mut text = String::new();
+        for SummaryRow {
+            mut label,
+            text: lines,
+        } in rows
+        {
+            for line in lines.lines() {
+                let _ = writeln!(text, "  {label:<12} {line}");
+                label = "";
+            }
+        }
+        text
+    }
+
+    pub(super) fn has_stopped_at_finding(&self) -> bool {
+        !self.findings.is_empty()
+            && self
+                .results
+                .accounts
+                .iter()
+                .any(|account| !account.finished)
+    }
+
+    /// How many findings have each mark, if the hunt was compared with earlier ones.
+    pub(crate) fn marks_in_words(&self) -> Option<String> {
+        let marks = self.marks()?.into_iter();
+        let marks = Vec::from_iter(marks.map(|(mark, count)| format!("{count} {}", mark.name())));
+        let hunts = counted(self.results.earlier.as_ref()?.len() as u64, "earlier hunt");
+        let mut words = format!("{}, compared with {hunts}", marks.join(", "));
+        if self.has_stopped_at_finding() {
+            words +=
+                "; this hunt ended early, and looks for further findings only with --keep-going";
+        }
+        Some(words)
+    }
+
+    fn finding_rows(&self) -> Vec<SummaryRow> {
+        let mut rows = Vec::from_iter(self.marks_in_words().map(|words| row("marks", words)));
+        rows.extend(
+            self.findings
+                .iter()
+                .map(|finding| row("finding", in_words(finding))),
+        );
+        let entries = self.results.known().into_keys();
+        for (entry, words) in entries.zip(self.results.known_in_words()) {
+            let mut lines = vec![words];
+            for finding in &self.known {
+                if let Some(known) = &finding.cause.known
+                    && known.entry == entry
+                {
+                    lines.extend(trend_in_words(finding));
+                    lines.extend(known.issue.clone());
+                }
+            }
+            rows.push(row("known", lines.join("\n")));
+        }
+        for earlier in &self.earlier_findings {
+            let text = format!("{}\n{}", earlier.signature, earlier.trend);
+            rows.push(row(earlier.trend.mark.name(), text));
+        }
+        rows.extend(
+            self.results
+                .panics()
+                .into_iter()
+                .map(|panic| row("panic", panic)),
+        );
+        rows
+    }
+
+    pub(super) fn run_rows(&self) -> Vec<SummaryRow> {
+        let results = self.results;
+        let mut rows = Vec::new();
+        if let [only] = &results.accounts[..]
+            && only.part.of > 1
+        {
+            rows.push(row("shard", only.part.to_string()));
+        }
+        let mut counts = format!(
+            "{}: {} passed, {} with a finding, {} undecided, {} broken",
+            results.all_runs(),
+            results.count(RunOutcome::Pass),
+            results.count(RunOutcome::Violation),
+            results.count(RunOutcome::Undecided),
+            results.count(RunOutcome::Broken),
+        );
+        if results.known_runs() > 0 {
+            counts += &format!(", {} with a known cause", results.known_runs());
+        }
+        rows.push(row("runs", counts));
+        let first_runs = results.first_runs().into_iter();
+        let first_runs = first_runs.map(|(name, outcome)| format!("{name}: {outcome}"));
+        rows.extend(list_row("first runs", first_runs, "; "));
+        let unfinished = Vec::from_iter(results.unfinished());
+        if !self.has_stopped_at_finding()
+            && let Some(first) = unfinished.first()
+        {
+            let text = format!(
+                "--for left no time to judge {}; replace it by --seeds {first}..{} to repeat seed \
+                 {first}",
+                seeds_in_words(&unfinished),
+                first.saturating_add(1)
+            );
+            rows.push(row("unfinished", text));
+        }
+        rows.extend(self.reach.as_ref().and_then(no_failover_row));
+        rows
+    }
+
+    pub(super) fn covered_rows(&self) -> Vec<SummaryRow> {
+        let mut operations = format!("{} completed", self.results.operations());
+        let workloads = self
+            .reach
+            .iter()
+            .flat_map(|reach| reach.activity.workloads.keys());
+        let workloads = Vec::from_iter(workloads.map(String::as_str));
+        if !workloads.is_empty() {
+            operations += &format!("; workloads {}", workloads.join(", "));
+        }
+        let mut rows = vec![row("operations", operations)];
+        rows.extend(self.reach.iter().flat_map(activity_rows));
+        let own = self.results.coverage();
+        let faults = own
+            .faults
+            .iter()
+            .map(|(name, count)| format!("{count} {name}"));
+        rows.extend(list_row("your faults", faults, ", "));
+        if !own.assertions.is_empty() {
+            rows.push(row("assertions", own.assertions.to_string()));
+        }
+        rows
+    }
+
+    pub(super) fn uncovered_rows(&self) -> Vec<SummaryRow> {
+        let own = self.results.coverage();
+        let mut rows = Vec::from_iter(own.untried.iter().map(|name| row("never tried", name)));
+        let mut unmet = own.assertions.unmet();
+        if unmet.len() > UNMET_SHOWN {
+            let more = unmet.split_off(UNMET_SHOWN).len();
+            unmet.push(format!("and {more} more, which --json lists"));
+        }
+        rows.extend(
+            unmet
+                .into_iter()
+                .map(|assertion| row("never met", assertion)),
+        );
+        if let Some(reach) = &self.reach {
+            rows.extend(never_rows(reach));
+            rows.extend(reach.unexplored().map(|words| row("unexplored", words)));
+        }
+        let older = self.results.sum(|account| account.hunt.is_none().into());
+        if older > 0 && self.results.subject.method == Method::Hunt {
+            let shards = counted(older, "shard");
+            rows.push(row(
+                "not recorded",
+                format!("the coverage of {shards} of an older release"),
+            ));
+        }
+        rows
+    }
+
+    /// Why runs without a finding have not passed.
+    pub(crate) fn why_no_pass(&self) -> Option<String> {
+        let results = self.results;
+        let is_hunt = results.subject.method == Method::Hunt;
+        let is_out_of_time = self
+            .reach
+            .as_ref()
+            .is_some_and(|reach| reach.facts.is_out_of_time);
+        let is_unfinished = results.accounts.iter().any(|account| !account.finished);
+        Some(match results.ruling() {
+            Ruling::Pass | Ruling::Violation => return None,
+            _ if results.is_interrupted() => "the hunt was interrupted".to_owned(),
+            _ if results.all_runs() == 0 && is_out_of_time => {
+                "no run came to its end in the time of --for; give more time".to_owned()
+            }
+            _ if results.all_runs() == 0 && !is_unfinished => "it had no seed to run".to_owned(),
+            Ruling::Undecided | Ruling::Open if is_hunt => {
+                "a run is open or undecided, and may hide a bug".to_owned()
+            }
+            _ if !results.gaps().is_empty() => results.gaps().join("; "),
+            Ruling::Incomplete if results.judged() > 0 || results.unjudged() == 0 => {
+                results.missing().into_iter().next()?
+            }
+            _ if !is_hunt => "a run was broken or undecided".to_owned(),
+            _ => format!("more than one run in {FORGIVEN_SHARE} had too few calls or faults"),
+        })
+    }
+}
+
+fn no_failover_row(reach: &Reach) -> Option<SummaryRow> {
+    let NoFailover { within, folder } = reach.facts.no_failover.as_ref()?;
+    let mut text = format!(
+        "no node took over from a deposed leader within {within}, so the hunt assumed {}; if one \
+         has to, set `require_progress`",
+        reach.facts.failover
+    );
+    text.extend(
+        folder
+            .as_ref()
+            .map(|folder| format!("\nrecorded in {folder}")),
+    );
+    Some(row("failover", text))
+}
+
+fn activity_rows(reach: &Reach) -> Vec<SummaryRow> {
+    let Reach {
+        facts, activity, ..
+    } = reach;
+    let faults = match total(activity.faults.values().copied()) {
+        0 => "none was injected".to_owned(),
+        all => format!(
+            "{all} took effect, of {}; {} strikes at events were tried",
+            counted(activity.faults.len() as u64, "kind"),
+            activity.strikes
+        ),
+    };
+    let mut rows = vec![row("faults", faults)];
+    for kind in &facts.dropped {
+        rows.push(row("dropped", format!("{kind}, which took no effect")));
+    }
+    rows.push(row(
+        "elections",
+        format!(
+            "{} won by a new leader or in a new term",
+            activity.failovers
+        ),
+    ));
+    if !activity.rare_events.is_empty() {
+        let text = format!(
+            "{} of messages, syncs or log lines were rare, and a fault was aimed at {}",
+            counted(activity.rare_events.len() as u64, "kind"),
+            activity
+                .rare_events
+                .values()
+                .filter(|counts| counts.struck > 0)
+                .count()
+        );
+        rows.push(row("rare events", text));
+    }
+    if let Some(percent) = activity.served_percent() {
+        rows.push(row(
+            "availability",
+            format!("served {percent}% of the time"),
+        ));
+    }
+    if activity.backlog > 0 {
+        let updates = counted(activity.backlog, "update");
+        rows.push(row(
+            "backlog",
+            format!("a node was away for {updates}, and had to catch up"),
+        ));
+    }
+    rows.extend(
+        facts
+            .weaker_lab
+            .iter()
+            .map(|sentence| row("weaker lab", sentence)),
+    );
+    if activity.real_time_runs > 0 {
+        let runs = counted(activity.real_time_runs, "run");
+        rows.push(row(
+            "real time",
+            format!("{runs}, for races between system calls"),
+        ));
+    }
+    rows
+}
+
+fn never_rows(reach: &Reach) -> Vec<SummaryRow> {
+    let Some(fixed) = &reach.activity.fixed_settings else {
+        return Vec::new();
+    };
+    let mut lacking = reach.never_injected();
+    let is_single = fixed.get("nodes").is_some_and(|nodes| nodes == "1");
+    if reach.activity.backlog == 0 && !is_single {
+        lacking.push("a backlog");
+    }
+    let mut rows = Vec::from_iter(list_row("never had", lacking, ", "));
+    rows.extend(list_row("never ran", reach.never_run(), ", "));
+    let unmet: usize = reach.never_paired().values().map(Vec::len).sum();
+    if unmet > 0 && reach.workloads().len() > 1 {
+        let all = reach.workloads().len() * reach.faults().len();
+        rows.push(row(
+            "never paired",
+            format!("{unmet} of {all} pairs of a workload and a fault"),
+        ));
+    }
+    if let Some(mut unvaried) = list_row("never varied", fixed.keys(), ", ") {
+        unvaried.text += "; `testimony manual hunt` says how to let them vary";
+        rows.push(unvaried);
+    }
+    rows
+}
+
+/// `None` if the list is empty.
+fn list_row(
+    label: &'static str,
+    items: impl IntoIterator<Item = impl Into<String>>,
+    separator: &str,
+) -> Option<SummaryRow> {
+    let items: Vec<String> = items.into_iter().map(Into::into).collect();
+    (!items.is_empty()).then(|| row(label, items.join(separator)))
+}
+
+pub(super) fn trouble_label(trouble: &Group) -> &'static str {
+    if trouble.cause.open {
+        "open"
+    } else {
+        "untested"
+    }
+}
+
+fn in_words(group: &Group) -> String {
+    let cause = &group.cause;
+    let run = &cause.smallest;
+    let mut names = Vec::from_iter(cause.first_runs.iter().map(FirstRun::to_string));
+    if !cause.seeds.is_empty() {
+        names.push(seeds_in_words(&cause.seeds));
+    }
+    let mut lines = vec![format!(
+        "{}: {} ({})",
+        run.finding,
+        run.brief(),
+        names.join(", ")
+    )];
+    lines.extend(trend_in_words(group));
+    for shared in &group.shared {
+        lines.push(format!(
+            "{}: in {} failing and {} passing runs",
+            shared.circumstance,
+            shared.failing_in_words(),
+            shared.passing_in_words()
+        ));
+    }
+    lines.extend(drawn_in_words(run));
+    if !run.folder.is_empty() {
+        lines.push(format!("recorded in {}", run.folder));
+    }
+    if let Some(shrunk) = &run.shrunk
+        && *shrunk != run.folder
+    {
+        lines.push(format!("shrunk in {shrunk}"));
+    }
+    lines.join("\n")
+}
+
+fn trend_in_words(finding: &Group) -> Option<String> {
+    let trend = finding.trend.as_ref()?;
+    Some(format!("{}: {trend}", trend.mark.name()))
+}
+
+pub(super) fn drawn_in_words(run: &Found) -> Option<String> {
+    let in_words = |drawn: &BTreeMap<String, String>| {
+        let pairs = drawn
+            .iter()
+            .map(|(name, value)| format!("{name} = {value}"));
+        Vec::from_iter(pairs).join(", ")
+    };
+    (!run.drawn.is_empty()).then(|| format!("{} was drawn with {}", run.id(), in_words(&run.drawn)))
+}
+
+/// The first few seeds, and how many more there are.
+fn seeds_in_words(seeds: &[u64]) -> String {
+    let shown = Vec::from_iter(seeds.iter().take(SHOWN).map(u64::to_string)).join(", ");
+    match seeds.len() {
+        1 => format!("seed {shown}"),
+        all if all <= SHOWN => format!("seeds {shown}"),
+        all => format!("seeds {shown} and {} more", all - SHOWN),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::campaign::results::Results;
+    use crate::campaign::run_result::RunResult;
+    use crate::campaign::schedule::{RunId, Seeds};
+    use crate::campaign::subject::Subject;
+
+    #[test]
+    fn the_summary_names_the_runs_that_were_cut_short_and_does_not_count_them() {
+        let mut results = Results::new(Subject::default(), &Seeds::of(&(7..10), None));
+        assert!(
+            !Review::of(&results)
+                .to_summary()
+                .contains("no time to judge")
+        );
+        for seed in [9, 7] {
+            let mut run = RunResult::lost(RunId::default(), String::new());
+            run.id.seed = seed;
+            run.is_unfinished = true;
+            results.add(&run);
+        }
+        let text = Review::of(&results).to_summary();
+        for words in ["no time to judge seeds 7, 9;", "--seeds 7..8", "0 broken"] {
+            assert!(text.contains(words), "{text}");
+        }
+        assert!(text.contains(" 0 completed\n"), "{text}");
+    }
+}

@@ -1,0 +1,137 @@
+//! Notes what a hunt's run had, and looks past its violations if the scenario knows all of them.
+
+use std::collections::BTreeMap;
+use std::fs::File;
+use std::io::{self, BufRead, BufReader, Read};
+use std::path::Path;
+
+use anyhow::anyhow;
+use testimony_engine::RunSpec;
+use testimony_engine::hunt::{Hunt, LogKinds};
+use testimony_engine::plan::KnownFinding;
+use testimony_report::{RunOutcome, Violation};
+
+use super::setup::HuntSetup;
+use crate::campaign::account::cause::KnownAs;
+use crate::campaign::account::circumstances::Circumstances;
+use crate::campaign::run_result::{Drawn, RunResult};
+use crate::judge::judged_run::node_logs;
+use crate::shell::failure::Failure;
+
+/// A longer line of a log is read in pieces.
+const LINE_BYTES_MAX: u64 = 1 << 20;
+
+pub(super) fn describe(setup: &HuntSetup<'_>, run: &RunResult) -> Option<Drawn> {
+    let plan = run.plan.as_ref()?;
+    let settings = setup.hunt.settings_in(plan);
+    let usual = setup.hunt.settings_in(&setup.usual);
+    let mut unusual = settings.clone();
+    unusual.retain(|name, value| usual.get(name) != Some(value));
+    let mut log = LogKinds::default();
+    let read = read_logs(run, plan, &mut |line| log.add(line));
+    log.is_incomplete |= read.is_err();
+    Some(Drawn {
+        settings,
+        unusual,
+        circumstances: Circumstances {
+            settings: settings_and_load(&setup.hunt, plan),
+            faults: run.faults(),
+            workload: run.workload()?.to_owned(),
+            log,
+        },
+    })
+}
+
+/// The settings by which runs are compared, and which an entry of `hunt.known` may require.
+fn settings_and_load(hunt: &Hunt, plan: &RunSpec) -> BTreeMap<String, String> {
+    let mut all = BTreeMap::from([("lab".to_owned(), plan.lab.clone())]);
+    if plan.workload_program().is_none() {
+        all.insert("clients".to_owned(), plan.clients.to_string());
+        all.insert("rate".to_owned(), plan.rate.to_string());
+    }
+    all.extend(hunt.settings_in(plan));
+    all
+}
+
+/// Refuses an entry of `hunt.known` that requires a setting which no run has.
+pub(super) fn check_known(setup: &HuntSetup<'_>) -> Result<(), Failure> {
+    let settings = settings_and_load(&setup.hunt, &setup.usual);
+    let entries = setup.hunt.known_findings().iter();
+    let mut required = entries.flat_map(KnownFinding::setting_names);
+    match required.find(|name| !settings.contains_key(*name)) {
+        Some(name) => Err(Failure::usage(anyhow!(
+            "`hunt.known` requires the setting `{name}`, but the runs of this hunt have only {}",
+            Vec::from_iter(settings.into_keys()).join(", ")
+        ))),
+        None => Ok(()),
+    }
+}
+
+/// Removes the known violations of a run. If one is left, the run counts for that one, so that no
+/// new bug is listed under the name of a known one.
+pub(super) fn look_past_known(hunt: &Hunt, run: &mut RunResult) {
+    if run.outcome != RunOutcome::Violation {
+        return;
+    }
+    let mut first_entry = None;
+    for violation in std::mem::take(&mut run.violations) {
+        let mut entries = hunt.known_findings().iter();
+        match entries.find(|entry| covers(entry, &violation, hunt, run)) {
+            Some(entry) => first_entry = first_entry.or(Some(entry)),
+            None => run.violations.push(violation),
+        }
+    }
+    let Some(entry) = first_entry else { return };
+    if let Some(unknown) = run.violations.first().cloned() {
+        run.signature = Some(unknown.signature);
+        run.cause = Some((unknown.kind, unknown.what));
+    } else {
+        run.known_cause = Some(KnownAs {
+            entry: entry.to_string(),
+            issue: entry.issue().map(str::to_owned),
+        });
+    }
+}
+
+fn covers(entry: &KnownFinding, violation: &Violation, hunt: &Hunt, run: &RunResult) -> bool {
+    let Some(plan) = &run.plan else { return false };
+    if !entry.names(&violation.text(), &violation.signature)
+        || !entry.fits(&settings_and_load(hunt, plan))
+    {
+        return false;
+    }
+    let Some(pattern) = entry.log() else {
+        return true;
+    };
+    let mut is_logged = false;
+    // A log that cannot be read is no evidence, so its run stays red.
+    let _ = read_logs(run, plan, &mut |line| {
+        is_logged = is_logged || pattern.is_in(line);
+    });
+    is_logged
+}
+
+/// Passes on each line that a node has logged. The files no longer hold any secret.
+fn read_logs(run: &RunResult, plan: &RunSpec, take: &mut dyn FnMut(&str)) -> io::Result<()> {
+    for line in &run.log {
+        take(line);
+    }
+    let Some(folder) = run.folder().map(Path::new) else {
+        return Ok(());
+    };
+    let mut line = Vec::new();
+    for file in node_logs::files(folder, plan) {
+        let mut log = BufReader::new(File::open(folder.join(&file.path))?);
+        while log
+            .by_ref()
+            .take(LINE_BYTES_MAX)
+            .read_until(b'\n', &mut line)?
+            > 0
+        {
+            take(String::from_utf8_lossy(&line).trim_end());
+            line.clear();
+        }
+    }
+    // A run that ended later may have made room for itself meanwhile.
+    folder.metadata().map(drop)
+}

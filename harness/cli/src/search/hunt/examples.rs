@@ -1,0 +1,61 @@
+//! Holds the smallest run of each cause, so that it can be recorded and shown when the hunt ends.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use testimony_report::RunOutcome;
+
+use crate::campaign::account::Account;
+use crate::campaign::results::Results;
+use crate::campaign::run_result::RunResult;
+use crate::campaign::schedule::RunId;
+
+/// A hunt gives up after so many runs if none has passed or found anything.
+const HOPELESS_RUNS: u64 = 12;
+
+#[derive(Default)]
+pub(super) struct Examples {
+    smallest: BTreeMap<RunId, RunResult>,
+    /// A regression may have the same seed as one of the hunt's own runs.
+    pub(super) regression: Option<RunResult>,
+    /// Whether the system has answered a call in any run, also in one that was cut short.
+    has_answered: bool,
+    /// Why the first run that had a plan was broken or undecided.
+    first_trouble: Option<String>,
+}
+
+impl Examples {
+    /// Takes a run that the results have just counted.
+    pub(super) fn offer(&mut self, results: &Results, run: RunResult) {
+        self.has_answered |= run.has_answered();
+        if run.is_unfinished || run.outcome == RunOutcome::Pass {
+            return;
+        }
+        if !run.is_judged() && run.plan.is_some() && self.first_trouble.is_none() {
+            self.first_trouble = run.cause.clone().map(|(_, why)| why);
+        }
+        self.smallest.insert(run.id, run);
+        let causes = results.accounts.iter().flat_map(Account::all_causes);
+        let wanted = BTreeSet::from_iter(causes.map(|cause| cause.smallest.id()));
+        self.smallest.retain(|id, _| wanted.contains(id));
+    }
+
+    /// The run with this id, and with this folder if it has one.
+    pub(super) fn take(&mut self, id: RunId, folder: &str) -> Option<RunResult> {
+        let regression = self.regression.take_if(|run| run.folder() == Some(folder));
+        regression.or_else(|| self.smallest.remove(&id))
+    }
+
+    /// Why the system has not answered a single call in the runs that were made.
+    pub(super) fn why_nothing_ran(&self, results: &Results) -> Option<&str> {
+        if self.has_answered || results.judged() > 0 || results.is_interrupted() {
+            return None;
+        }
+        self.first_trouble.as_deref()
+    }
+
+    /// Whether further runs would only be broken too.
+    pub(super) fn is_hopeless(&self, results: &Results) -> bool {
+        let all_broken = results.judged() == 0 && results.unjudged() >= HOPELESS_RUNS;
+        all_broken || self.why_nothing_ran(results).is_some()
+    }
+}
