@@ -19,7 +19,7 @@ inputs:
     description: Further arguments of `testimony run` or `hunt`, such as --target raft --time 20s
     default: ""
   hunt:
-    description: Hunt for this long, such as 10m, instead of running `seeds`
+    description: Hunt for this long, such as 10m, instead of running `seeds`, and mark each finding as new, ongoing or gone
     default: ""
   seeds:
     description: How many seeds to run
@@ -118,13 +118,22 @@ runs:
         done
         mkdir -p "$runs"
         ((use == 1)) || evidence+=-use-$use
+
+        # Each job remembers its own earlier hunts. The job that merges shards does so for them.
+        memory=
+        if [[ -n $MERGE || (-n $HUNT && -z $SHARDS) ]]; then
+          job=$(cksum <<<"${GITHUB_WORKFLOW:-} $GITHUB_JOB ${LEG:-0} $use $SCENARIO")
+          memory=testimony-hunts-${job%% *}-
+        fi
         {
+          echo "memory=$memory"
+          echo "build=$GITHUB_RUN_NUMBER-$GITHUB_RUN_ATTEMPT"
           echo "key=testimony-$RUNNER_OS-$RUNNER_ARCH-$libc-$sum"
           echo "sources=$sum"
           echo "program=$RUNNER_TEMP/testimony-$sum"
           echo "seeds=$FIRST..$((FIRST + SEEDS))"
           echo "shard=${SHARDS:+$SHARD/$SHARDS}"
-          echo "campaign=${SHARDS:+shard}${MERGE:+merge}"
+          echo "campaign=${SHARDS:+shard}${MERGE:+merge}${HUNT:+hunt}"
           echo "runs=$runs"
           echo "evidence=$evidence"
         } >>"$GITHUB_OUTPUT"
@@ -171,6 +180,14 @@ runs:
       with:
         path: ${{ steps.prepare.outputs.program }}
         key: ${{ steps.prepare.outputs.key }}
+    # A cache cannot be changed, so each build saves a new one and restores the latest.
+    - name: Restore the earlier hunts
+      if: steps.prepare.outputs.memory != ''
+      uses: actions/cache/restore@v4
+      with:
+        path: ${{ steps.prepare.outputs.runs }}.earlier
+        key: ${{ steps.prepare.outputs.memory }}${{ steps.prepare.outputs.build }}
+        restore-keys: ${{ steps.prepare.outputs.memory }}
     - name: Run
       shell: bash
       env:
@@ -189,13 +206,37 @@ runs:
           while IFS= read -r -d '' archive; do
             tar -xzf "$archive" -C "$(mktemp -d "$RUNS/shard.XXXXXX")"
           done < <(find "$MERGE" -name runs.tar.gz -print0)
-          exec "$PROGRAM/bin/testimony" merge "$RUNS" --out "$RUNS"
+          exec "$PROGRAM/bin/testimony" merge "$RUNS" --out "$RUNS" --earlier "$RUNS.earlier"
         fi
         set -f
         command=(run --seeds "$SEEDS")
-        [[ -z $HUNT ]] || command=(hunt --for "$HUNT" --seed "${SEEDS%%..*}")
+        if [[ -n $HUNT ]]; then
+          command=(hunt --for "$HUNT" --seed "${SEEDS%%..*}")
+          [[ -n $SHARD ]] || command+=(--earlier "$RUNS.earlier")
+          # Otherwise an ongoing finding would end every night's hunt, and hide the new ones.
+          if [[ ${GITHUB_EVENT_NAME:-} == schedule && $ARGUMENTS != *--keep-going* ]]; then
+            command+=(--keep-going)
+          fi
+        fi
         exec "$PROGRAM/bin/testimony" "${command[@]}" --out "$RUNS" \
           --junit "$RUNS/junit.xml" ${SHARD:+--shard "$SHARD"} ${SCENARIO:+"$SCENARIO"} $ARGUMENTS
+    - name: Remember this hunt
+      id: remember
+      if: always() && steps.prepare.outputs.memory != ''
+      shell: bash
+      env:
+        RUNS: ${{ steps.prepare.outputs.runs }}
+      run: |
+        [[ -f $RUNS/results.json ]] || exit 0
+        mkdir -p "$RUNS.earlier"
+        cp "$RUNS/results.json" "$RUNS.earlier"
+        echo results=true >>"$GITHUB_OUTPUT"
+    - name: Save the hunts
+      if: always() && steps.remember.outputs.results != ''
+      uses: actions/cache/save@v4
+      with:
+        path: ${{ steps.prepare.outputs.runs }}.earlier
+        key: ${{ steps.prepare.outputs.memory }}${{ steps.prepare.outputs.build }}
     # upload-artifact drops the modes of loose files, so that no server among them would start again.
     # It also refuses some names, and follows the link `latest`. Hidden files stay out on purpose:
     # the project that a virtual run carries may have a `.env`.
@@ -207,17 +248,22 @@ runs:
       env:
         PROGRAM: ${{ steps.prepare.outputs.program }}
         RUNS: ${{ steps.prepare.outputs.runs }}
+        HUNT: ${{ inputs.hunt }}
       run: |
         mkdir -p "$RUNS.packed"
         cd "$RUNS"
         [[ ! -f junit.xml ]] || cp junit.xml "$RUNS.packed"
+        [[ ! -f results.json ]] || cp results.json "$RUNS.packed"
         hidden=$(find . -name '.?*' -prune ! -name .removable ! -name .contents -print)
         if [[ -n $hidden ]]; then
           echo "$hidden" >"$RUNS.packed/left-out.txt"
           echo "Hidden files are not uploaded, since they may hold secrets. A replay may need" \
             "them; left-out.txt in the artifact lists them."
         fi
-        tar -czf "$RUNS.packed/runs.tar.gz" --exclude '*/.*' .
+        # The passing runs of a hunt may take gigabytes, and its page links to none of them.
+        : >"$RUNS.passed"
+        [[ -z $HUNT ]] || grep -slx pass ./2*/.removable | cut -d/ -f1,2 >"$RUNS.passed" || true
+        tar -czf "$RUNS.packed/runs.tar.gz" --exclude '*/.*' --exclude-from "$RUNS.passed" .
         # A pack that cannot be made is not to cost the upload of the rest.
         grep -slx violation ./2*/.removable | head -n 10 | while read -r mark; do
           run=$(basename "$(dirname "$mark")")

@@ -8,6 +8,8 @@
 #       TESTIMONY_REPOSITORY: https://github.com/OWNER/REPO
 #       TESTIMONY_SCENARIO: ci/scenario.toml
 #
+# Extend .testimony-hunt instead to hunt, and to mark each finding as new, ongoing or gone.
+#
 # The job fails with Testimony's own exit code: 1 violation, 2 nothing says what to test,
 # 3 undecided, 4 nothing was tested.
 .testimony:
@@ -23,7 +25,7 @@
     TESTIMONY_SEEDS: "3"
     # Without it every pipeline gets seeds that no earlier one had.
     TESTIMONY_FIRST_SEED: ""
-  cache:
+  cache: &testimony-build
     key: testimony-$TESTIMONY_VERSION
     # A red run does not lose the build.
     when: always
@@ -86,10 +88,20 @@
     # program.
     - |
       mkdir -p testimony-runs
+      # No hunt gets through so many seeds, so each pipeline has new ones.
+      [ -z "${TESTIMONY_HUNT:-}" ] || TESTIMONY_SEEDS=1000000000
       first=${TESTIMONY_FIRST_SEED:-$((CI_PIPELINE_IID * TESTIMONY_SEEDS))}
+      set -- run --seeds "$first..$((first + TESTIMONY_SEEDS))"
+      if [ -n "${TESTIMONY_HUNT:-}" ]; then
+        set -- hunt --for "$TESTIMONY_HUNT" --seed "$first" --earlier .testimony-hunts
+        # Otherwise an ongoing finding would end every night's hunt, and hide the new ones.
+        case "${CI_PIPELINE_SOURCE:-} $TESTIMONY_ARGUMENTS" in
+          *--keep-going*) ;;
+          schedule*) set -- "$@" --keep-going ;;
+        esac
+      fi
       set -f
-      .testimony-bin/bin/testimony run --seeds "$first..$((first + TESTIMONY_SEEDS))" \
-        --out testimony-runs --junit testimony-runs/junit.xml \
+      .testimony-bin/bin/testimony "$@" --out testimony-runs --junit testimony-runs/junit.xml \
         ${TESTIMONY_SCENARIO:+"$TESTIMONY_SCENARIO"} $TESTIMONY_ARGUMENTS
   artifacts:
     when: on_failure
@@ -101,3 +113,31 @@
       - testimony-runs/**/.*/**/*
     reports:
       junit: testimony-runs/junit.xml
+
+.testimony-hunt:
+  extends: .testimony
+  variables:
+    # How long to hunt.
+    TESTIMONY_HUNT: 10m
+  cache:
+    - *testimony-build
+    # The results of this job's earlier hunts. A new branch begins with those of the default one.
+    - key: testimony-hunts-$CI_JOB_NAME_SLUG-$CI_COMMIT_REF_SLUG
+      fallback_keys:
+        - testimony-hunts-$CI_JOB_NAME_SLUG-$CI_DEFAULT_BRANCH
+      when: always
+      paths:
+        - .testimony-hunts
+  # GitLab runs this after a red hunt too, and before it saves the caches.
+  after_script:
+    - |
+      mkdir -p .testimony-hunts
+      for file in testimony-runs/results.json testimony-runs/shard-*.json; do
+        [ ! -f "$file" ] || cp "$file" .testimony-hunts/results.json
+      done
+      # The passing runs may take gigabytes, and the hunt's page links to none of them.
+      for mark in testimony-runs/2*/.removable; do
+        if grep -sqx pass "$mark"; then rm -rf "${mark%/*}"; fi
+      done
+  artifacts:
+    when: always

@@ -9,6 +9,8 @@ use github::Github;
 use gitlab::Gitlab;
 use workplace::Ended;
 
+use crate::program::text_of;
+
 /// What a pipeline says to either: the scenario, the arguments, the seeds.
 type Said = [&'static str; 3];
 
@@ -43,10 +45,66 @@ fn the_action_hunts_from_a_seed_that_no_other_build_has() {
     github.job(0, 1).uses(SCENARIO).exits_with(1);
     let call = github.place.calls().pop().expect("it was called");
     assert!(
-        call.starts_with("hunt --for 5m --seed 7000000000 --out"),
+        call.starts_with("hunt --for 5m --seed 7000000000 --earlier"),
         "{call}"
     );
     assert!(call.ends_with("junit.xml ci/scenario.toml"), "{call}");
+}
+
+#[test]
+fn a_nightly_hunt_goes_on_after_a_finding_and_marks_it_by_the_night_before() {
+    let said = [
+        "",
+        "--target broadcast --time 2s --rate 30 --nodes 3 --runs 3 --no-shrink",
+        "3",
+    ];
+    let mut github = Github::new();
+    github.more = vec![("inputs.hunt", "5m")];
+    github.event = "schedule";
+    github.place.use_real_program();
+    let mut gitlab = Gitlab::hunting();
+    gitlab.set("CI_PIPELINE_SOURCE", "schedule");
+    gitlab.place.use_real_program();
+    for mark in ["new", "ongoing"] {
+        github.build += 1;
+        github.artifacts.clear();
+        github.job(0, 1).uses(said).exits_with(1);
+        let summary = text_of(&github.place.path("temp"), "summary");
+        assert!(
+            summary.contains(&format!("| {mark} | linearizability |")),
+            "{summary}"
+        );
+        assert!(summary.contains(" of 3 runs"), "{summary}");
+
+        gitlab.job(said, 1).exits_with(1);
+        let runs = gitlab.place.path("repository/testimony-runs");
+        let junit = text_of(&runs, "junit.xml");
+        assert!(junit.contains(&format!("1 {mark}, compared")), "{junit}");
+        assert!(!junit.contains("--keep-going"), "{junit}");
+        std::fs::remove_dir_all(runs).unwrap();
+    }
+}
+
+#[test]
+fn a_passing_hunt_uploads_its_page_and_no_passing_run() {
+    let leaves = "mkdir 2-known 2-green && touch index.html
+        printf violation >2-known/.removable && printf pass >2-green/.removable";
+    let mut github = Github::new();
+    github.more = vec![("inputs.hunt", "5m")];
+    github.place.write("leaves", leaves);
+    github.job(0, 0).uses(SCENARIO).exits_with(0);
+    let list = "tar -tzf ../temp/*.packed/runs.tar.gz | sort";
+    assert_eq!(
+        github.place.shell(&["sh"], list, &[]).said,
+        "./\n./2-known/\n./index.html\n"
+    );
+    let mut gitlab = Gitlab::hunting();
+    gitlab.place.write("leaves", leaves);
+    gitlab.job(SCENARIO, 0).exits_with(0);
+    assert_eq!(
+        gitlab.place.shell(&["sh"], "ls testimony-runs", &[]).said,
+        "2-known\nindex.html\n"
+    );
 }
 
 #[test]
@@ -67,7 +125,7 @@ fn every_leg_runs_its_shard_and_uploads_it_for_the_job_that_merges() {
     github.more = vec![("inputs.merge", "shards")];
     github.job(0, 4).uses(["", "", "3"]).exits_with(4);
     let runs = github.place.path("temp/testimony-runs");
-    let merge = format!("merge {0} --out {0}", runs.display());
+    let merge = format!("merge {0} --out {0} --earlier {0}.earlier", runs.display());
     assert_eq!(github.place.calls().last(), Some(&merge));
     let unpacked = format!("ls '{}'/*/shard-2-of-3.json", runs.display());
     github.place.shell(&["sh"], &unpacked, &[]).exits_with(0);
@@ -297,9 +355,7 @@ mod slow {
         if crate::compose::lay_recipe(&github.place.path("repository")).is_none() {
             return;
         }
-        let real = testimony_lab::quoted(env!("CARGO_BIN_EXE_testimony"));
-        let script = format!("#!/bin/sh\nexec {real} \"$@\"\n");
-        github.place.write("programs/testimony", &script);
+        github.place.use_real_program();
         // The run ends at its first violation.
         let arguments = "--set MISTAKE=1 --nemesis halves --time 2m";
         let ended = github.job(0, 0).uses(["scenario.toml", arguments, "1"]);

@@ -16,6 +16,11 @@ pub(crate) struct Github {
     pub(crate) source: &'static str,
     /// The inputs beside those of [`Said`], and the size of the matrix.
     pub(crate) more: Vec<(&'static str, &'static str)>,
+    /// The number of the build, and what has started it.
+    pub(crate) build: u64,
+    pub(crate) event: &'static str,
+    /// The keys of the caches, the oldest first.
+    caches: Vec<String>,
     action: Value,
 }
 
@@ -33,6 +38,9 @@ impl Github {
             artifacts: BTreeSet::new(),
             source: "owner/repo",
             more: Vec::new(),
+            build: 7,
+            event: "push",
+            caches: Vec::new(),
             action: yaml("github/action.yml"),
         }
     }
@@ -99,7 +107,10 @@ impl Job<'_> {
             ("GITHUB_JOB", "linearizability".to_owned()),
             ("GITHUB_OUTPUT", path("output")),
             ("GITHUB_RUN_ATTEMPT", "1".to_owned()),
-            ("GITHUB_RUN_NUMBER", "7".to_owned()),
+            ("GITHUB_RUN_NUMBER", self.github.build.to_string()),
+            ("GITHUB_EVENT_NAME", self.github.event.to_owned()),
+            ("GITHUB_ACTIONS", "true".to_owned()),
+            ("GITHUB_STEP_SUMMARY", path("temp/summary")),
             ("RUNNER_ARCH", "X64".to_owned()),
             ("RUNNER_OS", "Linux".to_owned()),
             ("RUNNER_TEMP", path("temp")),
@@ -123,29 +134,38 @@ impl Job<'_> {
         ended
     }
 
-    /// What others wrote, as far as it matters here: a cache keeps the program.
+    /// What others wrote, as far as it matters here: a cache keeps a folder.
     fn use_other(&mut self, action: &str, step: &Value, known: &mut BTreeMap<String, String>) {
         let with = |name: &str| filled(&step["with"][name], known);
         let place = &self.github.place;
         let (name, _) = action.split_once('@').expect("a version is pinned");
+        let copy = |from: &str, to: &str| {
+            let script = format!("mkdir -p '{to}' && cp -R '{from}/.' '{to}'");
+            place.shell(&["sh"], &script, &[]).exits_with(0);
+        };
         match name {
             "actions/cache/restore" => {
-                let kept = place.path("caches").join(with("key"));
-                let program = place.path(&with("path")).join("bin");
-                let is_kept = kept.exists();
-                if is_kept {
-                    fs::create_dir_all(&program).expect("it can be made");
-                    fs::copy(kept, program.join("testimony")).expect("it can be restored");
+                let has_prefix = step["with"]["restore-keys"].is_string();
+                let prefix = with(if has_prefix { "restore-keys" } else { "key" });
+                let kept = self
+                    .github
+                    .caches
+                    .iter()
+                    .rfind(|key| key.starts_with(&prefix));
+                if let Some(key) = kept {
+                    copy(&format!("../caches/{key}"), &with("path"));
                 }
-                known.insert(
-                    "steps.cache.outputs.cache-hit".to_owned(),
-                    is_kept.to_string(),
-                );
+                if let Some(id) = step["id"].as_str() {
+                    known.insert(
+                        format!("steps.{id}.outputs.cache-hit"),
+                        kept.is_some().to_string(),
+                    );
+                }
             }
+            "actions/cache/save" if self.github.caches.contains(&with("key")) => {}
             "actions/cache/save" => {
-                let program = place.path(&with("path")).join("bin/testimony");
-                fs::create_dir_all(place.path("caches")).expect("it can be made");
-                fs::copy(program, place.path("caches").join(with("key"))).expect("it can be kept");
+                copy(&with("path"), &format!("../caches/{}", with("key")));
+                self.github.caches.push(with("key"));
             }
             "actions/upload-artifact" => {
                 let name = with("name");
@@ -171,14 +191,15 @@ fn is_due(condition: Option<&str>, has_failed: bool, known: &BTreeMap<String, St
                 && known.contains_key("steps.prepare.outputs.runs")
         }
         Some(all) => {
-            !has_failed
-                && all.split(" && ").all(|one| {
-                    !is(
-                        one.strip_suffix(" != 'true'")
-                            .expect("this test knows the condition"),
-                        "true",
-                    )
-                })
+            let in_any_case = all.strip_prefix("always() && ");
+            let holds = |one: &str| {
+                let (name, value) = one
+                    .split_once(" != ")
+                    .expect("this test knows the condition");
+                known.get(name).map_or("", String::as_str) != value.trim_matches('\'')
+            };
+            (in_any_case.is_some() || !has_failed)
+                && in_any_case.unwrap_or(all).split(" && ").all(holds)
         }
     }
 }

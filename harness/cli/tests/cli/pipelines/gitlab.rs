@@ -22,6 +22,19 @@ impl Gitlab {
         Gitlab { place, job }
     }
 
+    /// The job that extends the usual one to hunt.
+    pub(crate) fn hunting() -> Self {
+        let mut gitlab = Gitlab::new();
+        let hunt = &yaml("gitlab/testimony.yml")[".testimony-hunt"];
+        assert_eq!(hunt["extends"], ".testimony");
+        assert_eq!(hunt["cache"][0], gitlab.job["cache"]);
+        assert_eq!(hunt["cache"][1]["when"], "always");
+        assert_eq!(hunt["cache"][1]["paths"][0], ".testimony-hunts");
+        gitlab.job["variables"]["TESTIMONY_HUNT"] = hunt["variables"]["TESTIMONY_HUNT"].clone();
+        gitlab.job["after_script"] = hunt["after_script"].clone();
+        gitlab
+    }
+
     pub(crate) fn pin(&mut self, version: &str) {
         self.set("TESTIMONY_VERSION", version);
     }
@@ -51,6 +64,12 @@ impl Gitlab {
         let lines = self.job["script"].as_array().expect("a list of lines");
         let script: Vec<String> = lines.iter().map(text).collect();
         // An image may have no bash.
-        self.place.shell(&["sh", "-e"], &script.join("\n"), &env)
+        let ended = self.place.shell(&["sh", "-e"], &script.join("\n"), &env);
+        for line in self.job["after_script"].as_array().into_iter().flatten() {
+            self.place
+                .shell(&["sh", "-e"], &text(line), &env)
+                .exits_with(0);
+        }
+        ended
     }
 }

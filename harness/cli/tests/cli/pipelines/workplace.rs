@@ -31,7 +31,7 @@ if [ "$1" = pack ]; then
   echo "$2" >"$4"
 elif [ "$1" != --version ]; then
   echo "$*" >>"$PLACE/calls"
-  [ ! -f "$PLACE/leaves" ] || (cd "$5" && . "$PLACE/leaves")
+  [ ! -f "$PLACE/leaves" ] || (until [ "$1" = --out ]; do shift; done; cd "$2" && . "$PLACE/leaves")
   exit "$VERDICT"
 fi
 "#;
@@ -105,6 +105,15 @@ impl Workplace {
     /// The address of the server on which `owner/repo` publishes its releases.
     pub(crate) fn server(&self) -> String {
         format!("file://{}", self.folder.path().display())
+    }
+
+    /// Has the pipeline build the real program.
+    pub(crate) fn use_real_program(&self) {
+        let real = testimony_lab::quoted(env!("CARGO_BIN_EXE_testimony"));
+        self.write(
+            "programs/testimony",
+            &format!("#!/bin/sh\nexec {real} \"$@\"\n"),
+        );
     }
 
     /// How often the program was built.
