@@ -225,6 +225,21 @@ pub(crate) mod slow {
     }
 
     #[test]
+    fn the_runs_of_a_planted_bug_share_what_that_bug_needs() {
+        for (bug, word) in [
+            ("snapshot-misses-last", "snapshot"),
+            ("unsafe-membership", "member"),
+            ("term-not-persisted", "kill"),
+        ] {
+            let folder = tempfile::tempdir().unwrap();
+            let brief = "--nodes 3 --time 6s --rate 30 --seeds 200 --keep-going --no-shrink";
+            typed(folder.path(), &format!("hunt --bug {bug} {brief}")).exits_with(1);
+            let clearest = results(folder.path(), "runs")["causes"][0]["shared"][0].to_string();
+            assert!(clearest.contains(word), "{bug}: {clearest}");
+        }
+    }
+
+    #[test]
     #[expect(clippy::disallowed_methods, reason = "only a browser can use the page")]
     fn a_browser_filters_the_findings_and_follows_a_link_to_a_run() {
         if Command::new("chromium").arg("--version").output().is_err() {

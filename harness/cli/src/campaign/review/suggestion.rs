@@ -15,7 +15,7 @@ pub(crate) struct Suggestion {
     pub(crate) toml: String,
     /// The same as an element of a list, for a scenario that has `known = [...]` already.
     pub(crate) inline: String,
-    /// How many of the finding's runs it would cover.
+    /// How many of the finding's runs it would cover at least.
     pub(crate) covers: u64,
     /// How many of the finding's runs have a second finding, which needs an entry of its own.
     pub(crate) with_second_finding: u64,

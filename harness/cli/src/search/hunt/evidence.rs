@@ -7,7 +7,7 @@ use std::path::Path;
 
 use anyhow::anyhow;
 use testimony_engine::RunSpec;
-use testimony_engine::hunt::{Hunt, LogKinds};
+use testimony_engine::hunt::LogKinds;
 use testimony_engine::plan::KnownFinding;
 use testimony_report::{RunOutcome, Violation};
 
@@ -24,9 +24,8 @@ const LINE_BYTES_MAX: u64 = 1 << 20;
 pub(super) fn describe(setup: &HuntSetup<'_>, run: &RunResult) -> Option<Drawn> {
     let plan = run.plan.as_ref()?;
     let settings = setup.hunt.settings_in(plan);
-    let usual = setup.hunt.settings_in(&setup.usual);
     let mut unusual = settings.clone();
-    unusual.retain(|name, value| usual.get(name) != Some(value));
+    unusual.retain(|name, value| setup.usual_settings.get(name) != Some(value));
     let mut log = LogKinds::default();
     let read = read_logs(run, plan, &mut |line| log.add(line));
     log.is_incomplete |= read.is_err();
@@ -34,7 +33,7 @@ pub(super) fn describe(setup: &HuntSetup<'_>, run: &RunResult) -> Option<Drawn> 
         settings,
         unusual,
         circumstances: Circumstances {
-            settings: settings_and_load(&setup.hunt, plan),
+            settings: compared_settings(setup, plan),
             faults: run.faults(),
             workload: run.workload()?.to_owned(),
             log,
@@ -43,19 +42,17 @@ pub(super) fn describe(setup: &HuntSetup<'_>, run: &RunResult) -> Option<Drawn> 
 }
 
 /// The settings by which runs are compared, and which an entry of `hunt.known` may require.
-fn settings_and_load(hunt: &Hunt, plan: &RunSpec) -> BTreeMap<String, String> {
-    let mut all = BTreeMap::from([("lab".to_owned(), plan.lab.clone())]);
-    if plan.workload_program().is_none() {
-        all.insert("clients".to_owned(), plan.clients.to_string());
-        all.insert("rate".to_owned(), plan.rate.to_string());
-    }
-    all.extend(hunt.settings_in(plan));
+fn compared_settings(setup: &HuntSetup<'_>, plan: &RunSpec) -> BTreeMap<String, String> {
+    let mut all = setup.hunt.settings_in(plan);
+    // Any other setting only comes with a workload, as an isolation level does.
+    all.retain(|name, _| setup.usual_settings.contains_key(name));
+    all.entry("lab".to_owned()).or_insert(plan.lab.clone());
     all
 }
 
 /// Refuses an entry of `hunt.known` that requires a setting which no run has.
 pub(super) fn check_known(setup: &HuntSetup<'_>) -> Result<(), Failure> {
-    let settings = settings_and_load(&setup.hunt, &setup.usual);
+    let settings = compared_settings(setup, &setup.usual);
     let entries = setup.hunt.known_findings().iter();
     let mut required = entries.flat_map(KnownFinding::setting_names);
     match required.find(|name| !settings.contains_key(*name)) {
@@ -69,14 +66,14 @@ pub(super) fn check_known(setup: &HuntSetup<'_>) -> Result<(), Failure> {
 
 /// Removes the known violations of a run. If one is left, the run counts for that one, so that no
 /// new bug is listed under the name of a known one.
-pub(super) fn look_past_known(hunt: &Hunt, run: &mut RunResult) {
+pub(super) fn look_past_known(setup: &HuntSetup<'_>, run: &mut RunResult) {
     if run.outcome != RunOutcome::Violation {
         return;
     }
     let mut first_entry = None;
     for violation in std::mem::take(&mut run.violations) {
-        let mut entries = hunt.known_findings().iter();
-        match entries.find(|entry| covers(entry, &violation, hunt, run)) {
+        let mut entries = setup.hunt.known_findings().iter();
+        match entries.find(|entry| covers(entry, &violation, setup, run)) {
             Some(entry) => first_entry = first_entry.or(Some(entry)),
             None => run.violations.push(violation),
         }
@@ -93,10 +90,15 @@ pub(super) fn look_past_known(hunt: &Hunt, run: &mut RunResult) {
     }
 }
 
-fn covers(entry: &KnownFinding, violation: &Violation, hunt: &Hunt, run: &RunResult) -> bool {
+fn covers(
+    entry: &KnownFinding,
+    violation: &Violation,
+    setup: &HuntSetup<'_>,
+    run: &RunResult,
+) -> bool {
     let Some(plan) = &run.plan else { return false };
     if !entry.names(&violation.text(), &violation.signature)
-        || !entry.fits(&settings_and_load(hunt, plan))
+        || !entry.fits(&compared_settings(setup, plan))
     {
         return false;
     }

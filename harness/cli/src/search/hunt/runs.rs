@@ -120,7 +120,7 @@ impl<'a, 'b> HuntRuns<'a, 'b> {
         if setup.options.method == Method::Hunt {
             run.drawn = evidence::describe(setup, &run);
         }
-        evidence::look_past_known(&setup.hunt, &mut run);
+        evidence::look_past_known(setup, &mut run);
         if run.counts_as() == RunOutcome::Violation && !setup.options.keep_going {
             self.stopped_at
                 .get_or_init(|| Duration::from_secs_f64(self.watch.seconds()));

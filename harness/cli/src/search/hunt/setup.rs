@@ -1,5 +1,6 @@
 //! The options of a hunt, and the scenario that it draws its runs from.
 
+use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::time::Duration;
 
@@ -45,6 +46,8 @@ pub(crate) struct HuntSetup<'a> {
     pub(crate) hunt: Hunt,
     /// The plan of a usual run, for what is the same in all.
     pub(crate) usual: RunSpec,
+    /// The settings that a hunt might vary, with their values in that plan.
+    pub(super) usual_settings: BTreeMap<String, String>,
     /// The seed that was typed, or that the scenario has.
     pub(crate) first_seed: Option<u64>,
     pub(crate) scenario: Option<PathBuf>,
@@ -84,12 +87,14 @@ impl<'a> HuntSetup<'a> {
         let usual = planning::overridden(usual, options.overrides)?;
         let names_a_system = scenario_file::names_a_system(&draft);
         draft.lab = Some(usual.lab.clone());
+        let hunt = Hunt::new(draft.clone(), info, choices)?;
         Ok(HuntSetup {
             options,
             lab: usual.lab_kind(),
             // A hunt draws its workloads, so only the lab can leave a key unused.
             unused_keys: usual.keys_of_other_labs(&draft),
-            hunt: Hunt::new(draft.clone(), info, choices)?,
+            usual_settings: hunt.settings_in(&usual),
+            hunt,
             draft,
             usual,
             first_seed,

@@ -187,8 +187,9 @@ fn suggestion(entry: &KnownEntry, runs: u64) -> Markup {
     html! {
         details {
             summary {
-                "An entry of " code { "hunt.known" } " that would cover " (entry.covers) " of "
-                (counted(runs, "run"))
+                "An entry of " code { "hunt.known" } " that would cover "
+                @if entry.covers < runs { "at least " }
+                (entry.covers) " of " (counted(runs, "run"))
             }
             @for warning in &entry.warnings { p { (warning) } }
             p { "Append this to the scenario:" }
