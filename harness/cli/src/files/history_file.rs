@@ -234,6 +234,25 @@ impl HistoryFile {
         Ok(file)
     }
 
+    /// The same file with other operations on objects.
+    pub(crate) fn with_history(&self, history: &RecordedHistory) -> Self {
+        HistoryFile {
+            history: CompactHistory::of(self.model(), history),
+            database: None,
+            name: self.name.clone(),
+            recording: self.recording.clone(),
+            initial: self.initial.clone(),
+            model_program: self.model_program.clone(),
+            typed: self.typed.clone(),
+            key: self.key.clone(),
+            account: self.account.clone(),
+            reading: self.reading.clone(),
+            source: self.source.clone(),
+            understood: self.understood.clone(),
+            ..*self
+        }
+    }
+
     /// The history under any error of the clocks, for which the file is read once. `None` if its
     /// times allow none.
     pub(crate) fn with_clock_errors(&self) -> Option<impl FnMut(u64) -> Option<RecordedHistory>> {

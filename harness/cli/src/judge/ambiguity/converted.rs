@@ -3,12 +3,14 @@
 //! Our formats state every part, so the other readings of the original cannot be tried on the copy.
 //! `convert` tries them, and writes the doubts that it cannot clear into the header.
 
-use testimony_checker::Standing;
-use testimony_history::account::{Concern, Doubt};
+use testimony_checker::{Exhausted, Reason, Standing};
+use testimony_history::account::Concern;
 use testimony_history::{Header, Value};
 
-use super::readings::{Rereading, told};
-use super::{combinations, judge_as_read};
+use super::alternative::{Advice, Alternative, Change, Subject};
+use super::readings::{self, can_combine};
+use super::trial::Trial;
+use super::{AsRead, advice, is_decided};
 use crate::files::history_file::Unpaired;
 use crate::files::reading::options::Reading;
 use crate::shell::limits::Limits;
@@ -28,50 +30,52 @@ const CONCERNS: [(Concern, &str); 5] = [
 /// verdict that `check` gives with the same options.
 pub(crate) fn keep(original: &mut Unpaired, reading: &Reading, limits: &Limits) -> Vec<String> {
     let doubts = &original.account.doubts;
-    // The others are about promises that only a later check will name.
-    let can_be_tried = |doubt: &Doubt| matches!(doubt.concern, Concern::Pass | Concern::Violation);
-    let is_judged = doubts.iter().any(can_be_tried) && reading.model_program.is_none();
+    // The other doubts are about promises that only a later check will name.
+    let can_be_tried = doubts.iter().any(|doubt| can_combine(doubt.concern));
+    let is_judged = can_be_tried && reading.model_program.is_none();
     let mut file = is_judged.then(|| original.paired(reading).ok()).flatten();
-    let judged = file.as_mut().and_then(|it| judge_as_read(it, limits).ok());
-    let trial = file.as_ref().zip(judged.as_ref());
-    let trial = trial.map(|(file, judged)| Rereading::of(file, judged, limits));
-    let (mut kept, mut decisive) = (Vec::<(&str, String)>::new(), Vec::new());
-    for doubt in doubts {
-        let (sentence, decides) = match trial.as_ref().filter(|_| can_be_tried(doubt)) {
-            Some(trial) if trial.is_concerned(doubt.concern) => (trial.doubt(doubt), true),
-            Some(trial) if trial.standing == Standing::Holds => continue,
-            _ => {
-                let sentence = told(doubt, "The verdict may depend on that");
-                (Some(sentence), doubt.concern == Concern::Untested)
-            }
-        };
-        let word = CONCERNS.iter().find(|it| it.0 == doubt.concern);
-        let word = word.map_or("pass", |it| it.1);
+    let first = file.as_mut().and_then(|file| AsRead::of(file, limits).ok());
+    let judged = file.as_ref().zip(first.as_ref());
+    let subject = judged
+        .map(|(file, first)| first.subject(file, limits))
+        .filter(is_decided);
+    let mut kept = entries(&original.recording.header).to_vec();
+    let mut words = Vec::new();
+    let mut decisive = Vec::new();
+    let mut note = |concern: Concern, sentence: String, decides: bool| {
+        let row = CONCERNS.iter().find(|(listed, _)| *listed == concern);
+        let word = row.map_or("pass", |(_, word)| word);
         // One doubt of a kind is enough to withhold the verdict.
-        if let Some(sentence) = sentence.filter(|_| kept.iter().all(|it| it.0 != word)) {
-            decisive.extend(decides.then(|| sentence.clone()));
-            kept.push((word, sentence));
+        if !words.contains(&word) {
+            words.push(word);
+            kept.push(Value::list([word, &sentence].map(Value::str)));
+            decisive.extend(decides.then_some(sentence));
+        }
+    };
+    if let Some(subject) = &subject {
+        let mut alternatives = readings::of_reader(subject);
+        alternatives.retain(|alternative| can_combine(alternative.concern));
+        let mut trial = Trial {
+            combines: true,
+            ..Trial::default()
+        };
+        if let Some(changed) = trial.run(subject, alternatives)
+            && let Ok(why) = advice::reason(subject, changed)
+        {
+            note(subject.either(), why.reason.to_string(), true);
         }
     }
-    if let Some(trial) = trial.as_ref().filter(|_| decisive.is_empty())
-        && let Err(changed) = combinations::search(trial, 0)
-    {
-        let word = if trial.standing == Standing::Holds {
-            "pass"
-        } else {
-            "violation"
-        };
-        decisive.push(changed.why.clone());
-        kept.push((word, changed.why));
+    for doubt in doubts {
+        let is_tried = subject.is_some_and(|subject| {
+            subject.standing == Standing::Holds || subject.is_concerned(doubt.concern)
+        });
+        if !is_tried || !can_combine(doubt.concern) {
+            let sentence = advice::told(doubt, "The verdict may depend on that");
+            note(doubt.concern, sentence, doubt.concern == Concern::Untested);
+        }
     }
-    let header = &mut original.recording.header;
-    let earlier = entries(header).to_vec();
-    let pair = |(word, sentence): &(&str, String)| Value::list([*word, sentence].map(Value::str));
     if !kept.is_empty() {
-        header.set(
-            KEY,
-            Value::list(earlier.into_iter().chain(kept.iter().map(pair))),
-        );
+        original.recording.header.set(KEY, Value::list(kept));
     }
     decisive
 }
@@ -87,21 +91,19 @@ pub(crate) fn has_doubts(header: &Header) -> bool {
     !entries(header).is_empty()
 }
 
-/// What to tell a person, if the header has a doubt about this verdict.
-pub(super) fn weigh(header: &Header, trial: &Rereading<'_>) -> Option<String> {
-    entries(header).iter().find_map(|entry| {
-        let Value::List(pair) = entry else {
+/// The doubts in the header.
+pub(super) fn kept(subject: &Subject<'_>) -> Vec<Alternative> {
+    let alternative = |entry: &Value| {
+        let [Value::Str(word), Value::Str(sentence)] = super::values::parts(entry) else {
             return None;
         };
-        let [Value::Str(word), Value::Str(sentence)] = &pair[..] else {
-            return None;
-        };
-        let (concern, _) = CONCERNS.iter().find(|it| *it.1 == **word)?;
-        trial.is_concerned(*concern).then(|| {
-            format!(
-                "this file was converted from one that left a doubt at its {sentence}. Convert the \
-                 original again with that, or remove {KEY:?} from the header"
-            )
-        })
-    })
+        let (concern, _) = CONCERNS.iter().find(|(_, listed)| **listed == **word)?;
+        let advice = Advice::Undecided(Exhausted::because(Reason::NotUnderstood(format!(
+            "this file was converted from one that left a doubt at its {sentence}. Convert the \
+             original again with that, or remove {KEY:?} from the header"
+        ))));
+        Some(Alternative::new(*concern, Change::Unknown, advice))
+    };
+    let entries = entries(&subject.file.recording.header);
+    entries.iter().filter_map(alternative).collect()
 }

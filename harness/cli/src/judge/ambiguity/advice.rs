@@ -1,0 +1,137 @@
+//! Tells the user which alternative changes the verdict, and what settles it.
+
+use anyhow::anyhow;
+use testimony_checker::{Exhausted, Reason, Standing};
+use testimony_history::account::{Concern, Doubt};
+use testimony_history::{Clause, Entry, Meaning, Model, Part};
+
+use super::alternative::{Advice, Subject};
+use super::readings;
+use super::trial::{Changed, Trial};
+use crate::shell::failure::Failure;
+
+pub(super) fn in_words(standing: Standing) -> &'static str {
+    match standing {
+        Standing::Holds => "the history passes",
+        Standing::Broken => "the history is a violation",
+        Standing::Undecided => "the history is undecided",
+    }
+}
+
+/// Why the verdict is withheld, or else why the file is refused.
+pub(super) fn reason(subject: &Subject<'_>, changed: Changed) -> Result<Exhausted, Failure> {
+    let other = in_words(changed.standing);
+    Ok(Exhausted::because(match changed.advice {
+        Advice::Undecided(why) => return Ok(why),
+        Advice::Refusal(why) => {
+            return Err(Failure::usage(anyhow!("{}: {why}", subject.file.name)));
+        }
+        Advice::PassesIf(how) if subject.file.promise().is_some() => {
+            Reason::Reading(format!("the promise may be kept if {how}"))
+        }
+        Advice::PassesIf(how) => Reason::Reading(format!("linearizable if {how}")),
+        Advice::Compared { before, after } => Reason::NotUnderstood(before + other + after),
+        Advice::Entries(doubts) => {
+            if let [doubt] = &doubts[..] {
+                let alone = |narrower: &Doubt| readings::of_doubts(subject, vec![narrower.clone()]);
+                let narrower = doubt.narrower.iter().map(alone).collect();
+                if let Some(changed) = Trial::default().run(subject, narrower) {
+                    return reason(subject, changed);
+                }
+            }
+            Reason::NotUnderstood(about_doubts(subject, &doubts, other))
+        }
+    }))
+}
+
+fn about_doubts(subject: &Subject<'_>, doubts: &[Doubt], other: &str) -> String {
+    let now = in_words(subject.standing);
+    let question = |doubt: &Doubt| format!("line {}: {}", doubt.line, doubt.question);
+    let questions = Vec::from_iter(doubts.iter().map(question)).join("; ");
+    let [doubt] = doubts else {
+        let entries = Vec::from_iter(readings::entries(doubts).iter().map(offered)).join(" and ");
+        return format!("{questions}. As it was read, {now}; with {entries} together, {other}");
+    };
+    let otherwise = &doubt.otherwise;
+    let mut consequence = format!("As it was read, {now}; with `{otherwise}`, {other}");
+    match (doubt.concern, otherwise, subject.file.model()) {
+        (Concern::Untested, ..) => return told(doubt, "So this is no pass"),
+        (Concern::Sessions, ..) => {
+            let field = subject.file.account.unread.first().cloned();
+            let entry = Entry::Fields(Part::Process, vec![field.unwrap_or("FIELD".into())], None);
+            return format!(
+                "{questions}, and the verdict depends on which client made each call. Name the \
+                 field, as in {}, or say `{otherwise}` if each operation has a client of its own",
+                offered(&entry)
+            );
+        }
+        (_, Entry::Updates(Clause::Expiry, _), Model::Mutex) => {
+            consequence += ". A lock that expires is judged with `--promise \"lease DURATION\"`";
+        }
+        _ => {}
+    }
+    told(doubt, &consequence)
+}
+
+/// The line, what is open there, what follows from it, and the entries that settle it.
+pub(super) fn told(doubt: &Doubt, consequence: &str) -> String {
+    let entries = [&doubt.otherwise]
+        .into_iter()
+        .chain(&doubt.further)
+        .chain(&doubt.as_read);
+    let is_of_pass = matches!(doubt.concern, Concern::Pass | Concern::Untested);
+    let offer = |entry: &Entry| match entry {
+        Entry::Ignore(_) if is_of_pass => {
+            format!("`{entry}`, which checks less: that field is not judged,")
+        }
+        _ => offered(entry),
+    };
+    let entries: Vec<String> = entries.map(offer).collect();
+    format!(
+        "line {}: {}. {consequence}. A reading settles it with {}",
+        doubt.line,
+        doubt.question,
+        entries.join(" or ").trim_end_matches(',')
+    )
+}
+
+/// An entry as it is offered: with its option, and with a warning if it checks less.
+fn offered(entry: &Entry) -> String {
+    let weaker = match entry {
+        Entry::Outcome(_, Meaning::Unknown) => ", which checks less: any effect is then allowed",
+        Entry::Updates(Clause::Expiry, fields) if !fields.is_empty() => {
+            ", which checks less: whatever may have met an expired key is left out"
+        }
+        Entry::MissingAnswerIsNull(false) => ", which checks less: such reads are left out",
+        _ => "",
+    };
+    match weaker {
+        "" => format!("`{entry}`{}", short_form(entry)),
+        _ => format!("`{entry}`{}{weaker},", short_form(entry)),
+    }
+}
+
+/// The option that says the same as an entry, in brackets, if there is one.
+fn short_form(entry: &Entry) -> String {
+    let is_plain = |text: &str| !text.is_empty() && !text.contains([',', '=']);
+    let (option, value) = match entry {
+        Entry::Fields(part, names, None)
+            if !names.is_empty() && names.iter().all(|name| is_plain(name)) =>
+        {
+            let columns: Vec<String> = names
+                .iter()
+                .map(|name| format!("{}={name}", part.name()))
+                .collect();
+            ("columns", columns.join(","))
+        }
+        Entry::Outcome(word, meaning) if is_plain(word) => {
+            ("outcomes", format!("{word}={}", meaning.name()))
+        }
+        Entry::Outcome(word, Meaning::Completed) if word.is_empty() => {
+            return " (`--all-succeeded`)".to_owned();
+        }
+        Entry::Unit(unit) => ("time-unit", unit.symbol().to_owned()),
+        _ => return String::new(),
+    };
+    format!(" (`--{option} {}`)", testimony_engine::quoted(&value))
+}

@@ -1,0 +1,126 @@
+//! Another plausible reading of a file, and the verdict that it puts in doubt.
+
+use std::rc::Rc;
+
+use testimony_checker::beginning::AnyBeginning;
+use testimony_checker::promises::one_pass::Census;
+use testimony_checker::{Counterexample, Exhausted, Standing};
+use testimony_history::account::{Concern, Doubt};
+use testimony_history::{Level, Precedence, Promise};
+
+use crate::files::history_file::HistoryFile;
+use crate::files::reading::options::Reading;
+use crate::judge::judged::Judged;
+use crate::shell::limits::Limits;
+
+/// Another plausible reading of a file.
+#[derive(Clone)]
+pub(super) struct Alternative {
+    /// The verdicts to which it applies.
+    pub(super) concern: Concern,
+    pub(super) change: Change,
+    pub(super) advice: Advice,
+    /// Its name in a report, if a violation may be shown under it.
+    pub(super) shown_as: Option<String>,
+}
+
+/// Returns `None` if the file makes no history under an alternative, which is then not plausible.
+type Rewrite = dyn Fn(&HistoryFile) -> Option<HistoryFile>;
+
+/// What the history is under an alternative.
+#[derive(Clone)]
+pub(super) enum Change {
+    To(Rc<Rewrite>),
+    /// There is no single history to judge, so the alternative withholds the verdict as it is.
+    Unknown,
+}
+
+/// What settles an alternative that changes the verdict.
+#[derive(Clone)]
+pub(super) enum Advice {
+    /// The entries of a reading that a reader offers.
+    Entries(Vec<Doubt>),
+    /// A condition under which the history passes, and its option.
+    PassesIf(String),
+    /// A sentence in two parts, between which the other verdict is named.
+    Compared {
+        before: String,
+        after: &'static str,
+    },
+    Undecided(Exhausted),
+    /// The file has to be recorded in another way.
+    Refusal(String),
+}
+
+impl Alternative {
+    pub(super) fn new(concern: Concern, change: Change, advice: Advice) -> Self {
+        Alternative {
+            concern,
+            change,
+            advice,
+            shown_as: None,
+        }
+    }
+}
+
+impl Change {
+    pub(super) fn to(rewrite: impl Fn(&HistoryFile) -> Option<HistoryFile> + 'static) -> Self {
+        Change::To(Rc::new(rewrite))
+    }
+
+    /// The file is read again with other options.
+    pub(super) fn options(say: impl Fn(&mut Reading) + 'static) -> Self {
+        Change::to(move |file| file.read_otherwise(&say).ok())
+    }
+}
+
+/// A file under one reading, and its verdict.
+#[derive(Clone, Copy)]
+pub(super) struct Subject<'a> {
+    pub(super) file: &'a HistoryFile,
+    pub(super) limits: &'a Limits,
+    pub(super) standing: Standing,
+    /// The whole judgement, unless the verdict was found without evidence.
+    pub(super) judged: Option<&'a Judged>,
+    pub(super) found: Option<&'a Counterexample>,
+    /// The verdict from other initial values, if they are unknown and the history needs some.
+    pub(super) from_any: Option<&'a AnyBeginning>,
+}
+
+impl Subject<'_> {
+    pub(super) fn level(&self) -> Option<Level> {
+        self.judged?.detail.levels.as_ref()?.asked
+    }
+
+    /// The counts of a promise that is judged in one pass.
+    pub(super) fn census(&self) -> Option<&Census> {
+        self.judged?.detail.census.as_ref()
+    }
+
+    /// The concern of an alternative that may change either verdict.
+    pub(super) fn either(&self) -> Concern {
+        if self.standing == Standing::Holds {
+            Concern::Pass
+        } else {
+            Concern::Violation
+        }
+    }
+
+    /// Whether a doubt of this kind may change the verdict.
+    pub(super) fn is_concerned(&self, concern: Concern) -> bool {
+        use Promise::{Causal, Lease, MonotonicReads, MonotonicWrites, ReadYourWrites};
+        use Promise::{Sequential, Stale, WritesFollowReads};
+        match (concern, self.file.promise()) {
+            (Concern::Violation, _) => self.standing == Standing::Broken,
+            (Concern::Durations, promise) => promise.is_some_and(|promise| {
+                matches!(promise, Stale(_) | Lease(_)) || promise.quiet_time().is_some()
+            }),
+            (Concern::Sessions, Some(Causal | MonotonicReads | MonotonicWrites)) => true,
+            (Concern::Sessions, Some(ReadYourWrites | Sequential | WritesFollowReads)) => true,
+            (Concern::Sessions, _) => {
+                self.level().map(Level::precedence) == Some(Precedence::Session)
+            }
+            _ => self.standing == Standing::Holds,
+        }
+    }
+}

@@ -1,0 +1,68 @@
+//! Objects whose initial values the file does not state.
+
+use testimony_checker::Verdict;
+use testimony_checker::beginning::{AnyBeginning, check_from_any, check_from_plausible};
+use testimony_history::account::Concern;
+use testimony_history::{Property, Value};
+
+use super::alternative::{Advice, Alternative, Change, Subject};
+use crate::files::history_file::HistoryFile;
+use crate::files::reading::Beginning;
+use crate::shell::limits::Limits;
+
+/// Searches for initial values from which the history is linearizable, if they are unknown.
+pub(super) fn search(file: &HistoryFile, limits: &Limits) -> Option<AnyBeginning> {
+    let check = match (file.property(), file.beginning) {
+        (Property::Linearizable, Beginning::Any) => check_from_any,
+        (Property::Linearizable, Beginning::Unstated) => check_from_plausible,
+        _ => return None,
+    };
+    let (budget, _deadline) = limits.start();
+    Some(check(file.model(), &file.history.expand(), &budget))
+}
+
+/// The objects may not have started empty.
+pub(super) fn filled(subject: &Subject<'_>) -> Vec<Alternative> {
+    let unknown = |advice| {
+        vec![Alternative::new(
+            Concern::Violation,
+            Change::Unknown,
+            advice,
+        )]
+    };
+    if let Some(any) = subject.from_any {
+        let each = "each key started as another value: `--initial unknown`";
+        let how = any.common().map_or(each.to_owned(), started_as);
+        return match &any.judgement.verdict {
+            Verdict::Linearizable(_) => unknown(Advice::PassesIf(how)),
+            Verdict::Undecided(why) => unknown(Advice::Undecided(why.clone())),
+            Verdict::Illegal(_) => Vec::new(),
+        };
+    }
+    let file = subject.file;
+    let (Beginning::Unstated, Some(found)) = (file.beginning, subject.found) else {
+        return Vec::new();
+    };
+    let (budget, _deadline) = subject.limits.start();
+    let may_be_filled = if let Some(census) = subject.census() {
+        census.may_have_started_filled
+    } else {
+        let any = check_from_plausible(file.model(), &found.operations, &budget);
+        match any.judgement.verdict {
+            // Keys that are each linearizable from nothing contradict each other anyway.
+            Verdict::Linearizable(_) => !any.beginnings.is_empty(),
+            Verdict::Undecided(_) => true,
+            Verdict::Illegal(_) => false,
+        }
+    };
+    if !may_be_filled {
+        return Vec::new();
+    }
+    let how = "the objects did not start empty (if they did: `--initial null`)";
+    unknown(Advice::PassesIf(how.to_owned()))
+}
+
+fn started_as(value: &Value) -> String {
+    let typed = testimony_engine::quoted(&value.to_string());
+    format!("it started as {value}: `--initial {typed}`")
+}

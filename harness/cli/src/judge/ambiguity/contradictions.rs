@@ -1,0 +1,62 @@
+//! Counts the wrong answers of a violation, so that it is shown under the reading with the fewest.
+
+use std::collections::HashSet;
+
+use testimony_checker::examination::{self, Examination, examine};
+use testimony_history::compact::{Action, Fate, ValueId};
+use testimony_history::{Contents, Value};
+
+use crate::files::history_file::HistoryFile;
+use crate::judge::judged::Judged;
+
+/// The same as [`contradictions`] for a file that may have been examined already.
+pub(super) fn contradictions_of(judged: &Judged, file: &HistoryFile) -> u64 {
+    match &judged.detail.examination {
+        Some(Ok(examination)) => wrong_answers(examination),
+        _ => contradictions(file),
+    }
+}
+
+/// How many answers are stale, or have a value that nothing made.
+pub(super) fn contradictions(file: &HistoryFile) -> u64 {
+    if file.model().contents() == Contents::Holder {
+        return double_grants(file);
+    }
+    let examined = examination::covers(file.model(), file.history.len())
+        .and_then(|()| examine(file.model(), file.initial.as_ref(), &file.history.expand()));
+    if let Ok(examination) = examined {
+        return wrong_answers(&examination);
+    }
+    let rows = file.history.rows();
+    let written = rows
+        .iter()
+        .flat_map(|row| [(row.key, row.argument), (row.key, row.replacement)]);
+    let written: HashSet<(ValueId, ValueId)> = written.collect();
+    let reads = rows.iter().filter(|row| {
+        matches!(row.action, Action::Read | Action::Dequeue) && row.fate == Fate::Completed
+    });
+    reads
+        .filter(|row| row.answer != ValueId::NULL && !written.contains(&(row.key, row.answer)))
+        .count() as u64
+}
+
+fn wrong_answers(examination: &Examination) -> u64 {
+    examination.answers.unexplained + examination.staleness.reads.len() as u64
+}
+
+/// How often a lock is granted twice without a release between, in the order of calls.
+fn double_grants(file: &HistoryFile) -> u64 {
+    let refused = file.history.values().find(&Value::Bool(false));
+    let (mut held, mut count) = (HashSet::new(), 0);
+    for row in file.history.rows() {
+        if row.action == Action::Release {
+            held.remove(&row.key);
+        } else if row.action == Action::Acquire
+            && row.fate == Fate::Completed
+            && Some(row.answer) != refused
+        {
+            count += u64::from(!held.insert(row.key));
+        }
+    }
+    count
+}

@@ -1,0 +1,221 @@
+//! The one loop that tries every alternative, whatever the property.
+//!
+//! Two alternatives may excuse what neither does alone, and one may bring up another: only when the
+//! answers are found can they turn out to be wrapped. So each reading that is tried is extended by
+//! the alternatives that it leaves.
+
+use std::collections::{HashSet, VecDeque};
+
+use testimony_checker::{Exhausted, Reason, Standing, decide_compact};
+use testimony_history::Property;
+
+use super::alternative::{Advice, Alternative, Change, Subject};
+use super::contradictions::contradictions;
+use super::{beginning, converted, outsiders, readings, values};
+use crate::files::history_file::HistoryFile;
+use crate::files::reading::Beginning;
+use crate::judge::properties;
+use crate::judge::simplest_key::Certainty;
+use crate::shell::limits::Limits;
+use crate::shell::stopwatch::Stopwatch;
+
+/// So many combinations of the reader's doubts are tried.
+const COMBINATIONS_MAX: usize = 64;
+
+/// The alternatives to a violation that the operations leave. They are tried under every reading.
+pub(super) fn of_operations(subject: &Subject<'_>) -> Vec<Alternative> {
+    // A model program gives values its own meaning, and transactions have no operations on objects.
+    let has_objects = matches!(
+        subject.file.property(),
+        Property::Linearizable | Property::Promise(_)
+    );
+    if subject.standing != Standing::Broken || !has_objects {
+        return Vec::new();
+    }
+    let mut all = Vec::from_iter(outsiders::named_update(subject));
+    let keys = subject.judged.map(|judged| &judged.keys);
+    if !keys.is_some_and(|keys| keys.is_certain || keys.is_across_keys) {
+        all.extend(values::earlier_balances(subject));
+        all.extend(beginning::filled(subject));
+        all.extend(values::as_text(subject));
+        all.extend(values::unrecorded_arguments(subject));
+    }
+    all
+}
+
+/// All alternatives to a file as it was read, in the order in which they are tried.
+pub(super) fn all(subject: &Subject<'_>) -> Vec<Alternative> {
+    let mut all = of_operations(subject);
+    all.extend(readings::of_reader(subject));
+    all.extend(converted::kept(subject));
+    all.extend(readings::misspelt_keys(subject));
+    all.extend(readings::pairs_as_elements(subject));
+    all
+}
+
+/// An alternative has changed the verdict.
+pub(super) struct Changed {
+    pub(super) advice: Advice,
+    pub(super) standing: Standing,
+}
+
+/// The reading with the fewest contradictions, among those that keep a violation.
+pub(super) struct Closest {
+    pub(super) file: HistoryFile,
+    pub(super) name: String,
+    pub(super) contradictions: u64,
+}
+
+#[derive(Default)]
+pub(super) struct Trial {
+    /// Whether the reader's doubts are also tried together.
+    pub(super) combines: bool,
+    /// Whether [`Trial::closest`] is wanted.
+    pub(super) counts: bool,
+    pub(super) closest: Option<Closest>,
+}
+
+impl Trial {
+    /// Tries alternatives until one changes the verdict.
+    pub(super) fn run(
+        &mut self,
+        subject: &Subject<'_>,
+        alternatives: Vec<Alternative>,
+    ) -> Option<Changed> {
+        let mut queue = VecDeque::from(alternatives);
+        queue.retain(|alternative| subject.is_concerned(alternative.concern));
+        let mut combinations = HashSet::new();
+        let mut watch = Stopwatch::start();
+        while let Some(alternative) = queue.pop_front() {
+            match &alternative.advice {
+                Advice::Entries(doubts) if doubts.len() > 1 => {
+                    let tried = combinations.len();
+                    if !combinations.insert(readings::signature(doubts)) {
+                        continue;
+                    }
+                    if tried == COMBINATIONS_MAX
+                        || watch.seconds() > subject.limits.time().as_secs_f64()
+                    {
+                        let why = Reason::NotUnderstood(readings::too_many(subject, tried));
+                        return Some(withheld(Advice::Undecided(Exhausted::because(why))));
+                    }
+                }
+                _ => watch = Stopwatch::start(),
+            }
+            if let Some(changed) = self.try_one(subject, alternative, &mut queue) {
+                return Some(changed);
+            }
+        }
+        None
+    }
+
+    fn try_one(
+        &mut self,
+        subject: &Subject<'_>,
+        alternative: Alternative,
+        queue: &mut VecDeque<Alternative>,
+    ) -> Option<Changed> {
+        let Alternative {
+            change,
+            advice,
+            shown_as,
+            ..
+        } = alternative;
+        let Change::To(rewrite) = change else {
+            return Some(withheld(advice));
+        };
+        let mut file = rewrite(subject.file)?;
+        let limits = Limits {
+            verdict_only: true,
+            ..subject.limits.clone()
+        };
+        let mut judged = None;
+        let mut standing = if file.is_too_large {
+            Standing::Undecided
+        } else if file.property() == Property::Linearizable {
+            linearizability(&file, &limits)
+        } else {
+            let whole = properties::judge(&mut file, &limits, |_, _, _| Certainty::Certain).ok()?;
+            judged.insert(whole).judgement.verdict.standing()
+        };
+        let mut from_any = None;
+        if standing == Standing::Broken
+            && (standing == subject.standing || file.beginning == Beginning::Any)
+        {
+            from_any = beginning::search(&file, &limits);
+        }
+        if let (Some(any), Beginning::Any) = (&from_any, file.beginning) {
+            standing = any.judgement.verdict.standing();
+        }
+        // A refusal says that the file is at fault, which only a verdict can show.
+        let is_refusal = matches!(advice, Advice::Refusal(_));
+        if standing != subject.standing {
+            return (!is_refusal || standing != Standing::Undecided)
+                .then_some(Changed { advice, standing });
+        }
+        let other = Subject {
+            file: &file,
+            judged: judged.as_ref(),
+            found: judged
+                .as_ref()
+                .and_then(|judged| judged.judgement.verdict.counterexample()),
+            from_any: from_any.as_ref(),
+            ..*subject
+        };
+        let mut further = Trial {
+            counts: self.counts && shown_as.is_some(),
+            ..Trial::default()
+        };
+        if !is_refusal && let Some(changed) = further.run(&other, of_operations(&other)) {
+            return Some(withheld(match (advice, changed.advice) {
+                (Advice::PassesIf(one), Advice::PassesIf(two)) => {
+                    Advice::PassesIf(format!("{two}, and {one}"))
+                }
+                (advice, _) => advice,
+            }));
+        }
+        if self.combines
+            && let Advice::Entries(doubts) = &advice
+        {
+            queue.extend(readings::extensions(subject, doubts, &file));
+        }
+        if self.counts
+            && let Some(name) = shown_as
+        {
+            let together = further.closest.map(|closest| Closest {
+                name: format!("{name} and {}", closest.name),
+                ..closest
+            });
+            let alone = Closest {
+                contradictions: contradictions(&file),
+                file,
+                name,
+            };
+            let rivals = [self.closest.take(), Some(alone), together]
+                .into_iter()
+                .flatten();
+            self.closest = rivals.min_by_key(|rival| rival.contradictions);
+        }
+        None
+    }
+}
+
+fn withheld(advice: Advice) -> Changed {
+    Changed {
+        advice,
+        standing: Standing::Undecided,
+    }
+}
+
+/// The evidence of another reading is never shown, so none is made.
+fn linearizability(file: &HistoryFile, limits: &Limits) -> Standing {
+    let (budget, _deadline) = limits.start();
+    let decision = decide_compact(file.initial.as_ref(), &file.history, &budget);
+    if decision.is_illegal() {
+        Standing::Broken
+    } else if decision.is_undecided() {
+        Standing::Undecided
+    } else {
+        Standing::Holds
+    }
+}

@@ -1,0 +1,181 @@
+//! The alternatives in which operations have other values than they were read with.
+
+use std::collections::BTreeSet;
+
+use testimony_checker::{Exhausted, Reason};
+use testimony_history::account::Concern;
+use testimony_history::compact::{Action, Fate, ValueId};
+use testimony_history::{
+    Answer, Call, Contents, Function, Model, Operation, Outcome, Promise, RecordedHistory, Value,
+    Warning, spelled_alike,
+};
+
+use super::alternative::{Advice, Alternative, Change, Subject};
+use crate::files::history_file::HistoryFile;
+use crate::files::reading::Beginning;
+
+/// More values than these are not tried as an argument that was never recorded.
+const ARGUMENTS_MAX: usize = 64;
+
+/// Whether other values may explain the violation. A census says so without expanding the history.
+fn may_be_misread(subject: &Subject<'_>) -> bool {
+    subject
+        .census()
+        .is_none_or(|census| census.number("never sent") > 0)
+}
+
+/// 523 and `"523"` may be the same.
+pub(super) fn as_text(subject: &Subject<'_>) -> Vec<Alternative> {
+    let file = subject.file;
+    if file.compares_text || !may_be_misread(subject) || !file.history.values().spells_alike() {
+        return Vec::new();
+    }
+    // Jepsen's checkers of these promises tell them apart, and EDN holds what they were given.
+    if subject.census().is_some() && file.is_edn() {
+        return Vec::new();
+    }
+    let advice = |how| Advice::PassesIf(format!("523 and \"523\" are the same: {how}"));
+    if subject.census().is_some() {
+        return vec![Alternative::new(
+            Concern::Violation,
+            Change::Unknown,
+            advice("`--as-text`"),
+        )];
+    }
+    let change = Change::to(|file| {
+        let mut other = file.with_history(&spelled_alike(&file.history.expand())?);
+        other.compares_text = true;
+        Some(other)
+    });
+    vec![Alternative {
+        shown_as: (file.account.records > 0).then(|| "`--as-text`".to_owned()),
+        ..Alternative::new(Concern::Violation, change, advice("`--as-text`"))
+    }]
+}
+
+/// Additions may have been answered with the balance before them, as `fetch_add` does.
+pub(super) fn earlier_balances(subject: &Subject<'_>) -> Option<Alternative> {
+    let file = subject.file;
+    // A foreign file may also have such counters among other keys.
+    let is_foreign_map = file.account.records > 0 && file.model() == Model::Kv;
+    if file.model().contents() != Contents::Number && !is_foreign_map {
+        return None;
+    }
+    let rows = file.history.rows().iter();
+    let additions = rows.filter(|row| row.action == Action::Add && row.fate == Fate::Completed);
+    let mut answers = Vec::from_iter(additions.map(|row| row.answer));
+    let are_all_answered = !answers.contains(&ValueId::ABSENT);
+    answers.retain(|answer| *answer != ValueId::ABSENT);
+    let initial = file.initial.as_ref().unwrap_or(&Value::Int(0));
+    let initial = file.history.values().find(initial);
+    let shows_initial = initial.is_some_and(|initial| answers.contains(&initial));
+    // A lost addition also makes later answers too low, so the convention needs a further sign.
+    if answers.len() < 2 || !(shows_initial || (are_all_answered && subject.census().is_none())) {
+        return None;
+    }
+    let why = "its additions were answered with the balance before each of them; record the new \
+               one (the answer plus the amount)";
+    let name = "each addition's answer as the balance before it";
+    let change = Change::to(with_new_balances);
+    Some(Alternative {
+        shown_as: (shows_initial && file.promise().is_none()).then(|| name.to_owned()),
+        ..Alternative::new(Concern::Violation, change, Advice::Refusal(why.to_owned()))
+    })
+}
+
+fn with_new_balances(file: &HistoryFile) -> Option<HistoryFile> {
+    let mut operations = file.history.expand().into_operations();
+    for Operation { input, outcome, .. } in &mut operations {
+        if let (Function::Add, Some(Value::Int(added))) = (&input.f, &input.value)
+            && let Outcome::Completed(answer) = outcome
+            && let Some(Value::Int(balance)) = &mut answer.result
+        {
+            *balance = balance.checked_add(*added)?;
+        }
+    }
+    let mut other = file.with_history(&RecordedHistory::from_operations(operations));
+    // From another initial value or under a weaker promise, shifted answers fit by chance.
+    other.beginning = Beginning::Known;
+    if other.promise().is_some() {
+        other.recording.header.set_promise(Promise::Linearizable);
+    }
+    Some(other)
+}
+
+/// An update that timed out before its value was recorded may have written any value. The reader
+/// gave it one that no other update wrote.
+pub(super) fn unrecorded_arguments(subject: &Subject<'_>) -> Vec<Alternative> {
+    let file = subject.file;
+    let mut warnings = file.recording.warnings.iter();
+    let calls = warnings.find_map(|warning| match warning {
+        Warning::UnlearntArguments { calls, .. } if may_be_misread(subject) => Some(calls),
+        _ => None,
+    });
+    let (Some(calls), Some(found)) = (calls, subject.found) else {
+        return Vec::new();
+    };
+    let unknown = |advice| {
+        vec![Alternative::new(
+            Concern::Violation,
+            Change::Unknown,
+            advice,
+        )]
+    };
+    if file.promise().is_some() {
+        let how = "the calls without a recorded argument had other values";
+        return unknown(Advice::PassesIf(how.to_owned()));
+    }
+    let of_key = file
+        .history
+        .select(&file.history.on_key(found.key.as_ref()))
+        .into_operations();
+    let mut unrecorded = (0..of_key.len()).filter(|&at| calls.contains(&of_key[at].call.index));
+    let Some(first) = unrecorded.next() else {
+        return Vec::new();
+    };
+    let advice = Advice::Undecided(Exhausted::because(Reason::Reading(format!(
+        "the {} at event {} has no recorded value and may have taken effect with any; record the \
+         argument in the invocation",
+        of_key[first].input.f, of_key[first].call.index
+    ))));
+    let values = values_of(&of_key);
+    if unrecorded.next().is_some() || values.len() > ARGUMENTS_MAX {
+        return unknown(advice);
+    }
+    let of_key = std::rc::Rc::new(of_key);
+    let with = |value: Value| {
+        let of_key = of_key.clone();
+        let change = Change::to(move |file| {
+            let mut operations = of_key.to_vec();
+            operations[first].input.value = Some(value.clone());
+            Some(file.with_history(&RecordedHistory::from_operations(operations)))
+        });
+        Alternative::new(Concern::Violation, change, advice.clone())
+    };
+    values.into_iter().map(with).collect()
+}
+
+/// The arguments and answers of some operations, with each list taken apart.
+pub(super) fn values_of(operations: &[Operation<Call, Answer>]) -> BTreeSet<Value> {
+    let mut values = Vec::new();
+    for operation in operations {
+        values.push(&operation.input.value);
+        if let Outcome::Completed(answer) = &operation.outcome {
+            values.extend([&answer.value, &answer.actual, &answer.result]);
+        }
+    }
+    values
+        .into_iter()
+        .flatten()
+        .flat_map(parts)
+        .cloned()
+        .collect()
+}
+
+/// The items of a list, or else the value itself.
+pub(super) fn parts(value: &Value) -> &[Value] {
+    match value {
+        Value::List(parts) => parts,
+        other => std::slice::from_ref(other),
+    }
+}
