@@ -5,19 +5,11 @@
 
 use rustc_hash::FxHashMap;
 
+use crate::account::words::{AREAS, NEUTRAL, NODE_ROLES, PLACES, POSITIONS};
 use crate::events::event::Process;
 use crate::reading::fields::words;
 use crate::reading::outcomes::lists;
 use crate::value::Value;
-
-/// Words for where a call went: to a node, or to an object.
-const PLACES: &str = "target addr address endpoint region zone site instance";
-
-/// Words for a position: in a sequence of records or versions, or in an object.
-const POSITIONS: &str = "index idx offset line";
-
-/// Words that leave the question open.
-const NEUTRAL: &str = "id name no num number mem memory array slot cell cache file block page";
 
 /// A count has shown itself once the updates of clients have raised it so many times.
 const RISES_MIN: u64 = 3;
@@ -61,8 +53,7 @@ impl Look {
         let compass = ["north", "south", "east", "west", "central"];
         let is_compass = compass.contains(&&*text);
         let words = words(&text.replace(|it: char| it.is_ascii_digit(), " "));
-        let areas = "us eu ap sa ca af me uk cn asia europe america africa australia";
-        let is_area = |word: &str| lists(areas, word);
+        let is_area = |word: &str| lists(AREAS, word);
         let is_cloud_region = compass.iter().any(|point| text.contains(point))
             && words.iter().any(|word| {
                 is_area(word)
@@ -71,13 +62,11 @@ impl Look {
                         .filter_map(|it| word.strip_prefix(it))
                         .any(is_area)
             });
-        let nodes = "node server replica host localhost leader follower primary secondary master \
-                     standby learner dc datacenter az rack";
         let has_port = text
             .rsplit_once(':')
             .is_some_and(|it| it.1.parse::<u16>().is_ok());
         match () {
-            () if is_cloud_region || words.iter().any(|word| lists(nodes, word)) => Look::Node,
+            () if is_cloud_region || words.iter().any(|word| lists(NODE_ROLES, word)) => Look::Node,
             () if has_port || is_compass || is_area(stem) || text.contains('.') => Look::Either,
             () => Look::Object,
         }

@@ -6,6 +6,7 @@ pub(crate) mod order;
 mod paths;
 mod series;
 pub(crate) mod unread;
+pub(crate) mod words;
 
 use std::sync::Arc;
 

@@ -2,6 +2,7 @@
 
 use rustc_hash::FxHashSet;
 
+use crate::account::words::VERBS_IN_PATHS;
 use crate::reading::outcomes::lists;
 use crate::value::Value;
 
@@ -36,9 +37,7 @@ fn object(value: &Value) -> Option<Vec<&str>> {
         None => text.strip_prefix('/')?,
     };
     let (path, query) = path.split_once('?').unwrap_or((path, ""));
-    let verbs = "get put set read write cas delete add incr increment append enqueue dequeue \
-        push pop lock unlock acquire release";
-    let steps = path.split('/').filter(|it| !lists(verbs, it));
+    let steps = path.split('/').filter(|it| !lists(VERBS_IN_PATHS, it));
     let keys = query
         .split('&')
         .filter(|it| it.starts_with("key=") || it.starts_with("k="));

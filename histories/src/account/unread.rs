@@ -9,6 +9,10 @@ use super::ledger::Ledger;
 use super::paths::Paths;
 use super::series::Series;
 use super::{Concern, Doubt};
+use crate::account::words::{
+    NAME_SUFFIXES, NO_KEY, NUMBERED_NODES, OF_BODIES, OF_CODES, OF_HOLDS, OF_KEYS, OF_OBJECTS,
+    OF_PEOPLE, OF_RUNS, OF_SHARDS, OF_TABLES, OF_TIMES,
+};
 use crate::events::event::{Event, Process};
 use crate::reading::definition::Entry;
 use crate::reading::fields::{Named, Part, Unit, names_options, words};
@@ -25,38 +29,6 @@ const LOOKED_AT: u64 = 10_000;
 /// With fewer calls, a field of nodes may explain a stale read by chance. With more, it does so
 /// only if no value ever got from one node to another.
 const CALLS_TO_TELL: u64 = 20;
-
-/// Words in the names of fields that tell a node, a client, a request or a time, or that describe
-/// a value. As a part of the key, such a field would explain stale reads away. Some of them
-/// are [`Doubtful`] where they stand alone.
-const NO_KEY: &str = "node server host hostname replica leader follower primary peer member \
-    broker coordinator endpoint address addr ip port target via by dc datacenter az zone region \
-    site pod instance machine backend role client process proc pid thread worker session conn \
-    connection caller actor agent goroutine request req trace span correlation uuid seq sequence \
-    attempt attempts try retry retries retried op opid msg message index idx line step round \
-    iteration time timestamp ts at date clock elapsed latency duration took rtt epoch term \
-    ballot view version ver revision rev etag lsn offset zxid size bytes len length crc hash \
-    checksum note notes comment remark phase stage consistency mode level cached status code \
-    rack batch cpu hops replicas";
-
-/// Words in the names of fields that tell where a key lives.
-const OF_KEYS: &str = "key table bucket namespace ns collection db database schema keyspace \
-    tenant column family cf field prefix";
-
-/// Names of fields that hardly ever tell anything else than a space of keys, or an object.
-const OF_TABLES: &str = "table namespace collection keyspace";
-const OF_OBJECTS: &str = "key path name item file filename doc document row cell slot variable \
-    var reg obj lock queue counter entity";
-
-/// Words in the names of fields that tell either a client or what it acts on.
-const OF_PEOPLE: &str = "user username account owner";
-
-/// Words in the names of fields that number the runs of a test.
-const OF_RUNS: &str = "run iteration iter trial repetition rep repeat round experiment test \
-    testcase case seed episode execution scenario";
-/// Words in the names of fields that tell a time.
-const OF_TIMES: &str = "time timestamp ts at date clock mono monotonic wall tick ticks nanotime \
-    nanos micros millis hlc";
 
 /// The kind of operation whose record carries a value.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -278,7 +250,7 @@ impl Profile {
     fn names_keys(&self, name: &str, around: &Surroundings) -> bool {
         let mut words = words(name);
         if words.len() > 1 {
-            words.pop_if(|it| lists("id name", it));
+            words.pop_if(|it| lists(NAME_SUFFIXES, it));
         }
         let is_called = |list| matches!(&words[..], [word] if lists(list, word));
         let is_keyless = around.key.is_none();
@@ -332,8 +304,8 @@ impl Profile {
 
     /// The doubts about values that may mark an outcome.
     fn marks(&self, name: &Arc<str>, around: &Surroundings, ledger: &mut Ledger) {
-        let is_code = words(name).iter().any(|it| lists("status code", it));
-        let is_harmless = |word: &String| lists("id shard partition", word) || lists(NO_KEY, word);
+        let is_code = words(name).iter().any(|it| lists(OF_CODES, it));
+        let is_harmless = |word: &String| lists(OF_SHARDS, word) || lists(NO_KEY, word);
         let is_bit = |value: &Value| matches!(value, Value::Bool(_) | Value::Int(-1..=1));
         let may_tell = is_code || !words(name).iter().any(is_harmless);
         let is_flag = may_tell && self.values.iter().all(|it| is_bit(&it.0));
@@ -394,9 +366,7 @@ pub(crate) fn may_name_answer(name: &str) -> bool {
 
 /// Whether a name leaves it possible that its member names a lock, and not who holds it.
 pub(crate) fn may_name_object(name: &str) -> bool {
-    let is_of_hold = |word: &String| {
-        lists(OF_PEOPLE, word) || lists("holder token fence ttl lease timeout wait", word)
-    };
+    let is_of_hold = |word: &String| lists(OF_PEOPLE, word) || lists(OF_HOLDS, word);
     may_name_answer(name) && !words(name).iter().any(is_of_hold)
 }
 
@@ -432,8 +402,7 @@ pub(crate) fn names_no_object(value: &Value) -> bool {
             let is_address = text.parse::<std::net::SocketAddr>().is_ok()
                 || text.parse::<std::net::IpAddr>().is_ok()
                 || text.contains("://");
-            let nodes = "n node server replica host client worker thread";
-            is_address || (stem.len() < text.len() && lists(nodes, &stem.to_lowercase()))
+            is_address || (stem.len() < text.len() && lists(NUMBERED_NODES, &stem.to_lowercase()))
         }
         Value::Null | Value::Int(_) => false,
     }
@@ -505,9 +474,7 @@ pub(crate) fn doubt_all(
 
 /// Whether a field may hold what is written: reads do not have it, and it tells no node or time.
 fn may_name_argument(name: &str, profile: &Profile) -> bool {
-    let is_body = words(name)
-        .iter()
-        .any(|it| lists("body payload data value content", it));
+    let is_body = words(name).iter().any(|it| lists(OF_BODIES, it));
     profile.updates == profile.calls && (is_body || may_name_answer(name))
 }
 

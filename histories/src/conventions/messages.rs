@@ -6,15 +6,13 @@
 use std::sync::Arc;
 
 use crate::account::ledger::{Ledger, Why};
+use crate::account::words::TRANSACTIONS;
 use crate::events::event::{Event, Kind};
 use crate::events::recording::Counted;
 use crate::models::function::Function;
 use crate::packed::Placed;
 use crate::reading::errors::{ReadError, ReadProblem};
 use crate::value::Value;
-
-const TRANSACTIONS: &str = "this is a Kafka transaction, and Testimony judges only single sends \
-    and polls; record the test without transactions (in Jepsen: `:txn? false`)";
 
 /// The evidence so far on whether the events belong to streams.
 #[derive(Default)]

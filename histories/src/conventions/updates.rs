@@ -14,6 +14,7 @@ use std::sync::Arc;
 use super::rules::clauses::{field, reply, yes_or_no};
 use super::rules::roles::holds_previous;
 use super::rules::synonyms::{GET_AND_SET, PUT_IF_ABSENT, removes, writes};
+use crate::account::words::OF_REMOVALS;
 use crate::events::event::{Event, Kind};
 use crate::models::function::Function;
 use crate::packed::Pair;
@@ -70,11 +71,7 @@ fn has_removed(answer: &Value) -> Option<Value> {
     let Value::Map(members) = answer else {
         return None;
     };
-    let is_count = |name: &str| {
-        words(name)
-            .iter()
-            .any(|it| lists("deleted removed affected", it))
-    };
+    let is_count = |name: &str| words(name).iter().any(|it| lists(OF_REMOVALS, it));
     let count = members
         .iter()
         .find(|it| matches!(it.1, Value::Int(0 | 1)) && is_count(&it.0))?;

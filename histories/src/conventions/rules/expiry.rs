@@ -7,6 +7,7 @@ use rustc_hash::{FxHashMap, FxHashSet};
 
 use super::clauses::field;
 use super::synonyms::{adds, is_read, removes, writes};
+use crate::account::words::OF_DEADLINES;
 use crate::events::event::{Event, Kind};
 use crate::models::function::Function;
 use crate::packed::Pair;
@@ -84,7 +85,7 @@ impl<'a> Lifetimes<'a> {
         let words = words(name);
         let number = match value {
             Value::Null | Value::Bool(false) | Value::Int(..=0) => return None,
-            _ if words.iter().any(|it| lists("at until", it)) => 0,
+            _ if words.iter().any(|it| lists(OF_DEADLINES, it)) => 0,
             Value::Int(number) => number.cast_unsigned(),
             Value::Str(text)
                 if self.has_unit

@@ -1,6 +1,10 @@
 //! The role in an update that a field's name suggests, and the field's values on updates.
 
 use super::synonyms::{GET_AND_SET, PUT_IF_ABSENT, is_read, writes};
+use crate::account::words::{
+    EXPECTED_VALUES, IF_ABSENT, OF_CONDITIONS, OF_FENCES, OF_LIFETIMES, OF_PREVIOUS, OPTIONS,
+    OTHER_CONDITIONS, REPLACED_VALUES,
+};
 use crate::models::function::Function;
 use crate::reading::definition::{Clause, Reading};
 use crate::reading::fields::{Named, Part, words};
@@ -9,9 +13,6 @@ use crate::value::Value;
 
 /// So many updates show what a field holds.
 const SAMPLES_MAX: usize = 500;
-/// Names of flags, and values of options, that make a write one for absent keys only.
-const IF_ABSENT: &str = "nx ifabsent ifnotexists ifnotexist ifmissing onlyifabsent createonly \
-    putifabsent ifnonematch mustnotexist notexists absent";
 
 /// A field's possible role in an update.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -36,10 +37,6 @@ impl Role {
         let (joined, has) = (words.concat(), |list| {
             words.iter().any(|it| lists(list, it))
         });
-        let expects = "ifvalue ifequals ifeq compare comparand cond condition precondition";
-        let replaced = "prev previous prevvalue previousvalue prevval oldval prevkv prevnode \
-            replaced was";
-        let lives = "ttl ex px expire expires expiry expiration exptime lifetime lease";
         match told.clause_of(name) {
             _ if holds_answers => Role::Answers,
             Some(clause) => Role::Told(clause),
@@ -50,19 +47,17 @@ impl Role {
             }
             // `from` names a node as often as a value.
             None if (part.is_some_and(|it| it.part == Part::Old) && joined != "from")
-                || lists(expects, &joined) =>
+                || lists(EXPECTED_VALUES, &joined) =>
             {
                 Role::Named(Clause::Expected)
             }
-            None if lists(replaced, &joined) => Role::Named(Clause::Previous),
-            None if has("xx if expected expect")
-                || lists("cas prevexist overwrite conditionexpression", &joined) =>
-            {
-                Role::OtherCondition
+            None if lists(REPLACED_VALUES, &joined) => Role::Named(Clause::Previous),
+            None if has(OF_CONDITIONS) || lists(OTHER_CONDITIONS, &joined) => Role::OtherCondition,
+            None if has(OF_FENCES) => Role::Named(Clause::Answer),
+            None if (has(OF_LIFETIMES) && !has("id")) || joined == "maxage" => {
+                Role::Named(Clause::Expiry)
             }
-            None if has("fence fencing") => Role::Named(Clause::Answer),
-            None if (has(lives) && !has("id")) || joined == "maxage" => Role::Named(Clause::Expiry),
-            None if lists("mode flag flags option options opts", &joined) => Role::Options,
+            None if lists(OPTIONS, &joined) => Role::Options,
             None => Role::None,
         }
     }
@@ -102,9 +97,7 @@ pub(in crate::conventions) fn is_blank(value: &Value) -> bool {
 /// Whether a name tells of what an update replaced, as `prev_kv` does.
 fn names_previous(name: &str) -> bool {
     let words = words(name.rsplit('.').next().unwrap_or(name));
-    words
-        .first()
-        .is_some_and(|it| lists("prev previous old", it))
+    words.first().is_some_and(|it| lists(OF_PREVIOUS, it))
 }
 
 /// Whether an answer has a member for what its update replaced.

@@ -6,6 +6,7 @@ use rustc_hash::{FxHashMap, FxHashSet};
 
 use super::evidence::{Sampled, ends_in};
 use super::inference::ClauseInference;
+use crate::account::words::{CREATING_MODES, IF_PRESENT, OPERATORS, VERSIONS};
 use crate::account::{Concern, Doubt};
 use crate::conventions::rules::clauses::{reply, yes_or_no};
 use crate::conventions::rules::roles::{Role, Usage, is_blank};
@@ -18,7 +19,7 @@ use crate::value::Value;
 
 /// Whether a field may hold the version that a write expects, or the one that it made.
 pub(super) fn names_version(name: &str) -> bool {
-    ends_in(name, "rev revision version ver etag")
+    ends_in(name, VERSIONS)
 }
 
 /// Whether a condition is spelled out, as in `eq:1` or `value = 1`.
@@ -30,9 +31,7 @@ fn is_expression(condition: &Value) -> bool {
                 .map(|it| it.0.to_lowercase());
             // An etag in Base64 ends in `=`.
             text.trim_end_matches('=').contains(['=', '<', '>'])
-                || operator.is_some_and(|it| {
-                    lists("eq ne lt le gt ge equals not attribute_not_exists", &it)
-                })
+                || operator.is_some_and(|it| lists(OPERATORS, &it))
         }
         Value::Map(members) => !members.is_empty(),
         _ => false,
@@ -50,7 +49,7 @@ impl ClauseInference<'_> {
         // Every write would tell the version that it made.
         let is_optional = usage.writes < self.updates.completed;
         let creates = |it: &&Sampled| match (&it.value, role) {
-            (Value::Str(word), Role::Options) => lists("create insert", &word.to_lowercase()),
+            (Value::Str(word), Role::Options) => lists(CREATING_MODES, &word.to_lowercase()),
             // Where plain writes lack the field, the version 0 is that of an absent key.
             (Value::Int(0), Role::OtherCondition) => {
                 usage.writes < self.updates.writes && names_version(name)
@@ -65,7 +64,7 @@ impl ClauseInference<'_> {
             _ if creates(it) => true,
             (Value::Bool(_), _) => false,
             (value, _) if is_blank(value) => false,
-            _ if is_condition => !ends_in(name, "xx exist exists present"),
+            _ if is_condition => !ends_in(name, IF_PRESENT),
             _ => names_version(name) && is_optional,
         };
         let succeeded = samples.iter().filter(|it| self.has_succeeded(it));

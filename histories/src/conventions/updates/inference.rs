@@ -12,6 +12,7 @@ use super::evidence::{Evidence, Sampled, Written, ends_in, is_of_value};
 use super::{Replies, Updates};
 use crate::account::ledger::Ledger;
 use crate::account::unread::may_name_answer;
+use crate::account::words::{PRESENCE, TOKENS, VERSION_MATCHES};
 use crate::account::{Concern, Doubt};
 use crate::conventions::extras::Extras;
 use crate::conventions::rules::Rules;
@@ -250,7 +251,7 @@ impl ClauseInference<'_> {
             _ if usage.is_on_reads => None,
             // Versions are written values by chance.
             Role::None | Role::OtherCondition if !may_name_answer(name) => None,
-            Role::OtherCondition if evidence.are_values(75) && !ends_in(name, "cas match") => {
+            Role::OtherCondition if evidence.are_values(75) && !ends_in(name, VERSION_MATCHES) => {
                 Some(Clause::Expected)
             }
             Role::Named(clause @ (Clause::Expected | Clause::Previous)) if evidence.are_alike => {
@@ -390,10 +391,6 @@ impl ClauseInference<'_> {
         refuses
     }
 }
-
-/// Words for the token of a lock, and for whether a `remove` found its key.
-const TOKENS: &str = "token epoch generation sequencer";
-const PRESENCE: &str = "existed exists found present deleted removed affected";
 
 fn names_answer(name: &str) -> bool {
     ends_in(name, TOKENS) || ends_in(name, PRESENCE)

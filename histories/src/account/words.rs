@@ -1,0 +1,78 @@
+//! The lists of words by which a reader guesses what an unread field holds.
+//!
+//! Spaces separate the words of a list. The names of parts and of outcomes are no guesses, and
+//! stand in `reading`.
+
+/// Words for where a call went: to a node, or to an object.
+pub(crate) const PLACES: &str = "target addr address endpoint region zone site instance";
+/// Words for a position: in a sequence of records or versions, or in an object.
+pub(crate) const POSITIONS: &str = "index idx offset line";
+/// Words that leave the question open.
+pub(crate) const NEUTRAL: &str = "id name no num number mem memory array slot cell cache file \
+    block page";
+/// Words in the names of fields that tell a node, a client, a request or a time, or that describe
+/// a value. As a part of the key, such a field would explain stale reads away. Some of them
+/// are [`Doubtful`] where they stand alone.
+pub(crate) const NO_KEY: &str = "node server host hostname replica leader follower primary \
+    peer member broker coordinator endpoint address addr ip port target via by dc datacenter az \
+    zone region site pod instance machine backend role client process proc pid thread worker \
+    session conn connection caller actor agent goroutine request req trace span correlation uuid \
+    seq sequence attempt attempts try retry retries retried op opid msg message index idx line \
+    step round iteration time timestamp ts at date clock elapsed latency duration took rtt epoch \
+    term ballot view version ver revision rev etag lsn offset zxid size bytes len length crc hash \
+    checksum note notes comment remark phase stage consistency mode level cached status code rack \
+    batch cpu hops replicas";
+/// Words in the names of fields that tell where a key lives.
+pub(crate) const OF_KEYS: &str = "key table bucket namespace ns collection db database schema \
+    keyspace tenant column family cf field prefix";
+/// Names of fields that hardly ever tell anything else than a space of keys, or an object.
+pub(crate) const OF_TABLES: &str = "table namespace collection keyspace";
+pub(crate) const OF_OBJECTS: &str = "key path name item file filename doc document row cell \
+    slot variable var reg obj lock queue counter entity";
+/// Words in the names of fields that tell either a client or what it acts on.
+pub(crate) const OF_PEOPLE: &str = "user username account owner";
+/// Words in the names of fields that number the runs of a test.
+pub(crate) const OF_RUNS: &str = "run iteration iter trial repetition rep repeat round \
+    experiment test testcase case seed episode execution scenario";
+/// Words in the names of fields that tell a time.
+pub(crate) const OF_TIMES: &str = "time timestamp ts at date clock mono monotonic wall tick \
+    ticks nanotime nanos micros millis hlc";
+pub(crate) const TRANSACTIONS: &str = "this is a Kafka transaction, and Testimony judges only \
+    single sends and polls; record the test without transactions (in Jepsen: `:txn? false`)";
+/// Names of flags, and values of options, that make a write one for absent keys only.
+pub(crate) const IF_ABSENT: &str = "nx ifabsent ifnotexists ifnotexist ifmissing onlyifabsent \
+    createonly putifabsent ifnonematch mustnotexist notexists absent";
+/// Words for the token of a lock, and for whether a `remove` found its key.
+pub(crate) const TOKENS: &str = "token epoch generation sequencer";
+pub(crate) const PRESENCE: &str = "existed exists found present deleted removed affected";
+
+pub(crate) const AREAS: &str = "us eu ap sa ca af me uk cn asia europe america africa \
+    australia";
+pub(crate) const NODE_ROLES: &str = "node server replica host localhost leader follower \
+    primary secondary master standby learner dc datacenter az rack";
+pub(crate) const VERBS_IN_PATHS: &str = "get put set read write cas delete add incr increment \
+    append enqueue dequeue push pop lock unlock acquire release";
+pub(crate) const NAME_SUFFIXES: &str = "id name";
+pub(crate) const OF_CODES: &str = "status code";
+pub(crate) const OF_SHARDS: &str = "id shard partition";
+pub(crate) const OF_HOLDS: &str = "holder token fence ttl lease timeout wait";
+pub(crate) const NUMBERED_NODES: &str = "n node server replica host client worker thread";
+pub(crate) const OF_BODIES: &str = "body payload data value content";
+pub(crate) const OF_DEADLINES: &str = "at until";
+pub(crate) const EXPECTED_VALUES: &str = "ifvalue ifequals ifeq compare comparand cond \
+    condition precondition";
+pub(crate) const REPLACED_VALUES: &str = "prev previous prevvalue previousvalue prevval oldval \
+    prevkv prevnode replaced was";
+pub(crate) const OF_LIFETIMES: &str = "ttl ex px expire expires expiry expiration exptime \
+    lifetime lease";
+pub(crate) const OF_CONDITIONS: &str = "xx if expected expect";
+pub(crate) const OTHER_CONDITIONS: &str = "cas prevexist overwrite conditionexpression";
+pub(crate) const OF_FENCES: &str = "fence fencing";
+pub(crate) const OPTIONS: &str = "mode flag flags option options opts";
+pub(crate) const OF_PREVIOUS: &str = "prev previous old";
+pub(crate) const OF_REMOVALS: &str = "deleted removed affected";
+pub(crate) const VERSIONS: &str = "rev revision version ver etag";
+pub(crate) const OPERATORS: &str = "eq ne lt le gt ge equals not attribute_not_exists";
+pub(crate) const CREATING_MODES: &str = "create insert";
+pub(crate) const IF_PRESENT: &str = "xx exist exists present";
+pub(crate) const VERSION_MATCHES: &str = "cas match";
