@@ -17,7 +17,7 @@ use crate::events::event::{Event, Process};
 use crate::reading::definition::Entry;
 use crate::reading::fields::{Named, Part, Unit, names_options, words};
 use crate::reading::outcomes::{Meaning, lists, looks_like_failure, word_of};
-use crate::reading::outcomes::{is_thanks, is_zero};
+use crate::reading::outcomes::{is_plain_ack, is_zero};
 use crate::value::Value;
 
 /// A field with more values than these does not mark outcomes.
@@ -108,7 +108,7 @@ impl Profile {
                 .seen
                 .iter()
                 .chain(self.values.iter().map(|it| &it.0))
-                .any(|it| !is_thanks(it) && !is_zero(it) && !matches!(it, Value::Bool(_)))
+                .any(|it| !is_plain_ack(it) && !is_zero(it) && !matches!(it, Value::Bool(_)))
     }
 
     /// Doubts a field that may tell several runs apart, or that may hold the times of events.

@@ -19,7 +19,7 @@ use crate::events::event::{Event, Kind};
 use crate::models::function::Function;
 use crate::packed::Pair;
 use crate::reading::fields::words;
-use crate::reading::outcomes::{denies, is_thanks, is_zero, lists, truth};
+use crate::reading::outcomes::{denies, is_plain_ack, is_zero, lists, truth};
 use crate::value::Value;
 
 /// So many different answers that deny a write are doubted.
@@ -121,9 +121,9 @@ impl Updates {
         else {
             return;
         };
-        self.has_thanks |= writes(&call.f) && is_thanks(&answer) && !is_zero(&answer);
+        self.has_thanks |= writes(&call.f) && is_plain_ack(&answer) && !is_zero(&answer);
         // Only beside a condition does it matter whether a write was thanked.
-        if !is_thanks(&answer)
+        if !is_plain_ack(&answer)
             || (answer != Value::Null && (call.extra.is_some() || end.extra.is_some()))
         {
             push(end, name(), answer);

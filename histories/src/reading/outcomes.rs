@@ -293,7 +293,7 @@ pub(crate) fn is_no_error(error: &Value) -> bool {
 }
 
 /// Whether an answer says no more than that all went well.
-pub(crate) fn is_thanks(answer: &Value) -> bool {
+pub(crate) fn is_plain_ack(answer: &Value) -> bool {
     match answer {
         Value::Null => true,
         Value::Str(text) => {
@@ -310,7 +310,7 @@ pub(crate) fn is_thanks(answer: &Value) -> bool {
 pub(crate) fn denies(answer: &Value) -> bool {
     match answer {
         Value::Bool(truth) => !truth,
-        Value::Str(text) if !is_thanks(answer) => is_trouble(text) || looks_like_failure(text),
+        Value::Str(text) if !is_plain_ack(answer) => is_trouble(text) || looks_like_failure(text),
         other => indeterminate_member(other).is_some(),
     }
 }

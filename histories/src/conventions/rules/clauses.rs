@@ -7,7 +7,7 @@ use super::synonyms::{GET_AND_SET, PUT_IF_ABSENT, adds, removes, writes};
 use crate::events::event::{Event, Kind};
 use crate::models::function::Function;
 use crate::reading::definition::Clause;
-use crate::reading::outcomes::{denies, is_thanks, looks_like_refusal, truth};
+use crate::reading::outcomes::{denies, is_plain_ack, looks_like_refusal, truth};
 use crate::value::Value;
 
 /// Which fields are which clause of an update, and how its answers are meant.
@@ -208,7 +208,7 @@ impl Clauses {
             }
             Some(previous)
                 if previous == Value::Null
-                    || (self.is_value(&previous) && !is_thanks(&previous)) =>
+                    || (self.is_value(&previous) && !is_plain_ack(&previous)) =>
             {
                 end.swapped = Some(true);
                 compare(call, Some(end), previous);
@@ -249,7 +249,7 @@ pub(in crate::conventions) fn yes_or_no(answer: &Value) -> Option<bool> {
     match answer {
         Value::Bool(truth) => Some(*truth),
         Value::Str(word) if word.is_empty() => None,
-        Value::Str(_) if is_thanks(answer) => Some(true),
+        Value::Str(_) if is_plain_ack(answer) => Some(true),
         Value::Str(word) => looks_like_refusal(word).then_some(false),
         _ => None,
     }

@@ -8,7 +8,7 @@ use crate::account::words::{
 use crate::models::function::Function;
 use crate::reading::definition::{Clause, Reading};
 use crate::reading::fields::{Named, Part, words};
-use crate::reading::outcomes::{is_thanks, is_zero, lists, truth};
+use crate::reading::outcomes::{is_plain_ack, is_zero, lists, truth};
 use crate::value::Value;
 
 /// So many updates show what a field holds.
@@ -67,7 +67,7 @@ impl Role {
         match self {
             _ if self.says_if_absent(value) => Some(Value::Null),
             Role::Told(Clause::Expected) | Role::Named(Clause::Expected) | Role::OtherCondition
-                if !is_blank(value) && !is_thanks(value) && *value != Value::Bool(false) =>
+                if !is_blank(value) && !is_plain_ack(value) && *value != Value::Bool(false) =>
             {
                 Some(value.clone())
             }
@@ -169,7 +169,7 @@ impl Usage {
             self.writes += u64::from(writes(f));
             self.holds_previous = self.holds_previous || holds_previous(value);
             self.says_if_absent = self.says_if_absent || self.role.says_if_absent(value);
-            if self.samples.len() < SAMPLES_MAX && !is_thanks(value) {
+            if self.samples.len() < SAMPLES_MAX && !is_plain_ack(value) {
                 self.samples.push((pair, value.clone()));
             }
         }

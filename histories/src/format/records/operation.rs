@@ -14,7 +14,7 @@ use crate::models::table::Model;
 use crate::packed::{NAMELESS, Pair, Placed};
 use crate::reading::errors::{ReadError, ReadProblem};
 use crate::reading::fields::Part;
-use crate::reading::outcomes::{Meaning, is_thanks};
+use crate::reading::outcomes::{Meaning, is_plain_ack};
 use crate::value::Value;
 
 impl RecordCollector<'_, '_> {
@@ -205,9 +205,9 @@ pub(super) fn argument_and_answer(
         (true, None) => (None, argument),
         (true, Some(Value::Null)) if reads_into_values && argument.is_some() => (None, argument),
         // Programs write such a filler where a call has no argument.
-        (true, answer) => (argument.filter(|it| !is_thanks(it)), answer),
+        (true, answer) => (argument.filter(|it| !is_plain_ack(it)), answer),
         // Beside a condition, `OK` says that it held.
         (false, answer) if writes(f) || *f == Function::Cas => (argument, answer),
-        (false, answer) => (argument, answer.filter(|answer| !is_thanks(answer))),
+        (false, answer) => (argument, answer.filter(|answer| !is_plain_ack(answer))),
     }
 }

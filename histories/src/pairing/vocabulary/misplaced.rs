@@ -13,7 +13,7 @@ use crate::models::row::{Shape, Tells};
 use crate::models::table::Model;
 use crate::pairing::errors::HistoryProblem;
 use crate::pairing::vocabulary::Invocation;
-use crate::reading::outcomes::{denies, is_thanks};
+use crate::reading::outcomes::{denies, is_plain_ack};
 use crate::value::Value;
 
 /// The complaint about an `ok` completion whose answer is in the wrong field, if it is.
@@ -82,7 +82,7 @@ fn denial(model: Model, invocation: &Invocation<'_>, event: &Event) -> Option<Co
 /// `parts` are its `value` and its `result`.
 pub(crate) fn is_unjudged(tells: Tells, parts: [Option<&Value>; 2], swapped: Option<bool>) -> bool {
     let [value, result] = parts;
-    let says_more = |it: &Value| !is_thanks(it) && *it != Value::Bool(true) && Some(it) != value;
+    let says_more = |it: &Value| !is_plain_ack(it) && *it != Value::Bool(true) && Some(it) != value;
     match tells {
         Tells::Comparison => false,
         Tells::Element | Tells::Result(_) => swapped == Some(false),
