@@ -51,6 +51,8 @@ pub struct Conventions {
     pub(crate) model: Option<Model>,
     /// Names of processes that are no clients.
     pub(crate) not_clients: Vec<Arc<str>>,
+    /// Whether clients may have names in our own formats too.
+    pub(crate) has_named_clients: bool,
     /// Columns of a table: our name, and the one in the file.
     pub(crate) columns: Vec<(Arc<str>, Arc<str>)>,
     /// How far clocks may be wrong, in nanoseconds.
@@ -91,6 +93,13 @@ impl Conventions {
     #[must_use]
     pub fn not_client(mut self, name: &str) -> Self {
         self.not_clients.push(Arc::from(name));
+        self
+    }
+
+    /// Processes with names that call operations are clients in our own formats too.
+    #[must_use]
+    pub fn named_clients(mut self) -> Self {
+        self.has_named_clients = true;
         self
     }
 
@@ -188,6 +197,7 @@ impl Conventions {
         let is_of_silence = |it: &Entry| matches!(it, Entry::Outcome(word, _) if word.is_empty());
         !self.columns.is_empty()
             || self.is_excerpt
+            || self.has_named_clients
             || !self.reading.entries().iter().all(is_of_silence)
             || self.not_clients.iter().any(is_number)
     }

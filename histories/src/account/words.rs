@@ -76,3 +76,7 @@ pub(crate) const OPERATORS: &str = "eq ne lt le gt ge equals not attribute_not_e
 pub(crate) const CREATING_MODES: &str = "create insert";
 pub(crate) const IF_PRESENT: &str = "xx exist exists present";
 pub(crate) const VERSION_MATCHES: &str = "cas match";
+
+/// Words in the names of processes that inject faults, and in the names of their actions.
+pub(crate) const OF_FAULTS: &str = "nemesis chaos fault faults kill crash restart pause resume \
+    partition isolate heal";

@@ -313,7 +313,9 @@ impl<'a> Raw<'a> {
         }
         let not_clients = &self.conventions.not_clients;
         let is_of_client = pair.events().next().is_some_and(|first| {
-            let may_call = self.shape != RecordShape::Settled && first.event.kind == Kind::Invoke;
+            let has_names =
+                self.shape != RecordShape::Settled || self.conventions.has_named_clients;
+            let may_call = has_names && first.event.kind == Kind::Invoke;
             let event = &first.event;
             event.is_of_client() || (may_call && is_client(event, self.model(), not_clients))
         });

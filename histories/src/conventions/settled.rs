@@ -99,6 +99,8 @@ impl Raw<'_> {
         let are_usual = are_usual && transaction.is_none() && !self.conventions.is_excerpt;
         if is_txn && is_foreign && are_usual {
             self.header.model = Some(Model::Txn);
+        }
+        if is_txn && (are_usual || !is_foreign) {
             self.number_clients(&mut events);
         }
         self.doubt_fields(is_keyed, is_txn)?;

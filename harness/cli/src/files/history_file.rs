@@ -195,9 +195,21 @@ impl HistoryFile {
         file.settle_promise(reading, read.model_from)?;
         file.open_database(intake.transactions, reading)?;
         file.note_what_is_untested();
+        // Without any numbered process, a name cannot be meant to leave its process out.
+        if file.completed == 0 && !reading.has_named_clients && file.named_call().is_some() {
+            return file.read_otherwise(|reading| reading.has_named_clients = true);
+        }
         file.count_time_from_the_first_event();
         file.seconds = watch.seconds();
         Ok(file)
+    }
+
+    /// The first call that is not judged only because its process has a name.
+    pub(crate) fn named_call(&self) -> Option<&Event> {
+        self.recording
+            .events
+            .iter()
+            .find(|event| self.reading.passes_over(event))
     }
 
     /// Prints the reader's warnings to stderr.

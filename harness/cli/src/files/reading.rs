@@ -6,8 +6,8 @@ pub(crate) mod toml_file;
 
 use anyhow::{Context, anyhow};
 use testimony_history::{
-    Conventions, Entry, FailedCas, Format, Header, Keyed, Meaning, Model, Promise, ReadError,
-    ReadOptions, Recording, Value, format, read_by,
+    Conventions, Entry, Event, FailedCas, Format, Header, Keyed, Kind, Meaning, Model, Process,
+    Promise, ReadError, ReadOptions, Recording, Value, format, read_by,
 };
 
 use crate::files::reading::options::{FailedCas as FailedCasArgument, Reading, YesOrNo};
@@ -41,6 +41,14 @@ impl ReadSettings {
 }
 
 impl Reading {
+    /// Whether an event is the call of a process with a name, which may be meant as a client.
+    pub(crate) fn passes_over(&self, event: &Event) -> bool {
+        let (Process::Named(name), Kind::Invoke) = (&event.process, event.kind) else {
+            return false;
+        };
+        &**name != "nemesis" && !self.not_client.iter().any(|other| **other == **name)
+    }
+
     /// The model that was typed.
     pub(crate) fn model(&self) -> Result<Option<Model>, Failure> {
         match (model_named(self.model.as_deref())?, &self.model_program) {
@@ -126,6 +134,9 @@ fn conventions(reading: &Reading) -> Result<Conventions, Failure> {
     } else if !reading.as_text && reading.initial_by_key.is_none() && reading.header_key.is_none() {
         // Other first values and spellings are applied to operations.
         conventions = conventions.transactions_in_columns();
+    }
+    if reading.has_named_clients {
+        conventions = conventions.named_clients();
     }
     if reading.excerpt {
         conventions = conventions.excerpt();

@@ -4,10 +4,13 @@ use std::sync::Arc;
 
 use rustc_hash::{FxHashMap, FxHashSet};
 
+use crate::account::words::OF_FAULTS;
 use crate::events::event::{Event, Process};
 use crate::events::recording::Warning;
 use crate::models::function::Function;
 use crate::models::table::Model;
+use crate::reading::fields::words;
+use crate::reading::outcomes::lists;
 use crate::value::Value;
 
 /// The key under which an event keeps the name of its client.
@@ -60,14 +63,18 @@ impl ClientNumbers {
     }
 }
 
-/// Whether a call is a client's: it has a number, or a name and calls what the model knows.
+/// Whether a call is a client's. An operation that the model lacks makes no difference: it is then
+/// refused, whatever its client is called.
 pub(crate) fn is_client(call: &Event, model: Option<Model>, not_clients: &[Arc<str>]) -> bool {
-    match &call.process {
-        Process::Client(_) => true,
-        Process::Named(name) => {
-            &**name != NEMESIS && !not_clients.contains(name) && is_known(model, &call.f)
-        }
-    }
+    let Process::Named(name) = &call.process else {
+        return true;
+    };
+    let is_fault = !is_known(model, &call.f) && (names_fault(name) || names_fault(call.f.name()));
+    &**name != NEMESIS && !not_clients.contains(name) && !is_fault
+}
+
+pub(crate) fn names_fault(name: &str) -> bool {
+    words(name).iter().any(|word| lists(OF_FAULTS, word))
 }
 
 /// Whether clients of the model, or of any where none is told, call that.

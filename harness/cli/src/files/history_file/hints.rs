@@ -125,7 +125,8 @@ pub(crate) fn unread(name: &str, error: CompactError) -> Failure {
         let option = |meant| testimony_engine::quoted(&format!("{operation}={meant}"));
         format!(
             "say which function it is with --operations {} (read, write, remove, cas, ...), or \
-             {OWN_MODEL}. --operations {} leaves it out, which is right only if it changes nothing",
+             {OWN_MODEL}. --operations {} leaves it out, which is right only if it changes \
+             nothing; --not-client NAME leaves out a process that is no client",
             option("FUNCTION"),
             option("skip")
         )

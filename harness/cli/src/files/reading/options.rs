@@ -37,6 +37,8 @@ pub(crate) struct Reading {
     pub(crate) entries: Vec<testimony_history::Entry>,
     /// A key that is put into the header, to try what a misspelt one would change.
     pub(crate) header_key: Option<(&'static str, testimony_history::Value)>,
+    /// Whether processes with names are clients in our own formats too.
+    pub(crate) has_named_clients: bool,
     /// How many bytes reading may take.
     pub(crate) memory: Option<u64>,
 }

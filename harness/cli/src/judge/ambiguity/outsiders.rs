@@ -7,6 +7,28 @@ use testimony_history::{Contents, Event, Function, Model, Process, Value, Warnin
 
 use super::alternative::{Advice, Alternative, Change, Subject};
 use super::values::{parts, values_of};
+use crate::files::reading::options::Reading;
+
+/// In our own formats only numbered processes are clients. One with a name may be meant as one.
+pub(super) fn named_clients(subject: &Subject<'_>) -> Option<Alternative> {
+    let call = subject.file.named_call()?;
+    let name = call.process.to_string();
+    let before = format!(
+        "only numbered processes are checked, but {name:?} calls {} at event {}. If that is a \
+         client, ",
+        call.f, call.index
+    );
+    let after = ". Give it a number that no other process has, or name it with --not-client";
+    let as_clients = |reading: &mut Reading| reading.has_named_clients = true;
+    let is_of_object = call.key.is_some() || !matches!(call.f, Function::Other(_));
+    let change = if is_of_object && subject.file.read_otherwise(as_clients).is_err() {
+        Change::Unknown
+    } else {
+        Change::options(as_clients)
+    };
+    let advice = Advice::Compared { before, after };
+    Some(Alternative::new(subject.either(), change, advice))
+}
 
 /// A violation may rest on what a process with a name has done.
 pub(super) fn named_update(subject: &Subject<'_>) -> Option<Alternative> {

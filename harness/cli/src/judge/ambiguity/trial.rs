@@ -47,6 +47,7 @@ pub(super) fn of_operations(subject: &Subject<'_>) -> Vec<Alternative> {
 pub(super) fn all(subject: &Subject<'_>) -> Vec<Alternative> {
     let mut all = of_operations(subject);
     all.extend(readings::of_reader(subject));
+    all.extend(outsiders::named_clients(subject));
     all.extend(converted::kept(subject));
     all.extend(readings::misspelt_keys(subject));
     all.extend(readings::pairs_as_elements(subject));
