@@ -27,6 +27,8 @@ pub(crate) struct Live {
     /// Operations that completed.
     completed: u64,
     shows_an_update: bool,
+    /// Whether a process with a name has called, which only the full check weighs.
+    pub(crate) has_named_calls: bool,
 }
 
 struct Judge {
@@ -65,6 +67,7 @@ impl Live {
             judge: None,
             completed: 0,
             shows_an_update: false,
+            has_named_calls: false,
         }
     }
 
@@ -85,6 +88,7 @@ impl Live {
         while let Some(event) = self.next_event(bytes)? {
             let initial = self.reader.header().and_then(|it| it.initial.as_ref());
             self.shows_an_update = self.shows_an_update || shows_an_update(&event.event, initial);
+            self.has_named_calls |= self.reading.passes_over(&event.event);
             let judge = self.judge()?;
             let pushed = judge.pairing.push(event, &mut judge.paired);
             self.tell(pushed)?;

@@ -182,9 +182,10 @@ impl Followed {
             // The writer of a pipe gets the same Ctrl-C, and may write a little more.
             is_last = interrupted(&interrupts, input.pause());
         }
-        let has_doubts = live
-            .header()
-            .is_some_and(|it| converted::has_doubts(it) || misspelt::keys(it).next().is_some());
+        let has_doubts = live.has_named_calls
+            || live
+                .header()
+                .is_some_and(|it| converted::has_doubts(it) || misspelt::keys(it).next().is_some());
         // Unless a violation came first, the last line counts even without its end.
         lines += u64::from(live.violation().is_none());
         let end = live.finish()?;
