@@ -33,7 +33,7 @@ use crate::reading::fields::{Part, Unit};
 use crate::reading::options::Format;
 use crate::reading::window::Window;
 use crate::value::Value;
-use clock::{Clock, Moment};
+use clock::{Clock, Moment, WrittenTime};
 use event::returns::Returns;
 use inference::{SAMPLE, Sample};
 use layout::Layout;
@@ -193,9 +193,18 @@ impl<'a, 'r> RecordCollector<'a, 'r> {
         }
         self.are_invoked = are_events && records.iter().find_map(event::invokes) == Some(true);
         self.clock.usual = self.are_invoked.then_some(Unit::Nanoseconds);
+        let mut times = Vec::new();
         for record in &records {
             self.foresee(record, are_events);
+            for part in [Part::Time, Part::Start, Part::End] {
+                times.extend(record.cell(part).map(|cell| WrittenTime {
+                    value: &cell.value,
+                    unit: cell.named.and_then(|named| named.unit).or(self.layout.unit),
+                    place: record.place(part),
+                }));
+            }
         }
+        self.clock.settle(&times)?;
         rows.iter_mut().try_for_each(|row| self.apply(row))
     }
 

@@ -8,6 +8,7 @@ use crate::reading::date;
 use crate::reading::definition::Entry;
 use crate::reading::errors::{ReadError, ReadProblem};
 use crate::reading::fields::Unit;
+use crate::reading::outcomes::word_of;
 use crate::value::Value;
 use crate::value::decimal::billionths;
 
@@ -130,6 +131,13 @@ fn no_time(found: &str) -> ReadProblem {
     }
 }
 
+/// A time with all its digits.
+pub(super) struct WrittenTime<'a> {
+    pub(super) value: &'a Value,
+    pub(super) unit: Option<Unit>,
+    pub(super) place: Place,
+}
+
 /// The range and the unit of a file's times.
 #[derive(Default)]
 pub(super) struct Clock {
@@ -172,6 +180,48 @@ impl Clock {
     /// have shown that the clock goes below zero.
     pub(super) fn knows(&self, moment: Moment) -> bool {
         self.is_below_zero || !moment.is_minus_one()
+    }
+
+    /// Whether the numbers so far may count the usual nanoseconds. No test is over within a
+    /// millisecond.
+    fn has_usual_span(&self) -> bool {
+        self.counted
+            .is_some_and(|[(least, _), (most, _)]| most.saturating_sub(least) >= 1_000_000 * FINE)
+    }
+
+    /// The first records have been seen. Refuses their times if whole nanoseconds cannot tell them
+    /// apart. Digits far below the usual gap are only the noise of floating-point numbers.
+    pub(super) fn settle(&mut self, times: &[WrittenTime<'_>]) -> Result<(), ReadError> {
+        if self.has_fractions && !self.has_usual_span() {
+            self.usual = None;
+        }
+        let mut exact = Vec::new();
+        for time in times {
+            let unit = time.unit.unwrap_or_else(|| self.suggested());
+            if let Ok(Some(cut)) = Moment::of(time.value, Some(unit))
+                && let Ok(number) = word_of(time.value).parse::<f64>()
+            {
+                exact.push((number * unit.nanoseconds() as f64, cut, time.place));
+            }
+        }
+        exact.sort_by(|(one, ..), (other, ..)| one.total_cmp(other));
+        let [(first, ..), .., (last, ..)] = exact[..] else {
+            return Ok(());
+        };
+        let noise = (last - first) / exact.len() as f64 / 1000.0;
+        for pair in exact.windows(2) {
+            if let [(earlier, cut, _), (later, next, place)] = *pair
+                && cut == next
+                && later - earlier > noise
+            {
+                let why = "this time differs from another by less than a nanosecond, so their \
+                           order would be lost; name a larger unit (--time-unit), or multiply \
+                           the times";
+                let problem = ReadProblem::CannotObey(why.into());
+                return Err(ReadError { place, problem });
+            }
+        }
+        Ok(())
     }
 
     /// The unit that the numbers so far suggest.
@@ -234,7 +284,10 @@ impl Clock {
                     let (place, problem) = (most.1, ReadProblem::TimesOfTwoUnits { line });
                     return Err(ReadError { place, problem });
                 }
-                if self.unit.is_some_and(|unit| unit != self.suggested()) {
+                let latest = most.0.saturating_mul(self.suggested().nanoseconds()) / FINE;
+                let is_cut = self.usual.is_some() && units[0].is_none() && !self.has_usual_span();
+                let loses_digits = self.has_fractions && (is_cut || latest > u64::MAX.into());
+                if loses_digits || self.unit.is_some_and(|unit| unit != self.suggested()) {
                     let (place, problem) = (most.1, ReadProblem::TimesWithoutUnit);
                     return Err(ReadError { place, problem });
                 }
@@ -269,8 +322,7 @@ impl Clock {
         };
         let (unit, line) = (self.suggested(), first.line);
         let span = most.0.saturating_sub(least.0) / FINE;
-        // Our own events count nanoseconds, but no test is over within a millisecond.
-        let is_usual = self.usual.is_some() && span >= 1_000_000;
+        let is_usual = self.usual.is_some() && self.has_usual_span();
         if Unit::of_date(least.0 / FINE).is_some() || is_usual {
             return Ok(None);
         }
@@ -288,7 +340,15 @@ impl Clock {
         for other in others.into_iter().filter(is_plausible) {
             let question = format!("the times have no unit, and were read as {}", unit.name());
             let doubt = Doubt::new(Concern::Durations, line, question, Entry::Unit(other));
-            ledger.doubt(doubt.confirmed_by(Entry::Unit(unit)));
+            let doubt = doubt.confirmed_by(Entry::Unit(unit));
+            // In too small a unit, an error of the clocks makes all calls concurrent.
+            if clock_error > 0 {
+                ledger.doubt(Doubt {
+                    concern: Concern::Pass,
+                    ..doubt.clone()
+                });
+            }
+            ledger.doubt(doubt);
         }
         let unit = unit.name();
         Ok(self
