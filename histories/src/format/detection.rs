@@ -2,7 +2,7 @@
 
 use crate::conventions::Conventions;
 use crate::events::place::{Place, excerpt};
-use crate::format::{jepsen, records, sessions};
+use crate::format::{jepsen, porcupine, records, sessions};
 use crate::reading::encoding::{self, LOOKED_AT};
 use crate::reading::errors::{ReadError, ReadProblem};
 use crate::reading::options::Format;
@@ -33,14 +33,28 @@ pub(crate) fn detect(bytes: &[u8], conventions: &Conventions) -> Option<Format> 
         [b'{', ..] if is_header(bytes) => Some(Format::JsonLines),
         [b'{', ..] => Some(Format::Records),
         [b'[', ..] if inside.starts_with('"') => Some(Format::Records),
+        [b'[', next, ..] if next.is_ascii_alphanumeric() && is_log(bytes) => {
+            Some(Format::JepsenLog)
+        }
         [b'[' | b'(' | b';', ..] => Some(Format::Edn),
         [b'#', next, ..] if !next.is_ascii_whitespace() => Some(Format::Edn),
         _ if jepsen::is_event(line) => Some(Format::JepsenText),
         _ if jepsen::is_log(&start) => Some(Format::JepsenLog),
-        [b'A'..=b'Z', ..] if line.contains("jepsen.") => Some(Format::PorcupineLog),
+        [b'A'..=b'Z', ..] if line.contains("jepsen.") && !is_log(bytes) => {
+            Some(Format::PorcupineLog)
+        }
         _ if records::has_columns(&start, conventions) => Some(Format::Table),
-        _ => None,
+        _ => is_log(bytes).then_some(Format::JepsenLog),
     }
+}
+
+/// Whether a text logs events of Jepsen's, in another way than Porcupine's test data does.
+fn is_log(bytes: &[u8]) -> bool {
+    let mut lines = bytes
+        .split(|byte| *byte == b'\n')
+        .map(String::from_utf8_lossy);
+    let first = lines.find(|line| jepsen::logged(line).is_some());
+    first.is_some_and(|line| porcupine::event_start(&line).is_none())
 }
 
 /// Whether the first line has the one key that every header has.

@@ -14,9 +14,6 @@ use crate::reading::encoding::lines;
 use crate::reading::errors::{ReadError, ReadProblem};
 use crate::value::Value;
 
-/// The logger that writes events into the log.
-const LOGGER: &str = "jepsen.util";
-
 /// Whether a line of a text may be an event of `history.txt`.
 pub(crate) fn is_event(line: &str) -> bool {
     JepsenLine::of(line, 0).is_some()
@@ -107,12 +104,31 @@ pub(crate) fn read_log(text: &str, raw: &mut Raw<'_>) -> Result<(), ReadError> {
     }
 }
 
-/// Where the message starts in a line such as `... INFO [jepsen worker 0] jepsen.util: 0 :ok ...`.
-fn logged(line: &str) -> Option<usize> {
-    let behind = line.find(LOGGER)? + LOGGER.len();
-    let rest = line[behind..].trim_start();
-    let rest = rest.strip_prefix([':', '-']).unwrap_or(rest);
-    Some(line.len() - rest.len())
+/// Where the event starts in a line such as `... [jepsen worker 0] jepsen.print: 0 :ok :read 1`.
+/// Only its shape counts, since the logger and the prefix differ from one setup to the next.
+pub(crate) fn logged(line: &str) -> Option<usize> {
+    let (mut process, mut rest) = Token { at: 0, text: line }.split();
+    while !process.text.is_empty() {
+        let (kind, behind) = rest.split();
+        if kind
+            .text
+            .strip_prefix(':')
+            .and_then(Kind::from_name)
+            .is_some()
+        {
+            // Other messages quote operations as maps or lists.
+            let before = &line[..process.at];
+            let is_quoted = before.matches(['{', '(']).count() > before.matches(['}', ')']).count();
+            let is_keyword = process.text.starts_with(':') && process.text != ":type";
+            let is_process = is_keyword || process.text.parse::<u64>().is_ok();
+            let has_function = behind.text.trim_start().starts_with(':');
+            let is_event = rest.text.starts_with('\t') || (is_process && has_function);
+            return (is_event && !is_quoted).then_some(process.at);
+        }
+        process = kind;
+        rest = behind;
+    }
+    None
 }
 
 struct JepsenEvents<'a, 'r> {

@@ -101,7 +101,7 @@ fn shifted(error: SyntaxError, by: usize) -> SyntaxError {
 }
 
 /// Where the event starts in a line such as `INFO  jepsen.util - 3 :ok :read 1`.
-fn event_start(line: &str) -> Option<usize> {
+pub(super) fn event_start(line: &str) -> Option<usize> {
     let rest = line.trim_start();
     let rest = rest
         .trim_start_matches(|next: char| next.is_ascii_uppercase())
