@@ -80,3 +80,5 @@ pub(crate) const VERSION_MATCHES: &str = "cas match";
 /// Words in the names of processes that inject faults, and in the names of their actions.
 pub(crate) const OF_FAULTS: &str = "nemesis chaos fault faults kill crash restart pause resume \
     partition isolate heal";
+/// Words that describe how objects begin, and are no value.
+pub(crate) const NO_VALUE: &str = "unknown any empty absent none nil null unlocked free";

@@ -54,6 +54,8 @@ pub(crate) struct Raw<'a> {
     pub(crate) packed: Packed,
     /// Whether the records say which client called.
     pub(crate) has_clients: bool,
+    /// The members beside the operations that are not read.
+    pub(crate) members: Vec<Arc<str>>,
     pub(super) glance: Glance,
     pub(super) extras: Extras,
     pub(super) outcomes: Outcomes,
@@ -100,6 +102,7 @@ impl<'a> Raw<'a> {
             ledger: Ledger::new(told),
             packed: Packed::default(),
             has_clients: true,
+            members: Vec::new(),
             glance: Glance::default(),
             extras,
             outcomes: Outcomes::default(),
@@ -376,7 +379,8 @@ impl<'a> Raw<'a> {
             || matches!(self.model(), Some(Model::Txn | Model::Own));
 
         let (ledger, is_whole) = (&mut self.ledger, self.shape == RecordShape::Operations);
-        self.outcomes.starts_filled = self.conventions.starts_filled;
+        self.outcomes.starts_filled = self.conventions.starts_filled
+            || !matches!(self.header.initial, None | Some(Value::Null));
         self.outcomes.are_ours = self.shape == RecordShape::Settled;
         if let Some(end) = &mut pair.end {
             let is_marked = self.shape != RecordShape::Settled;

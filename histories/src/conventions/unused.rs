@@ -241,6 +241,11 @@ impl Raw<'_> {
         account
             .unread
             .extend(fields.iter().map(|it| Arc::clone(it.0)));
+        for name in &self.members {
+            if !account.reading.ignores(name) && !account.unread.contains(name) {
+                account.unread.push(Arc::clone(name));
+            }
+        }
         self.warnings
             .extend(account.unread_warning().filter(|_| is_of_records));
         Ok(())

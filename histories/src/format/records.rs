@@ -22,6 +22,7 @@ mod usual;
 use std::sync::Arc;
 
 use crate::account::ledger::Why;
+use crate::account::words::NO_VALUE;
 use crate::account::{Concern, Doubt, DraftReading};
 use crate::conventions::{Raw, RecordShape};
 use crate::events::place::Place;
@@ -29,8 +30,9 @@ use crate::events::recording::{Counted, Order, Warning};
 use crate::models::table::Model;
 use crate::reading::definition::Entry;
 use crate::reading::errors::{ReadError, ReadProblem};
-use crate::reading::fields::{Part, Unit};
+use crate::reading::fields::{Part, Unit, words};
 use crate::reading::options::Format;
+use crate::reading::outcomes::lists;
 use crate::reading::window::Window;
 use crate::value::Value;
 use clock::{Clock, Moment, WrittenTime};
@@ -41,6 +43,9 @@ use outcome::{EMPTY_ERROR, RecordOutcomes};
 use record::Record;
 
 pub(crate) use table::has_columns;
+
+/// So many unread members beside the operations are remembered.
+const MEMBERS_MAX: usize = 64;
 
 /// Reads objects of JSON. O(n) in their number.
 pub(crate) fn read_json(text: &mut Window<'_>, raw: &mut Raw<'_>) -> Result<(), ReadError> {
@@ -287,13 +292,28 @@ impl<'a, 'r> RecordCollector<'a, 'r> {
         }
     }
 
-    /// Takes file-wide settings from a record that is not an operation.
+    /// Takes file-wide settings from a record that is not an operation, and notes its other members.
     fn tell(&mut self, record: &Record) {
+        let header = &mut self.raw.header;
         for cell in &record.cells {
-            if let ("model", Value::Str(name)) =
-                (&*self.layout.fields[cell.field as usize].name, &cell.value)
-            {
-                self.raw.header.model = Model::from_name(name);
+            let name = &self.layout.fields[cell.field as usize].name;
+            match (&*words(name).concat(), &cell.value) {
+                ("model", Value::Str(word)) if let Some(model) = Model::from_name(word) => {
+                    header.model = Some(model)
+                }
+                ("promise", Value::Str(word)) if let Ok(promise) = word.parse() => {
+                    header.set_promise(promise)
+                }
+                ("level", Value::Str(word)) if let Ok(level) = word.parse() => {
+                    header.set_level(level)
+                }
+                ("initial" | "initialvalue", value) if is_one_value(value) => {
+                    header.initial = Some(value.clone())
+                }
+                _ if self.raw.members.len() < MEMBERS_MAX && !self.raw.members.contains(name) => {
+                    self.raw.members.push(Arc::clone(name))
+                }
+                _ => {}
             }
         }
     }
@@ -363,4 +383,14 @@ fn shape_of(record: &Record) -> Result<Option<RecordShape>, ReadError> {
         _ => (Part::Start, "start"),
     };
     Err(record.error(missing.0, ReadProblem::MissingPart(missing.1)))
+}
+
+/// Whether a stated beginning is the value of each object. A map may give each key a value of its
+/// own, and a word such as `empty` describes the value.
+fn is_one_value(initial: &Value) -> bool {
+    match initial {
+        Value::Map(_) => false,
+        Value::Str(word) => !lists(NO_VALUE, &word.to_lowercase()),
+        _ => true,
+    }
 }
