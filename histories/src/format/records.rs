@@ -21,6 +21,8 @@ mod usual;
 
 use std::sync::Arc;
 
+use rustc_hash::FxHashSet;
+
 use crate::account::ledger::Why;
 use crate::account::words::NO_VALUE;
 use crate::account::{Concern, Doubt, DraftReading};
@@ -97,6 +99,8 @@ struct RecordCollector<'a, 'r> {
     /// Whether functions are numbers, as in Porcupine's map, in which each key starts as the empty
     /// string.
     are_numbered: bool,
+    /// Whether the first records have an operation. If not, markers may be misread operations.
+    has_operations: bool,
     /// Whether calls are called `invoke`.
     are_invoked: bool,
     /// Whether any operation has a field for its end.
@@ -126,6 +130,7 @@ impl<'a, 'r> RecordCollector<'a, 'r> {
             key_fields: told.fields(Part::Key).map_or(0, <[_]>::len),
             separates_clients: told.fields(Part::Process).is_some_and(<[_]>::is_empty),
             are_numbered: false,
+            has_operations: false,
             are_invoked: false,
             has_ends: false,
             later: None,
@@ -165,11 +170,25 @@ impl<'a, 'r> RecordCollector<'a, 'r> {
             records
         };
         let mut records = arranged(self);
-        let are_events = records.iter().find(|it| it.called().is_some());
+        let are_events = records
+            .iter()
+            .find(|record| record.called().is_some() && !self.is_marker(record));
+        self.has_operations = are_events.is_some();
         let are_events = are_events.is_some_and(event::is_event);
         // A later record may show how an earlier one is taken apart.
         records = arranged(self);
         if are_events {
+            // A completion that has only an id looks like a marker, but calls have that field too.
+            let calls = records
+                .iter()
+                .filter(|record| event::invokes(record).is_some() && !self.is_marker(record));
+            let unread = calls
+                .flat_map(|call| &call.cells)
+                .filter(|cell| cell.named.is_none_or(|named| named.part == Part::Index));
+            let ids: FxHashSet<u32> = unread.map(|cell| cell.field).collect();
+            let is_id =
+                |cell: &record::Cell| ids.contains(&cell.field) && cell.value != Value::Null;
+            records.retain(|record| !self.is_marker(record) || record.cells.iter().any(is_id));
             self.returns = Returns::of(&records);
         }
         if self.returns.is_some() {
@@ -196,6 +215,7 @@ impl<'a, 'r> RecordCollector<'a, 'r> {
         {
             self.name_answers(cell, records[0].line);
         }
+        records.retain(|record| !self.is_marker(record));
         self.are_invoked = are_events && records.iter().find_map(event::invokes) == Some(true);
         self.clock.usual = self.are_invoked.then_some(Unit::Nanoseconds);
         let mut times = Vec::new();
@@ -265,11 +285,14 @@ impl<'a, 'r> RecordCollector<'a, 'r> {
     fn apply(&mut self, record: &mut Record) -> Result<(), ReadError> {
         self.layout.arrange(record);
         if self.first.is_none() {
-            let Some(shape) = shape_of(record)? else {
+            let shape = if self.has_operations && self.is_marker(record) {
+                None
+            } else {
+                shape_of(record)?
+            };
+            let Some(shape) = shape else {
                 self.skipped.get_or_insert((record.line, 0)).1 += 1;
-                self.raw.ledger.account.records += 1;
-                let ledger = &mut self.raw.ledger;
-                ledger.count(Counted::LeftOut, Why::NoOperation, record.line);
+                self.leave_out(record);
                 self.tell(record);
                 return Ok(());
             };
@@ -283,8 +306,18 @@ impl<'a, 'r> RecordCollector<'a, 'r> {
         self.read(record)
     }
 
+    fn leave_out(&mut self, record: &Record) {
+        let ledger = &mut self.raw.ledger;
+        ledger.account.records += 1;
+        ledger.count(Counted::LeftOut, Why::NoOperation, record.line);
+    }
+
     /// Reads an event or an operation that has its parts.
     fn read(&mut self, record: &mut Record) -> Result<(), ReadError> {
+        if self.has_operations && self.is_marker(record) {
+            self.leave_out(record);
+            return Ok(());
+        }
         self.layout.note_read(record);
         match self.raw.shape {
             RecordShape::Operations => self.take_operation(record),

@@ -6,7 +6,7 @@ pub(super) mod returns;
 use super::RecordCollector;
 use super::record::Record;
 use crate::account::ledger::Why;
-use crate::conventions::{Said, is_read, removes, unnamed_process, writes};
+use crate::conventions::{Said, is_known, is_read, names_fault, removes, unnamed_process, writes};
 use crate::events::event::{Event, Kind};
 use crate::events::place::excerpt;
 use crate::models::function::Function;
@@ -90,6 +90,34 @@ pub(super) fn returns(record: &Record) -> bool {
 }
 
 impl RecordCollector<'_, '_> {
+    /// Whether a record only marks a moment, such as a phase of the test: it has no client, no data
+    /// and no operation. A damaged operation has one of these, and stays an error.
+    pub(super) fn is_marker(&self, record: &Record) -> bool {
+        let parts = [Part::Key, Part::Value, Part::Output, Part::Transaction];
+        let is_nemesis = |client| &*word_of(client) == "nemesis" && record.value(Part::F).is_none();
+        if !record.value(Part::Process).is_none_or(is_nemesis)
+            || parts.into_iter().any(|part| record.value(part).is_some())
+        {
+            return false;
+        }
+        let is_linked = self
+            .returns
+            .as_ref()
+            .is_some_and(|returns| returns.name(record).is_some());
+        let has_ended = record
+            .value(Part::End)
+            .or(record.value(Part::Duration))
+            .is_some();
+        let is_called = record.value(Part::F).is_some() || has_ended;
+        match &record.f {
+            _ if is_linked => false,
+            Some(f) if names_fault(f.name()) => self.raw.model() != Some(Model::Own) || !is_called,
+            Some(f) if self.raw.ledger.told.function(f.name()) == Some(None) => true,
+            Some(f) if is_known(None, f) || matches!(f.name(), "invoke" | "ok" | "fail") => false,
+            _ => !is_called,
+        }
+    }
+
     pub(super) fn take_event(&mut self, record: &mut Record) -> Result<(), ReadError> {
         if let Some(returns) = &mut self.returns {
             returns.link(record)?;

@@ -83,7 +83,7 @@ impl Returns {
             })
     }
 
-    fn name(&self, record: &Record) -> Option<(Value, Option<Value>)> {
+    pub(super) fn name(&self, record: &Record) -> Option<(Value, Option<Value>)> {
         let client = record.value(Part::Process).filter(|_| self.names_client);
         Some((id(record, self.field)?.clone(), client.cloned()))
     }
