@@ -211,14 +211,25 @@ impl Layout {
         std::mem::replace(&mut field.latest, place) == place
     }
 
+    /// Whether the user said that this member names the operation. In an answer it then names the
+    /// outcome, as `type` does.
+    fn is_tag(&self, member: &str) -> bool {
+        let mut paths = self.told.fields(Part::F).into_iter().flatten();
+        paths.any(|path| {
+            path.rsplit_once('.')
+                .is_some_and(|(_, last)| last == member)
+        }) && Named::of(member).is_none()
+    }
+
     fn member(&mut self, parent: u32, name: &Arc<str>, inside: fn(Named) -> Option<Named>) -> u32 {
         let key = (parent, Arc::clone(name));
         if let Some(number) = self.members.get(&key) {
             return *number;
         }
         let path = format!("{}.{name}", self.fields[parent as usize].name);
+        let usual = Named::of(if self.is_tag(name) { "type" } else { name });
+        let number = self.add(path.into(), usual.and_then(inside));
         // A person may name a member without its parent.
-        let number = self.add(path.into(), Named::of(name).and_then(inside));
         if let Some(named) = self.told.part_of(name).and_then(inside) {
             self.fields[number as usize].named = Some(named);
             let alone = self.field(name);
@@ -318,10 +329,24 @@ impl Layout {
                 .filter(|it| matches!(it.1, Value::Bool(_)) && familiar_mark(&it.0).is_some())
                 .count()
         };
+        let has_word = || {
+            entries
+                .iter()
+                .any(|(_, value)| matches!(value, Value::Str(_)))
+        };
         let is_nested = field.name.contains('.');
         let opens = match field.part() {
             _ if field.is_opened => true,
-            Some(Part::F) => known(in_call) > 0,
+            // The members are then offered for the name of the operation.
+            Some(Part::F) => known(in_call) > 0 || has_word(),
+            Some(Part::Type) => record.cell(Part::F).is_none() && has_word(),
+            Some(Part::Output)
+                if !is_nested
+                    && entries.iter().any(|(name, _)| self.is_tag(name))
+                    && !self.writes_maps =>
+            {
+                true
+            }
             // Under this very name a map is what was written.
             Some(Part::Value) => !is_nested && !field.is_called(&["value"]) && known(in_call) > 0,
             Some(Part::Output) if is_nested => false,
@@ -397,7 +422,12 @@ impl Layout {
         let unread = met().filter(|it| it.named.is_none() && !is_parent(it));
         DraftReading {
             reading: self.entries_of(|it| it.is_met && !is_parent(it)),
-            lacking: lacking(&met().filter_map(Field::part).collect::<Vec<_>>()),
+            lacking: lacking(
+                &met()
+                    .filter(|field| !is_parent(field))
+                    .filter_map(Field::part)
+                    .collect::<Vec<_>>(),
+            ),
             unread: unread.map(|it| Arc::clone(&it.name)).collect(),
             needs_json: false,
         }

@@ -1,9 +1,9 @@
 //! Objects whose initial values the file does not state.
 
-use testimony_checker::Verdict;
 use testimony_checker::beginning::{AnyBeginning, check_from_any, check_from_plausible};
+use testimony_checker::{Budget, Counterexample, Verdict};
 use testimony_history::account::Concern;
-use testimony_history::{Property, Value};
+use testimony_history::{Promise, Property, Value};
 
 use super::alternative::{Advice, Alternative, Change, Subject};
 use crate::files::history_file::HistoryFile;
@@ -58,8 +58,31 @@ pub(super) fn filled(subject: &Subject<'_>) -> Vec<Alternative> {
     if !may_be_filled {
         return Vec::new();
     }
-    let how = "the objects did not start empty (if they did: `--initial null`)";
-    unknown(Advice::PassesIf(how.to_owned()))
+    // The value is named only if the promise is kept from it. Otherwise the option would accuse.
+    let mut all = Vec::from_iter(likely_value(file, found, &budget).map(|value| {
+        let advice = Advice::PassesIf(started_as(&value));
+        let change = Change::to(move |file| {
+            let mut other = file.with_history(&file.history.expand());
+            other.initial = Some(value.clone());
+            other.beginning = Beginning::Known;
+            Some(other)
+        });
+        Alternative::new(Concern::Violation, change, advice)
+    }));
+    let how = "the objects did not start empty: give their initial value with --initial, or record \
+               a first update of each";
+    all.extend(unknown(Advice::PassesIf(how.to_owned())));
+    all
+}
+
+/// The initial value that explains a counterexample.
+fn likely_value(file: &HistoryFile, found: &Counterexample, budget: &Budget) -> Option<Value> {
+    if Promise::only_for(file.model()).is_some() {
+        return None;
+    }
+    check_from_any(file.model(), &found.operations, budget)
+        .common()
+        .cloned()
 }
 
 fn started_as(value: &Value) -> String {

@@ -35,22 +35,24 @@ pub(super) fn as_text(subject: &Subject<'_>) -> Vec<Alternative> {
         return Vec::new();
     }
     let advice = |how| Advice::PassesIf(format!("523 and \"523\" are the same: {how}"));
-    if subject.census().is_some() {
-        return vec![Alternative::new(
-            Concern::Violation,
-            Change::Unknown,
-            advice("`--as-text`"),
-        )];
-    }
     let change = Change::to(|file| {
         let mut other = file.with_history(&spelled_alike(&file.history.expand())?);
         other.compares_text = true;
         Some(other)
     });
-    vec![Alternative {
+    let mut all = vec![Alternative {
         shown_as: (file.account.records > 0).then(|| "`--as-text`".to_owned()),
         ..Alternative::new(Concern::Violation, change, advice("`--as-text`"))
-    }]
+    }];
+    // The option does not reach the messages of a poll or the events of a watch.
+    if subject.census().is_some() {
+        all.push(Alternative::new(
+            Concern::Violation,
+            Change::Unknown,
+            advice("record both alike"),
+        ));
+    }
+    all
 }
 
 /// Additions may have been answered with the balance before them, as `fetch_add` does.
