@@ -337,9 +337,11 @@ impl ColumnBuilder {
                 if step.reads() {
                     continue;
                 }
-                let writer = &mut self.history.versions[step.version as usize].writer;
-                let earlier = std::mem::replace(writer, transaction);
-                if earlier != NONE && self.history.fate(earlier) != Fate::Failed {
+                // A failed call counts as never made, before its retry or after a time-out.
+                let earlier = self.history.writer(step.version);
+                if earlier == NONE || self.history.fate(earlier) == Fate::Failed {
+                    self.history.versions[step.version as usize].writer = transaction;
+                } else if self.history.fate(transaction) != Fate::Failed {
                     return Err(self.written_twice(step, earlier, transaction));
                 }
             }

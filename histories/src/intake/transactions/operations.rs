@@ -1,6 +1,8 @@
 //! From the paired operations of the model `txn` to transactions in columns.
 
-use rustc_hash::FxHashMap;
+use std::collections::BTreeMap;
+
+use rustc_hash::{FxHashMap, FxHashSet};
 
 use super::beginning;
 use super::builder::{ColumnBuilder, Mistake, shown};
@@ -229,20 +231,63 @@ fn answered(
         return Ok(asked);
     }
     let told = decoded(value, call)?;
-    let mut rest = told.iter().peekable();
-    for micro in asked {
-        let is_open = micro.verb.reads() || micro.value == Value::Null;
-        let repeats = |it: &&Micro| {
-            it.verb == micro.verb && it.key == micro.key && (is_open || it.value == micro.value)
-        };
-        if rest.next_if(repeats).is_none() && micro.verb != Verb::Insert {
+    if first_lacking(&asked, &told).is_none() {
+        return Ok(told);
+    }
+    // Some clients report their reads before their writes. The completion's order then counts.
+    let mut by_key: BTreeMap<Value, [Vec<Micro>; 2]> = BTreeMap::new();
+    for (side, micros) in [&asked, &told].into_iter().enumerate() {
+        for micro in micros {
+            by_key.entry(micro.key.clone()).or_default()[side].push(micro.clone());
+        }
+    }
+    for [asked, told] in by_key.values_mut() {
+        if first_lacking(asked, told).is_some() && fits_own_writes(told) {
+            asked.sort_by_key(|micro| micro.verb.reads());
+            told.sort_by_key(|micro| micro.verb.reads());
+        }
+        if let Some(micro) = first_lacking(asked, told) {
             return Err(format!(
-                "a completion repeats the micro-operations of its call in order, but lacks {}",
-                shown(&Micro::encode(&[micro]))
+                "a completion repeats the micro-operations of its call in the order in which they \
+                 ran, but lacks {} in its place",
+                shown(&Micro::encode(std::slice::from_ref(micro)))
             ));
         }
     }
     Ok(told)
+}
+
+/// The first micro-operation of a call that its completion does not repeat in order.
+fn first_lacking<'a>(asked: &'a [Micro], told: &[Micro]) -> Option<&'a Micro> {
+    let mut rest = told.iter().peekable();
+    asked.iter().find(|micro| {
+        let is_open = micro.verb.reads() || micro.value == Value::Null;
+        let repeats = |next: &&Micro| {
+            next.verb == micro.verb
+                && next.key == micro.key
+                && (is_open || next.value == micro.value)
+        };
+        rest.next_if(repeats).is_none() && micro.verb != Verb::Insert
+    })
+}
+
+/// Whether each read of one key shows the write before it, and no later one. If not, a reordered
+/// completion is only how the client reports, and its order would accuse the database.
+fn fits_own_writes(micros: &[Micro]) -> bool {
+    let writes = micros.iter().filter(|micro| !micro.verb.reads());
+    let written: FxHashSet<&Value> = writes.map(|write| &write.value).collect();
+    let mut latest = None;
+    micros.iter().all(|micro| {
+        if !micro.verb.reads() {
+            latest = Some(&micro.value);
+            return true;
+        }
+        let seen = match &micro.value {
+            Value::List(elements) if !written.contains(&micro.value) => elements.last(),
+            value => Some(value),
+        };
+        seen.filter(|value| written.contains(value)) == latest
+    })
 }
 
 /// Without `defers`, left-out rows are deferred if they are many.
