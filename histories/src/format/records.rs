@@ -213,7 +213,10 @@ impl<'a, 'r> RecordCollector<'a, 'r> {
         if let Some((_, cell)) =
             answered.min_by_key(|(reads, cell)| (*reads, cell.value == Value::Null))
         {
-            self.name_answers(cell, records[0].line);
+            let has_fillers = records
+                .iter()
+                .any(|record| record.reads() && record.value(Part::Output).is_some());
+            self.name_answers(cell, has_fillers, records[0].line);
         }
         records.retain(|record| !self.is_marker(record));
         self.are_invoked = are_events && records.iter().find_map(event::invokes) == Some(true);
@@ -234,11 +237,12 @@ impl<'a, 'r> RecordCollector<'a, 'r> {
     }
 
     /// Takes the field of answers from one of its cells, which has a value if any update's has.
-    fn name_answers(&mut self, cell: &record::Cell, line: u32) {
+    fn name_answers(&mut self, cell: &record::Cell, has_fillers: bool, line: u32) {
         let name = &self.layout.fields[cell.field as usize].name;
         self.raw.name_answers(Arc::clone(name));
         // A field that is always empty is unused, or every read has found nothing.
-        if cell.value == Value::Null && std::mem::take(&mut self.reads_into_values) {
+        if (has_fillers || cell.value == Value::Null) && std::mem::take(&mut self.reads_into_values)
+        {
             let question = format!("{name:?} is always empty, and reads have a value beside it");
             let doubt = Doubt::new(
                 Concern::Violation,

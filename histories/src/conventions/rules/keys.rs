@@ -6,6 +6,7 @@
 
 use std::sync::Arc;
 
+use super::synonyms::{finds, looks_up};
 use crate::events::event::{Event, Kind};
 use crate::events::place::excerpt;
 use crate::models::function::Function;
@@ -70,12 +71,11 @@ impl Signs {
             note(&mut self.keyed_read, is_keyed_read(call));
             note(&mut self.plain_read, key.is_none());
         }
-        let is_read = call.f == Function::Read;
-        let named = call.value.as_ref();
-        let named = named.filter(|it| is_read && !matches!(it, Value::Null | Value::List(_)));
+        let named = key_alone(call);
+        let is_read = call.f == Function::Read || (finds(&call.f) && named.is_some());
         note(&mut self.read, is_read);
         self.has_others |= !is_read;
-        self.cannot_be_spelled |= if is_read { named } else { key }.is_none();
+        self.cannot_be_spelled |= if is_read { named } else { key.or(named) }.is_none();
         if !self.repeats[0]
             && let Some((told, _)) = end.filter(|end| end.kind == Kind::Ok).and_then(parts)
         {
@@ -119,8 +119,10 @@ impl Split {
         end: Option<&mut Event>,
     ) -> Result<(), ReadError> {
         let call = &mut placed.event;
-        if self.spells_out && call.f == Function::Read {
-            call.value = call.value.take().map(|key| Value::list([key, Value::Null]));
+        if self.spells_out
+            && let Some(key) = key_alone(call)
+        {
+            call.value = Some(Value::list([key.clone(), Value::Null]));
         }
         if !self.is_keyed {
             return Ok(());
@@ -176,6 +178,18 @@ fn complete(event: &mut Event, call: &Event, repeats: bool) {
     if is_same || (repeats && event.kind == Kind::Ok) {
         (event.key, event.value) = (Some(key), Some(value));
     }
+}
+
+/// The key of a call that has nothing else: `:x` for a read, or `[:x]`.
+fn key_alone(call: &Event) -> Option<&Value> {
+    let key = match call.value.as_ref()? {
+        Value::List(items) if items.len() == 1 && looks_up(&call.f) && call.key.is_none() => {
+            &items[0]
+        }
+        value if call.f == Function::Read => value,
+        _ => return None,
+    };
+    (!matches!(key, Value::Null | Value::List(_))).then_some(key)
 }
 
 fn is_same(one: &Value, other: &Value) -> bool {

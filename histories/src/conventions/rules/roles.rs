@@ -90,7 +90,7 @@ impl Role {
 }
 
 /// Whether a recorder may write this where an update has no such clause.
-pub(in crate::conventions) fn is_blank(value: &Value) -> bool {
+pub(crate) fn is_blank(value: &Value) -> bool {
     is_zero(value) || matches!(value, Value::Str(it) if matches!(&**it, "-" | "n/a" | "N/A"))
 }
 

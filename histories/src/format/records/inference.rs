@@ -6,7 +6,7 @@ use super::event::invokes;
 use super::layout::Layout;
 use super::record::Record;
 use crate::account::unread::{may_hide_key, may_name_answer};
-use crate::conventions::writes;
+use crate::conventions::{is_blank, writes};
 use crate::models::function::Function;
 use crate::reading::fields::{Named, Part};
 use crate::reading::outcomes::{
@@ -107,7 +107,10 @@ impl<'a> Sample<'a> {
     /// Whether reads have nothing in the field of answers, and written values as their own.
     pub(super) fn reads_into_values(&self) -> bool {
         let reads = || self.records.iter().filter(|it| it.reads());
-        let is_answered = |it: &Record| it.value(Part::Output).is_some();
+        let is_answered = |read: &Record| {
+            read.value(Part::Output)
+                .is_some_and(|answer| !is_blank(answer))
+        };
         let mut values = reads().filter_map(|it| it.value(Part::Value));
         !reads().any(is_answered)
             && self
