@@ -82,3 +82,6 @@ pub(crate) const OF_FAULTS: &str = "nemesis chaos fault faults kill crash restar
     partition isolate heal";
 /// Words that describe how objects begin, and are no value.
 pub(crate) const NO_VALUE: &str = "unknown any empty absent none nil null unlocked free";
+/// Words for where an element was appended, and for whether it was new to its set.
+pub(crate) const OFFSETS: &str = "offset position pos index idx lsn";
+pub(crate) const NOVELTY: &str = "added inserted created new changed affected";

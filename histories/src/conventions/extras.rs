@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use rustc_hash::FxHashMap;
 
+use super::rules::clauses::field;
 use super::rules::roles::{Role, Usage};
 use super::rules::synonyms::is_read;
 use crate::account::ledger::Ledger;
@@ -108,6 +109,13 @@ impl Extras {
                     .role
                     .condition(value)
             })
+        })
+    }
+
+    /// Whether an event that has been seen has a condition.
+    pub(super) fn has_condition(&self, event: &Event) -> bool {
+        self.usages().any(|(name, usage)| {
+            field(event, name).is_some_and(|value| usage.role.condition(value).is_some())
         })
     }
 

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use super::rules::synonyms::{finds, is_read, looks_up, removes, writes};
+use super::rules::wrappers::Shapes;
 use crate::account::ledger::{Ledger, Why};
 use crate::account::{Concern, Doubt};
 use crate::events::event::{Event, Kind};
@@ -51,6 +52,8 @@ pub(super) struct Outcomes {
     troubled_oks: FirstWords,
     /// The unfamiliar errors of reads.
     read_errors: FirstWords,
+    /// Those of dequeues, unless they tell of trouble.
+    dequeue_errors: FirstWords,
 }
 
 /// The first few different words, each with its first line.
@@ -208,6 +211,9 @@ impl Outcomes {
                 let can_be_refused = matches!(end.f, Function::Cas | Function::Acquire)
                     || (self.is_conditional && writes(&end.f))
                     || (answers_no(&end.f, Meaning::Refused) && !self.may_be_steps);
+                if end.f == Function::Dequeue && may_be_answer(word) && !word.is_empty() {
+                    self.dequeue_errors.note(word, line);
+                }
                 ledger.note_use(word, (!reads).then_some(&end.f), can_be_refused, line);
             }
             Why::Unfamiliar(word) if finds(&end.f) => {
@@ -338,21 +344,29 @@ impl Outcomes {
     /// Doubts the words that may mean "no such key", or may not. On the lines `of_unwritten`, a
     /// read with an unclear error asked for a key that nothing had written. If reads have a
     /// stand-in for null, such as 0, a comparison that found no key may have found that.
-    pub(super) fn doubt_absence(
-        &self,
-        of_unwritten: &[u32],
-        has_stand_in: bool,
-        ledger: &mut Ledger,
-    ) {
+    pub(super) fn doubt_absence(&self, of_unwritten: &[u32], shapes: &Shapes, ledger: &mut Ledger) {
         let mut doubt = |(word, line): &(Arc<str>, u32), concern, [otherwise, as_read]: [_; 2]| {
-            let question = format!("{:?} may or may not mean \"no such key\"", excerpt(word));
+            let question = format!(
+                "{:?} may or may not mean \"no such key\" or \"empty\"",
+                excerpt(word)
+            );
             let entry = |meaning| Entry::Outcome(Arc::clone(word), meaning);
             let doubt = Doubt::new(concern, *line, question, entry(otherwise));
             ledger.doubt(doubt.confirmed_by(entry(as_read)));
         };
-        let of_comparisons = self.cas_words.0.iter().filter(|_| has_stand_in);
+        let of_comparisons = self
+            .cas_words
+            .0
+            .iter()
+            .filter(|_| shapes.may_have_stand_in());
         for word in self.absent_words.0.iter().chain(of_comparisons) {
             doubt(word, Concern::Violation, [Meaning::Failed, Meaning::Absent]);
+        }
+        // Go says "empty" with `ok` false. A file that has null for that needs no other way.
+        if !shapes.reads_null() {
+            for word in &self.dequeue_errors.0 {
+                doubt(word, Concern::Pass, [Meaning::Absent, Meaning::Unknown]);
+            }
         }
         for word in self.read_errors.0.iter().filter(|it| !it.0.is_empty()) {
             if denies_data(&word.0) || of_unwritten.contains(&word.1) {

@@ -371,6 +371,10 @@ impl<'a> Raw<'a> {
             f.is_some_and(|f| writes(f) || removes(f)),
             f == Some(&Function::Cas),
         );
+        if f.is_some() && !replaces {
+            let is_whole = self.shape == RecordShape::Operations;
+            Updates::place_answer(pair, is_whole, self.model(), || self.extras.answer());
+        }
         let expected = replaces
             .then(|| self.prepare_update(pair, &mut said))
             .flatten();

@@ -362,11 +362,8 @@ impl Raw<'_> {
             let mut unclear = self.outcomes.unclear_errors();
             unclear.retain(|_| !shapes.reads_null());
             let of_unwritten = rules.of_unwritten_keys(&unclear, packed)?;
-            self.outcomes.doubt_absence(
-                &of_unwritten,
-                shapes.may_have_stand_in(),
-                &mut self.ledger,
-            );
+            self.outcomes
+                .doubt_absence(&of_unwritten, shapes, &mut self.ledger);
         }
         let failed_cas = self.options.failed_cas;
         rules.failed_cas = (guesses || failed_cas != FailedCas::Detect).then_some(failed_cas);

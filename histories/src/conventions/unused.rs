@@ -37,8 +37,10 @@ impl Raw<'_> {
             rules: &events.rules,
             packed: &events.packed,
             ledger: &mut self.ledger,
+            clock_error: self.conventions.clock_error,
             clauses: Clauses {
                 compares,
+                model,
                 ..Clauses::default()
             },
         };

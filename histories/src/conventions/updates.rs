@@ -5,6 +5,7 @@
 //! read, such values wait among the fields without a part; then [`inference`] says which field is
 //! which [clause](crate::Clause), or doubts.
 
+mod answers;
 mod conditions;
 mod evidence;
 pub(super) mod inference;
@@ -17,6 +18,7 @@ use super::rules::synonyms::{GET_AND_SET, PUT_IF_ABSENT, removes, writes};
 use crate::account::words::OF_REMOVALS;
 use crate::events::event::{Event, Kind};
 use crate::models::function::Function;
+use crate::models::table::Model;
 use crate::packed::Pair;
 use crate::reading::fields::words;
 use crate::reading::outcomes::{denies, is_plain_ack, is_zero, lists, truth};
@@ -44,6 +46,8 @@ pub(super) struct Updates {
     denials: Vec<(Value, u32, u64)>,
     comparisons: Replies,
     conditional: Replies,
+    /// How many conditional writes have a value in the field of answers.
+    conditional_answers: u64,
 }
 
 /// The kinds of answers that some conditional updates got.
@@ -130,6 +134,69 @@ impl Updates {
         }
     }
 
+    /// Gives the answer of any other call its place: where the model judges it, or else among the
+    /// fields without a part, where it is listed and doubted. A number from `add` or `append` may be a
+    /// count, an offset, a length or a code.
+    pub(super) fn place_answer(
+        pair: &mut Pair,
+        is_whole: bool,
+        model: Option<Model>,
+        name: impl FnOnce() -> Arc<str>,
+    ) {
+        let (Some(call), Some(end)) = (&pair.call, &mut pair.end) else {
+            return;
+        };
+        let call = &call.event;
+        let end = &mut end.event;
+        let is_number = matches!(end.value, Some(Value::Int(_)));
+        let differs = || {
+            end.value != call.value
+                && !matches!(call.value, None | Some(Value::Null | Value::List(_)))
+        };
+        if end.result.is_some()
+            || model == Some(Model::Own)
+            || !(is_whole || (is_number && differs()))
+        {
+            return;
+        }
+        let is_open = match call.f {
+            Function::Add => model == Some(Model::Set),
+            Function::Append => {
+                model != Some(Model::Txn) && (is_whole || model == Some(Model::Log))
+            }
+            Function::Enqueue | Function::Release => is_whole,
+            Function::Contains if is_number && is_whole => {
+                end.result = end
+                    .value
+                    .take()
+                    .map(|found| truth(&found).map_or(found, Value::Bool));
+                false
+            }
+            Function::Send
+            | Function::Poll
+            | Function::CommittedOffset
+            | Function::Echo
+            | Function::Renew
+            | Function::Watch
+            | Function::Batch
+                if is_whole =>
+            {
+                end.result = end.value.take();
+                false
+            }
+            _ => false,
+        };
+        // A call without an argument takes that of its completion.
+        let has_argument =
+            call.f == Function::Release || !matches!(call.value, None | Some(Value::Null));
+        if let Some(answer) = end
+            .value
+            .take_if(|answer| is_open && has_argument && !matches!(answer, Value::Bool(_)))
+        {
+            push(end, name(), answer);
+        }
+    }
+
     /// Looks at an update that has been concluded. `expected` is its condition, if it has one.
     pub(super) fn see(&mut self, pair: &Pair, expected: Option<&Value>, answers: &str) {
         let Some(first) = pair.events().next() else {
@@ -142,6 +209,9 @@ impl Updates {
         };
         let (end, line) = (&placed.event, placed.line);
         let answer = || reply(&first.event, end, answers);
+        if expected.is_some() && writes(&end.f) && field(end, answers).is_some() {
+            self.conditional_answers += 1;
+        }
         self.has_flags |= end.swapped.is_some() && end.f != Function::Cas;
         match expected {
             _ if end.f == Function::Cas => self.comparisons.see(answer(), None, line),

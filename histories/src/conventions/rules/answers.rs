@@ -23,6 +23,8 @@ pub(super) struct AnswerFacts {
     /// How many locks were answered with 0 or 1, and the place and the number of the last.
     bits: Option<(u64, Place, i64)>,
     has_tokens: bool,
+    /// Whether the removals of a set are answered with 0 and 1, so that 1 is no echo of the element.
+    counts_removed: bool,
 }
 
 impl AnswerFacts {
@@ -31,7 +33,9 @@ impl AnswerFacts {
         let tells_number =
             |model: Model| model.tells(&Function::Add, true) == Tells::Result(Shape::Int);
         let adds = matches!(f, Function::Add | Function::Increment | Function::Decrement);
-        *f == Function::Acquire || (adds && model.is_none_or(tells_number))
+        let asks_set =
+            model == Some(Model::Set) && matches!(f, Function::Remove | Function::Contains);
+        *f == Function::Acquire || asks_set || (adds && model.is_none_or(tells_number))
     }
 
     pub(super) fn see(&mut self, pair: &Pair, model: Option<Model>) {
@@ -41,7 +45,10 @@ impl AnswerFacts {
         if end.kind != Kind::Ok || !AnswerFacts::depends_on(&call.f, model) {
             return;
         }
-        if call.f != Function::Acquire {
+        if matches!(call.f, Function::Remove | Function::Contains) {
+            self.counts_removed |=
+                matches!(end.value, Some(Value::Int(0 | 1))) && end.value != call.value;
+        } else if call.f != Function::Acquire {
             self.balances |= matches!(end.value, Some(Value::Int(told)) if differs(told, call));
         } else if end.value != call.value {
             self.locks |= !matches!(end.value, None | Some(Value::Null | Value::Bool(false)));
@@ -93,7 +100,7 @@ pub(super) fn tell(event: &mut Event, call: &Event, model: Option<Model>, told: 
             event.value = None;
         }
         (Function::Contains | Function::Remove, Some(Value::Int(found @ (0 | 1))))
-            if event.result.is_none() && call.value != event.value =>
+            if event.result.is_none() && (told.counts_removed || call.value != event.value) =>
         {
             event.result = Some(Value::Bool(*found == 1));
             event.value = None;

@@ -6,6 +6,7 @@ use super::roles::{Role, is_blank, previous_within};
 use super::synonyms::{GET_AND_SET, PUT_IF_ABSENT, adds, removes, writes};
 use crate::events::event::{Event, Kind};
 use crate::models::function::Function;
+use crate::models::table::Model;
 use crate::reading::definition::Clause;
 use crate::reading::outcomes::{denies, is_plain_ack, looks_like_refusal, truth};
 use crate::value::Value;
@@ -19,6 +20,7 @@ pub(in crate::conventions) struct Clauses {
     pub(in crate::conventions) other_conditions: Vec<Arc<str>>,
     /// The field of answers.
     pub(in crate::conventions) answers: Arc<str>,
+    pub(in crate::conventions) model: Option<Model>,
     /// Whether the model has a compare-and-set.
     pub(in crate::conventions) compares: bool,
     /// The fields whose maps describe a replaced value.
@@ -34,6 +36,8 @@ pub(in crate::conventions) struct Clauses {
     /// Whether the answers 0 and 1 are no and yes, and whether others are the value that was found.
     pub(in crate::conventions) are_bits: bool,
     pub(in crate::conventions) tell_found: bool,
+    /// Whether a write that took effect may then answer with its own value.
+    pub(in crate::conventions) echoes_on_success: bool,
 }
 
 impl Clauses {
@@ -158,6 +162,8 @@ impl Clauses {
         let is_refused = end.kind == Kind::Fail && end.result == Some(Value::Bool(false));
         let answer = reply(call, end, &self.answers);
         end.swapped = match end.kind {
+            // Go's `LoadOrStore` answers with the same value whether it stored or found it.
+            Kind::Ok if self.echoes_on_success && answer == call.value => None,
             Kind::Ok => self.took_effect(answer.clone(), Some(expected)),
             _ => is_refused.then_some(false),
         };
@@ -226,7 +232,8 @@ impl Clauses {
             .next()
             .filter(|_| is_open)?;
         match &call.f {
-            f if removes(f) => truth(told).map(Value::Bool),
+            f if removes(f) || self.model == Some(Model::Set) => truth(told).map(Value::Bool),
+            Function::Append | Function::Send => Some(told.clone()),
             f => (adds(f) || *f == Function::Acquire).then(|| told.clone()),
         }
     }

@@ -3,7 +3,7 @@
 use rustc_hash::{FxHashMap, FxHashSet};
 
 use super::Updates;
-use crate::conventions::rules::roles::{Usage, is_blank};
+use crate::conventions::rules::roles::{Role, Usage, is_blank};
 use crate::conventions::rules::synonyms::{removes, writes};
 use crate::events::event::Event;
 use crate::models::function::Function;
@@ -89,7 +89,11 @@ impl Evidence {
             }
         };
         let functions: FxHashSet<&Function> = samples.iter().map(|it| &it.call.f).collect();
-        let silent = updates.completed.saturating_sub(usage.writes);
+        let mut plain = usage.writes;
+        if usage.role == Role::Answers {
+            plain = plain.saturating_sub(updates.conditional_answers);
+        }
+        let silent = updates.completed.saturating_sub(plain);
         Evidence {
             count: samples.len(),
             written: samples.iter().copied().filter(is_written).count(),

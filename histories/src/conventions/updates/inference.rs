@@ -12,7 +12,7 @@ use super::evidence::{Evidence, Sampled, Written, ends_in, is_of_value};
 use super::{Replies, Updates};
 use crate::account::ledger::Ledger;
 use crate::account::unread::may_name_answer;
-use crate::account::words::{PRESENCE, TOKENS, VERSION_MATCHES};
+use crate::account::words::{OFFSETS, PRESENCE, TOKENS, VERSION_MATCHES};
 use crate::account::{Concern, Doubt};
 use crate::conventions::extras::Extras;
 use crate::conventions::rules::Rules;
@@ -21,6 +21,7 @@ use crate::conventions::rules::roles::{Role, Usage, previous_within};
 use crate::conventions::rules::synonyms::{GET_AND_SET, PUT_IF_ABSENT, adds, removes, writes};
 use crate::events::event::Kind;
 use crate::models::function::Function;
+use crate::models::table::Model;
 use crate::packed::{Packed, Pair};
 use crate::reading::definition::{Clause, Entry};
 use crate::reading::errors::ReadError;
@@ -35,6 +36,7 @@ pub(in crate::conventions) struct ClauseInference<'a> {
     pub(in crate::conventions) packed: &'a Packed,
     pub(in crate::conventions) ledger: &'a mut Ledger,
     pub(in crate::conventions) clauses: Clauses,
+    pub(in crate::conventions) clock_error: u64,
 }
 
 impl ClauseInference<'_> {
@@ -76,10 +78,23 @@ impl ClauseInference<'_> {
             .filter(|it| may_hold_values(it.2))
             .flat_map(|it| &it.3);
         let written = self.written(of_values.filter(|it| is_of_value(&it.call.f)))?;
-        for (name, usage, role, samples) in &fields {
-            self.field((name, usage, *role), samples, &written);
+        let mut conditional = Vec::new();
+        for (name, usage, role, mut samples) in fields {
+            // What a conditional write was told says nothing about the answers of plain ones.
+            if usage.role == Role::Answers && !usage.holds_previous {
+                conditional.extend(samples.extract_if(.., |update| {
+                    writes(&update.call.f)
+                        && update
+                            .end
+                            .iter()
+                            .chain([&update.call])
+                            .any(|event| extras.has_condition(event))
+                }));
+            }
+            self.field((name, usage, role), &samples, &written);
         }
         self.answers(extras.answer.is_some() || extras.has(&extras.answer()));
+        self.found_values(&conditional, &written);
         Ok(self.clauses)
     }
 
@@ -217,7 +232,7 @@ impl ClauseInference<'_> {
         }
     }
 
-    fn doubt(
+    pub(super) fn doubt(
         &mut self,
         concern: Concern,
         (clause, name): (Clause, &Arc<str>),
@@ -244,6 +259,13 @@ impl ClauseInference<'_> {
         let line = samples[0].line;
         if role == Role::None && !usage.is_on_reads {
             self.doubt_flag(name, samples);
+        }
+        if matches!(
+            self.clauses.model,
+            Some(Model::Set | Model::Log | Model::Stream)
+        ) && self.doubt_insertions(name, role, samples)
+        {
+            return;
         }
         let is_told_apart = evidence.has_firsts || (evidence.recur && !evidence.are_bits);
         let clause = match role {
@@ -393,7 +415,9 @@ impl ClauseInference<'_> {
 }
 
 fn names_answer(name: &str) -> bool {
-    ends_in(name, TOKENS) || ends_in(name, PRESENCE)
+    [TOKENS, PRESENCE, OFFSETS]
+        .iter()
+        .any(|list| ends_in(name, list))
 }
 
 /// Whether locks that were granted have numbers.
