@@ -7,7 +7,7 @@ use rustc_hash::FxHashMap;
 
 use super::rules::clauses::field;
 use super::rules::roles::{Role, Usage};
-use super::rules::synonyms::is_read;
+use super::rules::synonyms::{is_read, writes};
 use crate::account::ledger::Ledger;
 use crate::account::unread::{Profile, RecordClass};
 use crate::events::event::Event;
@@ -43,6 +43,8 @@ pub(super) struct Extras {
     pub(super) answer: Option<Arc<str>>,
     /// Whether any field stays on updates until their rules are known.
     carries: bool,
+    /// Whether any field tells versions, which stay on reads too.
+    has_versions: bool,
 }
 
 impl Extras {
@@ -79,7 +81,8 @@ impl Extras {
         }
         let is_kept = self.key.contains(name) || self.transaction.as_ref() == Some(name);
         let usage = (!is_ignored && !is_kept)
-            .then(|| Usage::new(Role::of(name, *name == self.answer(), &ledger.told)));
+            .then(|| Usage::new(name, Role::of(name, *name == self.answer(), &ledger.told)));
+        self.has_versions |= usage.as_ref().is_some_and(|usage| usage.is_version);
         self.carries |= usage.as_ref().is_some_and(Usage::is_carried);
         self.numbers.insert(Arc::clone(name), self.fields.len());
         self.fields.push(ExtraField {
@@ -149,7 +152,7 @@ impl Extras {
         ledger: &mut Ledger,
     ) {
         let extra = event.extra.iter().flatten();
-        for (name, value) in extra.filter(|(_, value)| *value != Value::Null) {
+        for (name, value) in extra.filter(|(_, value)| *value != Value::Null || writes(&event.f)) {
             let Some(ExtraField {
                 profile: Some(profile),
                 usage: Some(usage),
@@ -158,6 +161,10 @@ impl Extras {
             else {
                 continue;
             };
+            if *value == Value::Null {
+                usage.note_null(number);
+                continue;
+            }
             usage.note(number, &event.f, value);
             profile.note_event(value, event, is_update.is_some());
             if let Some(is_update) = is_update {
@@ -174,7 +181,7 @@ impl Extras {
         let Some(extra) = event.extra.take() else {
             return;
         };
-        let carries = self.carries && !is_read(&event.f);
+        let carries = self.carries && (self.has_versions || !is_read(&event.f));
         if self.key.is_empty() && self.transaction.is_none() && !carries {
             return;
         }

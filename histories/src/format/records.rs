@@ -52,6 +52,7 @@ const MEMBERS_MAX: usize = 64;
 /// Reads objects of JSON. O(n) in their number.
 pub(crate) fn read_json(text: &mut Window<'_>, raw: &mut Raw<'_>) -> Result<(), ReadError> {
     let mut collector = RecordCollector::new(raw);
+    collector.layout.spells_null = true;
     let read = json::read(text, &mut collector);
     collector.finish(read)
 }

@@ -3,7 +3,7 @@
 use super::synonyms::{GET_AND_SET, PUT_IF_ABSENT, is_read, writes};
 use crate::account::words::{
     EXPECTED_VALUES, IF_ABSENT, OF_CONDITIONS, OF_FENCES, OF_LIFETIMES, OF_PREVIOUS, OPTIONS,
-    OTHER_CONDITIONS, REPLACED_VALUES,
+    OTHER_CONDITIONS, REPLACED_VALUES, VERSIONS,
 };
 use crate::models::function::Function;
 use crate::reading::definition::{Clause, Reading};
@@ -138,13 +138,20 @@ pub(in crate::conventions) struct Usage {
     pub(in crate::conventions) says_if_absent: bool,
     /// Whether any update has a map in it, with a member for what it replaced.
     pub(in crate::conventions) holds_previous: bool,
+    /// Whether its name is one for the version of a key.
+    pub(in crate::conventions) is_version: bool,
+    /// The writes that have null in it, if it is a condition.
+    pub(in crate::conventions) nulls: Vec<u32>,
     latest: Option<u32>,
 }
 
 impl Usage {
-    pub(in crate::conventions) fn new(role: Role) -> Self {
+    pub(in crate::conventions) fn new(name: &str, role: Role) -> Self {
         Usage {
             role,
+            is_version: role == Role::None
+                && words(name).last().is_some_and(|word| lists(VERSIONS, word)),
+            nulls: Vec::new(),
             samples: Vec::new(),
             writes: 0,
             is_on_reads: false,
@@ -156,7 +163,17 @@ impl Usage {
 
     /// Whether a rule may read it, so that it has to stay on updates until the file has ended.
     pub(in crate::conventions) fn is_carried(&self) -> bool {
-        !matches!(self.role, Role::None | Role::Named(Clause::Expiry))
+        self.is_version || !matches!(self.role, Role::None | Role::Named(Clause::Expiry))
+    }
+
+    pub(in crate::conventions) fn note_null(&mut self, pair: u32) {
+        let is_condition = matches!(
+            self.role,
+            Role::OtherCondition | Role::Named(Clause::Expected) | Role::Told(Clause::Expected)
+        );
+        if is_condition && self.nulls.last() != Some(&pair) && self.latest != Some(pair) {
+            self.nulls.push(pair);
+        }
     }
 
     /// Notes its value on an event of a pair.

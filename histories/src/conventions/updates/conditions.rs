@@ -11,9 +11,10 @@ use crate::account::{Concern, Doubt};
 use crate::conventions::rules::clauses::{reply, yes_or_no};
 use crate::conventions::rules::roles::{Role, Usage, is_blank};
 use crate::conventions::rules::synonyms::{removes, writes};
-use crate::events::event::Kind;
+use crate::events::event::{Event, Kind};
 use crate::packed::Pair;
 use crate::reading::definition::{Clause, Entry};
+use crate::reading::errors::ReadError;
 use crate::reading::outcomes::{lists, truth};
 use crate::value::Value;
 
@@ -67,7 +68,9 @@ impl ClauseInference<'_> {
             _ if is_condition => !ends_in(name, IF_PRESENT),
             _ => names_version(name) && is_optional,
         };
-        let succeeded = samples.iter().filter(|it| self.has_succeeded(it));
+        let succeeded = samples
+            .iter()
+            .filter(|update| self.has_succeeded(&update.call, update.end.as_ref()));
         let unread = (succeeded.clone()).find(|it| is_condition && is_expression(&it.value));
         let creations = succeeded
             .clone()
@@ -93,19 +96,48 @@ impl ClauseInference<'_> {
             ),
             _ => return,
         };
-        self.ledger.doubt(Doubt::new(
-            Concern::Untested,
-            update.line,
-            question + ", and no model has such a condition",
-            Entry::Ignore(vec![Arc::clone(name)]),
-        ));
+        let question = question + ", and no model has such a condition";
+        self.forbid_pass(name, update.line, question);
     }
 
-    fn has_succeeded(&self, update: &Sampled) -> bool {
+    /// Where plain writes lack a condition, null in it may mean "only if absent".
+    pub(super) fn doubt_nulls(&mut self, name: &Arc<str>, usage: &Usage) -> Result<(), ReadError> {
+        if usage.nulls.len() as u64 + usage.writes >= self.updates.writes {
+            return Ok(());
+        }
+        let nulls = Vec::from_iter(usage.nulls.iter().map(|pair| (*pair, Value::Null)));
+        let mut creations = self.sampled(name, usage, &nulls)?;
+        creations.retain(|update| self.has_succeeded(&update.call, update.end.as_ref()));
+        let mut keys = FxHashSet::default();
+        let second = creations
+            .iter()
+            .find(|update| !keys.insert(&update.call.key));
+        let second = second.filter(|update| !self.is_removed(update.call.key.as_ref()));
+        if let Some(update) =
+            second.or_else(|| self.first_on_written_key(creations.iter().collect()))
+        {
+            let question = format!(
+                "this write succeeded on a written key, although null in {name:?} may mean \"only \
+                 if absent\" (if it does, record such writes as cas)"
+            );
+            self.forbid_pass(name, update.line, question);
+        }
+        Ok(())
+    }
+
+    pub(super) fn forbid_pass(&mut self, name: &Arc<str>, line: u32, question: String) {
+        let ignore = Entry::Ignore(vec![Arc::clone(name)]);
+        self.ledger
+            .doubt(Doubt::new(Concern::Untested, line, question, ignore));
+    }
+
+    pub(super) fn has_succeeded(&self, call: &Event, end: Option<&Event>) -> bool {
         let omits_no = self.updates.conditional.omit_no(self.updates.has_thanks);
-        update.end.as_ref().is_some_and(|end| {
-            let answer = reply(&update.call, end, &self.clauses.answers);
-            answer.map_or(!omits_no, |it| yes_or_no(&it).or(truth(&it)) != Some(false))
+        end.is_some_and(|end| {
+            let answer = reply(call, end, &self.clauses.answers);
+            answer.map_or(!omits_no, |answer| {
+                yes_or_no(&answer).or(truth(&answer)) != Some(false)
+            })
         })
     }
 

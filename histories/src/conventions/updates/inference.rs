@@ -64,7 +64,12 @@ impl ClauseInference<'_> {
             let is_about_updates =
                 (may_name_answer(name) || names_version(name)) && !usage.is_on_reads;
             if role != Role::None || is_about_updates || names_answer(name) {
-                fields.push((name, usage, role, self.sampled(name, usage)?));
+                fields.push((
+                    name,
+                    usage,
+                    role,
+                    self.sampled(name, usage, &usage.samples)?,
+                ));
             }
         }
         let may_hold_values = |role| {
@@ -92,15 +97,24 @@ impl ClauseInference<'_> {
                 }));
             }
             self.field((name, usage, role), &samples, &written);
+            self.doubt_nulls(name, usage)?;
+            if self.clauses.other_conditions.contains(name) {
+                self.doubt_versions(name, extras)?;
+            }
         }
         self.answers(extras.answer.is_some() || extras.has(&extras.answer()));
         self.found_values(&conditional, &written);
         Ok(self.clauses)
     }
 
-    fn sampled(&self, name: &Arc<str>, usage: &Usage) -> Result<Vec<Sampled>, ReadError> {
+    pub(super) fn sampled(
+        &self,
+        name: &Arc<str>,
+        usage: &Usage,
+        values: &[(u32, Value)],
+    ) -> Result<Vec<Sampled>, ReadError> {
         let mut samples = Vec::new();
-        for (number, value) in &usage.samples {
+        for (number, value) in values {
             let opened = self
                 .rules
                 .unwrapped(value)

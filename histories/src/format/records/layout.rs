@@ -50,6 +50,8 @@ pub(super) struct Layout {
     functions: FxHashMap<Arc<str>, Function>,
     /// Whether a person said what the numbers of operations mean.
     pub(super) renames_numbers: bool,
+    /// Whether null differs from a missing field, as it does in JSON and not in a table.
+    pub(super) spells_null: bool,
     /// The unit that a person gave for times whose fields name none.
     pub(super) unit: Option<Unit>,
 }
@@ -119,6 +121,7 @@ impl Layout {
             writes_answers: false,
             opens_answers: false,
             has_tags: false,
+            spells_null: false,
             keeps_names: false,
         }
     }

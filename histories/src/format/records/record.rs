@@ -167,8 +167,9 @@ impl Record {
                     part: part @ (Part::Old | Part::New),
                     ..
                 }) => {
-                    let may_expect =
-                        part == Part::Old && f.is_some_and(writes) && cell.value != Value::Null;
+                    let may_expect = part == Part::Old
+                        && f.is_some_and(writes)
+                        && (layout.spells_null || cell.value != Value::Null);
                     f != Some(&Function::Cas) && (may_expect || !is_zero(&cell.value))
                 }
                 Some(named) => {

@@ -201,8 +201,8 @@ impl UsualReader {
                     _ => record.times[usize::from(part == Part::End)] = Some((moment, column)),
                 }
             }
-            (Part::Index, _)
-            | (Part::Old | Part::New | Part::Swapped, Found::Other(Value::Null)) => {}
+            (Part::Index, _) | (Part::New | Part::Swapped, Found::Other(Value::Null)) => {}
+            (Part::Old, Found::Other(Value::Null)) if !layout.spells_null => {}
             (Part::Old | Part::New, token) => {
                 let zero = Some(self.value(token)).filter(is_zero)?;
                 if part == Part::Old {
