@@ -36,6 +36,10 @@ pub struct Account {
     pub examples: Vec<Example>,
     /// The entries that a person gave, and that apply to no record.
     pub idle: Vec<Entry>,
+    /// The lines on which the times of the same clients begin anew, as those of another run do.
+    pub restarts: Vec<u32>,
+    /// The nanoseconds that were taken off every time.
+    pub zero: u64,
 }
 
 impl Account {

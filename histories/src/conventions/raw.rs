@@ -154,6 +154,7 @@ impl<'a> Raw<'a> {
 
     /// Takes `zero` off every time so far.
     pub(crate) fn count_time_from(&mut self, zero: u64) {
+        self.ledger.account.zero = zero;
         self.packed.count_time_from(zero);
         let open = self.open.iter_mut().flatten().flat_map(|it| &mut it.1.call);
         for placed in open.chain(self.unsorted.iter_mut().map(|it| &mut it.0)) {

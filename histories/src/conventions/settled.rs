@@ -160,6 +160,7 @@ impl Raw<'_> {
             ));
         }
         if is_whole {
+            self.ledger.account.restarts = self.packed.restarts();
             let locks = [Function::Acquire, Function::Release];
             let has_holders = locks.iter().any(|f| self.glance.functions.contains_key(f));
             let overlap = self

@@ -8,6 +8,8 @@ use std::cmp::Reverse;
 use std::collections::BinaryHeap;
 use std::sync::Arc;
 
+use rustc_hash::FxHashSet;
+
 use super::{Packed, PairEnd, Slot};
 use crate::events::event::Process;
 use crate::events::place::Place;
@@ -82,6 +84,36 @@ impl Packed {
         }
         self.steps = self.interleave(&order);
         Ok(warning)
+    }
+
+    /// The lines on which the times of whole operations begin anew, for clients that have called
+    /// before. The joined files of several clients have no such line. O(n).
+    pub(crate) fn restarts(&self) -> Vec<u32> {
+        let mut starts = vec![0];
+        for (at, pair) in (1..).zip(self.slots.windows(2)) {
+            let first = &self.slots[starts[starts.len() - 1]];
+            // A slow call is logged late, but it does not end before the previous line began.
+            let goes_back = pair[1].time(true).is_some_and(|end| end < pair[0].start());
+            let is_early = pair[1].start() <= first.start().midpoint(pair[0].free());
+            if goes_back && is_early && pair[0].line < pair[1].line {
+                starts.push(at);
+            }
+        }
+        let Some(&second) = starts.get(1) else {
+            return Vec::new();
+        };
+        let (first, others) = self.slots.split_at(second);
+        let clients: FxHashSet<u32> = first.iter().map(|slot| slot.process).collect();
+        let goes_on = others.iter().any(|slot| clients.contains(&slot.process));
+        // Lines in no order at all leave blocks that are too short to be runs.
+        starts.push(self.slots.len());
+        if !goes_on || starts.windows(2).any(|run| run[1] - run[0] < 2) {
+            return Vec::new();
+        }
+        starts[1..starts.len() - 1]
+            .iter()
+            .map(|&at| self.slots[at].line)
+            .collect()
     }
 
     /// The calls of operations in this order, and each end before the first later call.

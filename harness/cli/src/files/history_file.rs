@@ -246,6 +246,18 @@ impl HistoryFile {
         Ok(file)
     }
 
+    /// The other files of the same command. A folder is a whole run, and a pipe cannot be read twice.
+    pub(crate) fn others(&self) -> impl Iterator<Item = Unpaired> {
+        let paths = self.reading.files.iter();
+        let others = paths.filter(|path| path.is_file() && *path != Path::new(&self.name));
+        others.filter_map(|path| Unpaired::load(path, &self.reading, false).ok())
+    }
+
+    /// All its events, with the times that the reader gave them.
+    pub(crate) fn unpaired(&self) -> Result<Unpaired, Failure> {
+        Unpaired::of(self.name.clone(), self.source.clone(), &self.understood)
+    }
+
     /// The same file with other operations on objects.
     pub(crate) fn with_history(&self, history: &RecordedHistory) -> Self {
         HistoryFile {
@@ -397,13 +409,19 @@ impl Unpaired {
     ) -> Result<Self, Failure> {
         let path = history_in(path);
         let name = path.display().to_string();
-        let read = Source::of(&path).and_then(|source| Ok((source.bytes()?, source)));
-        let read = read.with_context(|| format!("{name} cannot be read"));
         let told = ReadSettings::of(reading, sort_by_time)?;
-        let (bytes, source) = read.map_err(Failure::usage)?;
+        let source = Source::of(&path).with_context(|| format!("{name} cannot be read"));
+        Unpaired::of(name, source.map_err(Failure::usage)?, &told)
+    }
+
+    fn of(name: String, source: Source, told: &ReadSettings) -> Result<Self, Failure> {
+        let bytes = source
+            .bytes()
+            .with_context(|| format!("{name} cannot be read"));
+        let bytes = bytes.map_err(Failure::usage)?;
         let read = read_accounted(&bytes, &told.options, &told.conventions);
         let (recording, account) =
-            read.map_err(|error| hints::explained(&name, error.into(), &source, &told))?;
+            read.map_err(|error| hints::explained(&name, error.into(), &source, told))?;
         Ok(Unpaired {
             name,
             recording,

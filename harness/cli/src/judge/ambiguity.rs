@@ -10,6 +10,7 @@ mod beginning;
 mod clocks;
 mod contradictions;
 pub(crate) mod converted;
+mod extent;
 mod outsiders;
 mod readings;
 mod trial;

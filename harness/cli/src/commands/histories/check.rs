@@ -38,13 +38,10 @@ pub(crate) fn run(arguments: &CheckArguments) -> Result<RunOutcome, Failure> {
     refuse_to_overwrite(arguments)?;
     let mut answers = Answers::default();
     let mut unread = None;
+    let mut reading = arguments.reading.clone();
+    reading.files = arguments.files.as_slice().into();
     for path in &arguments.files {
-        match Checked::load(
-            path,
-            &arguments.reading,
-            arguments.key.as_deref(),
-            &arguments.limits,
-        ) {
+        match Checked::load(path, &reading, arguments.key.as_deref(), &arguments.limits) {
             Ok(mut checked) => {
                 checked.least_completed = arguments.min_completed;
                 match path.is_dir() {

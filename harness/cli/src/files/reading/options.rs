@@ -39,6 +39,8 @@ pub(crate) struct Reading {
     pub(crate) header_key: Option<(&'static str, testimony_history::Value)>,
     /// Whether processes with names are clients in our own formats too.
     pub(crate) has_named_clients: bool,
+    /// All files that the command reads with these options.
+    pub(crate) files: std::sync::Arc<[PathBuf]>,
     /// How many bytes reading may take.
     pub(crate) memory: Option<u64>,
 }

@@ -10,7 +10,7 @@ use testimony_history::{Header, Value};
 use super::alternative::{Advice, Alternative, Change, Subject};
 use super::readings::{self, can_combine};
 use super::trial::Trial;
-use super::{AsRead, advice, is_decided};
+use super::{AsRead, advice, extent, is_decided};
 use crate::files::history_file::Unpaired;
 use crate::files::reading::options::Reading;
 use crate::shell::limits::Limits;
@@ -31,7 +31,8 @@ const CONCERNS: [(Concern, &str); 5] = [
 pub(crate) fn keep(original: &mut Unpaired, reading: &Reading, limits: &Limits) -> Vec<String> {
     let doubts = &original.account.doubts;
     // The other doubts are about promises that only a later check will name.
-    let can_be_tried = doubts.iter().any(|doubt| can_combine(doubt.concern));
+    let can_be_tried = !original.account.restarts.is_empty()
+        || doubts.iter().any(|doubt| can_combine(doubt.concern));
     let is_judged = can_be_tried && reading.model_program.is_none();
     let mut file = is_judged.then(|| original.paired(reading).ok()).flatten();
     let first = file.as_mut().and_then(|file| AsRead::of(file, limits).ok());
@@ -55,6 +56,7 @@ pub(crate) fn keep(original: &mut Unpaired, reading: &Reading, limits: &Limits) 
     if let Some(subject) = &subject {
         let mut alternatives = readings::of_reader(subject);
         alternatives.retain(|alternative| can_combine(alternative.concern));
+        alternatives.extend(extent::several_runs(subject));
         let mut trial = Trial {
             combines: true,
             ..Trial::default()

@@ -39,8 +39,12 @@ pub(super) fn named_update(subject: &Subject<'_>) -> Option<Alternative> {
     let seen = values_of(found.operations.operations());
     let events = file.recording.events.iter();
     let of_key = |event: &&Event| event.key.is_none() || event.key == found.key;
-    let mut changes = events.filter(|event| changes(event)).filter(of_key);
-    let event = changes.find(|event| matters(file.model(), event, &seen))?;
+    let is_caller =
+        |event: &&Event| matches!(&event.process, Process::Named(name) if &**name != "nemesis");
+    let event = events
+        .filter(is_caller)
+        .filter(of_key)
+        .find(|event| matters(file.model(), &event.f, event.value.as_ref(), &seen))?;
     let value = event.value.as_ref().map(|value| format!(" {value}"));
     let advice = Advice::Refusal(format!(
         "the violation would rest on what process {:?} did (event {}: {}{}), and only numbered \
@@ -57,27 +61,22 @@ pub(super) fn named_update(subject: &Subject<'_>) -> Option<Alternative> {
     ))
 }
 
-/// Whether something with a name may have changed an object. What a nemesis does is no such thing.
-fn changes(event: &Event) -> bool {
-    let is_caller = matches!(&event.process, Process::Named(name) if &**name != "nemesis");
-    is_caller
-        && !matches!(
-            event.f,
-            Function::Read | Function::Contains | Function::Other(_)
-        )
-}
-
-/// Whether what others saw may come from it.
-fn matters(model: Model, event: &Event, seen: &BTreeSet<Value>) -> bool {
-    let of_whole = match model.contents() {
-        Contents::Number | Contents::Holder => true,
-        // An append moves the offsets of all later elements.
-        Contents::Sequence => event.f == Function::Append,
-        Contents::Value | Contents::Set | Contents::Bag => false,
-    };
-    let values = event.value.iter().flat_map(parts);
+/// Whether the values that others have seen may come from a call.
+pub(super) fn matters(
+    model: Model,
+    f: &Function,
+    value: Option<&Value>,
+    seen: &BTreeSet<Value>,
+) -> bool {
+    let values = value.into_iter().flat_map(parts);
     let mut values = values.filter(|value| **value != Value::Null).peekable();
-    let takes_none = matches!(event.f, Function::Dequeue | Function::Remove);
-    let is_any = takes_none && values.peek().is_none();
-    of_whole || is_any || values.any(|value| seen.contains(value))
+    match (f, model.contents()) {
+        (Function::Read | Function::Contains | Function::Other(_), _) => false,
+        // An append changes all that follows it, and so does an addition to a number.
+        (_, Contents::Number | Contents::Holder)
+        | (Function::Append, _)
+        | (Function::Add, Contents::Value) => true,
+        (Function::Dequeue | Function::Remove, _) if values.peek().is_none() => true,
+        _ => values.any(|value| seen.contains(value)),
+    }
 }

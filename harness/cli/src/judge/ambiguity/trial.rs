@@ -11,7 +11,7 @@ use testimony_history::Property;
 
 use super::alternative::{Advice, Alternative, Change, Subject};
 use super::contradictions::contradictions;
-use super::{beginning, converted, outsiders, readings, values};
+use super::{beginning, converted, extent, outsiders, readings, values};
 use crate::files::history_file::HistoryFile;
 use crate::files::reading::Beginning;
 use crate::judge::properties;
@@ -45,8 +45,10 @@ pub(super) fn of_operations(subject: &Subject<'_>) -> Vec<Alternative> {
 
 /// All alternatives to a file as it was read, in the order in which they are tried.
 pub(super) fn all(subject: &Subject<'_>) -> Vec<Alternative> {
-    let mut all = of_operations(subject);
+    let mut all = Vec::from_iter(extent::other_files(subject));
+    all.extend(of_operations(subject));
     all.extend(readings::of_reader(subject));
+    all.extend(extent::several_runs(subject));
     all.extend(outsiders::named_clients(subject));
     all.extend(converted::kept(subject));
     all.extend(readings::misspelt_keys(subject));

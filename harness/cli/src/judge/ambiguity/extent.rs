@@ -1,0 +1,182 @@
+//! A file may hold more than one history, or only a part of one.
+
+use std::collections::BTreeSet;
+
+use testimony_checker::{Exhausted, Reason};
+use testimony_history::account::Concern;
+use testimony_history::{
+    Answer, Call, Function, Micro, Model, Operation, Outcome, RecordedHistory, Value, Warning,
+};
+
+use super::alternative::{Advice, Alternative, Change, Subject};
+use super::outsiders::matters;
+use super::values::{parts, values_of};
+use crate::files::history_file::{HistoryFile, Unpaired};
+
+fn undecided(change: Change, why: String) -> Alternative {
+    let advice = Advice::Undecided(Exhausted::because(Reason::Reading(why)));
+    Alternative::new(Concern::Violation, change, advice)
+}
+
+/// Runs may have been appended to one log, each with objects of its own.
+pub(super) fn several_runs(subject: &Subject<'_>) -> Option<Alternative> {
+    let line = subject.file.account.restarts.first()?;
+    let why = format!(
+        "line {line}: the times begin anew. If another run begins there, give each run a file of \
+         its own; if not, sort the lines by time"
+    );
+    if subject.file.database.is_some() {
+        return Some(undecided(Change::Unknown, why));
+    }
+    Some(Alternative {
+        shown_as: Some("each run's number before its keys".to_owned()),
+        ..undecided(Change::to(with_runs_apart), why)
+    })
+}
+
+fn with_runs_apart(file: &HistoryFile) -> Option<HistoryFile> {
+    let restarts = &file.account.restarts;
+    let mut operations = file.history.expand().into_operations();
+    let mut updating = BTreeSet::new();
+    for Operation { input, call, .. } in &mut operations {
+        let run = 1 + restarts.partition_point(|line| *line <= call.line) as u64;
+        input.key = Some(Value::list(
+            [run.into()].into_iter().chain(input.key.take()),
+        ));
+        if !matches!(input.f, Function::Read | Function::Dequeue) {
+            updating.insert(run);
+        }
+    }
+    // A file that is sorted by operation has a block without any update.
+    let are_runs = updating.len() > restarts.len();
+    are_runs.then(|| file.with_history(&RecordedHistory::from_operations(operations)))
+}
+
+/// The other files of the command may hold the other clients of the same run.
+pub(super) fn other_files(subject: &Subject<'_>) -> Option<Alternative> {
+    let file = subject.file;
+    let accused = subject
+        .judged?
+        .judgement
+        .verdict
+        .counterexample()?
+        .operations
+        .operations();
+    accused.first()?.call.time?;
+    let mut others = file.others().peekable();
+    others.peek()?;
+    let own = Timed::of(file.unpaired().ok()?, file)?;
+    let times = own
+        .operations
+        .iter()
+        .flat_map(|operation| own.span(operation));
+    let times = BTreeSet::from_iter(times);
+    let mut seen = values_of(accused);
+    let steps = Vec::from_iter(seen.iter().filter_map(Micro::of));
+    seen.extend(steps.iter().flat_map(|step| parts(&step.value)).cloned());
+    if own.clients.is_empty() {
+        // Then only a value that this file never wrote tells a part from another run.
+        let calls = own
+            .operations
+            .iter()
+            .flat_map(|operation| updates(&operation.input));
+        for value in calls.filter_map(|call| call.value) {
+            seen.remove(&value);
+        }
+        seen.remove(&Value::Null);
+        seen.first()?;
+    }
+    let mut keys = Vec::from_iter(accused.iter().map(|operation| operation.input.key.clone()));
+    keys.extend(steps.into_iter().map(|step| Some(step.key)));
+    let explains = |call: &Call| {
+        keys.contains(&call.key) && matters(file.model(), &call.f, call.value.as_ref(), &seen)
+    };
+    for other in others.filter_map(|other| Timed::of(other, file)) {
+        // Files that share a client are separate runs.
+        if !own.clients.is_disjoint(&other.clients) {
+            return None;
+        }
+        let earliest = times.first()?.saturating_sub(HEAD_START);
+        let then = earliest..=*times.last()?;
+        let update = other.operations.iter().find(|operation| {
+            operation.outcome != Outcome::Failed
+                && other.span(operation).any(|time| then.contains(&time))
+                && updates(&operation.input).iter().any(explains)
+        });
+        if let Some(update) = update {
+            let why = format!(
+                "another client's update on line {} of {} may explain this history. If the files \
+                 belong to one run, judge them together: join them with `cat`, under one header \
+                 and in the order of their times. If not, check this file alone",
+                update.call.line, other.name
+            );
+            return Some(undecided(Change::Unknown, why));
+        }
+    }
+    None
+}
+
+/// One client of a run may begin so many nanoseconds before another.
+const HEAD_START: u64 = 60_000_000_000;
+
+/// The operations of a file, with the times and the clients by which it compares with others.
+struct Timed {
+    name: String,
+    operations: Vec<Operation<Call, Answer>>,
+    zero: u64,
+    /// Empty if no field names them.
+    clients: BTreeSet<String>,
+}
+
+impl Timed {
+    fn of(read: Unpaired, like: &HistoryFile) -> Option<Self> {
+        // One client need not call every function, so its file may suggest a smaller model.
+        let mut models = [like.model(), Model::CasRegister, Model::Kv].into_iter();
+        let (history, _) = models.find_map(|model| read.recording.history(model).ok())?;
+        let numbers = history
+            .operations()
+            .iter()
+            .map(|operation| history.client(operation.process));
+        let mut clients: BTreeSet<String> = numbers.map(|number| number.to_string()).collect();
+        for warning in &read.recording.warnings {
+            if let Warning::NamedClients { clients: named } = warning {
+                clients = named.iter().map(|(name, _)| name.to_string()).collect();
+            }
+        }
+        if read
+            .account
+            .doubts
+            .iter()
+            .any(|doubt| doubt.concern == Concern::Sessions)
+        {
+            clients.clear();
+        }
+        Some(Timed {
+            name: read.name,
+            operations: history.into_operations(),
+            zero: read.account.zero,
+            clients,
+        })
+    }
+
+    fn span(&self, operation: &Operation<Call, Answer>) -> impl Iterator<Item = u64> {
+        let ends = [Some(operation.call), operation.end].into_iter();
+        ends.filter_map(|end| Some(end?.time?.wrapping_add(self.zero)))
+    }
+}
+
+/// A call, or each write of a transaction as a call of its own.
+fn updates(call: &Call) -> Vec<Call> {
+    let (Function::Txn, Some(steps)) = (&call.f, call.value.as_ref().and_then(Micro::decode))
+    else {
+        return vec![call.clone()];
+    };
+    let writes = steps.into_iter().filter(|step| !step.verb.reads());
+    writes
+        .map(|step| Call {
+            f: Function::Write,
+            key: Some(step.key),
+            value: Some(step.value),
+        })
+        .collect()
+}
