@@ -1,7 +1,7 @@
 //! Keeps the account while a file is read, and knows what each word for an outcome means.
 
 use std::cell::RefCell;
-use std::sync::Arc;
+use std::sync::{Arc, Mutex};
 
 use rustc_hash::{FxHashMap, FxHashSet};
 
@@ -81,6 +81,29 @@ pub(crate) struct Ledger {
     unfamiliar: FxHashMap<Arc<str>, Uses>,
     /// The words that a person explained, and that a record has had.
     met: RefCell<Vec<Box<str>>>,
+    pub(crate) operations: MetOperations,
+    /// The fields that a reader of records has met.
+    pub(crate) fields: Vec<Arc<str>>,
+}
+
+/// The names of operations that the user explained, and that a record on any thread has had.
+#[derive(Clone, Default)]
+pub(crate) struct MetOperations(Arc<Mutex<Vec<Box<str>>>>);
+
+impl MetOperations {
+    pub(crate) fn note(&self, name: &str) {
+        if !self.has(name)
+            && let Ok(mut names) = self.0.lock()
+        {
+            names.push(name.into());
+        }
+    }
+
+    pub(crate) fn has(&self, name: &str) -> bool {
+        self.0
+            .lock()
+            .is_ok_and(|names| names.iter().any(|met| is_same_word(met, name)))
+    }
 }
 
 impl Ledger {
@@ -95,6 +118,8 @@ impl Ledger {
             groups: FxHashMap::default(),
             unfamiliar: FxHashMap::default(),
             met: RefCell::default(),
+            operations: MetOperations::default(),
+            fields: Vec::new(),
         }
     }
 

@@ -217,11 +217,15 @@ impl<'a> Raw<'a> {
     /// Calls an event by the name that the models know. Returns whether it is kept.
     fn renames(&mut self, event: &mut Event, line: u32) -> bool {
         if self.skips {
+            let told = self.ledger.told.function(event.f.name());
+            if told.is_some_and(|f| f != Some(&event.f)) {
+                self.ledger.operations.note(event.f.name());
+            }
             let is_named =
                 |name: &&Arc<str>| name.parse().map(Process::Client).as_ref() == Ok(&event.process);
             let why = match self.conventions.not_clients.iter().find(is_named) {
                 Some(name) => Some(Why::NoClient(Arc::clone(name))),
-                None => match self.ledger.told.function(event.f.name()) {
+                None => match told {
                     Some(None) => Some(Why::Skipped(event.f.name().into())),
                     // A reader of records has renamed them, since the name tells it their parts.
                     Some(Some(f))

@@ -99,12 +99,28 @@ impl Rules {
         Ok(())
     }
 
-    /// Takes over what the reading says of answers.
-    pub(super) fn open_answers(&mut self, ledger: &Ledger) {
-        for entry in ledger.account.reading.entries() {
+    /// Takes over what the reading says of answers, and notes an entry of the user that fits none.
+    pub(super) fn open_answers(&mut self, packed: &Packed, ledger: &mut Ledger) {
+        let mut entries = ledger.account.reading.entries().to_vec();
+        entries.sort_by_key(|entry| matches!(entry, Entry::Absent(_)));
+        for entry in entries {
+            let fits = |answer: &Value| match &entry {
+                Entry::Unwrap(place) => {
+                    wrappers::inside(answer, place).is_some_and(|inner| inner != Value::Null)
+                }
+                // The empty text is inferred for Porcupine's map, also if no read returns it.
+                Entry::Absent(value) => value == answer || *value == Value::str(""),
+                _ => true,
+            };
+            if matches!(entry, Entry::Unwrap(_) | Entry::Absent(_)) && ledger.told.settles(&entry) {
+                let mut ends = self.pairs(packed).filter_map(|pair| pair.ok()?.1.end);
+                if !ends.any(|end| end.event.value.as_ref().is_some_and(fits)) {
+                    ledger.account.idle.push(entry.clone());
+                }
+            }
             match entry {
-                Entry::Unwrap(member) => self.member = Some(Arc::clone(member)),
-                Entry::Absent(value) => self.absent = Some(value.clone()),
+                Entry::Unwrap(member) => self.member = Some(member),
+                Entry::Absent(value) => self.absent = Some(value),
                 _ => {}
             }
         }

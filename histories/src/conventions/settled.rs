@@ -25,6 +25,7 @@ use crate::reading::definition::{Entry, UNFAMILIAR};
 use crate::reading::errors::{ReadError, ReadProblem};
 use crate::reading::fields::Part;
 use crate::reading::options::{FailedCas, Format, Keyed};
+use crate::reading::outcomes::{Meaning, familiar_mark};
 use crate::value::Value;
 
 /// The memory for one transaction's events, and later for its operation.
@@ -278,33 +279,47 @@ impl Raw<'_> {
         }
     }
 
-    /// Finds what a person said about words that no record has.
+    /// Finds the entries of the user that apply to no record. One that only repeats what a word means
+    /// anyway is none of them, so that a printed reading fits the next file too.
     fn find_idle_entries(&mut self) {
+        let ledger = &self.ledger;
         let has_words = matches!(self.shape, RecordShape::Events | RecordShape::Operations);
-        let is_idle = |entry: &&Entry| match entry {
-            Entry::Outcome(word, _) if word.is_empty() || &**word == UNFAMILIAR => false,
-            Entry::Outcome(word, _) => {
-                (has_words || word.contains('=')) && !self.ledger.has_met(word)
+        let has_field = |name: &Arc<str>| self.extras.has(name) || ledger.fields.contains(name);
+        let applies = |entry: &Entry| match entry {
+            Entry::Outcome(word, _)
+                if word.is_empty() || &**word == UNFAMILIAR || ledger.has_met(word) =>
+            {
+                true
             }
-            Entry::Operation(_, Some(f)) => {
-                is_known(None, f)
-                    && !self.glance.functions.contains_key(f)
-                    && !self.glance.functions.is_empty()
-                    && has_words
+            Entry::Outcome(word, meaning) => match word.split_once('=') {
+                Some((field, _)) => familiar_mark(field).is_some() && self.extras.has(field),
+                // EDN's parser resolves the types of events by itself.
+                None => {
+                    (!has_words && self.format == Format::Edn)
+                        || Meaning::of_familiar(word) == Some(*meaning)
+                }
+            },
+            Entry::Operation(word, f) => {
+                ledger.operations.has(word) || f.as_ref().is_some_and(|f| f.name() == &**word)
             }
             Entry::Updates(_, names) => {
-                !names.is_empty() && !names.iter().any(|it| self.extras.has(it))
+                names.is_empty()
+                    || names.iter().any(|name| {
+                        self.extras.has(name) || (*name == self.extras.answer() && has_field(name))
+                    })
             }
-            _ => false,
+            Entry::Ignore(names) => names.is_empty() || names.iter().any(has_field),
+            _ => true,
         };
-        self.ledger.account.idle = self
-            .ledger
-            .told
-            .entries()
-            .iter()
-            .filter(is_idle)
-            .cloned()
-            .collect();
+        let idle = Vec::from_iter(
+            ledger
+                .told
+                .entries()
+                .iter()
+                .filter(|entry| !applies(entry))
+                .cloned(),
+        );
+        self.ledger.account.idle.extend(idle);
     }
 
     /// Evidence names events by their index, so no two may share one.
@@ -347,7 +362,7 @@ impl Raw<'_> {
         if guesses {
             rules.infer_values(&self.glance.shapes, model, packed, &mut self.ledger)?;
         }
-        rules.open_answers(&self.ledger);
+        rules.open_answers(packed, &mut self.ledger);
         if guesses && model.is_some_and(|it| it.contents() == Contents::Value) {
             self.refuse_other_reads(is_keyed)?;
         }

@@ -122,7 +122,7 @@ impl<'a, 'r> RecordCollector<'a, 'r> {
         raw.order = Order::Time;
         let told = &raw.ledger.told;
         RecordCollector {
-            layout: Layout::new(told.clone()).for_model(raw.model()),
+            layout: Layout::new(told.clone()).for_file(raw),
             sample: Some(Vec::new()),
             first: None,
             skipped: None,
@@ -379,6 +379,12 @@ impl<'a, 'r> RecordCollector<'a, 'r> {
             });
         }
         raw.count_time_from(self.clock.zero()?);
+        raw.ledger.fields = self
+            .layout
+            .fields
+            .iter()
+            .map(|field| Arc::clone(&field.name))
+            .collect();
         raw.starts_as_empty_text = self.are_numbered;
         let unit = self
             .clock

@@ -27,7 +27,7 @@ use crate::files::source::{Source, cobra_logs, etcd_clients};
 use crate::shell::console;
 use crate::shell::failure::Failure;
 use crate::shell::stopwatch::Stopwatch;
-pub(crate) use hints::{draft, refused, unread};
+pub(crate) use hints::{draft, refuse_idle, refused, unread};
 pub(crate) use transactions::Database;
 
 /// A first event later than this, in nanoseconds, is by a clock that did not start with the test.
@@ -93,6 +93,13 @@ impl HistoryFile {
             file = HistoryFile::of(name, source, &told, &watch).or(file);
         }
         let file = file?;
+        // One reading serves all files of a command.
+        let mut idle = file.account.idle.clone();
+        idle.retain(|entry| {
+            file.others()
+                .all(|other| other.account.idle.contains(entry))
+        });
+        refuse_idle(&file.name, &idle)?;
         file.warn();
         let typed = reading.as_typed();
         Ok(HistoryFile { typed, ..file })

@@ -442,17 +442,21 @@ fn no_reading_makes_the_program_panic() {
     file(folder.path(), "h", table(USUAL, &["0,put,a,5,ok"]));
     let deep = format!("absent = {}{}", "[".repeat(5_000), "]".repeat(5_000));
     for (reading, code) in [
-        ("absent = nan\nunwrap = 99999999999\nignore = []", 0),
+        ("absent = nan\nunwrap = 99999999999\nignore = []", 2),
         (
             "absent = 1979-05-27T07:32:00Z\nclock-error = \"584years\"",
-            0,
+            2,
         ),
         (
             "not-clients = [{a = 1}, -1]\noutcomes.\"é=\" = \"absent\"",
-            0,
+            2,
         ),
         (
             "fields.start = [\"start_ms\", \"start_ms\"]\nunwrap = \"*é*\"",
+            2,
+        ),
+        (
+            "clock-error = \"584years\"\nignore = []\nnot-clients = [{a = 1}, -1]",
             0,
         ),
         ("clock-error = \"99999999999999999999years\"", 2),
@@ -814,7 +818,7 @@ fn a_person_sees_what_was_understood_and_gets_a_draft_of_what_was_not() {
     check(
         &history,
         "--outcomes bounce=failed",
-        3,
+        2,
         &["applies to no record"],
     );
     let unnamed = "who,op,value,sent,back\n0,put,5,1,2\n";

@@ -6,7 +6,8 @@ use rustc_hash::FxHashMap;
 
 use super::record::{self, Cell, Record};
 use crate::account::DraftReading;
-use crate::conventions::of_store;
+use crate::account::ledger::MetOperations;
+use crate::conventions::{Raw, of_store};
 use crate::events::place::index32;
 use crate::models::function::Function;
 use crate::models::table::Model;
@@ -34,6 +35,7 @@ pub(super) struct Field {
 
 pub(super) struct Layout {
     told: Reading,
+    operations: MetOperations,
     pub(super) fields: Vec<Field>,
     numbers: FxHashMap<Arc<str>, u32>,
     members: FxHashMap<(u32, Arc<str>), u32>,
@@ -114,6 +116,7 @@ impl Layout {
             renames_numbers: ["0", "1"].iter().any(|word| told.function(word).is_some()),
             unit: told.unit(),
             told,
+            operations: MetOperations::default(),
             fields: Vec::new(),
             numbers: FxHashMap::default(),
             members: FxHashMap::default(),
@@ -126,9 +129,10 @@ impl Layout {
         }
     }
 
-    pub(super) fn for_model(self, model: Option<Model>) -> Self {
+    pub(super) fn for_file(self, raw: &Raw<'_>) -> Self {
         Layout {
-            keeps_names: model == Some(Model::Own),
+            operations: raw.ledger.operations.clone(),
+            keeps_names: raw.model() == Some(Model::Own),
             ..self
         }
     }
@@ -141,6 +145,7 @@ impl Layout {
         };
         Layout {
             told: self.told.clone(),
+            operations: self.operations.clone(),
             fields: self.fields.iter().map(field).collect(),
             numbers: self.numbers.clone(),
             members: self.members.clone(),
@@ -182,7 +187,9 @@ impl Layout {
     fn add(&mut self, name: Arc<str>, usual: Option<Named>) -> u32 {
         let prefix = format!("{name}.");
         let is_opened = self.told.entries().iter().any(|entry| match entry {
-            Entry::Fields(_, names, _) => names.iter().any(|it| it.starts_with(&prefix)),
+            Entry::Fields(_, names, _) | Entry::Updates(_, names) => {
+                names.iter().any(|name| name.starts_with(&prefix))
+            }
             Entry::Outcome(mark, _) => mark.starts_with(&prefix) && usual.is_none(),
             _ => false,
         });
@@ -258,7 +265,11 @@ impl Layout {
 
     /// The function that a name of an operation means.
     pub(super) fn function(&mut self, word: &Arc<str>) -> Function {
-        let f = match self.told.function(word) {
+        let told = self.told.function(word);
+        if told.is_some() {
+            self.operations.note(word);
+        }
+        let f = match told {
             Some(Some(f)) => f.clone(),
             // It keeps its name, by which it is then skipped.
             Some(None) => Function::Other(Arc::clone(word)),

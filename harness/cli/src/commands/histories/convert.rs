@@ -13,7 +13,7 @@ use crate::commands::args::ConvertArguments;
 use crate::commands::terminal;
 use crate::files::compression;
 use crate::files::disk::write_to;
-use crate::files::history_file::Unpaired;
+use crate::files::history_file::{Unpaired, refuse_idle};
 use crate::files::reading::options::Reading;
 use crate::files::reading::{format_named, initial};
 use crate::judge::ambiguity::converted;
@@ -46,6 +46,7 @@ pub(crate) fn run(arguments: &ConvertArguments) -> Result<RunOutcome, Failure> {
         arguments.reading.with_its_file()?,
     );
     let mut original = Unpaired::load(&arguments.input, &reading, arguments.sort_by_time)?;
+    refuse_idle(&original.name, &original.account.idle)?;
     let doubts = converted::keep(&mut original, &reading, &Limits::for_doubts());
     let (name, mut recording) = (original.name, original.recording);
     for warning in &recording.warnings {

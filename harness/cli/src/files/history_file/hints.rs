@@ -5,7 +5,7 @@ use std::path::Path;
 
 use anyhow::anyhow;
 use testimony_history::account::DraftReading;
-use testimony_history::{CompactError, HistoryProblem, ReadError, ReadProblem, format};
+use testimony_history::{CompactError, Entry, HistoryProblem, ReadError, ReadProblem, format};
 
 use crate::files::reading::ReadSettings;
 use crate::files::source::Source;
@@ -163,4 +163,15 @@ pub(crate) fn refused(name: &str, error: ReadError) -> Failure {
     let convert = is_foreign.then(|| format!("no reading helps with another format; {CONVERT}"));
     let hint = convert.as_deref().or(error.hint());
     Failure::usage_with_hint(anyhow!(error).context(name.to_owned()), hint)
+}
+
+/// An entry that applies to nothing is probably misspelt, and the check would be weaker than meant.
+pub(crate) fn refuse_idle(name: &str, idle: &[Entry]) -> Result<(), Failure> {
+    let Some(entry) = idle.first() else {
+        return Ok(());
+    };
+    Err(Failure::usage_with_hint(
+        anyhow!("{name}: `{entry}` applies to no record"),
+        Some("correct it or leave it out; --print-reading shows the fields and words of the file"),
+    ))
 }
