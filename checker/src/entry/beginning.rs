@@ -18,6 +18,9 @@ use crate::spec::budget::Budget;
 use crate::spec::operations::Recorded;
 use crate::spec::verdict::{Counterexample, Exhausted, Judgement, Reason, Verdict, Witness};
 
+/// The unlikely first values of a key are tried on so many operations in all.
+const OVERLAPPING_WORK: usize = 200_000;
+
 /// The result for a history whose initial values are unknown.
 #[derive(Clone, Debug)]
 pub struct AnyBeginning {
@@ -57,7 +60,7 @@ impl AnyBeginning {
 /// # Ok::<(), Box<dyn std::error::Error>>(())
 /// ```
 pub fn check_from_any(model: Model, history: &RecordedHistory, budget: &Budget) -> AnyBeginning {
-    check_from(model, history, budget, &|_, _| true)
+    check_from(model, history, budget, None)
 }
 
 /// The same for a file that merely does not say what its objects started as: only a plausible value
@@ -70,24 +73,29 @@ pub fn check_from_plausible(
     budget: &Budget,
 ) -> AnyBeginning {
     let mut shared = FxHashSet::default();
-    let alone = check_from(model, history, budget, &plausible::is_plausible);
+    let alone = check_from(model, history, budget, Some(&plausible::is_plausible));
     if !matches!(alone.judgement.verdict, Verdict::Illegal(_)) {
         return alone;
     }
     for (_, part) in by_key(model, history) {
-        let (judgement, beginning) = from_any(model, &part, budget, &plausible::is_plausible);
+        let (judgement, beginning) = from_any(model, &part, budget, Some(&plausible::is_plausible));
         shared.extend(beginning.filter(|_| matches!(judgement.verdict, Verdict::Linearizable(_))));
     }
     if shared.is_empty() {
         return alone;
     }
-    check_from(model, history, budget, &|value, operations| {
-        shared.contains(value) || plausible::is_plausible(value, operations)
-    })
+    check_from(
+        model,
+        history,
+        budget,
+        Some(&|value, operations| {
+            shared.contains(value) || plausible::is_plausible(value, operations)
+        }),
+    )
 }
 
-/// Whether a key with these operations is tried with a first value.
-type Admits<'a> = &'a dyn Fn(&Value, &[Recorded]) -> bool;
+/// Whether a key with these operations is tried with a first value; `None` admits all.
+type Admits<'a> = Option<&'a dyn Fn(&Value, &[Recorded]) -> bool>;
 
 fn check_from(
     model: Model,
@@ -173,9 +181,17 @@ fn from_any(
         return (plain.conclude(), None);
     }
     let mut guesses = Guesses::of(part, for_object!(model, B => B::first_values));
-    guesses.values.retain(|it| admits(it, part.operations()));
+    if let Some(admits) = admits {
+        guesses
+            .values
+            .retain(|value| admits(value, part.operations()));
+        guesses.overlapping.clear();
+    }
+    guesses
+        .overlapping
+        .truncate(OVERLAPPING_WORK / part.operations().len().max(1));
     let mut undecided = None;
-    for value in &guesses.values {
+    for value in guesses.values.iter().chain(&guesses.overlapping) {
         let decision = decide_recorded(model, Some(value), part, budget);
         if decision.is_undecided() {
             undecided.get_or_insert(decision);

@@ -19,6 +19,9 @@ pub(crate) const MOST: usize = 64;
 pub(crate) struct Guesses {
     /// The likeliest first.
     pub(crate) values: Vec<Value>,
+    /// Values with elements that were seen while a call was putting them there. Only an initial value
+    /// that is stated to be unknown may be one of these.
+    pub(crate) overlapping: Vec<Value>,
     /// Whether no other value would explain what none of these does.
     pub(crate) are_all: bool,
     /// Whether an operation saw that there was nothing at first.
@@ -28,8 +31,14 @@ pub(crate) struct Guesses {
 impl Guesses {
     /// The candidate initial values of an object with these operations.
     pub(crate) fn of(history: &RecordedHistory, guess: fn(&[&Recorded]) -> Self) -> Self {
+        // `precedes` needs each call's client, and its place among that client's calls.
+        let mut all = history.operations().to_vec();
+        for (place, op) in (0..).zip(&mut all) {
+            op.process = history.client(op.process);
+            op.call.index = place;
+        }
         let happened = |op: &&Recorded| !matches!(op.outcome, Outcome::Failed);
-        let mut operations: Vec<&Recorded> = history.operations().iter().filter(happened).collect();
+        let mut operations: Vec<&Recorded> = all.iter().filter(happened).collect();
         operations.order_by(|op| op.returned.unwrap_or(Position::MAX));
         guess(&operations)
     }
@@ -45,7 +54,7 @@ impl Guesses {
         Guesses {
             values,
             are_all,
-            was_empty: false,
+            ..Guesses::default()
         }
     }
 }
@@ -57,29 +66,71 @@ pub(crate) fn added(op: &Recorded) -> Option<i64> {
     }
 }
 
-/// When something was first called with a value, and when such a call first returned.
-#[derive(Clone, Copy)]
-pub(crate) struct FirstCalls {
-    pub(super) called: Position,
-    pub(super) returned: Position,
+/// Whether an operation ended before another began. A client's calls keep their order under equal
+/// times and under an error of the clocks.
+pub(crate) fn precedes(first: &Recorded, then: &Recorded) -> bool {
+    let is_own = first.process == then.process && first.call.index < then.call.index;
+    first
+        .returned
+        .is_some_and(|end| is_own || end < then.called)
 }
 
-/// The first calls of a function, by their values. O(n).
-pub(crate) fn makers<'a>(
-    operations: &[&'a Recorded],
-    f: &Function,
-) -> HashMap<&'a Value, FirstCalls> {
-    let mut makers: HashMap<&Value, FirstCalls> = HashMap::new();
-    for op in operations.iter().filter(|op| op.input.f == *f) {
-        let Some(value) = &op.input.value else {
-            continue;
-        };
-        let (called, returned) = (op.called, op.returned.unwrap_or(Position::MAX));
-        let first = makers
-            .entry(value)
-            .or_insert(FirstCalls { called, returned });
-        first.called = first.called.min(called);
-        first.returned = first.returned.min(returned);
+/// When an operation saw an element, compared with the calls that put it there.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Sighted {
+    Before,
+    During,
+    After,
+}
+
+/// The calls that put each element into an object.
+pub(crate) struct Makers<'a>(HashMap<&'a Value, Vec<&'a Recorded>>);
+
+impl<'a> Makers<'a> {
+    pub(crate) fn of(operations: &[&'a Recorded], f: &Function) -> Self {
+        let mut makers: HashMap<&Value, Vec<&Recorded>> = HashMap::new();
+        for op in operations.iter().filter(|op| op.input.f == *f) {
+            if let Some(value) = &op.input.value {
+                makers.entry(value).or_default().push(op);
+            }
+        }
+        Makers(makers)
     }
-    makers
+
+    pub(crate) fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
+    pub(crate) fn is_first(&self, element: &Value, op: &Recorded) -> bool {
+        self.0
+            .get(element)
+            .into_iter()
+            .flatten()
+            .all(|maker| op.called <= maker.called)
+    }
+
+    /// The calls are in the order of their returns, so the first one usually decides.
+    pub(crate) fn sighted(&self, element: &Value, by: &Recorded) -> Sighted {
+        let makers = self.0.get(element).into_iter().flatten();
+        let mut others = makers.filter(|maker| maker.call != by.call);
+        if others.clone().any(|maker| precedes(maker, by)) {
+            Sighted::After
+        } else if others.all(|maker| precedes(by, maker)) {
+            Sighted::Before
+        } else {
+            Sighted::During
+        }
+    }
+}
+
+/// The lists of all sure elements with some of the first few others.
+pub(crate) fn with_subsets(sure: &[Value], others: &[Value]) -> Vec<Value> {
+    let mut lists = vec![sure.to_vec()];
+    for other in others.iter().take(MOST.ilog2() as usize) {
+        for mut list in lists.clone() {
+            list.push(other.clone());
+            lists.push(list);
+        }
+    }
+    lists.into_iter().skip(1).map(Value::list).collect()
 }

@@ -3,7 +3,7 @@
 use rustc_hash::FxHashSet;
 use testimony_history::{Answer, Call, Function, Model as Kind, Value};
 
-use super::guesses::{Guesses, makers};
+use super::guesses::{Guesses, Makers, Sighted, with_subsets};
 use super::object::Object;
 use crate::explain::wording::Wording;
 use crate::online::follow::Follow;
@@ -102,16 +102,16 @@ impl Object for PriorityQueue {
 
     /// The numbers that were dequeued before any call enqueued them.
     fn first_values(operations: &[&Recorded]) -> Guesses {
-        let enqueues = makers(operations, &Function::Enqueue);
-        let early = |op: &&Recorded| {
-            let value = returned_value(op).filter(|value| integer(value).is_ok())?;
-            let is_early = enqueues
-                .get(value)
-                .is_none_or(|first| Some(first.called) > op.returned);
-            is_early.then(|| value.clone())
+        let enqueues = Makers::of(operations, &Function::Enqueue);
+        let dequeued = |when| {
+            Vec::from_iter(operations.iter().filter_map(|op| {
+                let value = returned_value(op).filter(|value| integer(value).is_ok())?;
+                (enqueues.sighted(value, op) == when).then(|| value.clone())
+            }))
         };
-        let first: Vec<Value> = operations.iter().filter_map(early).collect();
+        let first = dequeued(Sighted::Before);
         Guesses {
+            overlapping: with_subsets(&first, &dequeued(Sighted::During)),
             are_all: first.is_empty() || enqueues.is_empty(),
             ..Guesses::all([Value::list(first)])
         }

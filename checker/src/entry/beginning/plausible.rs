@@ -3,9 +3,9 @@
 //! A lost increment fits a counter that started at -1, and a write that took effect twice fits a
 //! register that started with its value. Such a coincidence must not excuse the usual bugs.
 
-use testimony_history::{Answer, Function, Outcome, Position, Value};
+use testimony_history::{Answer, Function, Outcome, Value};
 
-use crate::objects::guesses::added;
+use crate::objects::guesses::{added, precedes};
 use crate::spec::operations::{Recorded, answer};
 use crate::spec::values::items;
 
@@ -35,16 +35,16 @@ pub(super) fn is_plausible(value: &Value, operations: &[Recorded]) -> bool {
             .value
             .as_ref()
             .filter(|it| items(value).contains(it));
-        element.is_some_and(|it| op.called <= first_shown(it, operations))
+        element.is_some_and(|it| !is_shown_before(it, op, operations))
     };
     let begun = operations.iter().find(|op| is_whole(op));
-    begun.is_none_or(|op| first_shown(value, operations) < op.called)
+    begun.is_none_or(|op| is_shown_before(value, op, operations))
         && !failed.any(is_element)
         && !is_below_a_growing_counter(value, operations)
 }
 
-/// When an answer first showed a value; or, if it was only inferred, the first answer of all.
-fn first_shown(value: &Value, operations: &[Recorded]) -> Position {
+/// Whether an answer showed a value before a call; or, if it was only inferred, any answer came.
+fn is_shown_before(value: &Value, call: &Recorded, operations: &[Recorded]) -> bool {
     let shows = |op: &Recorded, told: &Answer| {
         let expected = op
             .input
@@ -59,10 +59,10 @@ fn first_shown(value: &Value, operations: &[Recorded]) -> Position {
         let answered = operations
             .iter()
             .filter(|op| answer(op).is_some_and(|it| counts(op, it)));
-        answered.filter_map(|op| op.returned).min()
+        answered.map(|op| precedes(op, call)).max()
     };
     let any = || first(&|_, told| *told != Answer::default());
-    first(&shows).or_else(any).unwrap_or(Position::MAX)
+    first(&shows).or_else(any).unwrap_or(false)
 }
 
 /// Whether a number is negative, though the key is only added to and no answer is negative.

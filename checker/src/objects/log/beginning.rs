@@ -1,10 +1,8 @@
 //! Guesses the contents of a log before its first recorded operation.
 
-use std::collections::HashSet;
-
 use testimony_history::{Function, Value};
 
-use crate::objects::guesses::Guesses;
+use crate::objects::guesses::{Guesses, MOST, Makers, Sighted};
 use crate::spec::operations::{Recorded, answer};
 
 /// The elements before the first that an operation appended.
@@ -24,17 +22,19 @@ pub(super) fn guesses(operations: &[&Recorded]) -> Guesses {
             ..Guesses::all([])
         };
     };
-    let calls = operations
-        .iter()
-        .filter(|op| op.input.f == Function::Append);
-    let early = calls.filter(|op| Some(op.called) <= read.returned);
-    let appended: HashSet<&Value> = early.filter_map(|op| op.input.value.as_ref()).collect();
+    let appends = Makers::of(operations, &Function::Append);
     let least = elements
         .iter()
-        .rposition(|element| !appended.contains(element));
+        .rposition(|element| appends.sighted(element, read) == Sighted::Before);
     let Some(last) = least else {
+        let open = elements
+            .iter()
+            .take(MOST)
+            .take_while(|element| appends.sighted(element, read) == Sighted::During);
+        let starts = (1..=open.count()).map(|end| Value::list(elements[..end].iter().cloned()));
         return Guesses {
             are_all: !by_offset,
+            overlapping: starts.collect(),
             ..Guesses::all([])
         };
     };

@@ -2,14 +2,15 @@
 
 use testimony_history::{Function, Value};
 
-use crate::objects::guesses::{Guesses, makers};
+use crate::objects::guesses::{Guesses, Makers, Sighted, precedes};
 use crate::sorting::Sorting;
 use crate::spec::operations::{Recorded, answer};
 
 /// The elements that were dequeued before any enqueue of them was invoked, in the order of the
 /// calls.
 pub(super) fn guesses(operations: &[&Recorded]) -> Guesses {
-    let makers = makers(operations, &Function::Enqueue);
+    let makers = Makers::of(operations, &Function::Enqueue);
+    let mut perhaps: Vec<&Recorded> = Vec::new();
     let mut first: Vec<&Recorded> = Vec::new();
     for op in operations
         .iter()
@@ -19,19 +20,37 @@ pub(super) fn guesses(operations: &[&Recorded]) -> Guesses {
         let Some(value) = value.filter(|value| **value != Value::Null) else {
             continue;
         };
-        let enqueued = makers.get(value).map(|first| first.called);
-        if enqueued.is_none_or(|called| Some(called) > op.returned) {
-            first.push(op);
+        match makers.sighted(value, op) {
+            Sighted::Before => first.push(op),
+            Sighted::During => perhaps.push(op),
+            Sighted::After => {}
         }
     }
-    first.order_by(|op| op.called);
-    let in_turn = |pair: &[&Recorded]| pair[0].returned.is_some_and(|end| end < pair[1].called);
+    first.order_by(|op| op.call.index);
+    let in_turn = |pair: &[&Recorded]| precedes(pair[0], pair[1]);
     if first.is_empty() {
-        return Guesses::all([]);
+        let values = Vec::from_iter(perhaps.iter().filter_map(|op| answer(op)?.value.clone()));
+        return Guesses {
+            overlapping: arrangements(&values),
+            ..Guesses::all([])
+        };
     }
     // Where something was left over, so may have been what was enqueued once more.
     let are_all = makers.is_empty() && first.windows(2).all(in_turn);
     let values = first.iter().filter_map(|op| answer(op)?.value.clone());
     let guesses = Guesses::all([Value::list(values)]);
     Guesses { are_all, ..guesses }
+}
+
+/// Some of the first four elements in every order. Concurrent dequeues do not show which it was.
+fn arrangements(elements: &[Value]) -> Vec<Value> {
+    let mut lists = vec![Vec::new()];
+    for element in elements.iter().take(4) {
+        for list in lists.clone() {
+            for place in 0..=list.len() {
+                lists.push_mut(list.clone()).insert(place, element.clone());
+            }
+        }
+    }
+    lists.into_iter().skip(1).map(Value::list).collect()
 }

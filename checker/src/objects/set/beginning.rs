@@ -3,38 +3,43 @@
 use rustc_hash::FxHashSet;
 use testimony_history::{Function, Value};
 
-use crate::objects::guesses::{Guesses, makers};
+use crate::objects::guesses::{Guesses, Makers, Sighted, with_subsets};
 use crate::sorting::sorted_once;
 use crate::spec::operations::{Recorded, answer};
 
 /// An element was there at first if it was seen before any call that adds it.
 pub(super) fn guesses(operations: &[&Recorded]) -> Guesses {
-    let makers = makers(operations, &Function::Add);
+    let makers = Makers::of(operations, &Function::Add);
     let mut surely = FxHashSet::default();
-    let mut perhaps = FxHashSet::default();
+    let mut perhaps = Vec::new();
     for op in operations {
-        let Some(end) = op.returned else { continue };
         for element in seen_in_set(op) {
-            match makers.get(element) {
-                // One that was told to be there already by its own addition.
-                Some(first) if first.called == op.called => surely.insert(element),
-                Some(first) if first.returned < op.called => false,
-                Some(first) if first.called <= end => perhaps.insert(element),
-                _ => surely.insert(element),
-            };
+            match makers.sighted(element, op) {
+                Sighted::Before => surely.extend([element.clone()]),
+                // Of the additions that found an element there, one has come first.
+                Sighted::During if op.input.f == Function::Add && makers.is_first(element, op) => {
+                    surely.extend([element.clone()])
+                }
+                Sighted::During => perhaps.push(element.clone()),
+                Sighted::After => {}
+            }
         }
     }
-    perhaps.retain(|element| !surely.contains(element));
-    let are_all = surely.is_empty() || perhaps.is_empty();
+    let mut listed = surely.clone();
+    perhaps.retain(|element| listed.insert(element.clone()));
+    let surely = sorted_once(surely);
+    let overlapping = with_subsets(&surely, &perhaps);
     if surely.is_empty() {
-        return Guesses::all([]);
+        return Guesses {
+            overlapping,
+            ..Guesses::all([])
+        };
     }
-    let both = sorted_once(surely.union(&perhaps).copied().cloned());
-    let guesses = Guesses::all([
-        Value::list(sorted_once(surely.into_iter().cloned())),
-        Value::list(both),
-    ]);
-    Guesses { are_all, ..guesses }
+    Guesses {
+        are_all: perhaps.is_empty(),
+        overlapping,
+        ..Guesses::all([Value::list(surely), Value::list(sorted_once(listed))])
+    }
 }
 
 fn seen_in_set(op: &Recorded) -> &[Value] {
