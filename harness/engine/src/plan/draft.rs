@@ -107,6 +107,7 @@ pub struct Draft {
 /// A workload with gaps.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
+#[serde(expecting = "a table: write `workload.name = \"kv\"`, or `name` under `[workload]`")]
 #[expect(
     missing_docs,
     reason = "each field is that of the same name in WorkloadParams"

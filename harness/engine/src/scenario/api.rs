@@ -271,7 +271,10 @@ impl Operation {
             _ if !self.path.source().starts_with('/') => {
                 Some("the path must begin with a slash".into())
             }
-            _ if no_method => Some(format!("`{}` is not an HTTP method", self.method)),
+            _ if no_method => Some(format!(
+                "`{}` is not an HTTP method; write one in capitals, such as GET, PUT or POST",
+                self.method
+            )),
             _ => None,
         }
     }
