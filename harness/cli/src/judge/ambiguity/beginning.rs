@@ -1,7 +1,7 @@
 //! Objects whose initial values the file does not state.
 
 use testimony_checker::beginning::{AnyBeginning, check_from_any, check_from_plausible};
-use testimony_checker::{Budget, Counterexample, Verdict};
+use testimony_checker::{Budget, Counterexample, Standing, Verdict, decide_compact};
 use testimony_history::account::Concern;
 use testimony_history::{Promise, Property, Value};
 
@@ -31,10 +31,21 @@ pub(super) fn filled(subject: &Subject<'_>) -> Vec<Alternative> {
         )]
     };
     if let Some(any) = subject.from_any {
-        let each = "each key started as another value: `--initial unknown`";
-        let how = any.common().map_or(each.to_owned(), started_as);
         return match &any.judgement.verdict {
-            Verdict::Linearizable(_) => unknown(Advice::PassesIf(how)),
+            Verdict::Linearizable(_) => {
+                // The option gives its value to every key, also to one that started empty.
+                let fits_all = |value: &&Value| {
+                    any.beginnings.len() == any.judgement.partitions
+                        || linearizability(subject.file, Some(value), subject.limits)
+                            == Standing::Holds
+                };
+                let each = "each key started as another value: `--initial unknown`";
+                let how = any
+                    .common()
+                    .filter(fits_all)
+                    .map_or(each.to_owned(), started_as);
+                unknown(Advice::PassesIf(how))
+            }
             Verdict::Undecided(why) => unknown(Advice::Undecided(why.clone())),
             Verdict::Illegal(_) => Vec::new(),
         };
@@ -88,4 +99,21 @@ fn likely_value(file: &HistoryFile, found: &Counterexample, budget: &Budget) -> 
 fn started_as(value: &Value) -> String {
     let typed = testimony_engine::quoted(&value.to_string());
     format!("it started as {value}: `--initial {typed}`")
+}
+
+/// The verdict from an initial value, without the evidence that no report would show.
+pub(super) fn linearizability(
+    file: &HistoryFile,
+    initial: Option<&Value>,
+    limits: &Limits,
+) -> Standing {
+    let (budget, _deadline) = limits.start();
+    let decision = decide_compact(initial, &file.history, &budget);
+    if decision.is_illegal() {
+        Standing::Broken
+    } else if decision.is_undecided() {
+        Standing::Undecided
+    } else {
+        Standing::Holds
+    }
 }

@@ -6,7 +6,7 @@
 
 use std::collections::{HashSet, VecDeque};
 
-use testimony_checker::{Exhausted, Reason, Standing, decide_compact};
+use testimony_checker::{Exhausted, Reason, Standing};
 use testimony_history::Property;
 
 use super::alternative::{Advice, Alternative, Change, Subject};
@@ -136,7 +136,7 @@ impl Trial {
         let mut standing = if file.is_too_large {
             Standing::Undecided
         } else if file.property() == Property::Linearizable {
-            linearizability(&file, &limits)
+            beginning::linearizability(&file, file.initial.as_ref(), &limits)
         } else {
             let whole = properties::judge(&mut file, &limits, |_, _, _| Certainty::Certain).ok()?;
             judged.insert(whole).judgement.verdict.standing()
@@ -207,18 +207,5 @@ fn withheld(advice: Advice) -> Changed {
     Changed {
         advice,
         standing: Standing::Undecided,
-    }
-}
-
-/// The evidence of another reading is never shown, so none is made.
-fn linearizability(file: &HistoryFile, limits: &Limits) -> Standing {
-    let (budget, _deadline) = limits.start();
-    let decision = decide_compact(file.initial.as_ref(), &file.history, &budget);
-    if decision.is_illegal() {
-        Standing::Broken
-    } else if decision.is_undecided() {
-        Standing::Undecided
-    } else {
-        Standing::Holds
     }
 }
