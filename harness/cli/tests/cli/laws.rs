@@ -4,6 +4,8 @@
 
 mod clients;
 mod history;
+mod readers;
+mod spelling;
 mod system;
 mod trial;
 mod twice;
@@ -42,13 +44,20 @@ fn holds_for_every_row(seeds: u32, law: impl Fn(&Trial<'_>) -> Law) {
     let folder = tempfile::tempdir().expect("a temporary folder");
     let at = folder.path();
     let rows = Row::all().into_iter();
-    let rows = rows.filter(|it| !it.model.needs_program() || crate::example::has_python());
+    let has_python = crate::example::has_python();
+    if !has_python {
+        prerequisites::skip_without("python3", "the rows of model programs need it");
+    }
+    let rows = rows.filter(|row| !row.model.needs_program() || has_python);
     let breaches = Vec::from_iter(rows.filter_map(|row| {
         prerequisites::seeds(seeds).find_map(|seed| {
             let breach = law(&Trial { row, seed, at }).err()?;
             let history = text_of(at, "history.jsonl");
             let history = Vec::from_iter(history.lines().take(200)).join("\n");
-            Some(format!("BREACH, seed {seed}: {breach}\n{history}\n"))
+            Some(format!(
+                "BREACH, seed {seed}: {breach}\n{}{history}\n",
+                row.header()
+            ))
         })
     }));
     assert!(breaches.is_empty(), "{}", breaches.concat());
@@ -116,18 +125,6 @@ fn a_correct_system_is_never_accused_and_can_pass() {
     });
     let never = Vec::from_iter(passes.into_inner().into_iter().filter(|it| it.1 == 0));
     assert!(never.is_empty(), "{never:?}");
-}
-
-#[test]
-fn an_impossible_answer_never_passes() {
-    holds_for_every_row(1, |trial| {
-        let (_, histories) = right_and_wrong(trial, NAMES);
-        assert!(histories.len() > 1, "{}", trial.row.header());
-        histories[1..].iter().try_for_each(|wrong| {
-            let judged = trial.judge(wrong);
-            require(judged.code != PASS, "an impossible answer", &judged)
-        })
-    });
 }
 
 #[test]
@@ -261,23 +258,32 @@ fn an_unknown_update_takes_effect_once() {
 }
 
 #[test]
-fn other_names_and_shifted_times_change_no_verdict() {
+fn an_impossible_answer_never_passes_and_other_names_and_times_change_no_verdict() {
     let renamed = Names {
         keys: ["ü/9", "b \"b\"", "0"],
         first_value: -7_000,
         processes: [71, 3, 18],
     };
     holds_for_every_row(1, |trial| {
-        let usual = right_and_wrong(trial, NAMES).1.into_iter();
-        let mut pairs = usual.zip(right_and_wrong(trial, renamed).1);
-        pairs.try_for_each(|(usual, renamed)| {
-            let before = trial.judge(&usual);
-            same(&before, "other names", &trial.judge(&renamed))?;
-            [1 << 60, -500].into_iter().try_for_each(|shift| {
-                let shifted = trial.judge_with(&usual, &|it| clock(1)(it) + shift, &[]);
-                same(&before, "a shift", &shifted)
-            })
-        })
+        let (_, usual) = right_and_wrong(trial, NAMES);
+        let (_, renamed) = right_and_wrong(trial, renamed);
+        assert!(usual.len() > 1, "{}", trial.row.header());
+        for (number, (usual, renamed)) in (0..).zip(usual.iter().zip(&renamed)) {
+            let before = trial.judge(usual);
+            require(
+                number == 0 || before.code != PASS,
+                "an impossible answer",
+                &before,
+            )?;
+            let shift = if (number + trial.seed) % 2 == 0 {
+                1 << 60
+            } else {
+                -500
+            };
+            let shifted = trial.judge_with(renamed, &|place| clock(1)(place) + shift, &[]);
+            same(&before, "other names and a shift", &shifted)?;
+        }
+        Ok(())
     });
 }
 

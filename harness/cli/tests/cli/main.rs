@@ -9,6 +9,7 @@ mod compose;
 mod converging;
 mod deciding;
 mod declaring;
+mod doubts;
 mod example;
 mod explaining;
 mod external;

@@ -1,0 +1,144 @@
+//! A history as each reader gets it.
+
+use serde_json::{Value, json};
+
+use super::history::{Operation, Outcome, lines};
+
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub(super) enum Reader {
+    Native,
+    Edn,
+    Events,
+    Records,
+    Table,
+    Log,
+}
+
+pub(super) const READERS: [Reader; 6] = [
+    Reader::Native,
+    Reader::Edn,
+    Reader::Events,
+    Reader::Records,
+    Reader::Table,
+    Reader::Log,
+];
+
+/// How a file spells the same history.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Spelling {
+    pub(super) reader: Reader,
+    /// Whether clients have names, and times are seconds with fractions where the format allows it.
+    pub(super) is_unusual: bool,
+}
+
+impl Spelling {
+    pub(super) fn text(self, operations: &[Operation], time: &dyn Fn(i64) -> i64) -> String {
+        let native = lines(operations, time);
+        let events = native.lines().map(|line| {
+            let mut event: Value = serde_json::from_str(line).expect("JSON");
+            event["process"] = self.client(&event["process"]);
+            event["time"] = self.time(event["time"].as_i64().expect("a time"));
+            event
+        });
+        let records = operations
+            .iter()
+            .map(|operation| self.record(operation, time));
+        let lines: Vec<String> = match self.reader {
+            Reader::Native => [json!({ "testimony": 1 })]
+                .into_iter()
+                .chain(events)
+                .map(|event| event.to_string())
+                .collect(),
+            Reader::Events => events.map(|event| event.to_string()).collect(),
+            Reader::Edn => events.map(|event| edn(&event)).collect(),
+            Reader::Log => events.map(|event| logged(&event)).collect(),
+            Reader::Records => records.map(|record| record.to_string()).collect(),
+            Reader::Table => [COLUMNS.to_owned()]
+                .into_iter()
+                .chain(records.map(|record| row(&record)))
+                .collect(),
+        };
+        lines.join("\n") + "\n"
+    }
+
+    fn client(self, number: &Value) -> Value {
+        if self.is_unusual {
+            json!(format!("c{number}x"))
+        } else {
+            number.clone()
+        }
+    }
+
+    fn time(self, nanoseconds: i64) -> Value {
+        if self.is_unusual && !matches!(self.reader, Reader::Native | Reader::Edn) {
+            json!(nanoseconds as f64 / 1e9)
+        } else {
+            json!(nanoseconds)
+        }
+    }
+
+    fn record(self, operation: &Operation, time: &dyn Fn(i64) -> i64) -> Value {
+        let mut record = json!({
+            "client": self.client(&operation.process.into()),
+            "op": operation.call.f,
+            "key": operation.call.key,
+            "value": operation.call.value,
+            "start": self.time(time(operation.invoked)),
+            "end": self.time(time(operation.returned)),
+            "status": "timeout",
+        });
+        if operation.outcome == Outcome::Failed {
+            record["status"] = json!("aborted");
+        }
+        if let Outcome::Completed(answer) = &operation.outcome {
+            record["status"] = json!("ok");
+            for (name, value) in answer.as_object().expect("a map") {
+                record[if name == "value" { "result" } else { name }] = value.clone();
+            }
+        }
+        record
+    }
+}
+
+const COLUMNS: &str = "client,op,key,value,result,swapped,actual,status,start,end";
+
+fn row(record: &Value) -> String {
+    let cell = |column: &str| match &record[column] {
+        Value::Null => String::new(),
+        Value::String(word) => word.clone(),
+        list @ Value::Array(_) => format!("\"{}\"", list.to_string().replace('"', "\"\"")),
+        other => other.to_string(),
+    };
+    Vec::from_iter(COLUMNS.split(',').map(cell)).join(",")
+}
+
+fn form(value: &Value) -> String {
+    value.to_string().replace("null", "nil")
+}
+
+fn keyword(value: &Value) -> String {
+    value
+        .as_str()
+        .map_or(form(value), |word| format!(":{word}"))
+}
+
+fn edn(event: &Value) -> String {
+    let entry = |(name, value): (&String, &Value)| match name.as_str() {
+        "type" | "f" | "process" => format!(":{name} {}", keyword(value)),
+        _ => format!(":{name} {}", form(value)),
+    };
+    let entries = event.as_object().expect("a map").iter().map(entry);
+    format!("{{{}}}", Vec::from_iter(entries).join(", "))
+}
+
+/// A log has one place for the key, the argument and the answer.
+fn logged(event: &Value) -> String {
+    let mut value = event.get("result").unwrap_or(&event["value"]).clone();
+    if let Some(key) = event.get("key") {
+        value = json!([key, value]);
+    }
+    let words = ["process", "type", "f"]
+        .map(|name| keyword(&event[name]))
+        .join("\t");
+    format!("[pod/control] INFO jepsen.print {words}\t{}", form(&value))
+}
