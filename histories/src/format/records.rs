@@ -393,7 +393,11 @@ impl<'a, 'r> RecordCollector<'a, 'r> {
         raw.warnings.extend(unit.into_iter().chain(successes));
         for entry in self.layout.entries().entries() {
             let is_of_cas = matches!(entry, Entry::Fields(Part::Old | Part::Actual, ..));
-            if self.has_compared || !is_of_cas {
+            // A printed reading must not answer the question whether the answers are only fillers.
+            let mut doubts = raw.ledger.account.doubts.iter();
+            let is_doubted = matches!(entry, Entry::Fields(Part::Output, ..))
+                && doubts.any(|doubt| doubt.as_read.as_ref() == Some(entry));
+            if (self.has_compared || !is_of_cas) && !is_doubted {
                 raw.ledger.infer(entry.clone());
             }
         }
