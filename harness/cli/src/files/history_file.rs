@@ -95,10 +95,15 @@ impl HistoryFile {
         let file = file?;
         // One reading serves all files of a command.
         let mut idle = file.account.idle.clone();
-        idle.retain(|entry| {
-            file.others()
-                .all(|other| other.account.idle.contains(entry))
-        });
+        let mut others = file.others();
+        while !idle.is_empty()
+            && let Some(name) = others.next()
+        {
+            if let Ok(other) = HistoryFile::of_source(name, &Source::File(name.into()), &told) {
+                idle.retain(|entry| other.account.idle.contains(entry));
+            }
+        }
+        drop(others);
         refuse_idle(&file.name, &idle)?;
         file.warn();
         let typed = reading.as_typed();
@@ -254,15 +259,19 @@ impl HistoryFile {
     }
 
     /// The other files of the same command. A folder is a whole run, and a pipe cannot be read twice.
-    pub(crate) fn others(&self) -> impl Iterator<Item = Unpaired> {
+    pub(crate) fn others(&self) -> impl Iterator<Item = &str> {
         let paths = self.reading.files.iter();
         let others = paths.filter(|path| path.is_file() && *path != Path::new(&self.name));
-        others.filter_map(|path| Unpaired::load(path, &self.reading, false).ok())
+        others.filter_map(|path| path.to_str())
     }
 
-    /// All its events, with the times that the reader gave them.
-    pub(crate) fn unpaired(&self) -> Result<Unpaired, Failure> {
-        Unpaired::of(self.name.clone(), self.source.clone(), &self.understood)
+    pub(crate) fn source(&self) -> Source {
+        self.source.clone()
+    }
+
+    /// All events of a source that is read with the same options.
+    pub(crate) fn read_alike(&self, name: &str, source: Source) -> Option<Unpaired> {
+        Unpaired::of(name.to_owned(), source, &self.understood).ok()
     }
 
     /// The same file with other operations on objects.

@@ -11,7 +11,8 @@ use testimony_history::{
 use super::alternative::{Advice, Alternative, Change, Subject};
 use super::outsiders::matters;
 use super::values::{parts, values_of};
-use crate::files::history_file::{HistoryFile, Unpaired};
+use crate::files::history_file::HistoryFile;
+use crate::files::source::Source;
 
 fn undecided(change: Change, why: String) -> Alternative {
     let advice = Advice::Undecided(Exhausted::because(Reason::Reading(why)));
@@ -38,17 +39,20 @@ fn with_runs_apart(file: &HistoryFile) -> Option<HistoryFile> {
     let restarts = &file.account.restarts;
     let mut operations = file.history.expand().into_operations();
     let mut updating = BTreeSet::new();
+    let mut reading = BTreeSet::new();
     for Operation { input, call, .. } in &mut operations {
         let run = 1 + restarts.partition_point(|line| *line <= call.line) as u64;
         input.key = Some(Value::list(
             [run.into()].into_iter().chain(input.key.take()),
         ));
-        if !matches!(input.f, Function::Read | Function::Dequeue) {
+        if matches!(input.f, Function::Read | Function::Dequeue) {
+            reading.insert(run);
+        } else {
             updating.insert(run);
         }
     }
-    // A file that is sorted by operation has a block without any update.
-    let are_runs = updating.len() > restarts.len();
+    // A file that is sorted by operation has its reads and its updates in separate blocks.
+    let are_runs = reading.is_empty() || !reading.is_disjoint(&updating);
     are_runs.then(|| file.with_history(&RecordedHistory::from_operations(operations)))
 }
 
@@ -63,9 +67,17 @@ pub(super) fn other_files(subject: &Subject<'_>) -> Option<Alternative> {
         .operations
         .operations();
     accused.first()?.call.time?;
-    let mut others = file.others().peekable();
-    others.peek()?;
-    let own = Timed::of(file.unpaired().ok()?, file)?;
+    // Files that share a client are separate runs, and their first lines usually show that.
+    let head = |name: &str, source| Timed::of(name, Source::Start(Box::new(source), HEAD), file);
+    let whole = |name: &str| Timed::of(name, Source::File(name.into()), file);
+    let other = file.others().next()?;
+    if let Some(own) = head(&file.name, file.source())
+        && let Some(other) = head(other, Source::File(other.into()))
+        && !own.clients.is_disjoint(&other.clients)
+    {
+        return None;
+    }
+    let own = Timed::of(&file.name, file.source(), file)?;
     let times = own
         .operations
         .iter()
@@ -91,8 +103,7 @@ pub(super) fn other_files(subject: &Subject<'_>) -> Option<Alternative> {
     let explains = |call: &Call| {
         keys.contains(&call.key) && matters(file.model(), &call.f, call.value.as_ref(), &seen)
     };
-    for other in others.filter_map(|other| Timed::of(other, file)) {
-        // Files that share a client are separate runs.
+    for other in file.others().filter_map(whole) {
         if !own.clients.is_disjoint(&other.clients) {
             return None;
         }
@@ -116,6 +127,9 @@ pub(super) fn other_files(subject: &Subject<'_>) -> Option<Alternative> {
     None
 }
 
+/// So many lines show the clients of a long file.
+const HEAD: u64 = 1_000;
+
 /// One client of a run may begin so many nanoseconds before another.
 const HEAD_START: u64 = 60_000_000_000;
 
@@ -129,7 +143,8 @@ struct Timed {
 }
 
 impl Timed {
-    fn of(read: Unpaired, like: &HistoryFile) -> Option<Self> {
+    fn of(name: &str, source: Source, like: &HistoryFile) -> Option<Self> {
+        let read = like.read_alike(name, source)?;
         // One client need not call every function, so its file may suggest a smaller model.
         let mut models = [like.model(), Model::CasRegister, Model::Kv].into_iter();
         let (history, _) = models.find_map(|model| read.recording.history(model).ok())?;
