@@ -19,8 +19,8 @@ pub(crate) const MOST: usize = 64;
 pub(crate) struct Guesses {
     /// The likeliest first.
     pub(crate) values: Vec<Value>,
-    /// Values with elements that were seen while a call was putting them there. Only an initial value
-    /// that is stated to be unknown may be one of these.
+    /// Values with elements that were seen while a call was putting them there. Only an initial
+    /// value that is stated to be unknown may be one of these.
     pub(crate) overlapping: Vec<Value>,
     /// Whether no other value would explain what none of these does.
     pub(crate) are_all: bool,
@@ -84,9 +84,9 @@ pub(crate) enum Sighted {
 }
 
 /// The calls that put each element into an object.
-pub(crate) struct Makers<'a>(HashMap<&'a Value, Vec<&'a Recorded>>);
+pub(crate) struct Insertions<'a>(HashMap<&'a Value, Vec<&'a Recorded>>);
 
-impl<'a> Makers<'a> {
+impl<'a> Insertions<'a> {
     pub(crate) fn of(operations: &[&'a Recorded], f: &Function) -> Self {
         let mut makers: HashMap<&Value, Vec<&Recorded>> = HashMap::new();
         for op in operations.iter().filter(|op| op.input.f == *f) {
@@ -94,7 +94,7 @@ impl<'a> Makers<'a> {
                 makers.entry(value).or_default().push(op);
             }
         }
-        Makers(makers)
+        Insertions(makers)
     }
 
     pub(crate) fn is_empty(&self) -> bool {

@@ -3,7 +3,7 @@
 use rustc_hash::FxHashSet;
 use testimony_history::{Answer, Call, Function, Model as Kind, Value};
 
-use super::guesses::{Guesses, Makers, Sighted, with_subsets};
+use super::guesses::{Guesses, Insertions, Sighted, with_subsets};
 use super::object::Object;
 use crate::explain::wording::Wording;
 use crate::online::follow::Follow;
@@ -102,7 +102,7 @@ impl Object for PriorityQueue {
 
     /// The numbers that were dequeued before any call enqueued them.
     fn first_values(operations: &[&Recorded]) -> Guesses {
-        let enqueues = Makers::of(operations, &Function::Enqueue);
+        let enqueues = Insertions::of(operations, &Function::Enqueue);
         let dequeued = |when| {
             Vec::from_iter(operations.iter().filter_map(|op| {
                 let value = returned_value(op).filter(|value| integer(value).is_ok())?;

@@ -279,8 +279,8 @@ impl Raw<'_> {
         }
     }
 
-    /// Finds the entries of the user that apply to no record. One that only repeats what a word means
-    /// anyway is none of them, so that a printed reading fits the next file too.
+    /// Finds the entries of the user that apply to no record. One that only repeats what a word
+    /// means anyway is none of them, so that a printed reading fits the next file too.
     fn find_idle_entries(&mut self) {
         let ledger = &self.ledger;
         let has_words = matches!(self.shape, RecordShape::Events | RecordShape::Operations);

@@ -136,8 +136,8 @@ impl Updates {
     }
 
     /// Gives the answer of any other call its place: where the model judges it, or else among the
-    /// fields without a part, where it is listed and doubted. A number from `add` or `append` may be a
-    /// count, an offset, a length or a code.
+    /// fields without a part, where it is listed and doubted. A number from `add` or `append` may
+    /// be a count, an offset, a length or a code.
     pub(super) fn place_answer(
         pair: &mut Pair,
         is_whole: bool,

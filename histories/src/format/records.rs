@@ -330,26 +330,27 @@ impl<'a, 'r> RecordCollector<'a, 'r> {
         }
     }
 
-    /// Takes file-wide settings from a record that is not an operation, and notes its other members.
+    /// Takes file-wide settings from a record that is not an operation, and notes its other
+    /// members.
     fn tell(&mut self, record: &Record) {
         let header = &mut self.raw.header;
         for cell in &record.cells {
             let name = &self.layout.fields[cell.field as usize].name;
             match (&*words(name).concat(), &cell.value) {
                 ("model", Value::Str(word)) if let Some(model) = Model::from_name(word) => {
-                    header.model = Some(model)
+                    header.model = Some(model);
                 }
                 ("promise", Value::Str(word)) if let Ok(promise) = word.parse() => {
-                    header.set_promise(promise)
+                    header.set_promise(promise);
                 }
                 ("level", Value::Str(word)) if let Ok(level) = word.parse() => {
-                    header.set_level(level)
+                    header.set_level(level);
                 }
                 ("initial" | "initialvalue", value) if is_one_value(value) => {
-                    header.initial = Some(value.clone())
+                    header.initial = Some(value.clone());
                 }
                 _ if self.raw.members.len() < MEMBERS_MAX && !self.raw.members.contains(name) => {
-                    self.raw.members.push(Arc::clone(name))
+                    self.raw.members.push(Arc::clone(name));
                 }
                 _ => {}
             }

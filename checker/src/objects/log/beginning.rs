@@ -2,7 +2,7 @@
 
 use testimony_history::{Function, Value};
 
-use crate::objects::guesses::{Guesses, MOST, Makers, Sighted};
+use crate::objects::guesses::{Guesses, Insertions, MOST, Sighted};
 use crate::spec::operations::{Recorded, answer};
 
 /// The elements before the first that an operation appended.
@@ -22,7 +22,7 @@ pub(super) fn guesses(operations: &[&Recorded]) -> Guesses {
             ..Guesses::all([])
         };
     };
-    let appends = Makers::of(operations, &Function::Append);
+    let appends = Insertions::of(operations, &Function::Append);
     let least = elements
         .iter()
         .rposition(|element| appends.sighted(element, read) == Sighted::Before);

@@ -2,14 +2,14 @@
 
 use testimony_history::{Function, Value};
 
-use crate::objects::guesses::{Guesses, Makers, Sighted, precedes};
+use crate::objects::guesses::{Guesses, Insertions, Sighted, precedes};
 use crate::sorting::Sorting;
 use crate::spec::operations::{Recorded, answer};
 
 /// The elements that were dequeued before any enqueue of them was invoked, in the order of the
 /// calls.
 pub(super) fn guesses(operations: &[&Recorded]) -> Guesses {
-    let makers = Makers::of(operations, &Function::Enqueue);
+    let makers = Insertions::of(operations, &Function::Enqueue);
     let mut perhaps: Vec<&Recorded> = Vec::new();
     let mut first: Vec<&Recorded> = Vec::new();
     for op in operations

@@ -3,13 +3,13 @@
 use rustc_hash::FxHashSet;
 use testimony_history::{Function, Value};
 
-use crate::objects::guesses::{Guesses, Makers, Sighted, with_subsets};
+use crate::objects::guesses::{Guesses, Insertions, Sighted, with_subsets};
 use crate::sorting::sorted_once;
 use crate::spec::operations::{Recorded, answer};
 
 /// An element was there at first if it was seen before any call that adds it.
 pub(super) fn guesses(operations: &[&Recorded]) -> Guesses {
-    let makers = Makers::of(operations, &Function::Add);
+    let makers = Insertions::of(operations, &Function::Add);
     let mut surely = FxHashSet::default();
     let mut perhaps = Vec::new();
     for op in operations {
@@ -18,7 +18,7 @@ pub(super) fn guesses(operations: &[&Recorded]) -> Guesses {
                 Sighted::Before => surely.extend([element.clone()]),
                 // Of the additions that found an element there, one has come first.
                 Sighted::During if op.input.f == Function::Add && makers.is_first(element, op) => {
-                    surely.extend([element.clone()])
+                    surely.insert(element.clone());
                 }
                 Sighted::During => perhaps.push(element.clone()),
                 Sighted::After => {}

@@ -258,7 +258,8 @@ impl HistoryFile {
         Ok(file)
     }
 
-    /// The other files of the same command. A folder is a whole run, and a pipe cannot be read twice.
+    /// The other files of the same command. A folder is a whole run, and a pipe cannot be read
+    /// twice.
     pub(crate) fn others(&self) -> impl Iterator<Item = &str> {
         let paths = self.reading.files.iter();
         let others = paths.filter(|path| path.is_file() && *path != Path::new(&self.name));

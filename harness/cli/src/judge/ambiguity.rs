@@ -33,7 +33,7 @@ use crate::judge::simplest_key::Certainty;
 use crate::shell::failure::Failure;
 use crate::shell::limits::Limits;
 use crate::shell::stopwatch::Stopwatch;
-use alternative::{Advice, Subject};
+use alternative::{Advice, Doubted};
 use contradictions::contradictions_of;
 use trial::{Closest, Trial};
 
@@ -114,11 +114,11 @@ impl AsRead {
         Ok(AsRead { judged, from_any })
     }
 
-    fn subject<'a>(&'a self, file: &'a HistoryFile, limits: &'a Limits) -> Subject<'a> {
+    fn subject<'a>(&'a self, file: &'a HistoryFile, limits: &'a Limits) -> Doubted<'a> {
         let verdict = &self.judged.judgement.verdict;
         let from_any = self.from_any.as_ref();
         let found = from_any.and_then(|any| any.judgement.verdict.counterexample());
-        Subject {
+        Doubted {
             file,
             limits,
             standing: verdict.standing(),
@@ -180,7 +180,7 @@ fn judge_closest(file: &mut HistoryFile, closest: Closest, limits: &Limits) -> O
 }
 
 /// Whether there is a verdict that only the reader's doubts can change.
-fn is_decided(subject: &Subject<'_>) -> bool {
+fn is_decided(subject: &Doubted<'_>) -> bool {
     let alternatives = trial::of_operations(subject);
     subject.standing != Standing::Undecided && Trial::default().run(subject, alternatives).is_none()
 }
@@ -214,7 +214,7 @@ fn certainty(file: &HistoryFile, found: &Counterexample, budget: &Budget) -> Cer
         threads: Some(budget.threads),
         ..Limits::for_doubts()
     };
-    let mut subject = Subject {
+    let mut subject = Doubted {
         file,
         limits,
         standing: Standing::Broken,

@@ -88,7 +88,12 @@ fn every_alternative_is_tried_under_every_kind_of_promise() {
             ),
             (edn(&unrecorded), 3, ""),
         ] {
-            check(&text, &option, code, &[said]);
+            // A replica that lags may answer with an earlier balance, so no doubt arises.
+            if promise.starts_with("eventual") && said == "balance before" {
+                check(&text, &option, 0, &[]);
+            } else {
+                check(&text, &option, code, &[said]);
+            }
         }
     }
 }

@@ -23,7 +23,8 @@ pub(super) struct AnswerFacts {
     /// How many locks were answered with 0 or 1, and the place and the number of the last.
     bits: Option<(u64, Place, i64)>,
     has_tokens: bool,
-    /// Whether the removals of a set are answered with 0 and 1, so that 1 is no echo of the element.
+    /// Whether the removals of a set are answered with 0 and 1, so that 1 is no echo of the
+    /// element.
     counts_removed: bool,
 }
 

@@ -5,7 +5,7 @@ use testimony_checker::{Exhausted, Reason, Standing};
 use testimony_history::account::{Concern, Doubt};
 use testimony_history::{Clause, Entry, Meaning, Model, Part};
 
-use super::alternative::{Advice, Subject};
+use super::alternative::{Advice, Doubted};
 use super::readings;
 use super::trial::{Changed, Trial};
 use crate::shell::failure::Failure;
@@ -19,7 +19,7 @@ pub(super) fn in_words(standing: Standing) -> &'static str {
 }
 
 /// Why the verdict is withheld, or else why the file is refused.
-pub(super) fn reason(subject: &Subject<'_>, changed: Changed) -> Result<Exhausted, Failure> {
+pub(super) fn reason(subject: &Doubted<'_>, changed: Changed) -> Result<Exhausted, Failure> {
     let other = in_words(changed.standing);
     Ok(Exhausted::because(match changed.advice {
         Advice::Undecided(why) => return Ok(why),
@@ -44,7 +44,7 @@ pub(super) fn reason(subject: &Subject<'_>, changed: Changed) -> Result<Exhauste
     }))
 }
 
-fn about_doubts(subject: &Subject<'_>, doubts: &[Doubt], other: &str) -> String {
+fn about_doubts(subject: &Doubted<'_>, doubts: &[Doubt], other: &str) -> String {
     let now = in_words(subject.standing);
     let question = |doubt: &Doubt| format!("line {}: {}", doubt.line, doubt.question);
     let questions = Vec::from_iter(doubts.iter().map(question)).join("; ");

@@ -76,7 +76,7 @@ impl Change {
 
 /// A file under one reading, and its verdict.
 #[derive(Clone, Copy)]
-pub(super) struct Subject<'a> {
+pub(super) struct Doubted<'a> {
     pub(super) file: &'a HistoryFile,
     pub(super) limits: &'a Limits,
     pub(super) standing: Standing,
@@ -87,7 +87,7 @@ pub(super) struct Subject<'a> {
     pub(super) from_any: Option<&'a AnyBeginning>,
 }
 
-impl Subject<'_> {
+impl Doubted<'_> {
     pub(super) fn level(&self) -> Option<Level> {
         self.judged?.detail.levels.as_ref()?.asked
     }

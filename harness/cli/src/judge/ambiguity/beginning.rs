@@ -5,7 +5,7 @@ use testimony_checker::{Budget, Counterexample, Standing, Verdict, decide_compac
 use testimony_history::account::Concern;
 use testimony_history::{Promise, Property, Value};
 
-use super::alternative::{Advice, Alternative, Change, Subject};
+use super::alternative::{Advice, Alternative, Change, Doubted};
 use crate::files::history_file::HistoryFile;
 use crate::files::reading::Beginning;
 use crate::shell::limits::Limits;
@@ -22,7 +22,7 @@ pub(super) fn search(file: &HistoryFile, limits: &Limits) -> Option<AnyBeginning
 }
 
 /// The objects may not have started empty.
-pub(super) fn filled(subject: &Subject<'_>) -> Vec<Alternative> {
+pub(super) fn filled(subject: &Doubted<'_>) -> Vec<Alternative> {
     let unknown = |advice| {
         vec![Alternative::new(
             Concern::Violation,

@@ -7,7 +7,7 @@ use testimony_checker::{Exhausted, Reason, Standing};
 use testimony_history::account::Concern;
 use testimony_history::{Header, Value};
 
-use super::alternative::{Advice, Alternative, Change, Subject};
+use super::alternative::{Advice, Alternative, Change, Doubted};
 use super::readings::{self, can_combine};
 use super::trial::Trial;
 use super::{AsRead, advice, extent, is_decided};
@@ -94,7 +94,7 @@ pub(crate) fn has_doubts(header: &Header) -> bool {
 }
 
 /// The doubts in the header.
-pub(super) fn kept(subject: &Subject<'_>) -> Vec<Alternative> {
+pub(super) fn kept(subject: &Doubted<'_>) -> Vec<Alternative> {
     let alternative = |entry: &Value| {
         let [Value::Str(word), Value::Str(sentence)] = super::values::parts(entry) else {
             return None;

@@ -8,7 +8,7 @@ use testimony_history::{
     Answer, Call, Function, Micro, Model, Operation, Outcome, RecordedHistory, Value, Warning,
 };
 
-use super::alternative::{Advice, Alternative, Change, Subject};
+use super::alternative::{Advice, Alternative, Change, Doubted};
 use super::outsiders::matters;
 use super::values::{parts, values_of};
 use crate::files::history_file::HistoryFile;
@@ -20,7 +20,7 @@ fn undecided(change: Change, why: String) -> Alternative {
 }
 
 /// Runs may have been appended to one log, each with objects of its own.
-pub(super) fn several_runs(subject: &Subject<'_>) -> Option<Alternative> {
+pub(super) fn several_runs(subject: &Doubted<'_>) -> Option<Alternative> {
     let line = subject.file.account.restarts.first()?;
     let why = format!(
         "line {line}: the times begin anew. If another run begins there, give each run a file of \
@@ -57,7 +57,7 @@ fn with_runs_apart(file: &HistoryFile) -> Option<HistoryFile> {
 }
 
 /// The other files of the command may hold the other clients of the same run.
-pub(super) fn other_files(subject: &Subject<'_>) -> Option<Alternative> {
+pub(super) fn other_files(subject: &Doubted<'_>) -> Option<Alternative> {
     let file = subject.file;
     let accused = subject
         .judged?

@@ -5,12 +5,12 @@ use std::collections::BTreeSet;
 use testimony_history::account::Concern;
 use testimony_history::{Contents, Event, Function, Model, Process, Value, Warning};
 
-use super::alternative::{Advice, Alternative, Change, Subject};
+use super::alternative::{Advice, Alternative, Change, Doubted};
 use super::values::{parts, values_of};
 use crate::files::reading::options::Reading;
 
 /// In our own formats only numbered processes are clients. One with a name may be meant as one.
-pub(super) fn named_clients(subject: &Subject<'_>) -> Option<Alternative> {
+pub(super) fn named_clients(subject: &Doubted<'_>) -> Option<Alternative> {
     let call = subject.file.named_call()?;
     let name = call.process.to_string();
     let before = format!(
@@ -31,7 +31,7 @@ pub(super) fn named_clients(subject: &Subject<'_>) -> Option<Alternative> {
 }
 
 /// A violation may rest on what a process with a name has done.
-pub(super) fn named_update(subject: &Subject<'_>) -> Option<Alternative> {
+pub(super) fn named_update(subject: &Doubted<'_>) -> Option<Alternative> {
     let file = subject.file;
     let found = subject.found?;
     let mut warnings = file.recording.warnings.iter();

@@ -8,7 +8,7 @@ use testimony_history::compact::ValueId;
 use testimony_history::{Clause, Entry, Level, Meaning, Part, Promise, Reading};
 
 use super::advice::in_words;
-use super::alternative::{Advice, Alternative, Change, Subject};
+use super::alternative::{Advice, Alternative, Change, Doubted};
 use crate::files::history_file::{HistoryFile, misspelt};
 use crate::files::reading::Beginning;
 use crate::files::reading::options::{self, YesOrNo};
@@ -17,7 +17,7 @@ use crate::files::reading::options::{self, YesOrNo};
 const KEY_FIELDS_MAX: usize = 3;
 
 /// Each doubt of the reader by itself.
-pub(super) fn of_reader(subject: &Subject<'_>) -> Vec<Alternative> {
+pub(super) fn of_reader(subject: &Doubted<'_>) -> Vec<Alternative> {
     let mut doubts = open(subject, subject.file);
     doubts.sort_by_key(|doubt| can_combine(doubt.concern));
     doubts
@@ -31,7 +31,7 @@ pub(super) fn can_combine(concern: Concern) -> bool {
 }
 
 /// The doubts of a reading that may change the verdict, and that the user's options leave open.
-fn open(subject: &Subject<'_>, read: &HistoryFile) -> Vec<Doubt> {
+fn open(subject: &Doubted<'_>, read: &HistoryFile) -> Vec<Doubt> {
     let file = subject.file;
     let mut doubts = read.account.doubts.clone();
     doubts.retain(|doubt| match &doubt.otherwise {
@@ -52,7 +52,7 @@ pub(super) fn entries(doubts: &[Doubt]) -> Vec<Entry> {
 }
 
 /// The alternative in which all of these doubts are right.
-pub(super) fn of_doubts(subject: &Subject<'_>, doubts: Vec<Doubt>) -> Alternative {
+pub(super) fn of_doubts(subject: &Doubted<'_>, doubts: Vec<Doubt>) -> Alternative {
     let concern = doubts[0].concern;
     let entries = entries(&doubts);
     let names = Vec::from_iter(entries.iter().map(|entry| format!("`{entry}`")));
@@ -100,7 +100,7 @@ pub(super) fn signature(doubts: &[Doubt]) -> BTreeSet<String> {
 /// Adds the doubts that are left in `read` to the chosen ones. Doubts that only ever move a verdict
 /// one way are added all at once: if it stands under all of them, it stands under any of them.
 pub(super) fn extensions(
-    subject: &Subject<'_>,
+    subject: &Doubted<'_>,
     chosen: &[Doubt],
     read: &HistoryFile,
 ) -> Vec<Alternative> {
@@ -161,7 +161,7 @@ fn fits(chosen: &[Doubt], doubt: &Doubt) -> bool {
         })
 }
 
-pub(super) fn too_many(subject: &Subject<'_>, tried: usize) -> String {
+pub(super) fn too_many(subject: &Doubted<'_>, tried: usize) -> String {
     let doubts = open(subject, subject.file);
     let example = |doubt: &Doubt| format!(", such as on line {}: {}", doubt.line, doubt.question);
     format!(
@@ -173,7 +173,7 @@ pub(super) fn too_many(subject: &Subject<'_>, tried: usize) -> String {
 }
 
 /// A key of the header that means nothing may be a known one with a slip.
-pub(super) fn misspelt_keys(subject: &Subject<'_>) -> Vec<Alternative> {
+pub(super) fn misspelt_keys(subject: &Doubted<'_>) -> Vec<Alternative> {
     let mut all = Vec::new();
     for (found, known) in misspelt::keys(&subject.file.recording.header) {
         let header = subject.file.recording.header.clone();
@@ -197,7 +197,7 @@ pub(super) fn misspelt_keys(subject: &Subject<'_>) -> Vec<Alternative> {
 
 /// elle-cli's `set-full` knows no keys, and takes `[0 7]` for an element. Pairs that all begin
 /// alike may be meant so.
-pub(super) fn pairs_as_elements(subject: &Subject<'_>) -> Option<Alternative> {
+pub(super) fn pairs_as_elements(subject: &Doubted<'_>) -> Option<Alternative> {
     let rows = subject.file.history.rows();
     let key = rows.first()?.key;
     let is_set_full = subject.file.promise() == Some(Promise::SetFull);

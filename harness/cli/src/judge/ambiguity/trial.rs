@@ -9,7 +9,7 @@ use std::collections::{HashSet, VecDeque};
 use testimony_checker::{Exhausted, Reason, Standing};
 use testimony_history::Property;
 
-use super::alternative::{Advice, Alternative, Change, Subject};
+use super::alternative::{Advice, Alternative, Change, Doubted};
 use super::contradictions::contradictions;
 use super::{beginning, converted, extent, outsiders, readings, values};
 use crate::files::history_file::HistoryFile;
@@ -23,7 +23,7 @@ use crate::shell::stopwatch::Stopwatch;
 const COMBINATIONS_MAX: usize = 64;
 
 /// The alternatives to a violation that the operations leave. They are tried under every reading.
-pub(super) fn of_operations(subject: &Subject<'_>) -> Vec<Alternative> {
+pub(super) fn of_operations(subject: &Doubted<'_>) -> Vec<Alternative> {
     // A model program gives values its own meaning, and transactions have no operations on objects.
     let has_objects = matches!(
         subject.file.property(),
@@ -44,7 +44,7 @@ pub(super) fn of_operations(subject: &Subject<'_>) -> Vec<Alternative> {
 }
 
 /// All alternatives to a file as it was read, in the order in which they are tried.
-pub(super) fn all(subject: &Subject<'_>) -> Vec<Alternative> {
+pub(super) fn all(subject: &Doubted<'_>) -> Vec<Alternative> {
     let mut all = Vec::from_iter(extent::other_files(subject));
     all.extend(of_operations(subject));
     all.extend(readings::of_reader(subject));
@@ -82,7 +82,7 @@ impl Trial {
     /// Tries alternatives until one changes the verdict.
     pub(super) fn run(
         &mut self,
-        subject: &Subject<'_>,
+        subject: &Doubted<'_>,
         alternatives: Vec<Alternative>,
     ) -> Option<Changed> {
         let mut queue = VecDeque::from(alternatives);
@@ -114,7 +114,7 @@ impl Trial {
 
     fn try_one(
         &mut self,
-        subject: &Subject<'_>,
+        subject: &Doubted<'_>,
         alternative: Alternative,
         queue: &mut VecDeque<Alternative>,
     ) -> Option<Changed> {
@@ -156,7 +156,7 @@ impl Trial {
             return (!is_refusal || standing != Standing::Undecided)
                 .then_some(Changed { advice, standing });
         }
-        let other = Subject {
+        let other = Doubted {
             file: &file,
             judged: judged.as_ref(),
             found: judged

@@ -10,7 +10,7 @@ use testimony_history::{
     Warning, spelled_alike,
 };
 
-use super::alternative::{Advice, Alternative, Change, Subject};
+use super::alternative::{Advice, Alternative, Change, Doubted};
 use crate::files::history_file::HistoryFile;
 use crate::files::reading::Beginning;
 
@@ -18,14 +18,14 @@ use crate::files::reading::Beginning;
 const ARGUMENTS_MAX: usize = 64;
 
 /// Whether other values may explain the violation. A census says so without expanding the history.
-fn may_be_misread(subject: &Subject<'_>) -> bool {
+fn may_be_misread(subject: &Doubted<'_>) -> bool {
     subject
         .census()
         .is_none_or(|census| census.number("never sent") > 0)
 }
 
 /// 523 and `"523"` may be the same.
-pub(super) fn as_text(subject: &Subject<'_>) -> Vec<Alternative> {
+pub(super) fn as_text(subject: &Doubted<'_>) -> Vec<Alternative> {
     let file = subject.file;
     if file.compares_text || !may_be_misread(subject) || !file.history.values().spells_alike() {
         return Vec::new();
@@ -56,7 +56,7 @@ pub(super) fn as_text(subject: &Subject<'_>) -> Vec<Alternative> {
 }
 
 /// Additions may have been answered with the balance before them, as `fetch_add` does.
-pub(super) fn earlier_balances(subject: &Subject<'_>) -> Option<Alternative> {
+pub(super) fn earlier_balances(subject: &Doubted<'_>) -> Option<Alternative> {
     let file = subject.file;
     // A foreign file may also have such counters among other keys.
     let is_foreign_map = file.account.records > 0 && file.model() == Model::Kv;
@@ -106,7 +106,7 @@ fn with_new_balances(file: &HistoryFile) -> Option<HistoryFile> {
 
 /// An update that timed out before its value was recorded may have written any value. The reader
 /// gave it one that no other update wrote.
-pub(super) fn unrecorded_arguments(subject: &Subject<'_>) -> Vec<Alternative> {
+pub(super) fn unrecorded_arguments(subject: &Doubted<'_>) -> Vec<Alternative> {
     let file = subject.file;
     let mut warnings = file.recording.warnings.iter();
     let calls = warnings.find_map(|warning| match warning {
