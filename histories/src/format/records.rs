@@ -298,7 +298,10 @@ impl<'a, 'r> RecordCollector<'a, 'r> {
             let Some(shape) = shape else {
                 self.skipped.get_or_insert((record.line, 0)).1 += 1;
                 self.leave_out(record);
+                let listed = self.raw.members.len();
                 self.tell(record);
+                // The whole record has been counted as left out.
+                self.raw.members.truncate(listed);
                 return Ok(());
             };
             (self.raw.shape, self.raw.has_clients) = (shape, shape == RecordShape::Events);

@@ -86,10 +86,10 @@ fn every_alternative_is_tried_under_every_kind_of_promise() {
                 3,
                 "",
             ),
-            (edn(&unrecorded), 3, ""),
+            (edn(&unrecorded), 3, "recorded"),
         ] {
-            // A replica that lags may answer with an earlier balance, so no doubt arises.
-            if promise.starts_with("eventual") && said == "balance before" {
+            // An earlier balance and an earlier write keep this promise as they were read.
+            if promise.starts_with("eventual") && ["balance before", "recorded"].contains(&said) {
                 check(&text, &option, 0, &[]);
             } else {
                 check(&text, &option, code, &[said]);
