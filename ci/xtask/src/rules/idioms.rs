@@ -27,25 +27,25 @@ struct IdiomLimit {
 const LIMITS: [IdiomLimit; 5] = [
     IdiomLimit {
         idiom: Idiom::ArgumentCalledIt,
-        count: 3_281,
+        count: 3_228,
         name: "closure arguments called `it`",
         advice: "name the argument for what it is",
     },
     IdiomLimit {
         idiom: Idiom::PackedAssignment,
-        count: 1_783,
+        count: 1_775,
         name: "assignments packed into tuples",
         advice: "write one `let` for each value",
     },
     IdiomLimit {
         idiom: Idiom::FilterAsIf,
-        count: 356,
+        count: 352,
         name: "uses of `.filter(|_| condition)`",
         advice: "write an `if`",
     },
     IdiomLimit {
         idiom: Idiom::MatchOnBool,
-        count: 350,
+        count: 348,
         name: "matches on a bool",
         advice: "write an `if`",
     },
