@@ -190,6 +190,13 @@ impl Scene {
         }
     }
 
+    /// The marked operations, or all if none is marked.
+    pub(crate) fn contradicting(&self) -> impl Iterator<Item = &Shown> {
+        let any_marked = self.operations.iter().any(|shown| shown.marked);
+        let operations = self.operations.iter();
+        operations.filter(move |shown| shown.marked == any_marked)
+    }
+
     /// Whether the order of the events and their times agree, so that times can be shown along
     /// them.
     pub(crate) fn is_timed(&self) -> bool {

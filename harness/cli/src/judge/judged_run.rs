@@ -137,12 +137,6 @@ impl JudgedRun {
             power::explain(found, &file.history, events, &artifacts.outages);
         }
         losses::count(&mut checked, &end.summary, &artifacts.injections);
-        // The report of a violation also shows the first lost update, which was not known before.
-        let losses = checked.judged.detail.losses.as_ref();
-        let has_loss = losses.is_some_and(|losses| losses.example.is_some());
-        if has_loss && checked.report().counterexample().is_some() {
-            checked.abridge(&mut |_| {})?;
-        }
 
         let mut evidence = run_facts::evidence(&artifacts.plan, end, &checked);
         evidence.injections = &artifacts.injections;

@@ -50,7 +50,8 @@ pub fn explain(
         let end = returned(it).filter(|_| matches!(it.outcome, Outcome::Completed(_)))?;
         // A loss explains nothing if its node shows the value afterwards.
         let has_survived = |outage: &Outage| {
-            let mut later = reads_of(it, events).filter(|read| read.time > Some(outage.at.0));
+            let mut later =
+                reads_of(&it.input, events).filter(|read| read.time > Some(outage.at.0));
             later.any(|read| read.time < last && read.node.as_deref() == Some(outage.node.as_str()))
         };
         let next = outages

@@ -1,15 +1,9 @@
 //! Finds the reads that show an update, so that a report blames no fault which the update survived.
 
-use testimony_history::{Event, Function, Kind, Value};
-
-use crate::words::phrase::Recorded;
+use testimony_history::{Call, Event, Function, Kind, Value};
 
 /// The answers of the reads that have the value of this update.
-pub(crate) fn reads_of<'a>(
-    update: &Recorded,
-    events: &'a [Event],
-) -> impl Iterator<Item = &'a Event> {
-    let call = &update.input;
+pub(crate) fn reads_of<'a>(call: &Call, events: &'a [Event]) -> impl Iterator<Item = &'a Event> {
     events.iter().filter(move |it| {
         let is_read = it.kind == Kind::Ok && it.f == Function::Read && it.key == call.key;
         let values = it.value.as_ref().zip(call.value.as_ref());

@@ -2,6 +2,7 @@
 
 pub(crate) mod finding;
 pub(crate) mod logs;
+mod roles;
 pub(crate) mod stops;
 
 use std::borrow::Cow;

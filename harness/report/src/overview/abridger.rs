@@ -54,11 +54,8 @@ impl Abridger {
         abridger.show(found);
         // Transactions are shown without others around them.
         if report.detail.levels.is_none() {
-            let losses = report.detail.losses.iter();
-            let lost = losses.flat_map(|losses| losses.example.iter().flatten());
             abridger.shown_keys.insert(found.key.clone());
-            for operation in found.operations.operations().iter().chain(lost) {
-                abridger.shown_indices.insert(operation.call.index);
+            for operation in found.operations.operations() {
                 abridger.shown_keys.insert(operation.input.key.clone());
             }
         }

@@ -124,7 +124,9 @@ impl Coverage {
 
 impl Leaders {
     fn of(run: &RunFacts<'_>, end: u64) -> Self {
-        let (reigns, nodes) = (reigns(run.status), run.plan.nodes);
+        let roles = run.roles();
+        let reigns = reigns(&roles);
+        let nodes = run.plan.nodes;
         let faults = run.injections.iter().filter(|fault| fault.verified);
         let all = Vec::from_iter(faults);
         let mut on_leader = Vec::new();

@@ -1,6 +1,6 @@
 //! How a run came to its violation, in about five steps: which node led, the fault, the answers
 //! that contradict each other or the finding, and which node took over.
-//! It gives times, and claims no cause.
+//! It gives times, and claims no cause. Its operations are rows of the counterexample's table.
 
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
@@ -16,12 +16,12 @@ use crate::findings::run::finding::claim;
 pub use crate::findings::run::logs::Step;
 use crate::findings::run::logs::{self, LogLine};
 use crate::overview::leaders::{AFTERMATH, Reign, exits_of, hits, reign_at, reigns, span};
-use crate::scene::{Route, Shown};
+use crate::scene::{Scene, Shown};
 use crate::words::links;
-use crate::words::phrase::{self, Recorded};
+use crate::words::phrase;
 
 /// Operations told at most, and the characters of a value in them.
-const OPERATIONS_MAX: usize = 3;
+const OPERATIONS_MAX: usize = 4;
 const VALUE_MAX: usize = 24;
 /// Log lines are quoted from so long before and after a step, in nanoseconds.
 const NEAR: u64 = 1_000_000_000;
@@ -29,7 +29,8 @@ const NEAR: u64 = 1_000_000_000;
 /// The steps in order; none unless the history is illegal and has times, or a finding follows a
 /// fault. `read_log` gives the lines that a node wrote between two times.
 pub fn story(report: &Report<'_>, read_log: &dyn Fn(&str, u64, u64) -> Vec<LogLine>) -> Vec<Step> {
-    let answers = answers(report).unwrap_or_default();
+    let scene = report.scene().unwrap_or_default();
+    let answers = answers(report, &scene).unwrap_or_default();
     if answers.is_empty() {
         return story_of_finding(report).unwrap_or_default();
     }
@@ -37,18 +38,19 @@ pub fn story(report: &Report<'_>, read_log: &dyn Fn(&str, u64, u64) -> Vec<LogLi
     let (Some(run), Some(first), Some(last)) = (&report.run, times().min(), times().max()) else {
         return Vec::new();
     };
-    let reigns = reigns(run.status);
+    let roles = run.roles();
+    let reigns = reigns(&roles);
     // An update is lost soon after it was last seen, whatever fault is in effect at the later read.
-    let has_loss = report
-        .detail
-        .losses
-        .as_ref()
-        .is_some_and(|it| it.example.is_some());
-    let (decisive, since) = match &answers[..] {
-        [.., seen, _] if has_loss => (std::slice::from_ref(seen), seen.time_ns),
-        all => (all, first),
+    let seen = last_sighting(report, &scene);
+    let fault = match &seen {
+        Some(seen) => fault(
+            run,
+            std::slice::from_ref(seen),
+            &reigns,
+            (seen.time_ns, last),
+        ),
+        None => fault(run, &answers, &reigns, (first, last)),
     };
-    let fault = fault(run, decisive, &reigns, (since, last));
     let start = fault.map_or(first, |fault| span(run, fault).0.min(first));
     let mut steps = leadership(&reigns, start, last);
     if let Some(fault) = fault {
@@ -60,14 +62,18 @@ pub fn story(report: &Report<'_>, read_log: &dyn Fn(&str, u64, u64) -> Vec<LogLi
         let victim = candidates.find(|node| hits(fault, node, run.plan.nodes));
         steps.extend(fault_steps(run, fault, victim.or(leader), last));
     }
-    if !has_loss
+    if seen.is_none()
         && let Some(answer) = answers.iter().max_by_key(|step| step.time_ns)
         && let Some(latest) = latest_fault(run, answer, first)
         && fault.is_none_or(|it| it.injection != latest.injection)
     {
         steps.extend(fault_steps(run, latest, answer.node.as_deref(), last));
     }
+    // The last sighting may be an operation of the counterexample.
+    steps.extend(seen.filter(|seen| times().all(|time| time != seen.time_ns)));
     steps.extend(answers);
+    // The title names a failed assertion even beside a wrong answer.
+    steps.extend(report.failed_assertion().map(finding_step));
     steps.sort_by_key(|step| step.time_ns);
     quote(&mut steps, read_log);
     // Around the first election a node logs its start, which says nothing about a later fault.
@@ -94,14 +100,18 @@ fn story_of_finding(report: &Report<'_>) -> Option<Vec<Step>> {
         fault.verified && from <= time && (is_at_work || is_on_its_node(fault))
     });
     let fault = earlier.max_by_key(|fault| (is_on_its_node(fault), fault.requested_at))?;
-    let node = finding.nodes.first().map(NodeName::as_str);
-    let mut steps = leadership(&reigns(run.status), fault.requested_at.0, time);
+    let mut steps = leadership(&reigns(&run.roles()), fault.requested_at.0, time);
     steps.extend(fault_steps(run, fault, None, time));
-    steps.push(Step::new(time, node, &finding_in_brief(finding)));
+    steps.push(finding_step(finding));
     // A restart is verified after the node has run for a while, and may have crashed already.
     steps.retain(|step| step.time_ns <= time);
     steps.sort_by_key(|step| step.time_ns);
     Some(steps)
+}
+
+fn finding_step(finding: &Finding) -> Step {
+    let node = finding.nodes.first().map(NodeName::as_str);
+    Step::new(finding.time.0, node, &finding_in_brief(finding))
 }
 
 /// What was seen at the time of a finding. Its sentences stand above the story.
@@ -129,70 +139,86 @@ impl Report<'_> {
     }
 }
 
-/// The first lost update, the last read that has it and the read that lacks it; or else the
-/// operations of the contradiction.
-fn answers(report: &Report<'_>) -> Option<Vec<Step>> {
-    let scene = report.scene()?;
-    let (events, losses) = (&report.recording.events, report.detail.losses.as_ref());
-    let event = |index| events.iter().find(|event| event.index == index);
-    let Some((Some([update, read]), lost)) = losses.map(|it| (it.example.as_ref(), it.lost)) else {
-        let any_marked = scene.operations.iter().any(|it| it.marked);
-        let told = scene.operations.iter().filter(|it| it.marked == any_marked);
-        let told = told
-            .clone()
-            .skip(told.count().saturating_sub(OPERATIONS_MAX));
-        return told.map(|it| answer(it, &it.label(VALUE_MAX))).collect();
+/// The operations that contradict each other. Of many, these are the two that the headline names
+/// and the latest.
+fn answers(report: &Report<'_>, scene: &Scene) -> Option<Vec<Step>> {
+    let explanation = &report.counterexample()?.explanation;
+    let mut accusations = explanation.accusations.iter();
+    let accusation = accusations.find(|accusation| accusation.headline == explanation.headline);
+    let is_named = |shown: &Shown| {
+        accusation.is_some_and(|pair| [pair.operation, pair.than].contains(&shown.invocation.index))
     };
-    let seen = last_seen(update, read, events);
-    let seen = seen.and_then(|it| {
-        let node = it.node.as_deref();
-        let later = match update.input.f {
-            Function::Write => ", or a later write,",
-            _ => "",
-        };
-        let text = format!(
-            "{} still had it{later} in an answer",
-            node.unwrap_or("the system")
-        );
-        Some(Step::new(it.time?, node, &text))
-    });
-    let [update, read] = [update, read].map(|operation| Shown {
-        route: Route::of(operation, event),
-        ..Shown::of(operation)
-    });
-    let which = match lost {
-        1 => "which was lost".to_owned(),
-        _ => format!("the first of {} that were lost", phrase::count(lost)),
+    let mut told = Vec::from_iter(scene.contradicting());
+    told.sort_by_key(|shown| Reverse((is_named(shown), shown.number)));
+    told.truncate(OPERATIONS_MAX);
+    told.sort_by_key(|shown| shown.number);
+    let step = |shown: &Shown| {
+        let loss = loss_of(report, shown).unwrap_or_default();
+        answer(shown, &(shown.label(VALUE_MAX) + &loss))
     };
-    let [made, asked] = [&update, &read].map(|it| phrase::call(&it.call, VALUE_MAX));
-    let first = answer(&update, &format!("{made}, {which}"))?;
-    let last = answer(&read, &format!("{asked} without it"))?;
-    Some([first].into_iter().chain(seen).chain([last]).collect())
+    told.into_iter().map(step).collect()
 }
 
-/// The last read before the one that has `missed` an update, which has the value of that update or
-/// of a write that began after it.
-fn last_seen<'a>(update: &Recorded, missed: &Recorded, events: &'a [Event]) -> Option<&'a Event> {
-    let call = &update.input;
-    if call.f != Function::Write {
-        return reads_of(update, events)
-            .take_while(|it| it.index < missed.call.index)
-            .last();
+/// A clause for the operation that is the first lost update of the run.
+fn loss_of(report: &Report<'_>, shown: &Shown) -> Option<String> {
+    let losses = report.detail.losses.as_ref()?;
+    let [update, _] = losses.example.as_ref()?;
+    if update.call.index != shown.invocation.index {
+        return None;
     }
-    let of_key = || {
-        events
-            .iter()
-            .filter(|it| it.key == call.key && it.index < missed.call.index)
+    Some(match losses.lost {
+        1 => ", which was lost".to_owned(),
+        lost => format!(", the first of {} that were lost", phrase::count(lost)),
+    })
+}
+
+/// The last answer that had the update which the counterexample's read lacks, in a run that has
+/// lost updates.
+fn last_sighting(report: &Report<'_>, scene: &Scene) -> Option<Step> {
+    report.detail.losses.as_ref()?.example.as_ref()?;
+    let told = Vec::from_iter(scene.contradicting());
+    let (read, earlier) = told.split_last()?;
+    let update = earlier
+        .iter()
+        .rfind(|shown| shown.call.f != Function::Read)?;
+    let events = &report.recording.events;
+    let answered = read.end?.index;
+    let has_it = reads_of(&update.call, events).any(|event| event.index == answered);
+    if read.call.f != Function::Read || has_it {
+        return None;
+    }
+    let seen = last_seen(update, read, events)?;
+    let later = match update.call.f {
+        Function::Write => ", or a later write,",
+        _ => "",
     };
-    let is_later = |it: &&Event| {
-        it.f == Function::Write
-            && it.kind == Kind::Invoke
-            && Some(it.index) > update.end.map(|it| it.index)
-    };
-    let later = of_key().filter(is_later).map(|it| &it.value);
-    let values = BTreeSet::from_iter(later.chain([&call.value]));
-    let mut reads = of_key().filter(|it| it.f == Function::Read && it.kind == Kind::Ok);
-    reads.rfind(|it| it.index > update.call.index && values.contains(&it.value))
+    let node = seen.node.as_deref();
+    let subject = node.unwrap_or("the system");
+    let text = format!("{subject} still had it{later} in an answer");
+    Some(Step::new(seen.time?, node, &text))
+}
+
+/// The last read between an update and the read that has `missed` it, which has the value of that
+/// update or of a write that began after it.
+fn last_seen<'a>(update: &Shown, missed: &Shown, events: &'a [Event]) -> Option<&'a Event> {
+    let call = &update.call;
+    let between = update.end?.index..missed.invocation.index;
+    let is_between = |event: &&Event| event.key == call.key && between.contains(&event.index);
+    if call.f != Function::Write {
+        return reads_of(call, events).filter(is_between).last();
+    }
+    let mut values = BTreeSet::from([&call.value]);
+    let mut last = None;
+    for event in events.iter().filter(is_between) {
+        match (&event.f, event.kind) {
+            (Function::Write, Kind::Invoke) => {
+                values.insert(&event.value);
+            }
+            (Function::Read, Kind::Ok) if values.contains(&event.value) => last = Some(event),
+            _ => {}
+        }
+    }
+    last
 }
 
 fn answer(operation: &Shown, what: &str) -> Option<Step> {

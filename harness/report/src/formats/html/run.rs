@@ -106,6 +106,7 @@ fn lanes(run: &RunFacts<'_>) -> (&'static str, &'static [(&'static str, &'static
 
 fn over_time(report: &Report<'_>, run: &RunFacts<'_>) -> Markup {
     let (end, bands) = (report.end(), report.bands());
+    let status = run.roles();
     let figures = report.figures();
     let samples = &figures.samples.ended;
     let endings = [
@@ -135,7 +136,7 @@ fn over_time(report: &Report<'_>, run: &RunFacts<'_>) -> Markup {
             }
             @if samples.is_empty() { p.note { "Nothing was recorded that could be drawn." } }
             (figure("Faults", &[], &faults))
-            (figure(roles_title, lanes, &|frame| roles(frame, run.status)))
+            (figure(roles_title, lanes, &|frame| roles(frame, &status)))
             (figure("Throughput", &shaded, &|frame| throughput(frame, samples)))
             (figure("Latency", &shaded, &|frame| latency(frame, samples)))
         },

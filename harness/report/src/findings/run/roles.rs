@@ -1,0 +1,99 @@
+//! The roles of the nodes over time, from which every part of a report takes its leaders.
+//!
+//! A lab samples the roles ten times a second, but the story of a simulation has the very moment of
+//! each change. A report that used both would give one election two times.
+
+use std::borrow::Cow;
+use std::collections::BTreeMap;
+
+use testimony_engine::{Happening, Moment, Nanos, NodeName, NodeStatus, Role, StatusSample};
+
+use super::RunFacts;
+
+impl<'a> RunFacts<'a> {
+    /// The samples of the nodes' status, and one more for each change that the story dates.
+    pub(crate) fn roles(&self) -> Cow<'a, [StatusSample]> {
+        // The story of real servers takes its roles from the samples.
+        if self.spec.lab_kind().is_simulated() && self.is_led() {
+            Cow::Owned(dated(self.status, self.story))
+        } else {
+            Cow::Borrowed(self.status)
+        }
+    }
+}
+
+/// A node takes a role.
+struct RoleChange {
+    time: Nanos,
+    node: NodeName,
+    /// Absent if the node stops.
+    role: Option<Role>,
+    term: Option<u64>,
+}
+
+impl RoleChange {
+    fn of(moment: &Moment) -> Option<Self> {
+        let change = |node: &str, role, term| RoleChange {
+            time: moment.time,
+            node: node.into(),
+            role,
+            term,
+        };
+        Some(match &moment.what {
+            Happening::Leads { node, term } => change(node, Some(Role::Leader), Some(*term)),
+            Happening::Campaigns { node, term } => change(node, Some(Role::Candidate), Some(*term)),
+            Happening::StepsDown { node } | Happening::Started { node } => {
+                change(node, Some(Role::Follower), None)
+            }
+            Happening::Crashed { node, .. } | Happening::Paused { node } => {
+                change(node, None, None)
+            }
+            _ => return None,
+        })
+    }
+}
+
+fn dated(samples: &[StatusSample], story: &[Moment]) -> Vec<StatusSample> {
+    let mut samples = samples.iter().peekable();
+    let mut dated: Vec<StatusSample> = Vec::new();
+    // How many samples there were after the last change of each node.
+    let mut settled: BTreeMap<NodeName, usize> = BTreeMap::new();
+    for change in story.iter().filter_map(RoleChange::of) {
+        while let Some(sample) = samples.next_if(|sample| sample.time <= change.time) {
+            dated.push(sample.clone());
+        }
+        let since = settled.insert(change.node.clone(), dated.len() + 1);
+        if change.role == Some(Role::Leader) {
+            postpone_lead(&mut dated[since.unwrap_or(0)..], &change);
+        }
+        let mut nodes = dated
+            .last()
+            .map(|last| last.nodes.clone())
+            .unwrap_or_default();
+        let status = nodes.entry(change.node).or_default();
+        *status = NodeStatus {
+            alive: change.role.is_some(),
+            role: change.role,
+            term: change.term.or(status.term),
+            ..NodeStatus::default()
+        };
+        dated.push(StatusSample {
+            time: change.time,
+            nodes,
+        });
+    }
+    dated.extend(samples.cloned());
+    dated
+}
+
+/// A node leads only when its disk has the new term, and a sample may come before that.
+fn postpone_lead(earlier: &mut [StatusSample], change: &RoleChange) {
+    for sample in earlier {
+        if let Some(status) = sample.nodes.get_mut(&change.node)
+            && status.role == Some(Role::Leader)
+            && status.term == change.term
+        {
+            status.role = Some(Role::Candidate);
+        }
+    }
+}
