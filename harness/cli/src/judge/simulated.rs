@@ -1,12 +1,12 @@
-//! Judges one of many simulated runs in memory. It gets the outcome that its folder would get, but
-//! no evidence: that is made when the run is kept.
+//! Judges one of many simulated runs in memory. It gets the outcome and the counterexample that its
+//! folder would get, but no files: those are made when the run is kept.
 
 use std::collections::BTreeSet;
 
 use super::judged_run::proofs::Proofs;
 use testimony_engine::InjectionRecord;
 use testimony_engine::RunSpec;
-use testimony_history::Event;
+use testimony_history::{Event, Property};
 use testimony_report::decide;
 use testimony_report::{HarmKind, RunOutcome, Violation};
 use testimony_sim::Simulated;
@@ -17,6 +17,7 @@ use crate::files::source::Source;
 use crate::judge::checked::Checked;
 use crate::judge::judged_run::as_recorded;
 use crate::judge::{losses, run_facts};
+use crate::shell::failure::Failure;
 use crate::shell::limits::Limits;
 
 /// What a list of many runs keeps of a report.
@@ -84,7 +85,7 @@ pub(crate) fn judge(
 ) -> Assessed {
     let (name, source) = (format!("seed {}", plan.seed), Source::of_bytes(history));
     let file = HistoryFile::of_lines(name, source, &as_recorded(plan));
-    let checked = match file.and_then(|file| Checked::of_run(file, &limits.for_verdict())) {
+    let checked = match file.and_then(|file| check(file, limits)) {
         Ok(checked) => checked,
         Err(failure) => return Assessed::broken(&failure),
     };
@@ -101,4 +102,22 @@ pub(crate) fn judge(
         violations: report.separate_violations(),
         signatures: report.signatures(),
     }
+}
+
+/// Explains a violation as the run's report will, unless the limits ask for the verdict only. A
+/// history that passes costs no more than its verdict.
+fn check(file: HistoryFile, limits: &Limits) -> Result<Checked, Failure> {
+    let as_asked = Limits {
+        verdict_only: limits.verdict_only,
+        ..limits.for_verdict()
+    };
+    if limits.verdict_only || file.property() == Property::Linearizable {
+        return Checked::of_run(file, &as_asked);
+    }
+    // The other checks would try further levels and promises even after a pass.
+    let checked = Checked::of_run(file, &limits.for_verdict())?;
+    if checked.judged.judgement.verdict.counterexample().is_none() {
+        return Ok(checked);
+    }
+    Checked::of_run(checked.file, &as_asked)
 }

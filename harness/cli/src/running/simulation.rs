@@ -105,6 +105,18 @@ mod tests {
     }
 
     #[test]
+    fn a_run_in_memory_has_the_counterexample_of_its_folder() {
+        for bug in ["stale-leader-read", "txn-write-skew"] {
+            let out = tempfile::tempdir().unwrap();
+            let stored = judged(out.path(), Some(bug));
+            let run = Simulator::BUNDLED.run(stored.plan(), SimOptions::default());
+            let in_memory = judge(stored.plan(), run.unwrap(), &Limits::default());
+            assert_eq!(in_memory.outcome, RunOutcome::Violation, "{bug}");
+            assert_eq!(in_memory.cause, stored.report().cause());
+        }
+    }
+
+    #[test]
     fn a_run_holds_few_of_its_events_and_reports_as_with_all() {
         for (bug, outcome, kept_one_in) in [
             (None, RunOutcome::Pass, 20),

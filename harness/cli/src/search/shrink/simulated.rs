@@ -167,7 +167,7 @@ impl SimulatedTrials<'_> {
             ..SimOptions::default()
         };
         let run = self.simulator.run(plan, options).ok()?;
-        let assessed = simulation::judge(plan, run.clone(), self.limits);
+        let assessed = simulation::judge(plan, run.clone(), &self.limits.for_verdict());
         if !fairness::could_pass(plan, &assessed.proofs, &run.simulated.summary) {
             return None;
         }
