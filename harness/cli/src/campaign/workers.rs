@@ -193,6 +193,9 @@ impl<'a> Workers<'a> {
         };
         let failure_file = folder.path().join(stored::FILE);
         command.arg("--failure-file").arg(&failure_file);
+        if console::installed().layout().room_beside(0).is_none() {
+            command.arg("--whole-report");
+        }
         command.args(["--quiet", "--color", color, "__run"]);
         command.arg(folder.path()).envs(secrets.values());
         command.stderr(File::create(folder.path().join(STDERR))?);

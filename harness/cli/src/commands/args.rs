@@ -68,9 +68,12 @@ pub(crate) struct GlobalArgs {
     /// Hide progress; print only the result, warnings and errors.
     #[arg(long, short, global = true, help_heading = heading::OUTPUT)]
     pub(crate) quiet: bool,
-    /// Show more progress, such as every planned fault of a run.
+    /// Print the whole report of a violation, and more progress, such as every planned fault.
     #[arg(long, short, global = true, conflicts_with = "quiet", help_heading = heading::OUTPUT)]
     pub(crate) verbose: bool,
+    /// Tells a quiet worker that its command is verbose.
+    #[arg(long, global = true, hide = true)]
+    pub(crate) whole_report: bool,
 }
 
 // Building the options of every command takes longer than checking a small history.

@@ -49,7 +49,8 @@ impl Console for Terminal {
     }
 
     fn layout(&self) -> Layout {
-        let layout = Layout::new(self.has_colours());
+        let is_whole = global_args().verbose || global_args().whole_report;
+        let layout = Layout::new(self.has_colours()).brief(!is_whole);
         match terminal_size::terminal_size_of(io::stdout()) {
             Some((width, _)) => layout.columns(width.0.into()),
             None => layout,

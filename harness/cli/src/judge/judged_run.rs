@@ -17,6 +17,7 @@ use testimony_engine::{
     DeclaredExit, LabKind, Moment, NodeSource, Plan, RunSpec, RunSummary, Stretch, story,
 };
 use testimony_report::junit::Case;
+use testimony_report::text::Layout;
 use testimony_report::{Decision, decide};
 use testimony_report::{Figures, LogFile, Report, RunOutcome, power, recap};
 use testimony_sim::Simulator;
@@ -67,8 +68,10 @@ pub(crate) struct RunJson<'a> {
 
 /// Why a run does not pass although its history does.
 pub(crate) struct Objection {
-    /// It has the run's report as its text.
+    /// It has the run's whole report as its text.
     pub(crate) case: Case,
+    /// The run's report for the terminal.
+    pub(crate) text: String,
     /// The run's verdict.
     pub(crate) json: String,
 }
@@ -179,15 +182,18 @@ impl JudgedRun {
             let artifacts = folder.artifacts()?;
             JudgedRun::of_checked(folder, artifacts, checked)
         });
+        let text;
         let (why, json) = match run {
             Ok(run) => {
                 case.outcome = run.outcome();
-                case.text = run.text();
+                case.text = run.text_in(Layout::new(false));
+                text = run.text();
                 (run.report().in_a_sentence(), run.report().to_json())
             }
             Err(failure) => {
                 case.outcome = RunOutcome::Broken;
                 case.text = format!("BROKEN  {failure}\n");
+                text = case.text.clone();
                 let json =
                     json!({ "outcome": case.outcome, "shortcomings": [failure.to_string()] });
                 (failure.to_string(), json.to_string())
@@ -198,7 +204,7 @@ impl JudgedRun {
             RunOutcome::Pass => format!("{path}: its history passes, but the run does not: {why}"),
             _ => format!("{path}: {why}"),
         };
-        (case.outcome > of_history).then_some(Objection { case, json })
+        (case.outcome > of_history).then_some(Objection { case, text, json })
     }
 
     /// Gives the recording of its report every event.
@@ -279,6 +285,10 @@ impl JudgedRun {
 
     /// The report, as a terminal shows it.
     pub(crate) fn text(&self) -> String {
+        self.text_in(console::installed().layout())
+    }
+
+    pub(crate) fn text_in(&self, layout: Layout) -> String {
         let mut report = self.report_here();
         if let Some(run) = &mut report.run {
             run.page = self.page();
@@ -287,7 +297,15 @@ impl JudgedRun {
                 run.search = self.search();
             }
         }
-        report.to_text(console::installed().layout())
+        report.to_text(layout)
+    }
+
+    /// The numbered story, as much of it as a terminal shows beside so many other lines.
+    pub(crate) fn story_beside(&self, other_lines: usize) -> Vec<String> {
+        match console::installed().layout().room_beside(other_lines) {
+            Some(room) => self.report().story_within(room),
+            None => self.report().story(),
+        }
     }
 
     /// Completes a run of the virtual lab by its plan with the fingerprint, and by its story around

@@ -121,7 +121,10 @@ fn told(mut text: String, again: &JudgedRun) -> Shrunk {
         .finding()
         .filter(|it| it.kind != FindingKind::Invariant);
     let finding = finding.map(|it| format!("  {}", it.text));
-    for sentence in report.story().into_iter().chain(finding) {
+    // An empty line, the page and the next command follow.
+    let other_lines =
+        text.lines().count() + finding.iter().flat_map(|text| text.lines()).count() + 3;
+    for sentence in again.story_beside(other_lines).into_iter().chain(finding) {
         let _ = writeln!(text, "{sentence}");
     }
     if let Some(page) = again.page() {

@@ -22,7 +22,22 @@ pub(crate) fn testimony(folder: &Path, words: &[&str]) -> Answer {
         .args(words)
         .output()
         .expect("the program starts");
-    Answer::of(output)
+    let answer = Answer::of(output);
+    check_length(words, &answer.stdout);
+    answer
+}
+
+/// A violation takes at most 35 lines. Every test that provokes one checks this law, so that it
+/// covers each kind of finding in each lab.
+fn check_length(words: &[&str], stdout: &str) {
+    let is_brief = matches!(words, ["run" | "replay" | "check" | "report", ..])
+        && !words.iter().any(|word| matches!(*word, "--verbose" | "-v"));
+    let outcomes = ["VIOLATION ", "PASS ", "BROKEN ", "UNDECIDED "];
+    let is_title = |line: &&str| outcomes.iter().any(|outcome| line.starts_with(outcome));
+    let is_one_report = stdout.lines().filter(is_title).count() == 1;
+    if is_brief && is_one_report && stdout.starts_with(outcomes[0]) {
+        assert!(stdout.lines().count() <= 35, "it is too long:\n{stdout}");
+    }
 }
 
 /// The same with a line of words, none of which has a space.

@@ -181,7 +181,7 @@ fn rafts_watches_pass_unless_a_compaction_drops_a_removal() {
         typed(folder.path(), &format!("{usual} {options}"))
     };
     run("--workload watch").exits_with(0).says(&["compaction"]);
-    run("--bug watch-misses-removal")
+    run("--bug watch-misses-removal --verbose")
         .exits_with(1)
         .says(&["gap"]);
     typed(folder.path(), "check runs/latest/counterexample.jsonl").exits_with(1);

@@ -41,7 +41,12 @@ struct Turn {
 /// The importance of a turn. Later variants are left out first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Weight {
+    /// The finding, or an operation of the counterexample.
     Needed,
+    /// One of the last events before the violation.
+    Cause,
+    /// Another operation, or a remark that may explain the violation.
+    Telling,
     /// A fault, or a change of leader.
     Event,
     Campaign,
@@ -53,6 +58,11 @@ impl Report<'_> {
     /// The events inside the nodes, in at most forty numbered sentences. Empty if the lab could not
     /// see them. O(moments).
     pub fn story(&self) -> Vec<String> {
+        self.story_within(SENTENCES_MAX)
+    }
+
+    /// The same in at most so many sentences, and two at least.
+    pub fn story_within(&self, room: usize) -> Vec<String> {
         let moments = self.run.as_ref().map_or(&[][..], |run| run.story);
         let cast = Cast::of(self, moments);
         let focus = Focus::of(self, moments, &cast);
@@ -62,7 +72,7 @@ impl Report<'_> {
         };
         let mut turns = joined(turns(moments, &cast, &focus, &stops));
         turns.extend(self.last_states());
-        let turns = shortened(turns, &focus);
+        let turns = shortened(turns, &focus, room.max(2));
         let instants = Instants::telling_apart([]);
         let numbered = turns.iter().zip(1..).map(|(turn, number)| {
             let (at, text) = (instants.say(turn.time), phrase::printable(&turn.text));
@@ -214,7 +224,7 @@ fn turn(moment: &Moment, cast: &Cast, focus: &Focus, stops: &Stops<'_>) -> Optio
         }
         Happening::Says { node, says } => {
             weight = if focus.is_telling(time, node, says) {
-                Weight::Needed
+                Weight::Telling
             } else {
                 Weight::Remark
             };
@@ -263,8 +273,10 @@ fn turn(moment: &Moment, cast: &Cast, focus: &Focus, stops: &Stops<'_>) -> Optio
         moment.what,
         Happening::Unserved { .. } | Happening::Broken { .. }
     );
-    if is_finding || calls.is_some() || ends.is_some() {
+    if is_finding || focus.is_of_the_proof(moment) {
         weight = Weight::Needed;
+    } else if calls.is_some() || ends.is_some() {
+        weight = Weight::Telling;
     }
     Some(Turn {
         calls,
@@ -322,23 +334,25 @@ fn joined(turns: Vec<Turn>) -> Vec<Turn> {
 
 /// Shortens the story to a readable length: the least important turns go first, and then those
 /// that are furthest from the violation.
-fn shortened(mut turns: Vec<Turn>, focus: &Focus) -> Vec<Turn> {
+fn shortened(mut turns: Vec<Turn>, focus: &Focus, room: usize) -> Vec<Turn> {
     for least in [Weight::Remark, Weight::Loss, Weight::Campaign] {
-        if turns.len() > SENTENCES_MAX {
+        if turns.len() > room {
             turns.retain(|turn| turn.weight != least);
         }
     }
-    if turns.len() <= SENTENCES_MAX {
+    if turns.len() <= room {
         return turns;
+    }
+    let mut events = Vec::from_iter(turns.iter_mut().filter(|turn| turn.weight == Weight::Event));
+    events.sort_by_key(|turn| focus.distance(turn.time));
+    for event in events.into_iter().take(room / 2) {
+        event.weight = Weight::Cause;
     }
     let mut ranked = Vec::from_iter(turns.into_iter().enumerate());
     ranked.sort_by_key(|(_, turn)| (turn.weight, focus.distance(turn.time)));
-    let left_out = ranked.split_off(SENTENCES_MAX - 1).len() as u64;
+    let left_out = ranked.split_off(room - 1).len() as u64;
     ranked.sort_by_key(|(place, _)| *place);
-    let text = format!(
-        "({} are not told)",
-        phrase::counted(left_out, "earlier turn")
-    );
+    let text = format!("({} are not told)", phrase::counted(left_out, "other turn"));
     let gap = Turn::new(ranked[0].1.time, Weight::Needed, text);
     [gap]
         .into_iter()
@@ -368,6 +382,7 @@ mod tests {
         let turns = shortened(
             joined(turns(moments, &Cast::of_all(moments), &focus, &stops)),
             &focus,
+            SENTENCES_MAX,
         );
         turns.into_iter().map(|turn| turn.text).collect()
     }
@@ -468,10 +483,7 @@ mod tests {
         let story: Vec<Moment> = (1..=100).map(crash).collect();
         let told = told(&story);
         assert_eq!(told.len(), SENTENCES_MAX);
-        assert_eq!(
-            told[..2],
-            ["(61 earlier turns are not told)", "n62 crashes"]
-        );
+        assert_eq!(told[..2], ["(61 other turns are not told)", "n62 crashes"]);
     }
 
     #[test]

@@ -2,6 +2,7 @@
 
 mod blocks;
 mod consistency;
+mod fitting;
 mod isolation;
 mod layout;
 mod order;
@@ -22,6 +23,10 @@ use crate::overview::coverage::Coverage;
 use crate::overview::harm::Harm;
 use crate::words::phrase;
 use blocks::Screen;
+use fitting::Rank;
+
+/// A command ends a violation with at most so many lines of its own, such as `next:`.
+const CLOSING_LINES: usize = 2;
 
 impl Report<'_> {
     /// The report as a terminal shows it.
@@ -38,8 +43,11 @@ impl Report<'_> {
             .run
             .as_ref()
             .map_or(0, |run| run.leading_shortcomings());
-        for death in shortcomings.drain(..deaths.min(shortcomings.len())) {
-            page.sentences(&death);
+        let mut deaths = Vec::from_iter(shortcomings.drain(..deaths.min(shortcomings.len())));
+        // A node that cannot start says so at every try.
+        deaths.dedup();
+        for death in deaths {
+            page.ranked(Rank::Remark).sentences(&death);
             page.gap();
         }
         overview::harm(page, Harm::of(self));
@@ -54,16 +62,19 @@ impl Report<'_> {
             isolation::levels(page, assessment, judgement, self.recording);
         }
         for (word, text) in self.promise_rows() {
-            page.paragraph(word, &text, 86);
+            page.ranked(Rank::Remark).paragraph(word, &text, 86);
         }
         if let Some(run) = &self.run {
             run::counts(page, self, run);
         } else if let Some(tally) = &self.tally {
-            page.entry("read as", &understanding::line(self, tally));
+            page.ranked(Rank::Claim)
+                .entry("read as", &understanding::line(self, tally));
+            page.ranked(Rank::Remark);
             let groups = understanding::groups(self.recording);
             page.entries("records", &Vec::from_iter(groups.map(ToString::to_string)));
             page.entries("examples", &understanding::examples(self.recording));
         }
+        page.ranked(Rank::Detail);
         if let Some(judgement) = self.judgement.filter(|_| self.has_history()) {
             page.entry("judged", &judged(judgement, self.model));
         }
@@ -74,8 +85,11 @@ impl Report<'_> {
             run::where_to_look(page, self, run);
         }
         if self.run.is_some() || self.outcome() != RunOutcome::Pass {
-            page.verbatim("again", &self.command);
+            page.ranked(Rank::Claim).verbatim("again", &self.command);
         }
-        screen.into_text()
+        match layout.room_beside(CLOSING_LINES) {
+            Some(room) if self.outcome() == RunOutcome::Violation => screen.into_text_within(room),
+            _ => screen.into_text(),
+        }
     }
 }

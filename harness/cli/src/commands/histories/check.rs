@@ -149,7 +149,7 @@ impl Answers {
             if let Some(object) = self.objects.last_mut() {
                 *object = with_outcome_of(&run, object);
             }
-            text.clone_from(&run.case.text);
+            text = run.text;
             case = run.case;
         }
         let can_replay = path.join("plan.toml").exists() && !arguments.reading.names_a_property();

@@ -28,13 +28,14 @@ pub(crate) fn run(arguments: &ExplainArguments) -> Result<RunOutcome, Failure> {
         arguments.key.as_deref(),
     );
     let is_run = key.is_none() && !reading.names_a_property() && input.join("plan.toml").exists();
+    let layout = console::installed().layout().brief(false);
     let (answer, outcome, mut checked) = if is_run {
         let folder = RunFolder::open(input)?;
         check_model_program(&folder)?;
         let run = JudgedRun::of(folder, &limits)?;
         let object = to_json(&run.report_here(), &run.checked, arguments);
         (
-            object.unwrap_or_else(|| run.text()),
+            object.unwrap_or_else(|| run.text_in(layout)),
             run.outcome(),
             run.checked,
         )
@@ -42,7 +43,7 @@ pub(crate) fn run(arguments: &ExplainArguments) -> Result<RunOutcome, Failure> {
         let checked = Checked::load(input, reading, key, &limits)?;
         let report = checked.report();
         let object = to_json(&report, &checked, arguments);
-        let answer = object.unwrap_or_else(|| report.to_text(console::installed().layout()));
+        let answer = object.unwrap_or_else(|| report.to_text(layout));
         (answer, report.outcome(), checked)
     };
     let more = match arguments.json {

@@ -12,6 +12,7 @@ const FEW: usize = 24;
 const NUDGE: u64 = 2_000;
 
 /// The operations that matter, and their processes.
+#[derive(Default)]
 pub(crate) struct Cast {
     /// When they were called, by process.
     called: BTreeSet<(String, u64)>,
@@ -26,6 +27,11 @@ impl Cast {
         if all.called.len() <= FEW {
             return all;
         }
+        Cast::of_counterexample(report, story)
+    }
+
+    /// The operations of the counterexample, if the run has one.
+    pub(super) fn of_counterexample(report: &Report<'_>, story: &[Moment]) -> Self {
         let scene = report.scene().unwrap_or_default();
         let shown = scene.operations.iter();
         let shown: BTreeSet<(String, u64)> = shown
@@ -44,10 +50,7 @@ impl Cast {
 
     /// The chosen ones: an operation ends when its process next learns something.
     fn among(story: &[Moment], is_chosen: impl Fn(&str, u64) -> bool) -> Self {
-        let mut cast = Cast {
-            called: BTreeSet::new(),
-            ended: BTreeSet::new(),
-        };
+        let mut cast = Cast::default();
         let mut open: BTreeSet<&str> = BTreeSet::new();
         for moment in story {
             let time = moment.time.0;

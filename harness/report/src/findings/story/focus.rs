@@ -21,6 +21,8 @@ pub(crate) struct Focus {
     times: Vec<u64>,
     /// The times, nodes and words of the telling remarks.
     remarks: BTreeSet<(u64, String, String)>,
+    /// The operations of the counterexample.
+    proof: Cast,
 }
 
 impl Focus {
@@ -41,7 +43,21 @@ impl Focus {
         let end = times.last().copied().unwrap_or(u64::MAX);
         let remarks = report.signature().map(|_| telling(story, &named, end));
         let remarks = remarks.unwrap_or_default();
-        Focus { times, remarks }
+        let proof = Cast::of_counterexample(report, story);
+        Focus {
+            times,
+            remarks,
+            proof,
+        }
+    }
+
+    /// Whether an operation of the counterexample is called or ends at this moment.
+    pub(super) fn is_of_the_proof(&self, moment: &Moment) -> bool {
+        match &moment.what {
+            Happening::Called { process, .. } => self.proof.calls(process, moment.time.0),
+            Happening::Ended { process, .. } => self.proof.ends(process, moment.time.0),
+            _ => false,
+        }
     }
 
     /// When the story ends, if before its run does.

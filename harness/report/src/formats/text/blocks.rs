@@ -1,6 +1,7 @@
 //! The blocks of text that runs and checks have in common.
 
 use crate::formats::text::Layout;
+use crate::formats::text::fitting::{self, Passage, Rank};
 use crate::formats::text::paint::Paint;
 use crate::scene::{Scene, Shown};
 use crate::words::{phrase, table};
@@ -12,13 +13,17 @@ const INDENT: usize = 2;
 pub(crate) const MARGIN: usize = 13;
 /// Characters of a value in the table.
 const VALUE_MAX: usize = 32;
+/// So many rows of a table, or lines of a log, rank above the timeline.
+pub(super) const PROOF_MAX: usize = 6;
 
-/// Lines of text, and how they are painted.
+/// Lines of text, and how they are painted. Each call writes one passage.
 pub(crate) struct Screen {
     /// Whether to paint.
     pub(crate) paint: Paint,
     columns: usize,
-    text: String,
+    passages: Vec<Passage>,
+    /// The rank of what is written next.
+    rank: Rank,
 }
 
 impl Screen {
@@ -27,37 +32,71 @@ impl Screen {
         Screen {
             paint: Paint { on: layout.colour },
             columns: layout.columns,
-            text: String::new(),
+            passages: Vec::new(),
+            rank: Rank::Claim,
         }
     }
 
     pub(crate) fn into_text(self) -> String {
-        self.text
+        text_of(&fitting::whole(&self.passages))
+    }
+
+    /// The whole text if it fits into `room` lines, and otherwise its most important passages.
+    pub(super) fn into_text_within(mut self, room: usize) -> String {
+        if fitting::whole(&self.passages).len() <= room {
+            return self.into_text();
+        }
+        self.ranked(Rank::Claim)
+            .verbatim("more", "--verbose prints the whole report");
+        text_of(&fitting::fitted(&self.passages, room))
+    }
+
+    /// Sets the rank of the passages that follow.
+    pub(super) fn ranked(&mut self, rank: Rank) -> &mut Self {
+        self.rank = rank;
+        self
+    }
+
+    /// Has passages written that rank no higher than `rank`, whatever they would by themselves.
+    pub(super) fn demoted(&mut self, rank: Rank, write: impl FnOnce(&mut Screen)) {
+        let first = self.passages.len();
+        write(self);
+        for passage in &mut self.passages[first..] {
+            passage.rank = passage.rank.max(rank);
+        }
+    }
+
+    fn passage(&mut self, lines: Vec<String>) {
+        if !lines.is_empty() {
+            let rank = self.rank;
+            self.passages.push(Passage { rank, lines });
+        }
     }
 
     /// A line as it is.
     pub(crate) fn line(&mut self, line: &str) {
-        self.text.push_str(line);
-        self.text.push('\n');
+        self.passage(vec![line.to_owned()]);
     }
 
     /// An empty line.
     pub(crate) fn gap(&mut self) {
-        self.text.push('\n');
+        self.passages.push(Passage {
+            rank: Rank::Claim,
+            lines: Vec::new(),
+        });
     }
 
     /// Sentences, wrapped and indented.
     pub(crate) fn sentences(&mut self, text: &str) {
-        for line in self.wrap(text) {
-            self.line(&format!("  {line}"));
-        }
+        let lines = self.wrap(text).into_iter();
+        self.passage(lines.map(|line| format!("  {line}")).collect());
     }
 
     /// The same for what matters most.
     pub(crate) fn strong(&mut self, text: &str) {
-        for line in self.wrap(text) {
-            self.line(&format!("  {}", self.paint.strong(&line)));
-        }
+        let lines = self.wrap(text).into_iter();
+        let lines = lines.map(|line| format!("  {}", self.paint.strong(&line)));
+        self.passage(lines.collect());
     }
 
     /// The columns beside a word, in lines of `width` at most.
@@ -70,10 +109,9 @@ impl Screen {
     }
 
     /// A line, or several where the terminal is too narrow for it.
-    fn indented(&mut self, indent: usize, text: &str) {
-        for line in table::wrap(&phrase::printable(text), self.columns - indent) {
-            self.line(&format!("{:indent$}{line}", ""));
-        }
+    fn indented(&self, indent: usize, text: &str) -> Vec<String> {
+        let lines = table::wrap(&phrase::printable(text), self.columns - indent).into_iter();
+        lines.map(|line| format!("{:indent$}{line}", "")).collect()
     }
 
     /// A word and what stands beside it, wrapped only where the terminal is too narrow.
@@ -91,70 +129,79 @@ impl Screen {
 
     /// A word and several lines beside it.
     pub(crate) fn entries(&mut self, word: &str, lines: &[String]) {
+        let mut passage = Vec::new();
         for (number, line) in lines.iter().enumerate() {
-            self.verbatim(if number == 0 { word } else { "" }, line);
+            let word = if number == 0 { word } else { "" };
+            let word = self.paint.faint(&format!("{word:<10}"));
+            passage.push(format!("  {word} {}", phrase::printable(line)));
         }
+        self.passage(passage);
     }
 
     /// A word and one line beside it, which can be copied.
     pub(crate) fn verbatim(&mut self, word: &str, text: &str) {
-        let word = self.paint.faint(&format!("{word:<10}"));
-        self.line(&format!("  {word} {}", phrase::printable(text)));
+        self.entries(word, &[text.to_owned()]);
     }
+}
+
+fn text_of(lines: &[&str]) -> String {
+    lines.iter().flat_map(|line| [line, "\n"]).collect()
 }
 
 /// The contradiction: sentences, the operations as a table, the faults around them.
 pub(crate) fn contradiction(page: &mut Screen, scene: &Scene) {
-    page.strong(&scene.headline);
+    page.ranked(Rank::Claim).strong(&scene.headline);
     page.gap();
-    for sentence in scene
-        .sentences
-        .iter()
-        .filter(|sentence| **sentence != scene.headline)
-    {
-        page.sentences(sentence);
+    let mut sentences = Vec::from_iter(&scene.sentences);
+    sentences.retain(|sentence| **sentence != scene.headline);
+    for sentence in &sentences {
+        page.ranked(Rank::Explanation).sentences(sentence);
     }
-    if scene
-        .sentences
-        .iter()
-        .any(|sentence| *sentence != scene.headline)
-    {
+    if !sentences.is_empty() {
         page.gap();
     }
     operations(page, scene);
-    let cycle = if scene.repeats_headline {
-        &[]
-    } else {
-        &scene.cycle[..]
-    };
-    for because in cycle {
-        page.indented(
-            INDENT,
-            &format!("#{} before #{}: {}", because.from, because.to, because.why),
-        );
-    }
-    if !cycle.is_empty() {
-        page.line("  these orders form a cycle");
-        page.gap();
-    }
+    cycle(page, scene);
     faults(page, scene);
 }
 
 fn operations(page: &mut Screen, scene: &Scene) {
     let lines = lines(scene);
     let paint = page.paint;
-    page.line(&format!("  {}", paint.faint(&lines[0])));
+    page.ranked(Rank::Claim)
+        .line(&format!("  {}", paint.faint(&lines[0])));
+    // The wrong answer is among the last operations.
+    let contradicting = Vec::from_iter(scene.contradicting().map(|shown| shown.number));
+    let proof = &contradicting[contradicting.len().saturating_sub(PROOF_MAX)..];
     for (line, shown) in lines[1..].iter().zip(&scene.operations) {
         let line = if shown.marked {
             paint.accuse(line)
         } else {
             line.clone()
         };
-        page.line(&format!("  {line}"));
+        let rank = if proof.contains(&shown.number) {
+            Rank::Proof
+        } else {
+            Rank::Operation
+        };
+        page.ranked(rank).line(&format!("  {line}"));
     }
     for sentence in scene.omitted() {
-        page.line(&format!("     {sentence}"));
+        page.ranked(Rank::Proof).line(&format!("     {sentence}"));
     }
+    page.gap();
+}
+
+fn cycle(page: &mut Screen, scene: &Scene) {
+    if scene.repeats_headline || scene.cycle.is_empty() {
+        return;
+    }
+    page.ranked(Rank::Explanation);
+    for because in &scene.cycle {
+        let order = format!("#{} before #{}: {}", because.from, because.to, because.why);
+        page.passage(page.indented(INDENT, &order));
+    }
+    page.line("  these orders form a cycle");
     page.gap();
 }
 
@@ -163,10 +210,11 @@ fn faults(page: &mut Screen, scene: &Scene) {
     if scene.faults.is_empty() {
         return;
     }
-    page.line("  Faults around it:");
+    let mut lines = vec!["  Faults around it:".to_owned()];
     for fault in &scene.faults {
-        page.indented(2 * INDENT, &fault.title);
+        lines.extend(page.indented(2 * INDENT, &fault.title));
     }
+    page.ranked(Rank::Background).passage(lines);
     page.gap();
 }
 

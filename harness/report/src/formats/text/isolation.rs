@@ -9,6 +9,7 @@ use testimony_history::{Level, Recording, Rule, Transactions};
 use crate::findings::property::{level_rows, names};
 use crate::formats::text::Layout;
 use crate::formats::text::blocks::{Screen, contradiction};
+use crate::formats::text::fitting::Rank;
 use crate::scene::Scene;
 use crate::words::{phrase, table};
 
@@ -24,6 +25,7 @@ pub(super) fn levels(
     judgement: &Judgement,
     recording: &Recording,
 ) {
+    page.ranked(Rank::Remark);
     for (word, text) in level_rows(assessment, judgement) {
         page.paragraph(word, &text, 86);
     }
@@ -42,22 +44,18 @@ pub(super) fn levels(
         }
         return;
     }
-    for (at, found) in assessment
-        .contradictions
-        .iter()
-        .skip(is_illegal.into())
-        .enumerate()
-    {
-        if at == 0 {
-            page.gap();
+    let others = assessment.contradictions.iter().skip(is_illegal.into());
+    page.demoted(Rank::Detail, |page| {
+        for (at, found) in others.enumerate() {
+            if at == 0 {
+                page.gap();
+            }
+            let levels = names(&found.levels).join(" and ");
+            page.sentences(&format!("For information, this violates {levels}:"));
+            let scene = Scene::of_transactions(&found.evidence, recording, &[]);
+            contradiction(page, &scene);
         }
-        let levels = names(&found.levels).join(" and ");
-        page.sentences(&format!("For information, this violates {levels}:"));
-        contradiction(
-            page,
-            &Scene::of_transactions(&found.evidence, recording, &[]),
-        );
-    }
+    });
 }
 
 impl Layout {

@@ -2,12 +2,15 @@
 
 /// Narrower than this nothing can be read, however it is wrapped.
 const COLUMNS_MIN: usize = 40;
+/// The lines of a brief violation, with those that its command prints around it.
+const LINES_MAX: usize = 35;
 
-/// Colour and width of what is shown.
+/// Colour, width and length of what is shown.
 #[derive(Clone, Copy, Debug)]
 pub struct Layout {
     pub(super) colour: bool,
     pub(super) columns: usize,
+    is_brief: bool,
 }
 
 impl Layout {
@@ -16,7 +19,19 @@ impl Layout {
         Layout {
             colour,
             columns: usize::MAX,
+            is_brief: false,
         }
+    }
+
+    /// Whether a violation is cut down to what fits into 35 lines.
+    #[must_use]
+    pub fn brief(self, is_brief: bool) -> Self {
+        Layout { is_brief, ..self }
+    }
+
+    /// The lines that a violation may take beside so many others; `None` if there is no limit.
+    pub fn room_beside(self, other_lines: usize) -> Option<usize> {
+        self.is_brief.then(|| LINES_MAX.saturating_sub(other_lines))
     }
 
     /// For a terminal of so many columns. Tables, paths and commands are never broken.

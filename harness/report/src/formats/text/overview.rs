@@ -2,6 +2,7 @@
 
 use crate::findings::run::RunFacts;
 use crate::formats::text::blocks::{MARGIN, Screen};
+use crate::formats::text::fitting::Rank;
 use crate::overview::coverage::Coverage;
 use crate::overview::harm::Harm;
 use crate::words::phrase;
@@ -11,7 +12,8 @@ const LOG_WIDTH: usize = 160;
 
 pub(super) fn harm(page: &mut Screen, harm: Option<Harm>) {
     if let Some(harm) = harm {
-        page.strong(&format!("{}.", harm.headline));
+        page.ranked(Rank::Claim)
+            .strong(&format!("{}.", harm.headline));
         page.gap();
     }
 }
@@ -20,18 +22,20 @@ pub(super) fn harm(page: &mut Screen, harm: Option<Harm>) {
 pub(super) fn story(page: &mut Screen, run: &RunFacts<'_>) {
     let variant = run.variant();
     for (word, text) in &variant {
-        page.entry(word, text);
+        page.ranked(Rank::Remark).entry(word, text);
     }
     if !variant.is_empty() {
         page.gap();
     }
     for step in run.recap {
-        page.entry(&step.at(), &step.text);
+        page.ranked(Rank::Timeline).entry(&step.at(), &step.text);
+        page.ranked(Rank::Quote);
         for quote in step.quotes() {
             let quoted = format!("  {quote}");
             let quoted = phrase::printable(&phrase::shorten(&quoted, page.room(LOG_WIDTH)));
             let quoted = page.paint.faint(&quoted);
             page.line(&format!("{:MARGIN$}{quoted}", ""));
+            page.ranked(Rank::Background);
         }
     }
     if !run.recap.is_empty() {
@@ -40,6 +44,7 @@ pub(super) fn story(page: &mut Screen, run: &RunFacts<'_>) {
 }
 
 pub(super) fn coverage(page: &mut Screen, coverage: &Coverage) {
+    page.ranked(Rank::Background);
     for warning in &coverage.warnings {
         page.strong(&format!("Warning: {warning}"));
         page.gap();

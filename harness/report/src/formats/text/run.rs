@@ -1,14 +1,15 @@
 //! The lines that only the report of a run has: its counts, and where its files are.
 
 use testimony_engine::RunSummary;
-use testimony_engine::finding::{FindingKind, Severity};
+use testimony_engine::finding::{Finding, FindingKind, Severity};
 
 use crate::decision::outcome::RunOutcome;
 use crate::findings::errors::HEADS;
 use crate::findings::report::Report;
 use crate::findings::run::RunFacts;
 use crate::findings::run::finding::{in_words, way_out};
-use crate::formats::text::blocks::Screen;
+use crate::formats::text::blocks::{PROOF_MAX, Screen};
+use crate::formats::text::fitting::Rank;
 use crate::words::{phrase, table};
 
 /// Columns of the table of errors at most.
@@ -20,64 +21,94 @@ pub(super) fn findings(page: &mut Screen, report: &Report<'_>) {
         if report.is_left_to_the_story(finding) {
             continue;
         }
-        page.sentences(&phrase::printable(&in_words(finding)));
-        // The sentence has the reason of an expected exit, and its stack trace would only distract.
-        let is_expected =
-            finding.kind == FindingKind::Crash && finding.severity == Severity::Warning;
-        for line in finding.lines.iter().filter(|_| !is_expected) {
-            page.line(&format!("    | {}", phrase::printable(line)));
+        let is_cause = report.counterexample().is_none() || report.failed_assertion().is_some();
+        if is_cause && report.finding() == Some(finding) {
+            page.ranked(Rank::Claim).sentences(&in_words(finding));
+            evidence(page, finding);
+        } else {
+            page.ranked(Rank::Remark).sentences(&in_words(finding));
+            page.demoted(Rank::Detail, |page| evidence(page, finding));
         }
-        way_out(finding).inspect(|advice| page.sentences(advice));
         page.gap();
     }
 }
 
+/// The log lines of a finding, and the advice on it.
+fn evidence(page: &mut Screen, finding: &Finding) {
+    // The sentence has the reason of an expected exit, and its stack trace would only distract.
+    let is_expected = finding.kind == FindingKind::Crash && finding.severity == Severity::Warning;
+    let lines = if is_expected { &[] } else { &finding.lines[..] };
+    for (number, line) in lines.iter().enumerate() {
+        // A log ends with the reason, and a backtrace begins with it.
+        let from_an_end = number.min(lines.len() - 1 - number);
+        let rank = if from_an_end < PROOF_MAX / 2 {
+            Rank::Proof
+        } else {
+            Rank::Log
+        };
+        page.ranked(rank)
+            .line(&format!("    | {}", phrase::printable(line)));
+    }
+    if let Some(advice) = way_out(finding) {
+        page.ranked(Rank::Remark).sentences(advice);
+    }
+}
+
 pub(super) fn counts(page: &mut Screen, report: &Report<'_>, run: &RunFacts<'_>) {
+    page.ranked(Rank::Detail);
     if run.summary.operations.is_empty() {
         page.entry("operations", "none");
     }
     page.entries("operations", &table::align(&operations(run.summary)));
     errors(page, report);
-    page.entry("faults", &run.faults_in_words());
+    page.ranked(Rank::Background)
+        .entry("faults", &run.faults_in_words());
+    page.ranked(Rank::Detail);
     for trouble in run.first_troubles() {
         page.paragraph("", &trouble, page.room(ERRORS_WIDTH));
     }
-    let rows = [
-        ("power", run.forgotten()),
-        ("beyond", run.beyond()),
-        ("end", Some(run.end_in_words())),
-        ("stopped", run.stopped_early.map(ToString::to_string)),
-        (
-            "invariant",
-            run.found(FindingKind::Invariant).map(str::to_owned),
-        ),
-        ("costs", run.costs.clone()),
-    ];
-    for (word, text) in rows {
-        text.inspect(|text| page.entry(word, text));
-    }
+    let mut row = |rank, word, text: Option<String>| {
+        if let Some(text) = text {
+            page.ranked(rank).entry(word, &text);
+        }
+    };
+    row(Rank::Remark, "power", run.forgotten());
+    row(Rank::Claim, "beyond", run.beyond());
+    row(Rank::Background, "end", Some(run.end_in_words()));
+    row(
+        Rank::Background,
+        "stopped",
+        run.stopped_early.map(ToString::to_string),
+    );
+    row(
+        Rank::Remark,
+        "invariant",
+        run.found(FindingKind::Invariant).map(str::to_owned),
+    );
+    row(Rank::Detail, "costs", run.costs.clone());
 }
 
 pub(super) fn where_to_look(page: &mut Screen, report: &Report<'_>, run: &RunFacts<'_>) {
     for (word, text) in report.remarks() {
-        page.entry(word, &text);
+        page.ranked(Rank::Remark).entry(word, &text);
     }
-    let (outcome, folder) = (report.outcome(), &report.name);
-    let has_logs = outcome != RunOutcome::Pass && !run.logs.is_empty();
-    let recheck = format!("testimony check {folder}/history.jsonl");
-    let rows = [
-        ("pin down", run.search.clone()),
-        ("debug", report.stop_command()),
-        ("logs", has_logs.then(|| format!("{folder}/nodes"))),
-        ("folder", Some(folder.clone())),
-        ("report", run.page.clone()),
-        (
-            "recheck",
-            (outcome == RunOutcome::Undecided).then_some(recheck),
-        ),
-    ];
-    for (word, text) in rows {
-        text.inspect(|text| page.verbatim(word, text));
+    let outcome = report.outcome();
+    let folder = &report.name;
+    let mut row = |rank, word, text: Option<String>| {
+        if let Some(text) = text {
+            page.ranked(rank).verbatim(word, &text);
+        }
+    };
+    row(Rank::Remark, "pin down", run.search.clone());
+    row(Rank::Remark, "debug", report.stop_command());
+    if outcome != RunOutcome::Pass && !run.logs.is_empty() {
+        row(Rank::Remark, "logs", Some(format!("{folder}/nodes")));
+    }
+    row(Rank::Claim, "folder", Some(folder.clone()));
+    row(Rank::Claim, "report", run.page.clone());
+    if outcome == RunOutcome::Undecided {
+        let recheck = format!("testimony check {folder}/history.jsonl");
+        row(Rank::Claim, "recheck", Some(recheck));
     }
 }
 

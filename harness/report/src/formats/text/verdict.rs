@@ -9,18 +9,24 @@ use crate::decision::outcome::RunOutcome;
 use crate::findings::report::{Report, Timings};
 use crate::formats::text::blocks::{Screen, contradiction};
 use crate::formats::text::consistency::consistency;
+use crate::formats::text::fitting::Rank;
 use crate::scene::{Scene, Shown};
 use crate::words::{advice, phrase};
 
 /// The reason for any outcome but a pass.
 pub(super) fn why(page: &mut Screen, report: &Report<'_>, shortcomings: &[String]) {
+    page.ranked(Rank::Claim);
     if let Some((found, scene)) = report.counterexample().zip(report.scene()) {
         contradiction(page, &scene);
+        page.ranked(Rank::Remark);
         if let Some(lines) = lines_in_file(&scene) {
             page.paragraph("lines", &lines, 86);
         }
         page.entry("shown", &shrunk(found));
-        consistency(page, report.detail.examination.as_ref());
+        consistency(
+            page.ranked(Rank::Detail),
+            report.detail.examination.as_ref(),
+        );
     } else if let Some(exhausted) = report.exhausted() {
         page.sentences(&report.reason());
         page.sentences(advice::after_undecided(&exhausted.reason));
@@ -29,6 +35,7 @@ pub(super) fn why(page: &mut Screen, report: &Report<'_>, shortcomings: &[String
         page.sentences(&report.reason());
         page.gap();
     }
+    page.ranked(Rank::Background);
     for shortcoming in shortcomings {
         page.sentences(shortcoming);
     }

@@ -1,0 +1,146 @@
+//! Fits a report into a number of lines, by leaving out its least important passages.
+
+/// The most lines that one passage keeps.
+const PASSAGE_MAX: usize = 5;
+/// The line that stands for passages of the proof that were left out.
+const ELLIPSIS: &str = "  ...";
+
+/// How much a reader needs a passage. Later variants are left out first.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Rank {
+    /// What is wrong, and where the rest is. It is never left out.
+    Claim,
+    /// The first operations that contradict each other, or the log lines that show a finding.
+    Proof,
+    Timeline,
+    /// The other operations of the counterexample.
+    Operation,
+    Explanation,
+    /// Further findings, caveats and commands.
+    Remark,
+    /// The other log lines of the finding.
+    Log,
+    /// The first log line of each step.
+    Quote,
+    /// What else went on in the run.
+    Background,
+    /// Only a whole report has it.
+    Detail,
+}
+
+impl Rank {
+    /// Whether its passages form a sequence, in which a silent gap would mislead.
+    fn is_sequence(self) -> bool {
+        matches!(
+            self,
+            Rank::Proof | Rank::Timeline | Rank::Operation | Rank::Explanation | Rank::Log
+        )
+    }
+}
+
+/// Lines that are kept or left out together. A passage without lines separates paragraphs.
+pub(super) struct Passage {
+    pub(super) rank: Rank,
+    pub(super) lines: Vec<String>,
+}
+
+/// Every line of the passages.
+pub(super) fn whole(passages: &[Passage]) -> Vec<&str> {
+    let mut lines = Vec::new();
+    for passage in passages {
+        if passage.lines.is_empty() {
+            lines.push("");
+        }
+        lines.extend(passage.lines.iter().map(String::as_str));
+    }
+    lines
+}
+
+/// The claims, and as many of the other passages as fit into `room` lines.
+pub(super) fn fitted(passages: &[Passage], room: usize) -> Vec<&str> {
+    let mut is_kept = Vec::from_iter(passages.iter().map(|passage| passage.rank == Rank::Claim));
+    let mut candidates = Vec::from_iter(0..passages.len());
+    candidates.retain(|&place| !matches!(passages[place].rank, Rank::Claim | Rank::Detail));
+    candidates.sort_by_key(|&place| passages[place].rank);
+    let mut ended_sequence = None;
+    for place in candidates {
+        let rank = passages[place].rank;
+        if ended_sequence == Some(rank) {
+            continue;
+        }
+        is_kept[place] = true;
+        if excerpt(passages, &is_kept).len() > room {
+            is_kept[place] = false;
+            if rank.is_sequence() {
+                ended_sequence = Some(rank);
+            }
+        }
+    }
+    excerpt(passages, &is_kept)
+}
+
+fn excerpt<'a>(passages: &'a [Passage], is_kept: &[bool]) -> Vec<&'a str> {
+    let mut lines = Vec::new();
+    for (passage, &is_kept) in passages.iter().zip(is_kept) {
+        let own = passage.lines.iter().map(String::as_str);
+        if passage.rank == Rank::Detail {
+            continue;
+        }
+        if passage.lines.is_empty() {
+            // A paragraph of which nothing is left needs no mark.
+            if lines.ends_with(&["", ELLIPSIS]) {
+                lines.pop();
+            }
+            push_once(&mut lines, "");
+        } else if is_kept && passage.lines.len() <= PASSAGE_MAX {
+            lines.extend(own);
+        } else if is_kept {
+            lines.extend(own.take(PASSAGE_MAX - 1));
+            lines.push(ELLIPSIS);
+        } else if passage.rank.is_sequence() {
+            push_once(&mut lines, ELLIPSIS);
+        }
+    }
+    lines
+}
+
+fn push_once<'a>(lines: &mut Vec<&'a str>, line: &'a str) {
+    if lines.last() != Some(&line) {
+        lines.push(line);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn passage(rank: Rank, lines: &str) -> Passage {
+        let lines = lines.split_whitespace().map(str::to_owned).collect();
+        Passage { rank, lines }
+    }
+
+    #[test]
+    fn the_least_important_passages_go_first_and_a_gap_in_the_proof_is_marked() {
+        let passages = [
+            passage(Rank::Claim, "title"),
+            passage(Rank::Claim, ""),
+            passage(Rank::Explanation, "why so"),
+            passage(Rank::Claim, ""),
+            passage(Rank::Operation, "a"),
+            passage(Rank::Operation, "b"),
+            passage(Rank::Proof, "c"),
+            passage(Rank::Detail, "costs"),
+            passage(Rank::Claim, "again"),
+        ];
+        let within = |room| fitted(&passages, room).join("|");
+        assert_eq!(within(20), "title||why|so||a|b|c|again");
+        assert_eq!(within(8), "title||a|b|c|again");
+        assert_eq!(within(5), "title||  ...|c|again");
+    }
+
+    #[test]
+    fn a_long_claim_is_cut() {
+        let passages = [passage(Rank::Claim, &"word ".repeat(100))];
+        assert_eq!(fitted(&passages, 30).len(), PASSAGE_MAX);
+    }
+}
