@@ -38,7 +38,7 @@ pub use overview::abridger::Abridger;
 pub use overview::harm::HarmKind;
 pub use overview::recap;
 pub use scene::nemesis::healed_at;
-pub use scene::surroundings::neighbours;
+pub use scene::surroundings::{key_history, neighbours};
 pub use words::phrase::counted;
 
 pub use compat::{check_report, html, promise, run_report, story};

@@ -8,7 +8,7 @@ use testimony_checker::Verdict;
 use testimony_checker::promises::losses::{Setting, losses};
 use testimony_checker::promises::one_pass;
 use testimony_history::{Event, Promise, Property};
-use testimony_report::{Abridger, Report, Tally, Timings, evidence, quotation};
+use testimony_report::{Abridger, Report, Tally, Timings, evidence, key_history, quotation};
 
 use crate::files::disk::write_to;
 use crate::files::history_file::HistoryFile;
@@ -118,6 +118,23 @@ impl Checked {
         })?;
         abridger.finish(&mut self.file.recording);
         Ok(())
+    }
+
+    /// Recalls the events on the key of the counterexample too, which only a page shows.
+    pub(crate) fn recall_key_history(&mut self) {
+        let Checked { file, judged, .. } = self;
+        let Some(found) = judged.judgement.verdict.counterexample() else {
+            return;
+        };
+        let mut operations = key_history(found, &file.history);
+        // The file of a counterexample is recalled whole already.
+        if operations.is_empty() || evidence::is_counterexample(&file.recording.header) {
+            return;
+        }
+        let recalled = Vec::from_iter(file.recording.events.iter().map(|event| event.index));
+        let recalled = file.history.called_at(&recalled).into_iter();
+        operations.extend(recalled.map(|number| file.history.operation(number)));
+        file.recall(operations.iter().chain(found.operations.operations()));
     }
 
     pub(super) fn count_losses(&mut self, has_final_reads: bool) {

@@ -51,6 +51,7 @@ pub(crate) struct JudgedRun {
     recap: Vec<recap::Step>,
     /// Older runs lack these files, and their reports do without.
     logs: Vec<LogFile>,
+    linked_files: Vec<&'static str>,
     stretch: Option<Stretch>,
     pub(crate) strike_log: Option<StrikeLog>,
     #[cfg(feature = "cli")]
@@ -156,6 +157,7 @@ impl JudgedRun {
             has_page: folder.file(PAGE).is_file(),
             recap: Vec::new(),
             logs: node_logs::files(folder.path(), &artifacts.plan),
+            linked_files: linked_files(&folder),
             stretch: json_in(&folder, Stretch::FILE),
             strike_log: folder.strikes(),
             checked,
@@ -269,6 +271,7 @@ impl JudgedRun {
         }
         run.untried_faults = self.coverage.untried.iter().cloned().collect();
         run.assertions = Some(&self.coverage.assertions);
+        run.files = &self.linked_files;
         run.exits = &it.exits;
         run.strikes = self.strike_log.as_ref();
         run.outages = &it.outages;
@@ -324,6 +327,7 @@ impl JudgedRun {
             self.folder
                 .write("story.jsonl", &Moment::to_lines(&it.story)),
         );
+        self.linked_files = linked_files(&self.folder);
         Ok(())
     }
 
@@ -427,6 +431,20 @@ pub(crate) fn as_recorded(plan: &Plan) -> Reading {
         promised: plan.promise(),
         ..Reading::default()
     }
+}
+
+/// The recorded files that the run's page links to, besides the nodes' logs.
+fn linked_files(folder: &RunFolder) -> Vec<&'static str> {
+    let mut names = vec![
+        "history.jsonl",
+        "plan.toml",
+        "injections.jsonl",
+        "story.jsonl",
+        "workload/output",
+        "check/output",
+    ];
+    names.retain(|name| folder.file(name).is_file());
+    names
 }
 
 fn json_in<T: serde::de::DeserializeOwned>(folder: &RunFolder, name: &str) -> Option<T> {

@@ -67,6 +67,8 @@ pub struct RunFacts<'a> {
     pub recap: &'a [Step],
     /// The nodes' output in the run's folder.
     pub logs: &'a [LogFile],
+    /// The other files in the run's folder that its page links to.
+    pub files: &'a [&'a str],
     /// How much longer than planned the schedule took.
     pub stretch: Option<&'a Stretch>,
     /// What each node lost with its power.
@@ -194,6 +196,7 @@ impl<'a> RunFacts<'a> {
             story: &[],
             recap: &[],
             logs: &[],
+            files: &[],
             stretch: None,
             strikes: None,
             outages: &[],
@@ -641,10 +644,11 @@ fn band(injection: &InjectionRecord, end: u64, run: &RunFacts<'_>) -> Band {
         run.plan.nodes as usize,
     ));
     let name = phrase::printable(injection.name());
+    let targets = injection.action.targets().names();
     Band {
         from,
         to,
-        label: name.clone(),
+        label: links::label(&name, &targets, run.plan.nodes as usize),
         verified: injection.verified,
         title: format!(
             "{name} ({}), {says_from} to {says_to} s{verified}: {action}",

@@ -20,7 +20,7 @@ use crate::plot;
 use crate::plot::canvas::frame::Frame;
 use crate::plot::canvas::sheet::Sheet;
 use crate::words::{advice, phrase};
-use page::{Banner, command, section, tiles};
+use page::{Banner, command, prose, section, tiles};
 
 impl Report<'_> {
     /// The page. Its size does not grow with the number of operations.
@@ -69,7 +69,8 @@ fn banner(report: &Report<'_>) -> Banner {
 
 fn sections_of_file(report: &Report<'_>) -> Markup {
     html! {
-        (verdict(report))
+        (proof(report))
+        (guarantees(report))
         (section("What was judged", &html! {
             @if let Some(judgement) = report.judgement {
                 (tiles(&[
@@ -84,34 +85,43 @@ fn sections_of_file(report: &Report<'_>) -> Markup {
     }
 }
 
-/// The verdict, its explanation, and the guarantees that still hold.
-fn verdict(report: &Report<'_>) -> Markup {
-    let rows = report.promise_rows();
+/// The counterexample and the findings.
+fn proof(report: &Report<'_>) -> Markup {
     html! {
         @if let Some((found, scene)) = report.counterexample().zip(report.scene()) {
-            // The isolation levels begin with the contradiction.
-            @if report.levels().is_none() {
+            @if let Some((assessment, _)) = report.levels() {
+                (isolation::decisive(assessment, report.recording, &report.bands()))
+            } @else {
                 @let (recording, model) = (report.recording, report.model);
                 @let raw = counterexample_lines(report);
                 @let surroundings = scene.surroundings(found, model, recording);
                 (section("The contradiction", &html! {
                     (contradiction::contradiction(&scene, surroundings.as_ref(), &raw))
                     p.note { (shrunk(found)) "." }
+                    @if let Some(history) = scene.key_history(found, model, recording) {
+                        (contradiction::key_history(found, &history, &report.bands()))
+                    }
                 }))
             }
         }
         @if report.findings().next().is_some() {
             (section("What was found", &findings(report)))
         }
+    }
+}
+
+/// How bad a violation is, and the guarantees that still hold.
+fn guarantees(report: &Report<'_>) -> Markup {
+    let rows = report.promise_rows();
+    html! {
         @if let Some((assessment, judgement)) = report.levels() {
             (isolation::isolation(assessment, judgement, report.recording, &report.bands()))
         }
-        (run::inside(report))
         (consistency::consistency(report.detail.examination.as_ref()))
         @if !rows.is_empty() {
             @let census = report.detail.census.as_ref();
             (section(census.map_or("Other promises", |_| "What was counted"), &html! {
-                @for (word, text) in &rows { p { strong { (word) ": " } (text) } }
+                @for (word, text) in &rows { p { strong { (word) ": " } (prose(text)) } }
                 @if let Some(it) = census.and_then(|it| it.spread.as_ref()) { (spread(report, it)) }
             }))
         }
@@ -147,9 +157,9 @@ fn findings(report: &Report<'_>) -> Markup {
         .filter(|finding| !report.is_left_to_the_story(finding));
     html! {
         @for finding in findings {
-            p { (in_words(finding)) }
+            p { (prose(&in_words(finding))) }
             @if !finding.lines.is_empty() { pre.log { (finding.lines.join("\n")) } }
-            @if let Some(advice) = way_out(finding) { p.note { (advice) } }
+            @if let Some(advice) = way_out(finding) { p.note { (prose(advice)) } }
         }
     }
 }
@@ -159,7 +169,7 @@ fn notes(report: &Report<'_>) -> Markup {
     html! {
         @if let Some(it) = report.judgement { p.note { (judged(it, report.model)) "." } }
         @if let Some(timings) = report.timings { p.note { (took(timings)) "." } }
-        @for warning in &report.recording.warnings { p.note { (warning) } }
+        @for warning in &report.recording.warnings { p.note { (prose(&warning.to_string())) } }
     }
 }
 

@@ -177,6 +177,10 @@ fn injections(events: &[&Event], nodes: usize) -> Vec<Band> {
             .or(start.value.as_ref())
             .map(|what| links::action(&phrase::plainly(what), nodes));
         let what = what.map(|what| format!(": {what}")).unwrap_or_default();
+        let targets = match &start.value {
+            Some(Value::List(targets)) => targets.iter().map(phrase::plainly).collect(),
+            _ => Vec::new(),
+        };
         Some(Band {
             from,
             to: to.unwrap_or(u64::MAX),
@@ -185,7 +189,7 @@ fn injections(events: &[&Event], nodes: usize) -> Vec<Band> {
                 "{name} (injection {number}), {}{until}{what}",
                 instants.say(from)
             ),
-            label: name,
+            label: links::label(&name, &targets, nodes),
         })
     });
     bands.collect()

@@ -1,7 +1,7 @@
 //! The other operations on the key around the contradiction. The proof does not need them, but a
 //! person who looks for the cause may.
 
-use std::collections::HashSet;
+use std::collections::{HashMap, HashSet};
 
 use testimony_checker::Counterexample;
 use testimony_history::{
@@ -9,11 +9,25 @@ use testimony_history::{
 };
 
 use super::records::{events_of, paired};
-use super::{Scene, Shown};
+use super::{Route, Scene, Shown};
 
 /// So many calls before the last one of the contradiction, and so many after it.
-const BEFORE: usize = 18;
-const AFTER: usize = 5;
+#[derive(Clone, Copy)]
+struct Window {
+    before: usize,
+    after: usize,
+}
+
+/// The neighbours, which fit into one drawing with the contradiction.
+const NEAR: Window = Window {
+    before: 18,
+    after: 5,
+};
+/// The history of the key, as far as a page has room for it.
+const WIDE: Window = Window {
+    before: 400,
+    after: 200,
+};
 
 /// The operations that a page shows around a contradiction, if its recording has their events.
 /// O(n).
@@ -21,19 +35,45 @@ pub fn neighbours(
     found: &Counterexample,
     history: &CompactHistory,
 ) -> Vec<Operation<Call, Answer>> {
-    let of_key = history.on_key(found.key.as_ref());
-    let near = near(found, &of_key, |&number| history.index(number as usize));
-    near.iter()
-        .map(|&number| history.operation(number as usize))
-        .collect()
+    NEAR.operations(found, history)
 }
 
-/// Of the calls on the key, in their order, those that are shown.
-fn near<'a, T>(found: &Counterexample, calls: &'a [T], index: impl Fn(&T) -> u64) -> &'a [T] {
-    let last = found.explanation.marked.iter().max();
-    match calls.iter().position(|call| Some(&index(call)) == last) {
-        Some(at) => &calls[at.saturating_sub(BEFORE)..calls.len().min(at + 1 + AFTER)],
-        None => &[],
+/// The same for the page's drawing of the key's history.
+pub fn key_history(
+    found: &Counterexample,
+    history: &CompactHistory,
+) -> Vec<Operation<Call, Answer>> {
+    WIDE.operations(found, history)
+}
+
+impl Window {
+    fn operations(
+        self,
+        found: &Counterexample,
+        history: &CompactHistory,
+    ) -> Vec<Operation<Call, Answer>> {
+        let of_key = history.on_key(found.key.as_ref());
+        let near = self.among(found, &of_key, |&number| history.index(number as usize));
+        near.iter()
+            .map(|&number| history.operation(number as usize))
+            .collect()
+    }
+
+    /// Of the calls on the key, in their order, those that are shown.
+    fn among<'a, T>(
+        self,
+        found: &Counterexample,
+        calls: &'a [T],
+        index: impl Fn(&T) -> u64,
+    ) -> &'a [T] {
+        let last = found.explanation.marked.iter().max();
+        match calls.iter().position(|call| Some(&index(call)) == last) {
+            Some(_) if calls.len() <= self.before + self.after => calls,
+            Some(at) => {
+                &calls[at.saturating_sub(self.before)..calls.len().min(at + 1 + self.after)]
+            }
+            None => &[],
+        }
     }
 }
 
@@ -42,6 +82,26 @@ impl Scene {
     /// none. What certainly did not happen is left out.
     pub(crate) fn surroundings(
         &self,
+        found: &Counterexample,
+        model: Model,
+        recording: &Recording,
+    ) -> Option<Scene> {
+        self.widened(NEAR, found, model, recording)
+    }
+
+    /// The same among all operations on the key, or some hundred of them.
+    pub(crate) fn key_history(
+        &self,
+        found: &Counterexample,
+        model: Model,
+        recording: &Recording,
+    ) -> Option<Scene> {
+        self.widened(WIDE, found, model, recording)
+    }
+
+    fn widened(
+        &self,
+        window: Window,
         found: &Counterexample,
         model: Model,
         recording: &Recording,
@@ -57,16 +117,25 @@ impl Scene {
             .filter(is_call)
             .map(|event| event.index)
             .collect();
-        let near = near(found, &of_key, |&index| index).iter();
+        let near = window.among(found, &of_key, |&index| index).iter();
         let marked = self
             .operations
             .iter()
             .filter(|shown| shown.marked)
             .map(|shown| shown.invocation.index);
         let calls: HashSet<u64> = near.copied().chain(marked).collect();
-        let paired = paired(&events_of(&calls, &recording.events), Some(model));
+        let events = events_of(&calls, &recording.events);
+        let paired = paired(&events, Some(model));
+        let events: HashMap<u64, &Event> =
+            events.iter().map(|event| (event.index, *event)).collect();
+        let show = |operation| {
+            self.recognise(Shown {
+                route: Route::of(operation, |index| events.get(&index).copied()),
+                ..Shown::of(operation)
+            })
+        };
         let happened = paired.values().filter(|it| it.outcome != Outcome::Failed);
-        let mut operations: Vec<Shown> = happened.map(|it| self.recognise(Shown::of(it))).collect();
+        let mut operations: Vec<Shown> = happened.map(show).collect();
         operations.sort_by_key(|shown| shown.called);
         operations
             .iter()

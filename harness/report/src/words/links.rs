@@ -2,6 +2,11 @@
 
 use std::collections::BTreeSet;
 
+use super::phrase;
+
+/// Characters that the nodes take in the label of a fault.
+const PLACE_MAX: usize = 36;
+
 /// Links that lead from each of some nodes to each of some others.
 struct Sides<'a> {
     these: BTreeSet<&'a str>,
@@ -33,6 +38,23 @@ pub(crate) fn action(action: &str, nodes: usize) -> String {
     }
 }
 
+/// The name of a fault with its targets, which are nodes or links such as `n1>n2`, in a cluster of
+/// so many nodes: `kill-one n2`, `isolate-leader n1`, `one-way n1 → n2, n3`.
+pub(crate) fn label(name: &str, targets: &[String], nodes: usize) -> String {
+    let links = Links::from_iter(targets.iter().filter_map(|link| link.split_once('>')));
+    let place = match Sides::of(&links) {
+        Some(sides) => sides.in_short(nodes),
+        None => listed(
+            &targets
+                .iter()
+                .flat_map(|target| target.split('>'))
+                .collect(),
+        ),
+    };
+    let place = phrase::shorten(&phrase::printable(&place), PLACE_MAX);
+    format!("{name} {place}").trim_end().to_owned()
+}
+
 /// A cut as a step of a simulation's story: `cut n1 from n2, n3`.
 pub(crate) fn command(action: &str) -> String {
     let cut = split(action).filter(|(verb, _)| *verb == "cut");
@@ -56,6 +78,21 @@ fn split(action: &str) -> Option<(&str, Links<'_>)> {
 }
 
 impl<'a> Sides<'a> {
+    /// Both sides, or the smaller one if the other is the rest of the cluster.
+    fn in_short(&self, nodes: usize) -> String {
+        let these = listed(&self.these);
+        let others = listed(&self.others);
+        if !self.both_ways {
+            format!("{these} → {others}")
+        } else if self.these.len() + self.others.len() != nodes {
+            format!("{these} ↔ {others}")
+        } else if self.these.len() <= self.others.len() {
+            these
+        } else {
+            others
+        }
+    }
+
     fn of(links: &Links<'a>) -> Option<Self> {
         let (first, second) = *links.first()?;
         let others = links.iter().filter(|it| it.0 == first).map(|it| it.1);
@@ -89,7 +126,23 @@ fn listed(names: &BTreeSet<&str>) -> String {
 
 #[cfg(test)]
 mod tests {
-    use super::{action, command};
+    use super::{action, command, label};
+
+    #[test]
+    fn a_label_names_the_nodes_of_its_fault() {
+        let cases = [
+            ("n2", "f n2"),
+            ("n1>n3 n2>n3 n3>n1 n3>n2", "f n3"),
+            ("n1>n2 n2>n1", "f n1 ↔ n2"),
+            ("n1>n2 n1>n3", "f n1 → n2, n3"),
+            ("n1>n2 n2>n3", "f n1, n2, n3"),
+            ("", "f"),
+        ];
+        for (targets, expected) in cases {
+            let targets = Vec::from_iter(targets.split_whitespace().map(str::to_owned));
+            assert_eq!(label("f", &targets, 3), expected);
+        }
+    }
 
     #[test]
     fn cuts_are_said_by_their_sides() {

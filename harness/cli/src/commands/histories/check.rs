@@ -44,6 +44,9 @@ pub(crate) fn run(arguments: &CheckArguments) -> Result<RunOutcome, Failure> {
         match Checked::load(path, &reading, arguments.key.as_deref(), &arguments.limits) {
             Ok(mut checked) => {
                 checked.least_completed = arguments.min_completed;
+                if arguments.html.is_some() {
+                    checked.recall_key_history();
+                }
                 match path.is_dir() {
                     true => answers.take_folder(path, checked, arguments),
                     false => answers.take(&checked, arguments),

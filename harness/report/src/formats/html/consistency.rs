@@ -6,7 +6,7 @@ use testimony_checker::examination::Examination;
 
 use crate::findings::consistency::{delta, not_examined, promises, staleness};
 use crate::findings::property::in_a_word;
-use crate::formats::html::page::section;
+use crate::formats::html::page::{prose, section};
 use crate::plot::canvas::sheet::Sheet;
 use crate::plot::staleness::staleness as drawn;
 use crate::words::phrase;
@@ -17,7 +17,7 @@ const TITLE: &str = "How bad it is, and what still holds";
 pub(crate) fn consistency(examination: Option<&Result<Examination, String>>) -> Markup {
     match examination {
         None => html! {},
-        Some(Err(why)) => section(TITLE, &html! { p { (not_examined(why)) } }),
+        Some(Err(why)) => section(TITLE, &html! { p { (prose(&not_examined(why))) } }),
         Some(Ok(examination)) => examined(examination),
     }
 }
@@ -55,7 +55,7 @@ fn table(examination: &Examination) -> Markup {
                             @if standing == Standing::Broken {
                                 td { span.bad { (in_a_word(standing)) } }
                             } @else { td { (in_a_word(standing)) } }
-                            td.words { (because) }
+                            td.words { (prose(&because)) }
                         }
                     }
                 }

@@ -1,10 +1,13 @@
 //! A counterexample on a page: what contradicts what, in words, as a drawing, as a table, as lines.
 
 use maud::{Markup, html};
+use testimony_checker::Counterexample;
 
-use crate::formats::html::page::legend;
+use crate::formats::html::page::{legend, prose};
 use crate::plot::canvas::sheet::Sheet;
+use crate::plot::key_history::{self, ANCHOR};
 use crate::plot::timeline::timeline;
+use crate::scene::band::Band;
 use crate::scene::{Scene, Shown};
 use crate::words::phrase;
 
@@ -18,7 +21,7 @@ const VALUE_MAX: usize = 120;
 /// Everything about a counterexample. `raw` are the lines of `counterexample.jsonl`.
 pub(crate) fn contradiction(scene: &Scene, surroundings: Option<&Scene>, raw: &str) -> Markup {
     html! {
-        @for sentence in &scene.sentences { p { (sentence) } }
+        @for sentence in &scene.sentences { p { (prose(sentence)) } }
         (drawing(scene))
         @if scene.operations.len() > ROWS_OPEN {
             details { summary { "The operations as a table" } (table(scene)) }
@@ -32,6 +35,34 @@ pub(crate) fn contradiction(scene: &Scene, surroundings: Option<&Scene>, raw: &s
             }
         }
         (lines(raw))
+    }
+}
+
+/// The operations on the key of the counterexample, in a drawing that scrolls sideways.
+pub(super) fn key_history(found: &Counterexample, history: &Scene, faults: &[Band]) -> Markup {
+    let drawn = phrase::counted(history.operations.len() as u64, "operation");
+    let key = found.key.as_ref().map(phrase::key_name);
+    let entries = [
+        ("accuse", "part of the contradiction"),
+        ("completed", "other operations"),
+        ("unknown", "outcome unknown"),
+    ];
+    html! {
+        h3 { "The history" @if let Some(key) = key { " of key " (key) } }
+        figure {
+            (legend(&entries))
+            div.scroll.history tabindex="0" role="group" aria-label="The history of the key" {
+                (key_history::draw(history, faults))
+            }
+            figcaption {
+                @if history.operations.len() < found.original_operations {
+                    "The " (drawn) " nearest to the contradiction"
+                } @else { "All " (drawn) }
+                ", without failed calls. The order from left to right is exact; lengths are not to \
+                 scale. "
+                a href={ "#" (ANCHOR) } { "Scroll to the contradiction" } "."
+            }
+        }
     }
 }
 

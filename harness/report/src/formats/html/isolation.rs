@@ -8,7 +8,7 @@ use testimony_history::{Level, Precedence, Recording};
 use crate::evidence::contradiction_lines;
 use crate::findings::property::{in_a_word, level_rows, names};
 use crate::formats::html::contradiction::{faults, lines, table};
-use crate::formats::html::page::section;
+use crate::formats::html::page::{prose, section};
 use crate::formats::text::shrunk;
 use crate::plot::canvas::sheet::Sheet;
 use crate::plot::dependencies::dependencies;
@@ -23,37 +23,39 @@ const FORMS: [(Precedence, &str); 4] = [
     (Precedence::RealTime, "In real time"),
 ];
 
+/// The contradiction that makes a history illegal.
+pub(super) fn decisive(assessment: &Assessment, recording: &Recording, bands: &[Band]) -> Markup {
+    html! {
+        @if let Some(found) = assessment.contradictions.first() {
+            (told(found, "", recording, bands))
+        }
+    }
+}
+
+/// All levels, and the other contradictions.
 pub(super) fn isolation(
     assessment: &Assessment,
     judgement: &Judgement,
     recording: &Recording,
     bands: &[Band],
 ) -> Markup {
-    let mut all = assessment.contradictions.iter();
-    let decisive = matches!(judgement.verdict, Verdict::Illegal(_))
-        .then(|| all.next())
-        .flatten();
-    let told = |found: &Contradiction, before: &str| {
-        let title = format!(
-            "{before}{} violates {}",
-            found.name,
-            names(&found.levels).join(" and ")
-        );
-        section(
-            &phrase::sentence(&title),
-            &contradiction(found, recording, bands),
-        )
-    };
+    let is_illegal = matches!(judgement.verdict, Verdict::Illegal(_));
+    let others = assessment.contradictions.iter().skip(is_illegal.into());
     html! {
-        @if let Some(found) = decisive { (told(found, "")) }
         (section("Isolation levels", &html! {
             @for (word, text) in level_rows(assessment, judgement) {
                 p { b { (phrase::sentence(word)) ": " } (text) }
             }
             (levels(assessment))
         }))
-        @for found in all { (told(found, "for information: ")) }
+        @for found in others { (told(found, "for information: ", recording, bands)) }
     }
+}
+
+fn told(found: &Contradiction, preface: &str, recording: &Recording, bands: &[Band]) -> Markup {
+    let levels = names(&found.levels).join(" and ");
+    let title = phrase::sentence(&format!("{preface}{} violates {levels}", found.name));
+    section(&title, &contradiction(found, recording, bands))
 }
 
 fn contradiction(found: &Contradiction, recording: &Recording, bands: &[Band]) -> Markup {
@@ -62,7 +64,7 @@ fn contradiction(found: &Contradiction, recording: &Recording, bands: &[Band]) -
     let draw = |sheet| dependencies(sheet, &scene, &found.dependencies, has_real_time);
     html! {
         p { b { (scene.headline) } }
-        @for sentence in &scene.sentences { p { (sentence) } }
+        @for sentence in &scene.sentences { p { (prose(sentence)) } }
         @if let Some(drawing) = Sheet::both(draw) {
             figure {
                 (drawing)

@@ -3,7 +3,7 @@
 use maud::{Markup, html};
 
 use crate::findings::run::RunFacts;
-use crate::formats::html::page::section;
+use crate::formats::html::page::{prose, section};
 use crate::overview::coverage::Coverage;
 use crate::words::phrase;
 
@@ -20,17 +20,22 @@ pub(super) fn story(run: &RunFacts<'_>) -> Markup {
                 }
             } } } }
         }
-        (logs(run))
     };
     html! { @if !run.recap.is_empty() { (section("How it came to this", &steps)) } }
 }
 
 /// Links that work while the page lies in the run's folder.
-pub(super) fn logs(run: &RunFacts<'_>) -> Markup {
+pub(super) fn files(run: &RunFacts<'_>) -> Markup {
     html! {
+        @if !run.files.is_empty() {
+            nav.files aria-label="The run's files" {
+                span { "Files:" }
+                @for path in run.files { " " a href=(path) { (path) } }
+            }
+        }
         @if !run.logs.is_empty() {
-            p.note {
-                "The nodes' logs:"
+            nav.files aria-label="The nodes' logs" {
+                span { "The nodes' logs:" }
                 @for file in run.logs { " " a href=(file.path) { (file.path) } }
             }
         }
@@ -40,7 +45,7 @@ pub(super) fn logs(run: &RunFacts<'_>) -> Markup {
 pub(super) fn coverage(coverage: &Coverage) -> Markup {
     let lines = html! {
         @for (word, text) in &coverage.lines {
-            p { strong { (phrase::sentence(word)) ": " } (text) "." }
+            p { strong { (phrase::sentence(word)) ": " } (prose(text)) "." }
         }
     };
     section("What was tested", &lines)

@@ -52,8 +52,10 @@ pub(crate) fn page(banner: &Banner, content: &Markup) -> String {
                     header {
                         p.what { (banner.what) }
                         h1 { (banner.title) }
-                        @for sentence in &banner.meaning { p { (sentence) } }
-                        @for warning in &banner.warnings { p.warning { "Warning: " (warning) } }
+                        @for sentence in &banner.meaning { p { (prose(sentence)) } }
+                        @for warning in &banner.warnings {
+                            p.warning { "Warning: " (prose(warning)) }
+                        }
                     }
                 }
                 main { (content) }
@@ -74,6 +76,37 @@ fn harmless(page: &str) -> String {
         .map(crate::words::phrase::printable)
         .collect::<Vec<_>>()
         .join("\n")
+}
+
+/// Sentences in which backticks mark code. A value in double quotes keeps its backticks.
+pub(crate) fn prose(text: &str) -> Markup {
+    let mut parts = Vec::new();
+    let mut rest = text;
+    while let Some(start) = start_of_code(rest)
+        && let Some((code, after)) = rest[start + 1..].split_once('`')
+    {
+        parts.push(html! { (rest[..start]) code { (code) } });
+        rest = after;
+    }
+    html! { @for part in parts { (part) } (rest) }
+}
+
+/// The place of the first backtick that begins a word outside of double quotes.
+fn start_of_code(text: &str) -> Option<usize> {
+    let mut is_quoted = false;
+    let mut letters = text.char_indices();
+    while let Some((place, letter)) = letters.next() {
+        let begins_word = place == 0 || text[..place].ends_with([' ', '(']);
+        match letter {
+            '`' if begins_word && !is_quoted => return Some(place),
+            '"' => is_quoted = !is_quoted,
+            '\\' => {
+                letters.next();
+            }
+            _ => {}
+        }
+    }
+    None
 }
 
 /// A section with a heading.
@@ -102,4 +135,20 @@ pub(crate) fn tiles(tiles: &[(String, String)]) -> Markup {
 /// A command to copy.
 pub(crate) fn command(command: &str) -> Markup {
     html! { pre.command { code { (command) } } }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::prose;
+
+    #[test]
+    fn backticks_mark_code_except_in_a_value() {
+        let page = |text| prose(text).into_string();
+        assert_eq!(
+            page("Set `a<b` (`c`)."),
+            "Set <code>a&lt;b</code> (<code>c</code>)."
+        );
+        assert_eq!(page(r#"x="\" `y`""#), r"x=&quot;\&quot; `y`&quot;");
+        assert_eq!(page("Assertion `x' failed."), "Assertion `x' failed.");
+    }
 }

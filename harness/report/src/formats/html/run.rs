@@ -7,8 +7,8 @@ use crate::decision::outcome::RunOutcome;
 use crate::findings::errors::HEADS;
 use crate::findings::report::Report;
 use crate::findings::run::RunFacts;
-use crate::formats::html::page::{command, legend, section, tiles};
-use crate::formats::html::{notes, overview, verdict};
+use crate::formats::html::page::{command, legend, prose, section, tiles};
+use crate::formats::html::{guarantees, notes, overview, proof};
 use crate::overview::coverage::Coverage;
 use crate::plot::canvas::frame::Frame;
 use crate::plot::canvas::sheet::Sheet;
@@ -26,10 +26,14 @@ pub(super) fn sections(report: &Report<'_>, run: &RunFacts<'_>) -> Markup {
     let (outcome, coverage) = (report.outcome(), Coverage::of(report, run));
     let tested = html! { (numbers(run, report.end(), &coverage)) (overview::coverage(&coverage)) };
     html! {
+        (overview::files(run))
         (overview::story(run))
         @if outcome != RunOutcome::Violation { (tested) }
         @if outcome == RunOutcome::Broken { (section("Errors", &errors(report))) }
-        (verdict(report))
+        (proof(report))
+        (over_time(report, run))
+        (inside(report))
+        (guarantees(report))
         @if outcome == RunOutcome::Violation { (tested) }
         (section("Run it again", &html! {
             (command(&report.command))
@@ -38,9 +42,7 @@ pub(super) fn sections(report: &Report<'_>, run: &RunFacts<'_>) -> Markup {
                 (command(&stop))
             }
             p.note { "The recording is in " code { (report.name) } "." }
-            @if run.recap.is_empty() { (overview::logs(run)) }
         }))
-        (over_time(report, run))
         (section("Operations", &html! { (operations(run)) (notes(report)) }))
         @if outcome != RunOutcome::Broken { (section("Errors", &errors(report))) }
         (section("Injections", &injections(run)))
@@ -71,7 +73,7 @@ fn numbers(run: &RunFacts<'_>, end: u64, coverage: &Coverage) -> Markup {
 }
 
 /// The events inside the nodes, in words and as a drawing; empty if the run has no story.
-pub(super) fn inside(report: &Report<'_>) -> Markup {
+fn inside(report: &Report<'_>) -> Markup {
     let sentences = report.story();
     if sentences.is_empty() {
         return html! {};
@@ -220,7 +222,7 @@ fn injections(run: &RunFacts<'_>) -> Markup {
                 td.number { (at(injection.ended_at).unwrap_or_else(|| "–".to_owned())) }
                 td { (yes(injection.verified)) }
                 td { (yes(injection.healed)) }
-                td.words { (injection.note.as_deref().map(phrase::printable).unwrap_or_default()) }
+                td.words { (prose(injection.note.as_deref().unwrap_or_default())) }
             }
         }
     };
@@ -255,7 +257,7 @@ fn injections(run: &RunFacts<'_>) -> Markup {
                 }
             }
         }
-        @for trouble in run.troubles().iter().take(INJECTIONS_MAX) { p.note { (trouble) "." } }
+        @for trouble in run.troubles().iter().take(INJECTIONS_MAX) { p.note { (prose(trouble)) "." } }
         @if run.injections.len() > INJECTIONS_MAX {
             p.note {
                 (phrase::counted((run.injections.len() - INJECTIONS_MAX) as u64, "more injection"))
