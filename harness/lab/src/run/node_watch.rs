@@ -296,7 +296,10 @@ impl NodeWatch {
                 .filter(|it| it.kind == FindingKind::Panic)
                 .filter(is_new)
             {
-                tracing::warn!("{}", panic.text);
+                // The finding says that the node kept running, but its exit may yet replace it.
+                for node in &panic.nodes {
+                    tracing::warn!("{node} logged a panic: {}", panic.lines.join(" "));
+                }
             }
             let written = std::fs::write(&self.path, Finding::to_lines(&findings));
             written.map_err(LabError::write(&self.path))?;

@@ -89,7 +89,9 @@ fn nothing_told(evidence: &Evidence<'_>, _: &[Finding]) -> Vec<Gap> {
         return Vec::new();
     } else if evidence.has_transactions && tells_nothing {
         Reason::NoWriteRead
-    } else if evidence.plan.workload_program().is_some() && (tells_nothing || has_no_update) {
+    } else if evidence.plan.workload_program().is_some() && has_no_update {
+        Reason::NoUpdate
+    } else if evidence.plan.workload_program().is_some() && tells_nothing {
         Reason::NothingTold
     } else {
         return Vec::new();

@@ -22,6 +22,7 @@ pub(crate) enum Reason {
         counted: u64,
     },
     NoWriteRead,
+    NoUpdate,
     NothingTold,
     FaultInVain {
         name: String,
@@ -49,9 +50,12 @@ impl fmt::Display for Reason {
                  {counted}: it was changed or cut."
             ),
             Reason::NoWriteRead => f.write_str(NO_WRITE_READ),
-            Reason::NothingTold => f.write_str(
-                "The history has no completed update, or no answer that could be wrong.",
-            ),
+            Reason::NoUpdate => {
+                f.write_str("The history has no completed update. Record some, or remove `model`.")
+            }
+            Reason::NothingTold => {
+                f.write_str("The history has no completed reads. Record some, or remove `model`.")
+            }
             Reason::FaultInVain { name, note } => {
                 let why = note.as_deref().unwrap_or("the run ended first");
                 let why = why.trim_end_matches([':', ' ']);

@@ -6,6 +6,8 @@ use testimony_checker::promises::losses::{Losses, Updates};
 use testimony_engine::{Action, DeclaredExit, FaultKind, InjectionRecord, Stretch};
 
 use crate::decision::outcome::RunOutcome;
+use crate::findings::figures::Figures;
+use crate::findings::figures::samples::Ending;
 use crate::findings::figures::waits::Outage;
 use crate::findings::report::Report;
 use crate::findings::run::RunFacts;
@@ -97,7 +99,8 @@ impl Coverage {
             it.warnings.extend(outages.warning(run));
             it.warnings.extend(no_failover);
             it.warnings.extend(losses.and_then(maybe_lost));
-            it.warnings.extend(unrest(run, it.leaders.as_ref()));
+            it.warnings
+                .extend(unrest(run, it.leaders.as_ref(), &figures));
         }
         it.warnings.extend(proposals::of(&figures, run));
         let stretched = run.stretch.and_then(stretched);
@@ -248,8 +251,8 @@ fn excused(run: &RunFacts<'_>, losses: Option<&Losses>) -> String {
     clauses.join("; ")
 }
 
-/// A cluster that struggles although nothing disturbs it is overloaded, or has a bug.
-fn unrest(run: &RunFacts<'_>, leaders: Option<&Leaders>) -> Option<String> {
+/// A cluster that struggles without a fault was not ready, is overloaded, or has a bug.
+fn unrest(run: &RunFacts<'_>, leaders: Option<&Leaders>, figures: &Figures) -> Option<String> {
     let (summary, workload) = (run.summary, run.plan.workload.name);
     if !run.injections.is_empty() || run.plan.script.is_some() {
         return None;
@@ -268,13 +271,31 @@ fn unrest(run: &RunFacts<'_>, leaders: Option<&Leaders>) -> Option<String> {
     );
     let changes = leaders.map(|it| it.changes).filter(|it| *it > 1);
     let changes = changes.map(|it| format!("the leader changed {} times", count(it)));
+    let lost_later = lost.saturating_sub(lost_at_the_start(figures));
+    let advice = if changes.is_some() || lost_later * 2 >= lost {
+        "If the load is the cause, lower `rate`."
+    } else if leaders.is_some() {
+        "Most of them came before the cluster first served. Let `[system.ready]`, or the client \
+         program's `status`, succeed only once a node serves."
+    } else {
+        "Most of them came before the cluster first served. The clients wait for an election if \
+         `[system.leader]`, or the client program's `status`, names the leader."
+    };
     let signs = Vec::from_iter((lost * 4 > all).then_some(calls).into_iter().chain(changes));
-    (!signs.is_empty()).then(|| {
-        format!(
-            "Without any fault, {}. If the load is the cause, lower `rate`.",
-            signs.join(", and ")
-        )
-    })
+    (!signs.is_empty()).then(|| format!("Without any fault, {}. {advice}", signs.join(", and ")))
+}
+
+/// How many calls did not complete that were made before the first update completed.
+fn lost_at_the_start(figures: &Figures) -> u64 {
+    let Some(served) = figures.waits.first_update() else {
+        return 0;
+    };
+    let early = figures
+        .samples
+        .ended
+        .iter()
+        .filter(|call| call.called < served);
+    early.filter(|call| call.ending != Ending::Ok).count() as u64
 }
 
 /// A consumer never sees what an unanswered dequeue took, so to the user it is lost.

@@ -122,7 +122,7 @@ fn a_violation_starts_with_the_harm_and_tells_its_story() {
         "  3.500 s    n1 took over",
         "               3.450 s n1| won the <b>election</b>",
         "  5.000 s    injection 1 healed",
-        "  8.005 s    n2 answered p3's read without it",
+        "  8.005 s    n2 answered p3's read → [1]",
     ];
     assert_eq!(first, expected);
     let [_, page, step] = &texts;
@@ -221,6 +221,18 @@ fn reads_that_time_out_are_an_outage_to_the_end_of_the_run() {
     // Nor do the clients' pauses count, once the next call completes.
     operations.push((8_000, "n3", "read", json!(1), "ok"));
     assert_eq!(longest(&operations)["length_ns"], 1_010 * MILLI);
+}
+
+#[test]
+fn calls_before_the_first_election_are_not_blamed_on_the_load() {
+    let text = |first_write| {
+        let mut operations = refused_writes(500..2_500);
+        operations.push((first_write, "n3", "write", json!(1), "ok"));
+        operations.sort_by_key(|operation| operation.0);
+        reports("register", &operations, &[], None).1["coverage"]["warnings"].to_string()
+    };
+    assert!(text(0).contains("lower `rate`"), "{}", text(0));
+    assert!(text(2_600).contains("before the cluster first served"));
 }
 
 #[test]

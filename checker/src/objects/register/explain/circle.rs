@@ -33,7 +33,12 @@ pub(super) fn tell(
                 .map(|op| operations[op].call.index),
         );
     }
-    sentences.extend(told_once(cycle, groups, words).or_else(|| told_over(cycle, groups, words)));
+    // The step from the initial value says already that this value did not come back.
+    let is_initial = |step: &CycleStep| matches!(step.why, Precedence::Initial);
+    if !cycle.iter().any(is_initial) {
+        sentences
+            .extend(told_once(cycle, groups, words).or_else(|| told_over(cycle, groups, words)));
+    }
     marked.sort_unstable();
     marked.dedup();
     Explanation {

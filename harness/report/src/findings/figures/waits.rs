@@ -60,6 +60,11 @@ impl Waits {
         }
     }
 
+    /// When the first update completed.
+    pub(crate) fn first_update(&self) -> Option<u64> {
+        self.updates.first_completion
+    }
+
     /// The outages of a run that went on until `end`.
     pub(crate) fn outages(&self, end: u64) -> Vec<Outage> {
         if self.lacks_times {
@@ -95,6 +100,7 @@ struct Waiting {
     /// For how long no call was open since the last one that did not complete.
     pause: u64,
     last_event: u64,
+    first_completion: Option<u64>,
     last_completion: u64,
     /// The longest time for which clients have kept asking. A wait is kept only if it exceeds this
     /// time, or may earn a warning.
@@ -134,6 +140,7 @@ impl Waiting {
                 self.first_call = None;
                 self.since = (self.open > 0).then_some(now);
                 self.pause = 0;
+                self.first_completion.get_or_insert(now);
                 self.last_completion = now;
             }
         }
