@@ -34,6 +34,7 @@ mod modelling;
 mod namespaces;
 #[cfg(feature = "slow-tests")]
 mod obeying;
+mod one_story;
 mod ordering;
 mod own;
 mod pipelines;
