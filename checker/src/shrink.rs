@@ -39,9 +39,16 @@ where
     I: Clone + Eq,
     O: Clone + Eq,
 {
-    let of_key = of_key(judge, history, key);
+    // The part of a history that has been weakened does not know the clients.
+    let of_key = by_clients(
+        of_key(judge, history, key),
+        recorded.as_ref().unwrap_or(history),
+    );
     let until = furthest.and_then(|op| history.operations()[op as usize].returned);
-    let original = recorded.unwrap_or_else(|| History::from_operations(of_key.clone()));
+    let original = History::from_operations(match recorded {
+        Some(recorded) => by_clients(recorded.operations().to_vec(), &recorded),
+        None => of_key.clone(),
+    });
     let mut shrinker = Shrinker::new(judge, budget, of_key, until);
     shrinker.log = log.as_deref().cloned().unwrap_or_default();
     let Shrunk {
@@ -124,6 +131,18 @@ fn of_key<I: Clone, O: Clone>(
         }
     }
     of_key
+}
+
+/// The operations with the processes that the file names. A history gives a process a new number
+/// after an unknown outcome, which no user knows.
+fn by_clients<I, O>(
+    mut operations: Vec<Operation<I, O>>,
+    history: &History<I, O>,
+) -> Vec<Operation<I, O>> {
+    for operation in &mut operations {
+        operation.process = history.client(operation.process);
+    }
+    operations
 }
 
 fn evidence_failed(key: &Option<Value>, problem: String) -> Exhausted {

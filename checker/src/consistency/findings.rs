@@ -95,7 +95,7 @@ impl<'a> Findings<'a> {
         self.stale.push(StaleRead {
             operation: reader.call.index,
             key: key.clone(),
-            process: reader.process,
+            process: self.history.client(reader.process),
             lag: stale.lag,
             versions: stale.versions,
             replaced_by: replacer.call.index,
@@ -119,9 +119,14 @@ impl<'a> Findings<'a> {
             (worst_first, read.operation)
         });
         let worst = self.worst.into_iter().flat_map(|(_, pair)| pair);
+        let by_its_client = |op: u32| {
+            let mut operation = operations[op as usize].clone();
+            operation.process = self.history.client(operation.process);
+            operation
+        };
         let staleness = Staleness {
             histogram: histogram(&reads),
-            worst: worst.map(|op| operations[op as usize].clone()).collect(),
+            worst: worst.map(by_its_client).collect(),
             reads,
         };
         Examination {

@@ -188,7 +188,7 @@ fn comparisons(report: &Report<'_>, tally: &Tally) -> Option<String> {
     Some(format!("failed cas: {said}{hint}"))
 }
 
-/// The names of clients, where they have names.
+/// The names of clients, where they have names: the first few, and those of the counterexample.
 fn clients(report: &Report<'_>) -> Option<String> {
     const MOST: usize = 8;
     let mut named = report
@@ -202,8 +202,14 @@ fn clients(report: &Report<'_>) -> Option<String> {
     let clients = named.next()?;
     let name =
         |(name, number): &(Arc<str>, u64)| format!("{} is p{number}", phrase::printable(name));
-    let mut names: Vec<String> = clients.iter().take(MOST).map(name).collect();
-    if clients.len() > MOST {
+    let shown = report.scene().unwrap_or_default().processes();
+    let mut names = Vec::new();
+    for (place, client) in clients.iter().enumerate() {
+        if place < MOST || shown.contains(&client.1) {
+            names.push(name(client));
+        }
+    }
+    if clients.len() > names.len() {
         names.push("...".to_owned());
     }
     Some(format!(

@@ -212,10 +212,11 @@ pub(super) fn paired(events: &[&Event], model: Option<Model>) -> HashMap<u64, Re
     };
     let mut drains: HashMap<u64, Function> = drains.map(rename).collect();
     let history = model.and_then(|model| excerpt.history(model).ok());
-    let operations = history
-        .into_iter()
-        .flat_map(|(history, _)| history.into_operations());
-    let by_call = operations.map(|mut operation| {
+    let Some((history, _)) = history else {
+        return HashMap::new();
+    };
+    let by_call = history.operations().iter().cloned().map(|mut operation| {
+        operation.process = history.client(operation.process);
         if let Some(drain) = drains.remove(&operation.call.index) {
             operation.input.f = drain;
         }
