@@ -17,7 +17,7 @@ use appends::Appends;
 
 pub(super) fn explain(scene: &Scene<'_>) -> Option<Explanation> {
     let recorded = |op: usize| Operation {
-        after: None,
+        after: scene.operations[op].after,
         ..scene.words.recorded(op).clone()
     };
     let recorded: Vec<_> = (0..scene.operations.len()).map(recorded).collect();
@@ -149,7 +149,8 @@ impl<'a> LogScene<'a> {
             let elements = elements(scene, read)?;
             self.appends.iter().find_map(|&append| {
                 let element = scene.argument(append);
-                let ended = self.all.ended(Some(element), &scene.operations[read]);
+                // Only its client's order may put this append before the read.
+                let ended = self.all.ended(Some(element), &scene.operations[read]).max(1);
                 let (seen, least) = (count(elements, element), ended + scene.starts_with(element));
                 if !scene.precedes(append, read) || seen >= least {
                     return None;

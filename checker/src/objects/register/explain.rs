@@ -24,9 +24,9 @@ use crate::explain::scene::Scene;
 use crate::explain::words::{Words, short};
 use crate::sorting::Sorting;
 use crate::spec::explanation::{CycleEdge, Explanation, Why};
-use crate::spec::operations::answer;
+use crate::spec::operations::{answer, precedes};
 use circle::tell;
-use effects::{made, made_unknown, pair, precedes, seen};
+use effects::{made, made_unknown, pair, seen};
 
 /// An operation in one group ended before an operation in another began.
 #[derive(Clone, Copy)]
@@ -90,11 +90,17 @@ fn with_sums<'a>(
     if !operations.iter().any(made_unknown) {
         return Some(Cow::Borrowed(operations));
     }
-    let told = |(number, op): (usize, &Operation<Call, Answer>)| match made_unknown(op) {
-        true => words.recorded(number).clone(),
-        false => op.clone(),
-    };
-    Some(operations.iter().enumerate().map(told).collect())
+    let mut told = operations.to_vec();
+    for (number, operation) in told.iter_mut().enumerate() {
+        let recorded = words.recorded(number);
+        if made_unknown(operation) {
+            operation.outcome = recorded.outcome.clone();
+        }
+        // The positions of a counterexample do not compare with the recorded ones.
+        operation.called = recorded.called;
+        operation.returned = answer(operation).and(recorded.returned);
+    }
+    Some(Cow::Owned(told))
 }
 
 /// The groups of the values that were made once. An error is an operation that saw a value that

@@ -1,4 +1,4 @@
-//! The values that operations write and read in a cell, and the order of those operations.
+//! The values that operations write and read in a cell.
 
 use testimony_history::{Answer, Call, Function, Operation, Outcome, Value};
 
@@ -55,10 +55,4 @@ pub(super) fn pair(call: &Call) -> Option<(Value, Value)> {
         Some(Value::List(pair)) if pair.len() == 2 => Some((pair[0].clone(), pair[1].clone())),
         _ => None,
     }
-}
-
-/// Whether one operation ended before another began.
-pub(super) fn precedes(operations: &[Operation<Call, Answer>], first: usize, then: usize) -> bool {
-    let ended = operations[first].returned;
-    ended.is_some_and(|ended| ended < operations[then].called)
 }

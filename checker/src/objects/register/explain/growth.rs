@@ -5,11 +5,11 @@ use std::sync::Arc;
 
 use testimony_history::{Answer, Call, Function, Operation, Outcome, Value};
 
-use super::effects::precedes;
 use crate::explain::words::Words;
 use crate::explain::words::values::first_difference;
 use crate::spec::explanation::{CycleEdge, Explanation, Why};
 use crate::spec::operations::answer;
+use crate::spec::operations::precedes;
 
 /// Explains an illegal history of appends and reads, if two of its operations contradict each
 /// other.

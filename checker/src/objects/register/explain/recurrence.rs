@@ -8,12 +8,13 @@
 
 use testimony_history::{Answer, Call, Operation, Value};
 
-use super::effects::{made, pair, precedes, seen};
+use super::effects::{made, pair, seen};
 use crate::explain::scene::times;
 use crate::explain::words::{Words, short};
 use crate::sorting::sorted_once;
 use crate::spec::explanation::Explanation;
 use crate::spec::operations::answer;
+use crate::spec::operations::precedes;
 
 /// Operations that say by turns that a cell was a value and that it was not, each of which ended
 /// before the next began.
