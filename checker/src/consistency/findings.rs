@@ -21,6 +21,8 @@ pub(crate) struct Findings<'a> {
     pub(crate) history: &'a RecordedHistory,
     /// Of each operation.
     pub(crate) spans: &'a [Span],
+    /// Whether the spans were lengthened, so that the calls of one client overlap.
+    pub(crate) has_clock_error: bool,
     answers: Answers,
     stale: Vec<StaleRead>,
     /// The numbers of the operation that replaced the worst stale answer's value, and of that
@@ -34,6 +36,7 @@ impl<'a> Findings<'a> {
     pub(crate) fn new(history: &'a RecordedHistory, spans: &'a [Span]) -> Self {
         Findings {
             history,
+            has_clock_error: false,
             answers: Answers::default(),
             stale: Vec::new(),
             worst: None,

@@ -16,16 +16,19 @@ pub(crate) const NEVER: Moment = Moment::MAX;
 /// When an operation was called and when it ended, on the axis that everything is measured on.
 pub(crate) type Span = (Moment, Option<Moment>);
 
-/// The spans of all operations. An unknown operation has no end.
-pub(crate) fn spans(history: &RecordedHistory) -> (Unit, Vec<Span>) {
-    spans_with_slack(history, 0)
+/// How much later than its time a return ranks, if each clock may be wrong by so many nanoseconds.
+pub(crate) fn slack_of(clock_error: u64) -> Moment {
+    Moment::try_from(clock_error)
+        .unwrap_or(Moment::MAX)
+        .min(Moment::MAX / 8)
+        * 2
 }
 
-/// The same where returns were ranked so many nanoseconds later than their times.
+/// The spans of all operations, whose returns were ranked so many nanoseconds later than their
+/// times. An unknown operation has no end.
 pub(crate) fn spans_with_slack(history: &RecordedHistory, slack: Moment) -> (Unit, Vec<Span>) {
     let operations = history.operations();
-    let later = |op| timed(op).map(|(start, end)| (start, end.map(|it| it + slack)));
-    let by_time: Option<Vec<Span>> = operations.iter().map(later).collect();
+    let by_time: Option<Vec<Span>> = operations.iter().map(|op| timed(op, slack)).collect();
     if let Some(spans) = by_time
         && never_backwards(history, &spans)
     {
@@ -43,13 +46,14 @@ fn ended(operation: &Recorded) -> Option<testimony_history::Position> {
 }
 
 /// Nothing if an event that counts has no time.
-fn timed(operation: &Recorded) -> Option<Span> {
-    let moment = |time: Option<u64>| i64::try_from(time?).ok().filter(|&at| at < i64::MAX / 4);
+fn timed(operation: &Recorded, slack: Moment) -> Option<Span> {
+    let moment = |time: Option<u64>| i64::try_from(time?).ok().filter(|&at| at < NEVER);
     let start = moment(operation.call.time)?;
     if ended(operation).is_none() {
         return Some((start, None));
     }
-    Some((start, Some(moment(operation.end?.time)?)))
+    let end = moment(operation.end?.time)?.saturating_add(slack);
+    Some((start, Some(end.min(NEVER - 1))))
 }
 
 /// Whether times agree with positions, so that an order by time is one by position as well.

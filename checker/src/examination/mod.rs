@@ -20,7 +20,7 @@ pub use crate::consistency::examination::{
     StaleRead, Staleness, Unit,
 };
 use crate::consistency::findings::Findings;
-use crate::consistency::time::spans;
+use crate::consistency::time::{slack_of, spans_with_slack};
 use crate::objects::for_object;
 use crate::objects::object::Object;
 use crate::promises::guarantees::guarantees;
@@ -41,13 +41,28 @@ pub fn examine(
     initial: Option<&Value>,
     history: &RecordedHistory,
 ) -> Result<Examination, String> {
+    examine_with_clock_error(model, initial, history, 0)
+}
+
+/// The same for a history that was read with a clock error, in nanoseconds. Each lag is then the
+/// least that the clocks allow.
+///
+/// # Errors
+/// Those of [`examine`].
+pub fn examine_with_clock_error(
+    model: Kind,
+    initial: Option<&Value>,
+    history: &RecordedHistory,
+    clock_error: u64,
+) -> Result<Examination, String> {
     covers(model, history.operations().len())?;
     if let Some(problem) = malformed(history) {
         return Err(problem);
     }
     let examiner = for_object!(model, B => B::EXAMINER).ok_or_else(|| not_read(model))?;
-    let (unit, spans) = spans(history);
+    let (unit, spans) = spans_with_slack(history, slack_of(clock_error));
     let mut found = Findings::new(history, &spans);
+    found.has_clock_error = clock_error > 0;
     let counted = examiner(initial, &mut found)?;
     let judge = |worst: &[_]| guarantees(model, initial, history, worst);
     Ok(found.conclude(unit, counted, &judge))

@@ -5,7 +5,7 @@ use std::cell::Cell;
 use rustc_hash::FxHashMap;
 use testimony_history::{Function, History, Model, Outcome, RecordedHistory, Value};
 
-use crate::consistency::time::Moment;
+use crate::consistency::time::{Moment, slack_of};
 use crate::entry::{Decision, decide_recorded};
 use crate::objects::for_object;
 use crate::spec::budget::Budget;
@@ -59,10 +59,7 @@ pub(super) struct Attempt<'a> {
 
 impl<'a> Attempt<'a> {
     pub(super) fn with_clock_error(self, error: u64) -> Self {
-        let slack = Moment::try_from(error)
-            .unwrap_or(Moment::MAX)
-            .min(Moment::MAX / 8)
-            * 2;
+        let slack = slack_of(error);
         Attempt { slack, ..self }
     }
 

@@ -7,7 +7,9 @@ use std::sync::OnceLock;
 
 use rand::{Rng, RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
-use testimony_checker::examination::{Answer, Bucket, Delta, Doubt, Examination, Unit, examine};
+use testimony_checker::examination::{
+    Answer, Bucket, Delta, Doubt, Examination, Unit, examine, examine_with_clock_error,
+};
 use testimony_checker::oracle;
 use testimony_history::{
     Event, Function, History, Kind, Model, Process, RecordedHistory, Recording, Value,
@@ -96,6 +98,24 @@ fn a_stale_answer_or_a_delta_is_a_violation() {
             assert_eq!(truth, Ok(Some(false)), "{context}");
         }
     });
+}
+
+#[test]
+fn an_answer_that_a_clients_order_shows_stale_is_a_violation() {
+    let more = std::cell::Cell::new(0);
+    for_each(2, |schedule, history, said, context| {
+        if history.operations().iter().all(|op| op.after.is_none()) {
+            return;
+        }
+        let initial = Some(&schedule.initial);
+        let blurred = examine_with_clock_error(schedule.model, initial, history, 1);
+        if blurred.expect("it is covered").staleness.reads.len() > said.staleness.reads.len() {
+            let truth = oracle::judge_recorded(schedule.model, initial, history);
+            assert_eq!(truth, Ok(Some(false)), "{context}");
+            more.set(more.get() + 1);
+        }
+    });
+    assert!(more.get() > 0);
 }
 
 #[test]

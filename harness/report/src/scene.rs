@@ -197,17 +197,27 @@ impl Scene {
         operations.filter(move |shown| shown.marked == any_marked)
     }
 
-    /// Whether the order of the events and their times agree, so that times can be shown along
-    /// them.
+    /// Whether all events have times, and no operation precedes another against them. The checker's
+    /// sentences give times by the same rule.
     pub(crate) fn is_timed(&self) -> bool {
-        let mut instants: Vec<(Position, Option<u64>)> = Vec::new();
+        let mut events = Vec::new();
         for shown in &self.operations {
-            instants.push((shown.called, shown.from));
-            instants.extend(shown.returned.map(|returned| (returned, shown.to)));
+            if shown.from.is_none() || (!shown.is_open() && shown.to < shown.from) {
+                return false;
+            }
+            events.push((shown.called, false, shown.from));
+            events.extend(shown.returned.map(|returned| (returned, true, shown.to)));
         }
-        instants.sort_unstable();
-        instants.iter().all(|(_, time)| time.is_some())
-            && instants.windows(2).all(|pair| pair[0].1 <= pair[1].1)
+        events.sort_unstable();
+        let mut last_return = None;
+        for (_, is_return, time) in events {
+            if is_return {
+                last_return = last_return.max(time);
+            } else if time < last_return {
+                return false;
+            }
+        }
+        true
     }
 
     /// How to say the times of this scene.

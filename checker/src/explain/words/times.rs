@@ -10,26 +10,35 @@ pub(super) fn seconds(nanoseconds: u64, decimals: usize) -> String {
 }
 
 /// The fewest decimals, 3 at least, that keep different times apart. `None` if some event has no
-/// time or times contradict the order of events.
+/// time, or if an operation precedes another against their times. Under a clock error, operations
+/// overlap although their times are apart, which is no reason to hide the times.
 pub(super) fn decimals(operations: &[&Operation<Call, Answer>]) -> Option<usize> {
-    let mut times = Vec::new();
+    let mut events = Vec::new();
     for operation in operations {
-        times.push((operation.called, operation.call.time?));
+        let called = operation.call.time?;
+        events.push((operation.called, false, called));
         if let (Some(returned), Some(end)) = (operation.returned, &operation.end) {
-            times.push((returned, end.time?));
+            events.push((returned, true, end.time.filter(|time| *time >= called)?));
         }
     }
+    events.sort_unstable();
+    let mut last_return = 0;
+    let mut times = Vec::new();
+    for (_, is_return, time) in events {
+        if is_return {
+            last_return = last_return.max(time);
+        } else if time < last_return {
+            return None;
+        }
+        times.push(time);
+    }
     times.sort_unstable();
-    let times: Vec<u64> = times.into_iter().map(|(_, time)| time).collect();
     let distinct = |decimals: u32| {
         let unit = 10_u64.pow(9 - decimals);
         times
             .windows(2)
             .all(|pair| pair[0] == pair[1] || pair[0] / unit < pair[1] / unit)
     };
-    if !times.is_sorted() {
-        return None;
-    }
     [3, 6, 9]
         .into_iter()
         .find(|&decimals| distinct(decimals))

@@ -9,6 +9,7 @@ use testimony_history::{Function, Value};
 use super::model::Cell;
 use crate::consistency::examination::Counted;
 use crate::consistency::findings::Findings;
+use crate::consistency::time::Moment;
 use crate::spec::decode::Decode;
 use versions::KeyVersions;
 
@@ -30,10 +31,15 @@ pub(super) fn examine(
         let versions = &KeyVersions::of(cell.initial(), history, numbers, found.spans);
         let here = versions.answers();
         found.count(&here);
-        for stale in staleness::stale_reads(versions) {
+        found.delta.add(versions, &here);
+        for stale in staleness::stale_reads(versions, found) {
+            // The zones know only times, and a client's own order may show a longer lag.
+            let lag = Moment::try_from(stale.lag).unwrap_or(Moment::MAX);
+            if lag > found.delta.least {
+                found.delta.at_least(lag, false);
+            }
             found.add_stale(key, stale);
         }
-        found.delta.add(versions, &here);
     })?;
     Ok(Counted::Versions)
 }

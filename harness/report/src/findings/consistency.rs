@@ -166,7 +166,7 @@ fn stale_answers(examination: &Examination) -> Vec<String> {
         format!(
             "The worst: {}, called {} after {} had ended, {}.",
             said(reader),
-            lag(worst.lag, unit),
+            worst_lag(examination),
             said(replacer),
             lacking(worst.versions, examination.counted),
         ),
@@ -179,6 +179,22 @@ fn stale_answers(examination: &Examination) -> Vec<String> {
         ));
     }
     sentences
+}
+
+/// The lag of the worst stale answer. A clock error makes it less than the recorded times say.
+pub(crate) fn worst_lag(examination: &Examination) -> String {
+    let staleness = &examination.staleness;
+    let worst = staleness.reads.first().map_or(0, |read| read.lag);
+    let recorded = || {
+        let replaced = staleness.worst.first()?.end?.time?;
+        staleness.worst.last()?.call.time?.checked_sub(replaced)
+    };
+    let words = lag(worst, examination.unit);
+    if examination.unit == Unit::Nanoseconds && recorded() > Some(worst) {
+        format!("at least {words}")
+    } else {
+        words
+    }
 }
 
 /// That no answer was stale for certain, of so many that could be checked.
@@ -227,9 +243,8 @@ pub(crate) fn delta_tells_more(examination: &Examination) -> bool {
 pub(crate) fn delta(examination: &Examination) -> String {
     let unit = examination.unit;
     match examination.delta {
-        Delta::Least(0) => "Staleness explains nothing here (Δ = 0): reads and writes fit \
-                            together, so it is a compare-and-set that does not, or the order of \
-                            what one process did at one time."
+        Delta::Least(0) => "Staleness explains nothing here (Δ = 0): by their times alone, reads \
+                            and writes fit together."
             .to_owned(),
         Delta::AtLeast(0) if examination.counted != Counted::Versions => {
             "Whether staleness explains all of it (Δ-atomicity) is not checked for this model."

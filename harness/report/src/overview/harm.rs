@@ -5,7 +5,7 @@ use testimony_checker::examination::{Answers, Examination};
 use testimony_checker::promises::losses::{Losses, Updates};
 use testimony_history::Header;
 
-use crate::findings::consistency::lag;
+use crate::findings::consistency::{lag, worst_lag};
 use crate::findings::report::is_counterexample;
 use crate::findings::report::{Detail, Report};
 use crate::words::phrase::{count, counted, plural};
@@ -124,8 +124,8 @@ impl Harm {
         let worst = lag(reads.first()?.lag, examination.unit);
         let (stale, asked) = (reads.len() as u64, examination.answers.asked);
         let (verb, by) = match stale {
-            1 => ("was", "by"),
-            _ => ("were", "by up to"),
+            1 => ("was", worst_lag(examination)),
+            _ => ("were", format!("up to {worst}")),
         };
         let of = match asked < examination.answers.all {
             true => format!("the {} that could be checked", counted(asked, "read")),
@@ -135,7 +135,7 @@ impl Harm {
             kind: HarmKind::Stale,
             count: stale,
             of: asked,
-            headline: format!("{} of {of} {verb} stale, {by} {worst}", count(stale)),
+            headline: format!("{} of {of} {verb} stale, by {by}", count(stale)),
         })
     }
 }

@@ -9,7 +9,11 @@
 //! Other reads do not prove that a version was replaced, since they may be the stale ones. A read
 //! does prove that its value had been written.
 
+use rustc_hash::FxHashMap;
+use testimony_history::RecordedHistory;
+
 use super::versions::KeyVersions;
+use crate::consistency::findings::Findings;
 use crate::consistency::staleness::Stale;
 use crate::consistency::time::{Moment, NEVER};
 
@@ -23,8 +27,13 @@ struct Update {
 }
 
 /// The stale answers of a key, in the order of their calls. O(n log n).
-pub(super) fn stale_reads(key: &KeyVersions) -> Vec<Stale> {
+pub(super) fn stale_reads(key: &KeyVersions, found: &Findings<'_>) -> Vec<Stale> {
     let mut updates = updates(key);
+    let successors = if found.has_clock_error {
+        successors(key, &updates, found.history)
+    } else {
+        FxHashMap::default()
+    };
     updates.sort_unstable_by_key(|update| (update.start, update.end, update.version));
     let earliest = earliest_from(&updates);
     let mut stale = Vec::new();
@@ -36,7 +45,11 @@ pub(super) fn stale_reads(key: &KeyVersions) -> Vec<Stale> {
         let there = key.versions[version as usize].effect;
         // The maker of the version itself was called before it was there.
         let after = updates.partition_point(|update| update.start <= there);
-        let Some(other) = earliest.get(after) else {
+        let replacers = earliest
+            .get(after)
+            .into_iter()
+            .chain(successors.get(&version));
+        let Some(other) = replacers.min_by_key(|update| update.end) else {
             continue;
         };
         if other.end < deed.start {
@@ -50,7 +63,7 @@ pub(super) fn stale_reads(key: &KeyVersions) -> Vec<Stale> {
         }
     }
     for (stale, newer) in stale.iter_mut().zip(newer_versions(key, &queries)) {
-        stale.versions = newer;
+        stale.versions = newer.max(1);
     }
     stale
 }
@@ -66,6 +79,37 @@ fn updates(key: &KeyVersions) -> Vec<Update> {
             by: version.effect_by,
         })
         .collect()
+}
+
+/// For each version, the first update to end that a client called right after it had made or seen
+/// that version, where the clock cannot order the two calls. `updates` are sorted by version.
+fn successors(
+    key: &KeyVersions,
+    updates: &[Update],
+    history: &RecordedHistory,
+) -> FxHashMap<u32, Update> {
+    let mut successors: FxHashMap<u32, Update> = FxHashMap::default();
+    let mut last_known: FxHashMap<u64, u32> = FxHashMap::default();
+    for deed in &key.deeds {
+        let operation = &history.operations()[deed.source as usize];
+        let client = history.client(operation.process);
+        if operation.after.is_some()
+            && let Some(&known) = last_known.get(&client)
+            && let Some(made) = deed.made.filter(|made| *made != known)
+            && let Ok(place) = updates.binary_search_by_key(&made, |update| update.version)
+        {
+            let successor = successors.entry(known).or_insert(updates[place]);
+            if updates[place].end < successor.end {
+                *successor = updates[place];
+            }
+        }
+        if deed.end.is_some()
+            && let Some(version) = deed.made.or(key.seen(deed))
+        {
+            last_known.insert(client, version);
+        }
+    }
+    successors
 }
 
 /// For each update, in the order of their starts, which of it and all later ones ends first.

@@ -4,7 +4,7 @@ use std::panic::resume_unwind;
 use std::sync::atomic::Ordering;
 use std::thread;
 
-use testimony_checker::examination::{self, Examination, examine};
+use testimony_checker::examination::{self, Examination, examine_with_clock_error};
 use testimony_checker::promises::{Inquiry, check_recording};
 use testimony_checker::{Budget, Judgement, Verdict, decide_compact, decide_recorded};
 use testimony_history::Recording;
@@ -94,7 +94,9 @@ fn examined(file: &HistoryFile) -> Result<Examination, String> {
                    the whole recording has them";
         return Err(why.to_owned());
     }
-    examine(file.model(), file.initial.as_ref(), &file.history.expand())
+    let error = file.recording.header.clock_error();
+    let history = file.history.expand();
+    examine_with_clock_error(file.model(), file.initial.as_ref(), &history, error)
 }
 
 /// Where the clock cannot order a client's calls, their order may close a cycle through several
