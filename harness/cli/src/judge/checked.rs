@@ -158,6 +158,7 @@ impl Checked {
         (report.initial, report.detail) = (file.initial.as_ref(), Cow::Borrowed(&judged.detail));
         (report.completed, report.least_completed) = (file.completed, self.least_completed);
         (report.tally, report.command) = (self.tally, command(file, &self.limits));
+        report.is_initial_unknown = file.beginning == Beginning::Any;
         report.timings = Some(Timings {
             parse: file.seconds,
             check: judged.check_seconds,

@@ -38,6 +38,8 @@ pub struct Report<'a> {
     pub model: Model,
     /// The value that each object started with.
     pub initial: Option<&'a Value>,
+    /// Whether the objects may have started with any value.
+    pub is_initial_unknown: bool,
     /// The property that was checked.
     pub property: Property,
     /// The checker's judgement; `None` if the history was not checked.
@@ -68,6 +70,8 @@ pub struct Report<'a> {
 pub struct Detail {
     /// How stale the answers of a history are that is not linearizable, or why that is not known.
     pub examination: Option<Result<Examination, String>>,
+    /// Whether operations other than reads have answers, which the examination counts too.
+    pub has_other_answers: bool,
     /// Every isolation level of a history of transactions.
     pub levels: Option<Assessment>,
     /// The promises other than the one that was judged.
@@ -104,6 +108,7 @@ impl<'a> Report<'a> {
             figures: None,
             model,
             initial: recording.header.initial.as_ref(),
+            is_initial_unknown: false,
             property: Property::of(model, &recording.header),
             judgement,
             detail: Cow::default(),

@@ -156,6 +156,7 @@ fn object(report: &Report<'_>) -> String {
         ""
     };
     let beginning = match (report.initial, report.model.contents()) {
+        _ if report.is_initial_unknown => "with an unknown start".to_owned(),
         (_, Contents::Holder) => "free at first".to_owned(),
         (Some(value), _) => format!("starting as {}", phrase::value(value, 40)),
         (None, Contents::Number) => "starting at 0".to_owned(),

@@ -68,7 +68,12 @@ impl Harm {
         let of_updates = |it| Harm::lost(it).or_else(|| Harm::surplus(it));
         let of_answers = || {
             let examination = detail.examination.as_ref()?.as_ref().ok()?;
-            Harm::stale(examination).or_else(|| Harm::invented(examination.answers))
+            let noun = if detail.has_other_answers {
+                "answer"
+            } else {
+                "read"
+            };
+            Harm::stale(examination, noun).or_else(|| Harm::invented(examination.answers))
         };
         detail
             .losses
@@ -119,7 +124,7 @@ impl Harm {
         })
     }
 
-    fn stale(examination: &Examination) -> Option<Self> {
+    fn stale(examination: &Examination, noun: &str) -> Option<Self> {
         let reads = &examination.staleness.reads;
         let worst = lag(reads.first()?.lag, examination.unit);
         let (stale, asked) = (reads.len() as u64, examination.answers.asked);
@@ -128,8 +133,8 @@ impl Harm {
             _ => ("were", format!("up to {worst}")),
         };
         let of = match asked < examination.answers.all {
-            true => format!("the {} that could be checked", counted(asked, "read")),
-            false => counted(asked, "read"),
+            true => format!("the {} that could be checked", counted(asked, noun)),
+            false => counted(asked, noun),
         };
         Some(Harm {
             kind: HarmKind::Stale,

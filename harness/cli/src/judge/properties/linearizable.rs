@@ -8,6 +8,7 @@ use testimony_checker::examination::{self, Examination, examine_with_clock_error
 use testimony_checker::promises::{Inquiry, check_recording};
 use testimony_checker::{Budget, Judgement, Verdict, decide_compact, decide_recorded};
 use testimony_history::Recording;
+use testimony_history::compact::{Action, Fate, Row, ValueId};
 use testimony_report::denied::Denied;
 use testimony_report::{behind, evidence, neighbours};
 
@@ -79,9 +80,20 @@ fn each_key(file: &HistoryFile, limits: &Limits) -> Judged {
         let examining = scope.spawn(|| examined(file));
         let mut judged = Judged::conclude(decision, limits.logs_shrinking, seconds);
         let examination = examining.join().unwrap_or_else(|it| resume_unwind(it));
+        judged.detail.has_other_answers =
+            examination.is_ok() && file.history.rows().iter().any(is_other_answer);
         judged.detail.examination = Some(examination);
         judged
     })
+}
+
+/// Whether an operation that is no read tells something about its object.
+fn is_other_answer(row: &Row) -> bool {
+    match row.fate {
+        Fate::Swapped | Fate::NotSwapped => true,
+        Fate::Completed => row.action != Action::Read && row.answer != ValueId::ABSENT,
+        Fate::Failed | Fate::Unknown => false,
+    }
 }
 
 /// How stale the answers are and which weaker promises hold, or why that is not known.
