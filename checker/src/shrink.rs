@@ -23,6 +23,8 @@ use shrinker::{Shrinker, Shrunk};
 
 /// The most operations that are explained.
 const EXPLAINED_MOST: usize = 1000;
+/// The most states in which an order of the operations that a report shows is looked for.
+const SHOWN_STATES: usize = 10_000;
 
 /// Shrinks the partition with this key, which a judge found illegal, and explains the rest. If
 /// `history` has been weakened already, sentences tell its operations as they are in `recorded`.
@@ -51,11 +53,19 @@ where
     });
     let mut shrinker = Shrinker::new(judge, budget, of_key, until);
     shrinker.log = log.as_deref().cloned().unwrap_or_default();
+    let mut shrunk = shrinker.shrink();
+    if rests_on_erased_answers(judge, &shrunk, &original, budget) {
+        let log = shrinker.log;
+        shrinker = Shrinker::new(judge, budget, original.operations().to_vec(), until);
+        shrinker.log = log;
+        shrinker.keeps_offsets = true;
+        shrunk = shrinker.shrink();
+    }
     let Shrunk {
         operations,
         mut notes,
         anchor,
-    } = shrinker.shrink();
+    } = shrunk;
     if let Some(log) = log.as_deref_mut() {
         *log = shrinker.log;
         if !log.is_brief {
@@ -87,6 +97,32 @@ where
         operations,
         original_operations: original.operations().len(),
     }))
+}
+
+/// Whether the wrong answer may be among those that were left out. Erasing an element of a log
+/// trusts its offset, and lowers the later ones. If that offset was wrong, the rest is still a
+/// proof, but its operations as they were recorded show no contradiction.
+fn rests_on_erased_answers<I: Clone, O: Clone>(
+    judge: &dyn Judge<I, O>,
+    shrunk: &Shrunk<I, O>,
+    original: &History<I, O>,
+    budget: &Budget,
+) -> bool {
+    let all = original.operations();
+    if budget.stopped() || !judge.reductions().shifts_offsets(all, &shrunk.operations) {
+        return false;
+    }
+    let small = History::from_operations(ranked(shrunk.operations.clone()));
+    if !explain(judge, &small, original, shrunk.anchor)
+        .explanation
+        .is_plain()
+    {
+        return true;
+    }
+    let shown = FxHashSet::from_iter(shrunk.operations.iter().map(|op| op.call.index));
+    let keep = Vec::from_iter(all.iter().map(|op| shown.contains(&op.call.index)));
+    let as_recorded = History::from_operations(ranked(select(all, &keep)));
+    judge.oracle(&as_recorded, SHOWN_STATES) == Some(true)
 }
 
 /// The contradiction in words, unless it has too many operations to read.

@@ -67,6 +67,11 @@ pub(crate) trait Reductions<I = Call, O = Answer> {
     ) -> Option<Vec<Operation<I, O>>> {
         None
     }
+
+    /// Whether an operation that is left names another offset than it did before.
+    fn shifts_offsets(&self, _before: &[Operation<I, O>], _left: &[Operation<I, O>]) -> bool {
+        false
+    }
     /// The places of an object whose elements keep their order.
     fn places(&self, _operations: &[Operation<I, O>]) -> Range<usize> {
         0..0

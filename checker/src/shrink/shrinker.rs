@@ -125,6 +125,8 @@ pub(super) struct Shrinker<'a, I, O> {
     /// The end of a prefix that is probably illegal.
     until: Option<Position>,
     follows_leads: bool,
+    /// Whether an element is erased only if no other gets a new offset by that.
+    pub(super) keeps_offsets: bool,
     /// The pass that is running.
     pass: Pass,
     pub(super) log: ShrinkLog,
@@ -158,6 +160,7 @@ impl<'a, I: Clone + Eq, O: Clone + Eq> Shrinker<'a, I, O> {
             anchor,
             until,
             follows_leads: true,
+            keeps_offsets: false,
             pass: Pass::SUSPECTS,
             log: ShrinkLog::default(),
         }

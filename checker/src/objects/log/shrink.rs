@@ -6,7 +6,7 @@ pub(crate) mod folding;
 
 use std::ops::Range;
 
-use rustc_hash::FxHashSet;
+use rustc_hash::{FxHashMap, FxHashSet};
 use testimony_history::{Answer, Call, Value};
 
 use super::model::Log;
@@ -28,6 +28,13 @@ impl Reductions for Log {
 
     fn without(&self, operations: &[Recorded], gone: &FxHashSet<Value>) -> Option<Vec<Recorded>> {
         Some(erasure::without(operations, gone))
+    }
+
+    fn shifts_offsets(&self, before: &[Recorded], left: &[Recorded]) -> bool {
+        let placed = |op: &Recorded| Some((op.call.index, excerpt::place(op)?));
+        let offsets = FxHashMap::from_iter(left.iter().filter_map(placed));
+        let mut earlier = before.iter().filter_map(placed);
+        earlier.any(|(index, old)| offsets.get(&index).is_some_and(|new| *new != old))
     }
 
     fn places(&self, operations: &[Recorded]) -> Range<usize> {

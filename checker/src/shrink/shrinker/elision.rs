@@ -157,8 +157,13 @@ impl<I: Clone + Eq, O: Clone + Eq> Shrinker<'_, I, O> {
 
     fn erase_these(&mut self, gone: &FxHashSet<Value>) -> bool {
         self.spent += self.current.len() as u64 * STEPS_PER_OPERATION;
-        let left = self.reductions.without(&self.current, gone);
-        left.is_some_and(|left| left != self.current && self.accept_changed(left, ELIDED))
+        let Some(left) = self.reductions.without(&self.current, gone) else {
+            return false;
+        };
+        if self.keeps_offsets && self.reductions.shifts_offsets(&self.current, &left) {
+            return false;
+        }
+        left != self.current && self.accept_changed(left, ELIDED)
     }
 
     /// Takes as one, or leaves out, what no operation can tell apart, if the rest is illegal too.

@@ -72,7 +72,7 @@ fn shorten(start: usize, operation: &mut Recorded, offsets: &Range<usize>) -> bo
 }
 
 /// The offset that an operation asked for, or that it was told.
-fn place(operation: &Recorded) -> Option<usize> {
+pub(super) fn place(operation: &Recorded) -> Option<usize> {
     match &operation.outcome {
         Outcome::Completed(answer) if is_append(operation) => offset(answer.result.as_ref()?),
         _ if operation.input.f == Function::Read => offset(operation.input.value.as_ref()?),
