@@ -260,8 +260,8 @@ impl Rules {
             if let Process::Named(_) = event.process {
                 self.numbers.apply(event, !self.drops_names);
             }
-            if let (Some(threads), Process::Client(process)) = (self.threads, &mut event.process) {
-                *process %= threads;
+            if let Some(threads) = self.threads {
+                clients::give_to_thread(event, threads, !self.drops_names);
             }
         }
         let Some(placed) = pair.call.as_mut().filter(|it| it.event.is_of_client()) else {

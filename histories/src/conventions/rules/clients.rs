@@ -123,11 +123,32 @@ fn numbers<'a>(
     numbers
 }
 
+/// Gives an event to the first process of its thread, of so many threads.
+pub(super) fn give_to_thread(event: &mut Event, threads: u64, keeps_name: bool) {
+    if let Process::Client(process) = event.process
+        && process >= threads
+    {
+        if keeps_name {
+            keep_name(event);
+        }
+        event.process = Process::Client(process % threads);
+    }
+}
+
 fn keep_name(event: &mut Event) {
-    let Process::Named(name) = &event.process else {
+    if event
+        .extra
+        .iter()
+        .flatten()
+        .any(|(key, _)| **key == *PROCESS_RECORDED)
+    {
         return;
+    }
+    let name = match &event.process {
+        Process::Named(name) => Value::Str(Arc::clone(name)),
+        Process::Client(number) => i64::try_from(*number).map_or(Value::Null, Value::Int),
     };
     let mut extra = event.extra.take().map(Vec::from).unwrap_or_default();
-    extra.push((Arc::from(PROCESS_RECORDED), Value::Str(Arc::clone(name))));
+    extra.push((Arc::from(PROCESS_RECORDED), name));
     event.extra = Some(extra.into());
 }
