@@ -145,7 +145,9 @@ impl Turns {
             if !is_told && !object::changes(history.rows()[number].action) {
                 continue;
             }
-            let operation = history.operation(number);
+            let mut operation = history.operation(number);
+            operation.process =
+                u32::try_from(number).map_or(operation.process, |number| history.client(number));
             object.take(&operation);
             if is_told {
                 told.push(OrderStep {

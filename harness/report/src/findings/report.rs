@@ -22,6 +22,9 @@ use crate::scene::band::Band;
 use crate::scene::{Scene, nemesis};
 use crate::words::{advice, phrase};
 
+/// Characters of an initial value in a sentence.
+const START_MAX: usize = 60;
+
 /// A history, its verdict, and the run that recorded it if that is known. Start from
 /// [`Report::new`], and set what else is known.
 #[derive(Clone, Debug)]
@@ -227,12 +230,21 @@ impl<'a> Report<'a> {
     /// The counterexample as it is shown, if there is one.
     pub(crate) fn scene(&self) -> Option<Scene> {
         let found = self.counterexample()?;
-        Some(Scene::of(
-            found,
-            Some(self.model),
-            self.recording,
-            &self.bands(),
-        ))
+        let mut scene = Scene::of(found, Some(self.model), self.recording, &self.bands());
+        if self.is_initial_unknown {
+            scene.sentences.insert(0, self.assumed_start());
+        }
+        Some(scene)
+    }
+
+    /// A counterexample is one for a single start, and by itself might fit another.
+    fn assumed_start(&self) -> String {
+        let start = match self.initial {
+            _ if self.model == Model::Txn => "the start that the reads suggest".to_owned(),
+            Some(value) => format!("the start {}", phrase::value(value, START_MAX)),
+            None => "an empty start".to_owned(),
+        };
+        format!("The operations below assume {start}. No other start explains the history either.")
     }
 
     /// The faults as stretches of time.

@@ -13,6 +13,7 @@ use testimony_history::{
 };
 
 use crate::blame::denied;
+use crate::scene::nemesis::further;
 use crate::words::phrase;
 use crate::words::phrase::Recorded;
 
@@ -120,6 +121,11 @@ impl<'a> Records<'a> {
                 }
             }
             notes.extend(self.error(recorded));
+        }
+        // A lock's holder keeps its name when Jepsen gives its thread a new process.
+        let call = self.events.get(&index);
+        if let Some(Value::Int(process)) = call.and_then(|call| further(call, "process_recorded")) {
+            notes.push(format!("recorded as p{process}"));
         }
         (!notes.is_empty()).then(|| notes.join("; "))
     }
