@@ -5,6 +5,7 @@
 mod clients;
 mod history;
 mod readers;
+mod shown;
 mod spelling;
 mod system;
 mod trial;

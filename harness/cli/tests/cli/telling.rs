@@ -2,7 +2,7 @@
 
 use serde_json::{Value, json};
 
-use crate::program::{file, text_of, typed};
+use crate::program::{Answer, file, text_of, typed};
 
 /// Operations of a map, one after the other: a millisecond each from `start` on, or without times.
 fn history(operations: &[(&str, &str, Value)], start: Option<u64>) -> String {
@@ -182,4 +182,64 @@ fn the_log_of_the_shrinker_is_about_the_key_that_is_told() {
         object("--shrinking --key b").get("shrinking"),
         Some(&Value::Null)
     );
+}
+
+/// Checks calls that follow each other, with an event every millisecond from `start` on. Each is
+/// given as its last event, whose `type` is `ok` unless it says otherwise.
+fn check_calls(calls: &Value, start: u64, options: &str) -> Answer {
+    let mut text = "{\"testimony\":1}\n".to_owned();
+    for (call, number) in calls.as_array().expect("a list").iter().zip(0..) {
+        let time = start + number * 2_000_000;
+        let mut invocation = json!({"type": "invoke", "time": time});
+        let mut end = json!({"type": "ok", "time": time + 1_000_000});
+        for (name, value) in call.as_object().expect("a map") {
+            let is_answer = name == "result" || (name == "value" && call["f"] == "read");
+            if name != "type" && !is_answer {
+                invocation[name] = value.clone();
+            }
+            end[name] = value.clone();
+        }
+        text += &format!("{invocation}\n{end}\n");
+    }
+    let folder = tempfile::tempdir().expect("a temporary folder");
+    file(folder.path(), "h", text);
+    typed(folder.path(), &format!("check h --verbose {options}"))
+}
+
+#[test]
+fn the_append_with_the_wrong_offset_is_shown() {
+    let append = |process, offset| json!({"process": process, "f": "append", "value": process, "result": offset});
+    let calls = json!([append(4, 0), append(5, 1), append(6, 0)]);
+    check_calls(&calls, 0, "--model log").says(&["append 6 → 0", "1 of 3 answers was stale"]);
+}
+
+#[test]
+fn a_sum_that_comes_back_is_blamed_on_its_read() {
+    let calls = json!([
+        {"process": 1, "f": "add", "key": "n", "value": 9, "type": "fail"},
+        {"process": 1, "f": "read", "key": "n", "value": null},
+        {"process": 2, "f": "add", "key": "n", "value": 5, "result": 5},
+        {"process": 2, "f": "add", "key": "n", "value": -5, "result": 0},
+        {"process": 3, "f": "read", "key": "n", "value": 5},
+    ]);
+    check_calls(&calls, 0, "--model kv").says(&["p3 read n=5 at 0.008 s, but p2 had already"]);
+}
+
+#[test]
+fn a_stale_read_keeps_its_process_its_times_and_its_lag() {
+    let calls = json!([
+        {"process": 1, "f": "write", "value": 7},
+        {"process": 1, "f": "write", "value": 8},
+        {"process": 2, "f": "read", "type": "info"},
+        {"process": 2, "f": "read", "value": 7},
+    ]);
+    check_calls(&calls, 0, "--clock-error 1ms").says(&[
+        "1 of 1 read was stale, by at least 1.0 ms",
+        "p2 read 7 at 0.006 s, but p1 had already written 8 (returned at 0.003 s)",
+        "read → 7 by p2,",
+    ]);
+    check_calls(&calls, 0, "--initial unknown").says(&["register, with an unknown start"]);
+    let late = 9_000_000_000_000_000_000;
+    check_calls(&calls, late, "--promise stale=1ms").exits_with(1);
+    check_calls(&calls, late, "--promise stale=1s").exits_with(0);
 }

@@ -9,7 +9,7 @@ use testimony_history::{Level, Model, Precedence, Promise, Rule};
 use super::clients::{Load, STEP, record};
 use super::history::{Call, Operation, Outcome, clock, lines};
 use super::system::{Names, System};
-use crate::program::{file, testimony};
+use crate::program::{Answer, file, testimony};
 
 pub(super) const NAMES: Names = Names {
     keys: ["x", "y", "z"],
@@ -134,13 +134,18 @@ impl Trial<'_> {
         self.check("history.jsonl", options)
     }
 
-    pub(super) fn check(&self, name: &str, options: &[&str]) -> Judged {
-        let mut words = [&["check", name, "--json"], options].concat();
+    /// What `check` answers to these files and options.
+    pub(super) fn answer(&self, words: &[&str]) -> Answer {
+        let mut words = [&["check"], words].concat();
         if self.row.model.needs_program() {
             file(self.at, "register.py", REGISTER);
             words.extend(["--model-program", "python3 register.py"]);
         }
-        let answer = testimony(self.at, &words).complains(&[]);
+        testimony(self.at, &words).complains(&[])
+    }
+
+    pub(super) fn check(&self, name: &str, options: &[&str]) -> Judged {
+        let answer = self.answer(&[&[name, "--json"], options].concat());
         Judged {
             code: answer.code,
             json: serde_json::from_str(&answer.stdout).unwrap_or(answer.stderr.into()),
