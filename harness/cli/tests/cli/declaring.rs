@@ -277,7 +277,7 @@ mod slow {
             .says(&["answered linearizably"]);
         with(at, &lines, &format!("{RUN} --set MISTAKE=stale"))
             .exits_with(1)
-            .says(&["jam (injection", "two runs gave the same bytes"]);
+            .says(&["(jam, injection", "two runs gave the same bytes"]);
         let late = "system.workload.command = '/usr/bin/python3 workload.py late'";
         with(at, &[late, lines[1]], RUN)
             .exits_with(4)

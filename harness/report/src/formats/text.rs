@@ -81,6 +81,8 @@ impl Report<'_> {
         if let Some(timings) = self.timings {
             page.entry("took", &took(timings));
         }
+        page.ranked(Rank::Notice)
+            .verbatim("more", "--verbose prints the whole report");
         if let Some(run) = &self.run {
             run::where_to_look(page, self, run);
         }

@@ -302,8 +302,8 @@ fn fault_steps(
     let injection = run.injection_in_words(fault.injection);
     let what = format!("{what} ({}, {injection})", fault.name());
     let mut began = fault.started_at.unwrap_or(fault.requested_at).0;
-    // A fault that only its exit verifies was injected before that.
-    if exits_of(run, fault).any(|exit| exit.at.0 <= began) {
+    // A fault may be verified only after the exit or the violation that it has caused.
+    if began > last || exits_of(run, fault).any(|exit| exit.at.0 <= began) {
         began = fault.requested_at.0;
     }
     let mut steps = vec![Step::new(began, node, &what)];

@@ -42,12 +42,10 @@ impl Screen {
     }
 
     /// The whole text if it fits into `room` lines, and otherwise its most important passages.
-    pub(super) fn into_text_within(mut self, room: usize) -> String {
+    pub(super) fn into_text_within(self, room: usize) -> String {
         if fitting::whole(&self.passages).len() <= room {
             return self.into_text();
         }
-        self.ranked(Rank::Claim)
-            .verbatim("more", "--verbose prints the whole report");
         text_of(&fitting::fitted(&self.passages, room))
     }
 

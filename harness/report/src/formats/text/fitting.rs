@@ -1,13 +1,15 @@
 //! Fits a report into a number of lines, by leaving out its least important passages.
 
-/// The most lines that one passage keeps.
-const PASSAGE_MAX: usize = 5;
+/// The lines that a claim keeps at each of its ends if it does not fit.
+const ENDS: usize = 2;
 /// The line that stands for passages of the proof that were left out.
 const ELLIPSIS: &str = "  ...";
 
 /// How much a reader needs a passage. Later variants are left out first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Rank {
+    /// That something was left out. A whole report lacks it.
+    Notice,
     /// What is wrong, and where the rest is. It is never left out.
     Claim,
     /// The first operations that contradict each other, or the log lines that show a finding.
@@ -15,8 +17,10 @@ pub(super) enum Rank {
     Timeline,
     /// The other operations of the counterexample.
     Operation,
+    /// Whether the run repeats, and how its lab differs from a real machine.
+    Caveat,
     Explanation,
-    /// Further findings, caveats and commands.
+    /// Further findings, the other properties, and advice.
     Remark,
     /// The other log lines of the finding.
     Log,
@@ -47,7 +51,10 @@ pub(super) struct Passage {
 /// Every line of the passages.
 pub(super) fn whole(passages: &[Passage]) -> Vec<&str> {
     let mut lines = Vec::new();
-    for passage in passages {
+    for passage in passages
+        .iter()
+        .filter(|passage| passage.rank != Rank::Notice)
+    {
         if passage.lines.is_empty() {
             lines.push("");
         }
@@ -58,10 +65,11 @@ pub(super) fn whole(passages: &[Passage]) -> Vec<&str> {
 
 /// The claims, and as many of the other passages as fit into `room` lines.
 pub(super) fn fitted(passages: &[Passage], room: usize) -> Vec<&str> {
-    let mut is_kept = Vec::from_iter(passages.iter().map(|passage| passage.rank == Rank::Claim));
+    let mut is_kept = vec![false; passages.len()];
     let mut candidates = Vec::from_iter(0..passages.len());
-    candidates.retain(|&place| !matches!(passages[place].rank, Rank::Claim | Rank::Detail));
-    candidates.sort_by_key(|&place| passages[place].rank);
+    candidates.retain(|&place| passages[place].rank != Rank::Detail);
+    // The middle of a long claim ranks just below the proof.
+    candidates.sort_by_key(|&place| (passages[place].rank != Rank::Proof, passages[place].rank));
     let mut ended_sequence = None;
     for place in candidates {
         let rank = passages[place].rank;
@@ -82,6 +90,7 @@ pub(super) fn fitted(passages: &[Passage], room: usize) -> Vec<&str> {
 fn excerpt<'a>(passages: &'a [Passage], is_kept: &[bool]) -> Vec<&'a str> {
     let mut lines = Vec::new();
     for (passage, &is_kept) in passages.iter().zip(is_kept) {
+        let is_claim = passage.rank <= Rank::Claim;
         let own = passage.lines.iter().map(String::as_str);
         if passage.rank == Rank::Detail {
             continue;
@@ -92,11 +101,12 @@ fn excerpt<'a>(passages: &'a [Passage], is_kept: &[bool]) -> Vec<&'a str> {
                 lines.pop();
             }
             push_once(&mut lines, "");
-        } else if is_kept && passage.lines.len() <= PASSAGE_MAX {
+        } else if is_kept || (is_claim && own.len() <= 2 * ENDS + 1) {
             lines.extend(own);
-        } else if is_kept {
-            lines.extend(own.take(PASSAGE_MAX - 1));
+        } else if is_claim {
+            lines.extend(own.clone().take(ENDS));
             lines.push(ELLIPSIS);
+            lines.extend(own.skip(passage.lines.len() - ENDS));
         } else if passage.rank.is_sequence() {
             push_once(&mut lines, ELLIPSIS);
         }
@@ -139,8 +149,9 @@ mod tests {
     }
 
     #[test]
-    fn a_long_claim_is_cut() {
-        let passages = [passage(Rank::Claim, &"word ".repeat(100))];
-        assert_eq!(fitted(&passages, 30).len(), PASSAGE_MAX);
+    fn a_long_claim_loses_its_middle_only_if_it_does_not_fit() {
+        let passages = [passage(Rank::Claim, "a b c d e f g")];
+        assert_eq!(fitted(&passages, 7).concat(), "abcdefg");
+        assert_eq!(fitted(&passages, 6).concat(), "ab  ...fg");
     }
 }

@@ -90,7 +90,7 @@ pub(super) fn counts(page: &mut Screen, report: &Report<'_>, run: &RunFacts<'_>)
 
 pub(super) fn where_to_look(page: &mut Screen, report: &Report<'_>, run: &RunFacts<'_>) {
     for (word, text) in report.remarks() {
-        page.ranked(Rank::Remark).entry(word, &text);
+        page.ranked(Rank::Caveat).entry(word, &text);
     }
     let outcome = report.outcome();
     let folder = &report.name;
@@ -99,8 +99,8 @@ pub(super) fn where_to_look(page: &mut Screen, report: &Report<'_>, run: &RunFac
             page.ranked(rank).verbatim(word, &text);
         }
     };
-    row(Rank::Remark, "pin down", run.search.clone());
-    row(Rank::Remark, "debug", report.stop_command());
+    row(Rank::Claim, "pin down", run.search.clone());
+    row(Rank::Claim, "debug", report.stop_command());
     if outcome != RunOutcome::Pass && !run.logs.is_empty() {
         row(Rank::Remark, "logs", Some(format!("{folder}/nodes")));
     }
