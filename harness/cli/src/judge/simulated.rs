@@ -109,6 +109,7 @@ pub(crate) fn judge(
 fn check(file: HistoryFile, limits: &Limits) -> Result<Checked, Failure> {
     let as_asked = Limits {
         verdict_only: limits.verdict_only,
+        skips_examination: true,
         ..limits.for_verdict()
     };
     if limits.verdict_only || file.property() == Property::Linearizable {

@@ -37,6 +37,8 @@ pub(crate) struct Limits {
     pub(crate) logs_shrinking: bool,
     /// Whether the checker spends no time on evidence and details.
     pub(crate) verdict_only: bool,
+    /// Whether a violation gets its counterexample, but no count of stale answers.
+    pub(crate) skips_examination: bool,
 }
 
 impl Limits {
@@ -53,6 +55,7 @@ impl Limits {
             threads: Some(1),
             logs_shrinking: false,
             verdict_only: true,
+            skips_examination: false,
         }
     }
 
@@ -65,6 +68,7 @@ impl Limits {
             threads: None,
             logs_shrinking: false,
             verdict_only: true,
+            skips_examination: false,
         }
     }
 
@@ -156,6 +160,7 @@ mod tests {
         let limits = Limits {
             logs_shrinking: false,
             verdict_only: false,
+            skips_examination: false,
             time_limit: Some(Duration::from_secs(60)),
             memory_limit: None,
             step_limit: None,

@@ -72,7 +72,7 @@ fn each_key(file: &HistoryFile, limits: &Limits) -> Judged {
         // The shrinker stops at once, and the verdict stands.
         deadline.flag().store(true, Ordering::Relaxed);
     }
-    if limits.verdict_only || !decision.is_illegal() {
+    if limits.verdict_only || limits.skips_examination || !decision.is_illegal() {
         return Judged::conclude(decision, false, seconds);
     }
     deadline.restart(limits.for_reasons(seconds, file.history.len()));
