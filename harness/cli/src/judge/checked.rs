@@ -17,6 +17,7 @@ use crate::files::reading::options::Reading;
 use crate::judge::judged::Judged;
 use crate::judge::simplest_key::Certainty;
 use crate::judge::{ambiguity, properties};
+use crate::shell::console::waiting;
 use crate::shell::failure::Failure;
 use crate::shell::limits::Limits;
 use crate::shell::memory;
@@ -65,7 +66,7 @@ impl Checked {
             None => tally.with_left_out(&file.recording),
             Some(_) => tally,
         };
-        let judged = ambiguity::judge(&mut file, limits)?;
+        let judged = with_progress(&mut file, limits, ambiguity::judge)?;
         if let Verdict::Undecided(_) = judged.judgement.verdict {
             file.show_examples();
         }
@@ -93,7 +94,9 @@ impl Checked {
 
     /// Judges what a run recorded, which can be read in one way only.
     pub(super) fn of_run(mut file: HistoryFile, limits: &Limits) -> Result<Self, Failure> {
-        let judged = properties::judge(&mut file, limits, |_, _, _| Certainty::Certain)?;
+        let judged = with_progress(&mut file, limits, |file, limits| {
+            properties::judge(file, limits, |_, _, _| Certainty::Certain)
+        })?;
         Ok(Checked::new(file, judged, None, limits))
     }
 
@@ -200,6 +203,22 @@ impl Checked {
         }
         Ok(())
     }
+}
+
+/// Judges a history, and shows that the work goes on if it takes long.
+fn with_progress(
+    file: &mut HistoryFile,
+    limits: &Limits,
+    judge: fn(&mut HistoryFile, &Limits) -> Result<Judged, Failure>,
+) -> Result<Judged, Failure> {
+    let limits = limits.for_next_history();
+    // A campaign judges thousands of histories in this way, and shows its own progress.
+    if limits.verdict_only {
+        return judge(file, &limits);
+    }
+    let limit = humantime::format_duration(limits.time());
+    let what = format!("checking {} (--time-limit {limit})", file.name);
+    waiting::during(&what, limits.time(), || judge(file, &limits))
 }
 
 /// The command that judges the file again, whatever its header says.

@@ -1,6 +1,8 @@
 //! How the library talks while it works. The command line installs a terminal. Without one, lines
 //! go to stderr in the way that `cargo test` captures.
 
+pub(crate) mod waiting;
+
 use std::sync::OnceLock;
 
 use testimony_report::RunOutcome;

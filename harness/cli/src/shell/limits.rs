@@ -1,7 +1,8 @@
 //! The limits that a person gives, as the budget that the checker keeps.
 
 use std::num::NonZero;
-use std::sync::LazyLock;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, LazyLock};
 use std::thread::available_parallelism;
 use std::time::Duration;
 
@@ -10,9 +11,13 @@ use testimony_checker::Budget;
 
 use crate::shell::deadline::Deadline;
 use crate::shell::memory;
+use crate::shell::stopwatch::Stopwatch;
 
 /// The time limit unless the user gives one.
 const USUAL: Duration = Duration::from_secs(60);
+
+/// The time for all that a report adds to a verdict and its proof.
+const FOR_EXTRAS: Duration = Duration::from_secs(1);
 
 /// The least that is allowed for a second look, so that the whole ends within a second of the
 /// limit where that is all it takes.
@@ -39,11 +44,53 @@ pub(crate) struct Limits {
     pub(crate) verdict_only: bool,
     /// Whether a violation gets its counterexample, but no count of stale answers.
     pub(crate) skips_examination: bool,
+    #[serde(skip)]
+    pub(crate) extras: Extras,
+}
+
+/// The budget for work that follows a verdict and cannot change it: other promises, remarks, and
+/// explanations under other readings. Its copies share it.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Extras {
+    spent_micros: Arc<AtomicU64>,
+    /// Runs during such work, so that all its checks end together.
+    running: Option<Stopwatch>,
 }
 
 impl Limits {
+    /// How long a check may take that starts now.
     pub(crate) fn time(&self) -> Duration {
-        self.time_limit.unwrap_or(USUAL)
+        let limit = self.time_limit.unwrap_or(USUAL);
+        match self.extras.running {
+            Some(watch) => watch.left_of(limit),
+            None => limit,
+        }
+    }
+
+    /// The same limits, with none of the [`Extras`] spent.
+    pub(crate) fn for_next_history(&self) -> Self {
+        Limits {
+            extras: Extras::default(),
+            ..self.clone()
+        }
+    }
+
+    /// Runs work that cannot change the verdict, with what is left of the [`Extras`] as its limits.
+    pub(crate) fn after_verdict<T>(&self, work: impl FnOnce(&Limits) -> T) -> T {
+        if self.extras.running.is_some() {
+            return work(self);
+        }
+        let spent = Duration::from_micros(self.extras.spent_micros.load(Ordering::Relaxed));
+        let watch = Stopwatch::start();
+        let mut limits = self.clone();
+        limits.time_limit = Some(FOR_EXTRAS.min(self.time()).saturating_sub(spent));
+        limits.extras.running = Some(watch);
+        let result = work(&limits);
+        let micros = u64::try_from(seconds(watch.seconds()).as_micros()).unwrap_or(u64::MAX);
+        self.extras
+            .spent_micros
+            .fetch_add(micros, Ordering::Relaxed);
+        result
     }
 
     /// The limits for one of many simulated runs, which are the same on every machine.
@@ -53,9 +100,8 @@ impl Limits {
             memory_limit: self.memory_limit.or(Some(SEED_BYTES)),
             step_limit: self.step_limit.or(Some(SEED_STEPS)),
             threads: Some(1),
-            logs_shrinking: false,
             verdict_only: true,
-            skips_examination: false,
+            ..Limits::default()
         }
     }
 
@@ -63,12 +109,8 @@ impl Limits {
     pub(crate) fn for_doubts() -> Self {
         Limits {
             time_limit: Some(Duration::from_secs(10)),
-            memory_limit: None,
-            step_limit: None,
-            threads: None,
-            logs_shrinking: false,
             verdict_only: true,
-            skips_examination: false,
+            ..Limits::default()
         }
     }
 
@@ -98,7 +140,8 @@ impl Limits {
         self.start_with(self.time().saturating_sub(seconds(after)))
     }
 
-    fn start_with(&self, time: Duration) -> (Budget, Deadline) {
+    /// The same with another time.
+    pub(crate) fn start_with(&self, time: Duration) -> (Budget, Deadline) {
         let deadline = Deadline::after(time);
         let budget = Budget {
             steps: self.step_limit.unwrap_or(u64::MAX),
@@ -156,16 +199,32 @@ mod tests {
     use super::*;
 
     #[test]
-    fn reasons_leave_time_to_judge_once_more() {
+    fn all_work_after_a_verdict_shares_one_budget() {
+        assert!(Limits::default().after_verdict(Limits::time) <= FOR_EXTRAS);
         let limits = Limits {
-            logs_shrinking: false,
-            verdict_only: false,
-            skips_examination: false,
-            time_limit: Some(Duration::from_secs(60)),
-            memory_limit: None,
-            step_limit: None,
-            threads: None,
+            time_limit: Some(Duration::from_millis(200)),
+            ..Limits::default()
         };
+        limits.after_verdict(|extras| {
+            let (budget, _deadline) = extras.start();
+            while !budget.stopped() {
+                std::thread::yield_now();
+            }
+            assert!(extras.start().0.stopped());
+            assert!(extras.after_verdict(Limits::time).is_zero());
+        });
+        assert!(limits.after_verdict(Limits::time).is_zero());
+        assert_eq!(Some(limits.time()), limits.time_limit);
+        let next = limits.for_next_history();
+        assert_eq!(
+            next.after_verdict(|extras| extras.time_limit),
+            limits.time_limit
+        );
+    }
+
+    #[test]
+    fn reasons_leave_time_to_judge_once_more() {
+        let limits = Limits::default();
         for (found_after, reasons) in [(0.0, 59.5), (1.0, 56.5), (40.0, 10.0), (70.0, 0.0)] {
             let allowed = limits.for_reasons(found_after, 100).as_secs_f64();
             assert!((allowed - reasons).abs() < 0.01, "{found_after}: {allowed}");

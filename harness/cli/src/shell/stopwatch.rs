@@ -3,7 +3,7 @@
 use std::time::Instant;
 
 /// Runs from when it is made.
-#[derive(Clone, Copy)]
+#[derive(Clone, Copy, Debug)]
 pub(crate) struct Stopwatch(Instant);
 
 impl Stopwatch {

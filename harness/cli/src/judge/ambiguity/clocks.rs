@@ -1,8 +1,8 @@
 //! Violations that rest on the clocks of the machines that recorded them.
 
+use testimony_checker::decide_recorded;
 use testimony_checker::examination::{Answer, Examination};
 
-use super::is_linearizable;
 use crate::files::history_file::HistoryFile;
 use crate::shell::limits::Limits;
 
@@ -26,23 +26,39 @@ pub(super) fn explain(file: &HistoryFile, limits: &Limits) -> Option<String> {
     if !file.is_by_clocks || file.history.len() > OPERATIONS_MOST {
         return None;
     }
-    let mut with_error = file.with_clock_errors()?;
-    let mut excuses =
-        |error| with_error(error).is_some_and(|it| is_linearizable(file, &it, limits));
-    if !excuses(MOST) {
-        return None;
-    }
-    // The least of 1, 2, 5, 10, 20, ... nanoseconds that does.
-    let steps: Vec<u64> = (0..13)
-        .flat_map(|power| [1, 2, 5].map(|digit| digit * 10_u64.pow(power)))
-        .take_while(|&step| step < MOST)
-        .collect();
-    let least = steps.partition_point(|&step| !excuses(step));
-    let error = steps.get(least).copied().unwrap_or(MOST);
+    let error = limits.after_verdict(|limits| least_error(file, limits))?;
     let typed = humantime::format_duration(std::time::Duration::from_nanos(error)).to_string();
     Some(format!(
         "This violation rests on the clients' clocks: an error of {typed} would explain \
          everything (`--clock-error {}`).",
         typed.replace(' ', "")
     ))
+}
+
+/// The least error of 1, 2, 5, 10, 20, ... nanoseconds that was shown in time to explain the
+/// history.
+fn least_error(file: &HistoryFile, limits: &Limits) -> Option<u64> {
+    let mut with_error = file.with_clock_errors()?;
+    let errors: Vec<u64> = (0..13)
+        .flat_map(|power| [1, 2, 5].map(|digit| digit * 10_u64.pow(power)))
+        .map(|error| error.min(MOST))
+        .collect();
+    let mut open = &errors[..];
+    let mut least = None;
+    while !open.is_empty() && !limits.time().is_zero() {
+        let middle = open.len() / 2;
+        let history = with_error(open[middle])?;
+        let (budget, _deadline) = limits.start_with(limits.time() / 2);
+        let decision = decide_recorded(file.model(), file.initial.as_ref(), &history, &budget);
+        if decision.is_illegal() {
+            open = &open[middle + 1..];
+            continue;
+        }
+        if !decision.is_undecided() {
+            least = Some(open[middle]);
+        }
+        // A larger error lets more calls overlap, so only a smaller one can be easier to judge.
+        open = &open[..middle];
+    }
+    least
 }
