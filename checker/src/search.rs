@@ -37,7 +37,6 @@ pub(crate) mod limits;
 mod lookahead;
 mod priced_unknowns;
 pub(crate) mod table;
-mod trails;
 mod window;
 
 use crate::spec::model::Model;

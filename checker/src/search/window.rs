@@ -6,6 +6,7 @@
 //! operations have happened. Optional operations never return; each has a bit of its own for good.
 
 pub(super) mod configuration;
+pub(super) mod trails;
 
 use rustc_hash::FxHashMap;
 use testimony_history::Position;

@@ -8,7 +8,7 @@ use rustc_hash::FxHashMap;
 use super::prices::Prices;
 use crate::search::automaton::{Automaton, Label, StateId};
 use crate::search::found::LOOKS_PER_STEP;
-use crate::search::trails::Trails;
+use crate::search::window::trails::Trails;
 use crate::search::window::{NONE, Window};
 use crate::search::{Limits, Prunings, Work};
 use crate::spec::verdict::Reason;

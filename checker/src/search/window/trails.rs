@@ -1,11 +1,11 @@
 //! How each of many configurations was come to.
 
-use super::window::NONE;
+use super::NONE;
 use crate::spec::partition::narrow;
 
 /// Which operations led to each configuration, as chains that share their beginnings.
 #[derive(Debug, Default)]
-pub(super) struct Trails {
+pub(crate) struct Trails {
     links: Vec<TrailLink>,
     /// How many links there may be before those that lead nowhere are dropped.
     room: usize,
@@ -22,13 +22,13 @@ impl Trails {
     const ROOM: usize = 1 << 16;
 
     /// A chain that goes on with an operation; the other one stays.
-    pub(super) fn push(&mut self, before: u32, op: u32) -> u32 {
+    pub(crate) fn push(&mut self, before: u32, op: u32) -> u32 {
         self.links.push(TrailLink { before, op });
         narrow(self.links.len() - 1)
     }
 
     /// The operations that lead to a link, in order.
-    pub(super) fn trail(&self, end: u32) -> Vec<u32> {
+    pub(crate) fn trail(&self, end: u32) -> Vec<u32> {
         let first = (end != NONE).then_some(end);
         let links = std::iter::successors(first, |&at| {
             let before = self.links[at as usize].before;
@@ -40,12 +40,12 @@ impl Trails {
     }
 
     /// Whether it is time to [`collect`](Trails::collect).
-    pub(super) fn are_many(&self) -> bool {
+    pub(crate) fn are_many(&self) -> bool {
         self.links.len() >= self.room.max(Self::ROOM)
     }
 
     /// Drops the links that lead to none of these ends.
-    pub(super) fn collect(&mut self, ends: Vec<&mut u32>) {
+    pub(crate) fn collect(&mut self, ends: Vec<&mut u32>) {
         let mut place = vec![NONE; self.links.len()];
         for &&mut end in &ends {
             let mut at = end;
@@ -77,7 +77,7 @@ impl Trails {
     }
 
     /// Bytes, counting what growing and dropping would add.
-    pub(super) fn bytes(&self) -> usize {
+    pub(crate) fn bytes(&self) -> usize {
         self.links.capacity() * (size_of::<TrailLink>() * 3 + size_of::<u32>())
     }
 }
