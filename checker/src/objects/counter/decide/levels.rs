@@ -36,7 +36,7 @@ use crate::search::{Found, Limits, SearchAnswer, Work};
 use crate::sorting::Sorting;
 use choices::{Choice, Choices};
 use stages::{BlindAdd, Stages};
-use state::LevelState;
+use state::{LevelState, UsedSpares};
 
 /// Looks for an order of the operations of a counter that starts at `initial`. Those that change it
 /// all have this sign. `None` if it grows by too much at once.
@@ -53,6 +53,7 @@ pub(super) fn search(
     let covered = stages.all.iter().all(|stage| Choices::cover(stage.rise));
     let search = LevelSearch {
         dead: Settled::new(stages.spares.len()),
+        used: UsedSpares::none(&stages),
         stages: &stages,
         frames: Vec::new(),
         work: Work::default(),
@@ -64,6 +65,8 @@ pub(super) fn search(
 struct LevelSearch<'a> {
     stages: &'a Stages,
     dead: Settled,
+    /// The unknown adds of the ways that the frames have taken.
+    used: UsedSpares,
     /// One for each stage that was reached.
     frames: Vec<LevelFrame>,
     work: Work,
@@ -106,7 +109,7 @@ impl LevelSearch<'_> {
         let stage = self.frames.len();
         self.furthest = self.furthest.max(stage);
         self.frames.push(LevelFrame {
-            choices: Choices::of(&state, &self.stages.all[stage], self.stages),
+            choices: Choices::of(&state, &self.used, &self.stages.all[stage], self.stages),
             taken: Choice::default(),
             state,
         });
@@ -118,16 +121,18 @@ impl LevelSearch<'_> {
         let Some(frame) = self.frames.last_mut() else {
             return Next::Nothing;
         };
+        self.used.toggle(&frame.taken);
         let Some(choice) = frame.choices.next() else {
             self.bury();
             return Next::Nothing;
         };
         self.work.steps += 1;
+        self.used.toggle(&choice);
         frame.taken = choice;
         let Some(state) = frame.state.after(&frame.taken, stage, self.stages) else {
             return Next::Nothing;
         };
-        if self.dead.contains(state.key(stage + 1), &state.used) {
+        if self.dead.contains(state.key(stage + 1), &self.used.0) {
             return Next::Nothing;
         }
         Next::State(state)
@@ -136,7 +141,7 @@ impl LevelSearch<'_> {
     /// There is no way on from the last state.
     fn bury(&mut self) {
         if let Some(LevelFrame { state, .. }) = self.frames.pop() {
-            self.dead.insert(state.key(self.frames.len()), &state.used);
+            self.dead.insert(state.key(self.frames.len()), &self.used.0);
         }
     }
 

@@ -6,7 +6,7 @@
 use std::collections::BTreeMap;
 
 use super::stages::{Stage, Stages};
-use super::state::LevelState;
+use super::state::{LevelState, UsedSpares};
 use crate::decide::monotone::Height;
 
 /// The most that classes are asked to make up.
@@ -64,7 +64,12 @@ impl Choices {
     }
 
     /// The ways from a state to a stage.
-    pub(super) fn of(state: &LevelState, stage: &Stage, stages: &Stages) -> Self {
+    pub(super) fn of(
+        state: &LevelState,
+        used: &UsedSpares,
+        stage: &Stage,
+        stages: &Stages,
+    ) -> Self {
         let mut choices = Choices::default();
         if stage.told.is_some() {
             choices.begin(0);
@@ -97,7 +102,7 @@ impl Choices {
         let alone =
             alone.filter_map(|(amount, at)| AmountClass::of(Sort::Alone, amount, vec![at], rest));
         choices.classes.extend(alone);
-        choices.spares = spares(state, stage, stages, rest);
+        choices.spares = spares(used, stage, stages, rest);
         choices.begin(rest);
         choices
     }
@@ -222,16 +227,19 @@ impl AmountClass {
 }
 
 /// Classes of unknown adds, the largest first: small ones fit in anywhere later.
-fn spares(state: &LevelState, stage: &Stage, stages: &Stages, rest: usize) -> Vec<AmountClass> {
-    let mut classes: BTreeMap<Height, Vec<u32>> = BTreeMap::new();
-    for (at, spare) in (0..).zip(&stages.spares) {
-        if !state.has_used(at as usize) && spare.call <= stage.deadline {
-            classes.entry(spare.amount).or_default().push(at);
+/// Each has only as many members as fit, so that a stage costs no more late in a long history.
+fn spares(used: &UsedSpares, stage: &Stage, stages: &Stages, rest: usize) -> Vec<AmountClass> {
+    let mut classes = Vec::new();
+    for (&amount, all) in stages.spares_by_amount.range(..=rest as Height).rev() {
+        let unused = &all[all.partition_point(|&at| used.contains(at))..];
+        let fitting = usize::try_from(amount).map_or(0, |amount| rest / amount);
+        let is_called = |at: &u32| stages.spares[*at as usize].call <= stage.deadline;
+        let members = Vec::from_iter(unused.iter().copied().take(fitting).take_while(is_called));
+        if !members.is_empty() {
+            classes.extend(AmountClass::of(Sort::Spare, amount, members, rest));
         }
     }
-    let classes = classes.into_iter().rev();
-    let classes = classes.filter_map(|(amount, of)| AmountClass::of(Sort::Spare, amount, of, rest));
-    classes.collect()
+    classes
 }
 
 /// Adds to a set of sums, as bits, each of them with so much more.

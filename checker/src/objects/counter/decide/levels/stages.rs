@@ -6,7 +6,6 @@ use crate::decide::monotone::Height;
 use crate::decide::timeline::{NEVER, Point, Timeline};
 use crate::objects::counter::decide::CounterOp;
 use crate::objects::counter::model::{CounterInput, CounterOutput};
-use crate::sorting::Sorting;
 use crate::spec::partition::narrow;
 
 /// An add that told nothing.
@@ -42,8 +41,10 @@ pub(super) struct Stages {
     pub(super) all: Vec<Stage>,
     /// The adds that must happen and told nothing, in the order of their calls.
     pub(super) adds: Vec<BlindAdd>,
-    /// Those with unknown outcomes, by amount, and then in the order of their calls.
+    /// Those with unknown outcomes, in the order of their calls.
     pub(super) spares: Vec<BlindAdd>,
+    /// The places in `spares` of each amount.
+    pub(super) spares_by_amount: BTreeMap<Height, Vec<u32>>,
     /// The operations that can take effect at any time.
     pub(super) indifferent: Vec<Point>,
 }
@@ -60,6 +61,7 @@ impl Stages {
             all: Vec::new(),
             adds: Vec::new(),
             spares: Vec::new(),
+            spares_by_amount: BTreeMap::new(),
             indifferent: Vec::new(),
         };
         let mut seen: BTreeMap<Height, Stage> = BTreeMap::new();
@@ -96,7 +98,13 @@ impl Stages {
                 _ => {}
             }
         }
-        stages.spares.order_by_key(|spare| spare.amount);
+        for (at, spare) in (0..).zip(&stages.spares) {
+            stages
+                .spares_by_amount
+                .entry(spare.amount)
+                .or_default()
+                .push(at);
+        }
         stages
             .stack(seen, sign * initial, ops, timeline)
             .then_some(stages)

@@ -12,8 +12,26 @@ pub(super) struct LevelState {
     pub(super) from: u32,
     /// The adds that were called in time for the next stage, must happen, and have not.
     pub(super) waiting: Vec<u32>,
-    /// The unknown adds that have happened.
-    pub(super) used: Vec<u64>,
+}
+
+/// The unknown adds that have happened, as bits. A copy in every state would take quadratic memory.
+pub(super) struct UsedSpares(pub(super) Vec<u64>);
+
+impl UsedSpares {
+    pub(super) fn none(stages: &Stages) -> Self {
+        UsedSpares(vec![0; stages.spares.len().div_ceil(64)])
+    }
+
+    pub(super) fn contains(&self, spare: u32) -> bool {
+        self.0[spare as usize / 64] >> (spare % 64) & 1 == 1
+    }
+
+    /// Adds the unknown adds of a choice, or takes them back.
+    pub(super) fn toggle(&mut self, choice: &Choice) {
+        for &spare in &choice.spares {
+            self.0[spare as usize / 64] ^= 1 << (spare % 64);
+        }
+    }
 }
 
 impl LevelState {
@@ -21,7 +39,6 @@ impl LevelState {
         LevelState {
             from: 0,
             waiting: (0..stages.called(0)).collect(),
-            used: vec![0; stages.spares.len().div_ceil(64)],
         }
     }
 
@@ -33,10 +50,6 @@ impl LevelState {
             .collect()
     }
 
-    pub(super) fn has_used(&self, spare: usize) -> bool {
-        self.used[spare / 64] >> (spare % 64) & 1 == 1
-    }
-
     /// The state after a choice for a stage; `None` if it makes another operation too late.
     pub(super) fn after(&self, choice: &Choice, stage: usize, stages: &Stages) -> Option<Self> {
         let mut next = self.clone();
@@ -46,7 +59,6 @@ impl LevelState {
         }
         for &spare in &choice.spares {
             next.from = next.from.max(stages.spares[spare as usize].call);
-            next.used[spare as usize / 64] |= 1 << (spare % 64);
         }
         next.waiting.retain(|at| !choice.adds.contains(at));
         next.waiting
