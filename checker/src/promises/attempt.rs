@@ -90,6 +90,14 @@ impl<'a> Attempt<'a> {
         self.within(50_000 + 300 * history.operations().len() as u64)
     }
 
+    pub(super) fn stop_with(&mut self, budget: &Budget) {
+        self.budget.stop.clone_from(&budget.stop);
+    }
+
+    pub(super) fn is_stopped(&self) -> bool {
+        self.budget.stopped()
+    }
+
     pub(super) fn steps(&self) -> u64 {
         self.visits.get().div_ceil(VISITS_PER_STEP)
     }

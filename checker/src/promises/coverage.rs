@@ -46,22 +46,25 @@ pub(super) fn occasions(
 }
 
 /// Why none of these histories tests a promise about sessions, if none does.
-pub(super) fn gap(
+pub(super) fn gap<'h>(
     attempt: &Attempt<'_>,
     promise: Promise,
-    parts: &[&RecordedHistory],
+    parts: impl Iterator<Item = &'h RecordedHistory> + Clone,
 ) -> Option<String> {
     let (_, then, what) = roles(promise)?;
     if parts
-        .iter()
-        .all(|it| occasions(attempt, promise, &[it]) == 0)
+        .clone()
+        .all(|part| occasions(attempt, promise, &[part]) == 0)
     {
         return Some(format!("no process {what}, so nothing tests \"{promise}\""));
     }
-    let mut all = parts.iter().flat_map(|part| part.operations());
+    if then != Some(true) {
+        return None;
+    }
+    let mut all = parts.flat_map(|part| part.operations());
     let accumulates =
         attempt.model.contents() == Contents::Set || all.any(|op| op.input.f == Function::Append);
-    (then == Some(true) && !accumulates).then(|| {
+    (!accumulates).then(|| {
         format!(
             "no answer shows which updates led to it, so nothing tests \"{promise}\". Use a \
              workload of logs, sets or appends"

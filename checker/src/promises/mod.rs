@@ -20,7 +20,8 @@ mod timed;
 mod views;
 mod words;
 
-use std::cell::RefCell;
+use std::borrow::Cow;
+use std::cell::{OnceCell, RefCell};
 use std::time::Duration;
 
 use rustc_hash::FxHashMap;
@@ -78,10 +79,11 @@ pub fn check_recording(recording: &Recording, budget: &Budget) -> Result<Judgeme
 pub struct Inquiry<'a> {
     /// Counts the steps of all attempts.
     total: Attempt<'a>,
-    recorded: &'a RecordedHistory,
+    source: HistorySource<'a>,
+    /// How many operations were recorded, failed ones included.
+    operations: usize,
     whole: RecordedHistory,
-    /// Each key, and whether it is known to be linearizable.
-    keys: Vec<(RecordedHistory, bool)>,
+    keys: Vec<KeyPart>,
     witness: Witness,
     moments: Moments,
     known: RefCell<Vec<(Promise, Standing)>>,
@@ -89,6 +91,57 @@ pub struct Inquiry<'a> {
     problem: Option<String>,
     /// Whether the budget was stopped before all keys had been looked at.
     is_stopped: bool,
+}
+
+/// The history in the form in which the caller keeps it.
+#[derive(Clone, Copy)]
+enum HistorySource<'a> {
+    Operations(&'a RecordedHistory),
+    Columns(&'a CompactHistory),
+}
+
+impl<'a> HistorySource<'a> {
+    fn operations(self) -> Cow<'a, RecordedHistory> {
+        match self {
+            HistorySource::Operations(history) => Cow::Borrowed(history),
+            HistorySource::Columns(history) => Cow::Owned(history.expand()),
+        }
+    }
+}
+
+/// The operations of one key.
+struct KeyPart {
+    /// Their numbers in the whole history.
+    numbers: Vec<u32>,
+    /// Made on demand, since a promise that spans keys needs no second copy of every operation.
+    history: OnceCell<RecordedHistory>,
+    /// Whether the key is known to be linearizable.
+    is_linearizable: bool,
+}
+
+/// The operations that count, each with its client in the place of its process.
+fn by_clients(history: RecordedHistory) -> RecordedHistory {
+    let clients = Vec::from_iter(
+        history
+            .operations()
+            .iter()
+            .map(|op| history.client(op.process)),
+    );
+    let mut operations = history.into_operations();
+    for (op, client) in operations.iter_mut().zip(clients) {
+        op.process = client;
+    }
+    operations.retain(counts);
+    excerpt(operations)
+}
+
+/// The next stronger promise, if it implies this one.
+fn stronger(promise: Promise) -> Option<Promise> {
+    match promise {
+        Promise::Causal => Some(Promise::Sequential),
+        Promise::MonotonicWrites | Promise::WritesFollowReads => Some(Promise::Causal),
+        _ => None,
+    }
 }
 
 /// Why a promise was not shown to hold, and in which part of the history.
@@ -115,15 +168,45 @@ impl<'a> Inquiry<'a> {
         budget: &Budget,
         error: u64,
     ) -> Self {
-        let problem = malformed(history);
-        let by_client = |op: &Recorded| Recorded {
-            process: history.client(op.process),
-            ..op.clone()
+        Inquiry::start(
+            model,
+            initial,
+            HistorySource::Operations(history),
+            budget,
+            error,
+        )
+    }
+
+    /// The same for a history in columns, which saves a copy of every operation.
+    pub fn of_columns(
+        initial: Option<&'a Value>,
+        history: &'a CompactHistory,
+        budget: &Budget,
+        error: u64,
+    ) -> Self {
+        Inquiry::start(
+            history.model(),
+            initial,
+            HistorySource::Columns(history),
+            budget,
+            error,
+        )
+    }
+
+    fn start(
+        model: Model,
+        initial: Option<&'a Value>,
+        source: HistorySource<'a>,
+        budget: &Budget,
+        error: u64,
+    ) -> Self {
+        let history = source.operations().into_owned();
+        let operations = history.operations().len();
+        let problem = malformed(&history);
+        let whole = match problem {
+            None => by_clients(history),
+            Some(_) => excerpt(Vec::new()),
         };
-        let all = history
-            .operations()
-            .iter()
-            .filter(|op| problem.is_none() && counts(op));
         let mut inquiry = Inquiry {
             total: Attempt::new(
                 model,
@@ -134,8 +217,9 @@ impl<'a> Inquiry<'a> {
                 },
             )
             .with_clock_error(error),
-            recorded: history,
-            whole: excerpt(all.map(by_client).collect()),
+            source,
+            operations,
+            whole,
             keys: Vec::new(),
             witness: Witness::default(),
             moments: Moments::default(),
@@ -148,14 +232,35 @@ impl<'a> Inquiry<'a> {
                 inquiry.is_stopped = true;
                 break;
             }
-            let all = inquiry.whole.operations();
-            inquiry.add_key(key.iter().map(|&op| all[op as usize].clone()).collect());
+            inquiry.add_key(key);
         }
         inquiry.witness.partitions.order_by_key(|it| it.key.clone());
         inquiry
     }
 
-    fn add_key(&mut self, operations: Vec<Recorded>) {
+    /// Lets all further work heed another stop flag, as for [`others`](Self::others) after a
+    /// verdict.
+    pub fn stop_with(&mut self, budget: &Budget) {
+        self.total.stop_with(budget);
+    }
+
+    fn select(&self, numbers: &[u32]) -> Vec<Recorded> {
+        let all = self.whole.operations();
+        numbers.iter().map(|&op| all[op as usize].clone()).collect()
+    }
+
+    /// The history of a key, or the whole one.
+    fn part<'s>(&'s self, key: Option<&'s KeyPart>) -> &'s RecordedHistory {
+        match key {
+            Some(key) => key
+                .history
+                .get_or_init(|| excerpt(self.select(&key.numbers))),
+            None => &self.whole,
+        }
+    }
+
+    fn add_key(&mut self, numbers: Vec<u32>) {
+        let operations = self.select(&numbers);
         let mut calls: FxHashMap<u64, Position> = FxHashMap::default();
         for op in &operations {
             calls.insert(op.call.index, op.called);
@@ -177,7 +282,11 @@ impl<'a> Inquiry<'a> {
             now = calls[index].max(now);
             self.moments.insert(*index, (now, rank));
         }
-        self.keys.push((key, witness.is_some()));
+        self.keys.push(KeyPart {
+            numbers,
+            history: OnceCell::new(),
+            is_linearizable: witness.is_some(),
+        });
         self.witness
             .partitions
             .extend(witness.unwrap_or_default().partitions);
@@ -228,7 +337,7 @@ impl<'a> Inquiry<'a> {
     }
 
     fn is_linearizable(&self) -> bool {
-        !self.is_stopped && self.keys.iter().all(|key| key.1)
+        !self.is_stopped && self.keys.iter().all(|key| key.is_linearizable)
     }
 
     /// The verdict [`Verdict::Linearizable`] says that the promise is kept. Its witness is empty
@@ -240,14 +349,15 @@ impl<'a> Inquiry<'a> {
                 clock_error: self.total.slack.unsigned_abs() / 2,
                 ..Circumstances::default()
             };
-            let history = CompactHistory::of(self.total.model, self.recorded);
+            let history = CompactHistory::of(self.total.model, &self.source.operations());
             return one_pass::judge(&history, promise, circumstances).0;
         }
         if promise == Promise::Linearizable {
             let across = self
                 .across_keys()
                 .filter(|it| matches!(it.verdict, Verdict::Illegal(_)));
-            return across.unwrap_or_else(|| self.total.linearize(self.recorded).conclude());
+            return across
+                .unwrap_or_else(|| self.total.linearize(&self.source.operations()).conclude());
         }
         self.conclude(promise, self.find(promise, true))
     }
@@ -282,7 +392,7 @@ impl<'a> Inquiry<'a> {
         };
         Judgement {
             verdict,
-            operations: self.recorded.operations().len(),
+            operations: self.operations,
             partitions: self.keys.len(),
             steps: self.total.steps(),
             stored: 0,
@@ -293,9 +403,21 @@ impl<'a> Inquiry<'a> {
     /// How the promises other than `asked` stand after a brief attempt, stronger ones first. Of the
     /// staleness bounds 1 ms, 10 ms, ... 100 s it gives the last broken and the first kept.
     pub fn others(&self, asked: Promise) -> Vec<(Promise, Standing)> {
+        // The search across all keys may take what time is left, so the cheap promises go first.
+        let mut cheap = Vec::from_iter(Promise::all_for(self.total.model));
+        cheap.retain(|&promise| !spans_keys(promise) && stronger(promise).is_none());
+        self.standings(cheap, asked);
+        self.standings(Promise::all_for(self.total.model), asked)
+    }
+
+    fn standings(
+        &self,
+        promises: impl IntoIterator<Item = Promise>,
+        asked: Promise,
+    ) -> Vec<(Promise, Standing)> {
         let standing = |promise| (promise, self.standing(promise));
         let mut others = Vec::new();
-        for promise in Promise::all_for(self.total.model) {
+        for promise in promises {
             match promise {
                 Promise::Stale(_) if !self.is_linearizable() => {
                     let bounds = (0..6).map(|power| Duration::from_millis(10_u64.pow(power)));
@@ -341,12 +463,7 @@ impl<'a> Inquiry<'a> {
 
     /// Whether a stronger promise holds.
     fn follows(&self, promise: Promise) -> bool {
-        let stronger = match promise {
-            Promise::Causal => Promise::Sequential,
-            Promise::MonotonicWrites | Promise::WritesFollowReads => Promise::Causal,
-            _ => return false,
-        };
-        self.standing(stronger) == Standing::Holds
+        stronger(promise).is_some_and(|stronger| self.standing(stronger) == Standing::Holds)
     }
 
     fn decider(&self, promise: Promise, explains: bool) -> Decider<'_> {
@@ -386,21 +503,23 @@ impl<'a> Inquiry<'a> {
             return Ok(());
         }
         let is_across = promise == Promise::Linearizable && self.is_linearizable();
-        let parts = |all: bool| match spans_keys(promise) || is_across {
-            true => vec![&self.whole],
-            false => self
-                .keys
-                .iter()
-                .filter(|it| all || !it.1)
-                .map(|it| &it.0)
-                .collect(),
+        let parts = |all: bool| {
+            if spans_keys(promise) || is_across {
+                return vec![None];
+            }
+            let keys = self.keys.iter().filter(|key| all || !key.is_linearizable);
+            keys.map(Some).collect()
         };
         let follows = || is_asked && self.follows(promise);
         // Every part gets a brief attempt first, lest a hard key hide a plainly broken one.
         let (mut open, mut found) = (parts(promise.is_of_delivery()), Ok(()));
         for is_brief in [true, false].into_iter().take(1 + usize::from(is_asked)) {
             found = Ok(());
-            for part in std::mem::take(&mut open) {
+            for key in std::mem::take(&mut open) {
+                if !is_asked && self.total.is_stopped() {
+                    return Err((Reason::Stopped.into(), &self.whole));
+                }
+                let part = self.part(key);
                 let attempt = if is_across {
                     self.total.within(ACROSS_KEYS_STEPS)
                 } else if is_brief {
@@ -415,7 +534,7 @@ impl<'a> Inquiry<'a> {
                     Err(broken @ Failure::Broken(_)) => return Err((broken, part)),
                     Err(undecided) => found = Err((undecided, part)),
                 }
-                open.push(part);
+                open.push(key);
                 if !is_asked && open.len() >= HARD_KEYS_MAX {
                     break;
                 }
@@ -424,7 +543,8 @@ impl<'a> Inquiry<'a> {
                 return Ok(());
             }
         }
-        match coverage::gap(&self.total, promise, &parts(true)) {
+        let all = parts(true).into_iter().map(|key| self.part(key));
+        match coverage::gap(&self.total, promise, all) {
             Some(gap) if !follows() => Err((Reason::Untested(gap).into(), &self.whole)),
             _ => found,
         }

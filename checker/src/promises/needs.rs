@@ -11,7 +11,7 @@ use crate::spec::operations::Recorded;
 /// The needs of one operation, and the other operations on its key.
 #[derive(Clone, Default)]
 pub(super) struct OperationFacts {
-    pub(super) needs: Vec<Rc<Need>>,
+    pub(super) needs: Box<[Rc<Need>]>,
     /// The number of its key.
     pub(super) key: u32,
     /// The operations on its key.
@@ -20,8 +20,8 @@ pub(super) struct OperationFacts {
     pub(super) updates: Rc<[u32]>,
     /// The amount that it adds to a counter, or to the length of a log.
     pub(super) amount: i128,
-    /// The sum that it found, if its key only grows.
-    pub(super) height: Option<i128>,
+    /// The sum that it found, if its key only grows. The box saves 24 bytes on every other key.
+    pub(super) height: Option<Box<i128>>,
 }
 
 impl OperationFacts {
@@ -66,14 +66,16 @@ pub(super) fn facts(
             let known = &mut facts[op as usize];
             (known.neighbours, known.updates) = (key.clone(), updates.clone());
             known.key = number;
-            known.needs = reader.needs(&all[op as usize])?;
+            known.needs = reader.needs(&all[op as usize])?.into();
             known.height = match known.needs.first().filter(|_| grows).map(|it| &**it) {
                 Some(Need::Sum(Sum {
                     total,
                     or_less: false,
                     until: None,
-                })) => Some(*total),
-                Some(Need::Ending(ending)) if ending.from_start => Some(ending.tail.len() as i128),
+                })) => Some(Box::new(*total)),
+                Some(Need::Ending(ending)) if ending.from_start => {
+                    Some(Box::new(ending.tail.len() as i128))
+                }
                 _ => None,
             };
             if let Some(Need::Ending(ending)) = known.needs.first().map(|it| &**it) {

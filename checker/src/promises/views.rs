@@ -10,6 +10,8 @@ mod graph;
 pub(super) mod rules;
 mod sight;
 
+use std::borrow::Cow;
+
 use testimony_history::{Answer, Function, Outcome, Promise, Value};
 
 use super::attempt::{Attempt, Failure, blind};
@@ -28,7 +30,7 @@ use sight::{Repair, Sight};
 
 /// Whether the effects of some updates, in order, give an operation's answer. Unless they are its
 /// whole view (the flag), they are its end, and must give the answer whatever came before them.
-type ViewReplay = Box<dyn Fn(&[u32], bool, u32) -> bool>;
+type ViewReplay<'a> = Box<dyn Fn(&[u32], bool, u32) -> bool + 'a>;
 
 /// Decides a promise, starting from a likely order of all operations. A session guarantee takes
 /// the operations of one key. Sequential consistency keeps `pairs` instead of sessions, if given.
@@ -43,7 +45,7 @@ pub(super) fn decide(
     // Under a session guarantee, an update that tells nothing has no view in which it could fail.
     for (op, facts) in all.iter().zip(&mut facts) {
         if !spans_keys(promise) && answer(op) == Some(&Answer::default()) {
-            facts.needs.clear();
+            facts.needs = Box::default();
         }
     }
     let rules = PromiseRules {
@@ -69,42 +71,58 @@ pub(super) fn decide(
     Ok(search.verify()?)
 }
 
-fn replay<B: Decode>(initial: Option<&Value>, all: &[Recorded]) -> Result<ViewReplay, String> {
+fn replay<'a, B: Decode>(
+    initial: Option<&Value>,
+    all: &'a [Recorded],
+) -> Result<ViewReplay<'a>, String> {
     let object = B::starting_as(initial)?;
-    let mut decoded = Vec::with_capacity(all.len());
+    let decode_effect = |op: &Recorded| B::decode_call(op.process, &blind(op).input);
+    // A replay has one write and one answer, but may have many other effects. Only those are kept.
+    let mut kept = Vec::with_capacity(all.len());
     for op in all {
-        let mut op = op.clone();
-        // If it is visible, it matched.
-        if op.input.f == Function::Cas && answer(&op).is_none() {
-            op.outcome = Outcome::Completed(Answer {
-                swapped: Some(true),
-                ..Answer::default()
-            });
-        }
-        decoded.push((
-            B::decode_call(op.process, &blind(&op).input)?,
-            decode_one::<B>(&op)?,
-        ));
+        decode_visible::<B>(op)?;
+        let effect = decode_effect(op)?;
+        let accumulates = !object.overwrites(&effect, None) && !object.is_pure(&effect, None);
+        kept.push(accumulates.then(|| Box::new(effect)));
     }
     Ok(Box::new(move |view, is_whole, op| {
-        let effect = |update: u32| &decoded[update as usize].0;
-        let first = view
-            .iter()
-            .rposition(|&it| object.overwrites(effect(it), None));
-        let (mut state, (input, seen)) = (object.init(), &decoded[op as usize].1);
+        let effect = |update: u32| match &kept[update as usize] {
+            Some(effect) => Some(Cow::Borrowed(&**effect)),
+            None => decode_effect(&all[update as usize]).ok().map(Cow::Owned),
+        };
+        let first = view.iter().rposition(|&update| {
+            effect(update).is_some_and(|effect| object.overwrites(&effect, None))
+        });
+        let Ok((input, seen)) = &decode_visible::<B>(&all[op as usize]) else {
+            return false;
+        };
+        let mut state = object.init();
         (is_whole || first.is_some() || object.overwrites(input, seen.as_ref()))
-            && view[first.unwrap_or(0)..]
-                .iter()
-                .all(|&it| object.advance(&mut state, effect(it), None))
+            && view[first.unwrap_or(0)..].iter().all(|&update| {
+                effect(update).is_some_and(|effect| object.advance(&mut state, &effect, None))
+            })
             && object.advance(&mut state, input, seen.as_ref())
     }))
+}
+
+/// A compare-and-set of unknown outcome has matched if it is visible.
+fn decode_visible<B: Decode>(op: &Recorded) -> Result<(B::Input, Option<B::Output>), String> {
+    if op.input.f != Function::Cas || answer(op).is_some() {
+        return decode_one::<B>(op);
+    }
+    let mut matched = op.clone();
+    matched.outcome = Outcome::Completed(Answer {
+        swapped: Some(true),
+        ..Answer::default()
+    });
+    decode_one::<B>(&matched)
 }
 
 struct ViewSearch<'a> {
     rules: PromiseRules<'a>,
     graph: ViewGraph<'a>,
     choices: ViewChoices,
-    replay: ViewReplay,
+    replay: ViewReplay<'a>,
     /// Whether the last sweep met a wrong answer. If not, there is nothing left to guess.
     has_flaws: bool,
 }

@@ -22,6 +22,8 @@ const OPERATIONS_MAX: usize = 20_000;
 const STEPS: (u64, u64) = (1_000, 100);
 /// The most steps, about a tenth of a second.
 const STEPS_MAX: u64 = 400_000;
+/// The steps for all five promises. Each gets at most half of what the earlier ones have left.
+const STEPS_FOR_ALL: u64 = 2 * STEPS_MAX;
 /// The memory for one attempt.
 const BYTES: u64 = 64 << 20;
 /// So many broken keys are shrunk in search of an example of two operations.
@@ -51,7 +53,8 @@ pub(crate) fn guarantees(
         history,
         is_whole,
         steps,
-        is_sequential: inquiry.keys.iter().map(|key| key.1).collect(),
+        steps_left: STEPS_FOR_ALL,
+        is_sequential: inquiry.keys.iter().map(|key| key.is_linearizable).collect(),
         follows_from_sequential: false,
     };
     let sequential_consistency = glance.answer(Promise::Sequential);
@@ -70,8 +73,9 @@ struct Glance<'a> {
     /// All that was recorded; the inquiry may have only a stretch of it.
     history: &'a RecordedHistory,
     is_whole: bool,
-    /// The steps for each promise.
+    /// The steps for the next promise, and for all that are left.
     steps: u64,
+    steps_left: u64,
     /// By key: whether it is known to be sequentially consistent by itself.
     is_sequential: Vec<bool>,
     /// Whether the whole history is.
@@ -90,16 +94,23 @@ struct Attempts {
 impl Glance<'_> {
     fn answer(&mut self, promise: Promise) -> Answer {
         let (inquiry, mut attempts) = (self.inquiry, Attempts::default());
-        for (at, (key, is_linearizable)) in inquiry.keys.iter().enumerate() {
+        for (at, key) in inquiry.keys.iter().enumerate() {
             let is_implied =
-                *is_linearizable || self.is_sequential[at] && !heeds_real_time(promise);
-            if !is_implied && self.keeps(promise, key, &mut attempts) && spans_keys(promise) {
+                key.is_linearizable || self.is_sequential[at] && !heeds_real_time(promise);
+            if !is_implied
+                && self.keeps(promise, inquiry.part(Some(key)), &mut attempts)
+                && spans_keys(promise)
+            {
                 self.is_sequential[at] = true;
             }
         }
         let parts = match spans_keys(promise) {
             true => vec![&inquiry.whole],
-            false => inquiry.keys.iter().map(|key| &key.0).collect(),
+            false => inquiry
+                .keys
+                .iter()
+                .map(|key| inquiry.part(Some(key)))
+                .collect(),
         };
         let is_each_kept = attempts.example.is_none() && !attempts.is_open;
         let may_clash = spans_keys(promise) && inquiry.keys.len() > 1;
@@ -107,13 +118,15 @@ impl Glance<'_> {
             attempts.steps = 0;
             self.keeps(promise, &inquiry.whole, &mut attempts);
         }
+        self.steps_left = self.steps_left.saturating_sub(attempts.steps);
+        self.steps = self.steps.min(self.steps_left / 2);
         if let Some(example) = attempts.example {
             let (keys, example) = (attempts.broken_keys, Box::new(example));
             return Answer::Broken { keys, example };
         }
         let tested = coverage::occasions(&inquiry.total, promise, &parts);
         let is_shown = self.follows_from_sequential && !heeds_real_time(promise)
-            || coverage::gap(&inquiry.total, promise, &parts).is_none();
+            || coverage::gap(&inquiry.total, promise, parts.iter().copied()).is_none();
         let why = match tested {
             _ if !self.is_whole => Doubt::TooLong,
             0 => Doubt::NothingToTest,

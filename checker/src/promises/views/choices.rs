@@ -33,9 +33,9 @@ pub(super) enum ClauseStep {
 
 /// A proof of an edge, or that some guesses are incompatible.
 struct Lemma {
-    operations: Vec<u32>,
-    premises: Vec<u32>,
-    guesses: Vec<u32>,
+    operations: Box<[u32]>,
+    premises: Box<[u32]>,
+    guesses: Box<[u32]>,
 }
 
 struct Guess {
@@ -175,15 +175,14 @@ impl ViewChoices {
         for numbers in [&mut premises, &mut guesses] {
             numbers.sort_unstable();
             numbers.dedup();
-            numbers.shrink_to_fit();
         }
         let operations = clause.operations;
         let numbers = operations.len() + premises.len() + guesses.len();
         graph.attempt.store(3 * size_of::<Lemma>() + 8 * numbers);
         self.lemmas.push(Lemma {
-            operations,
-            premises,
-            guesses,
+            operations: operations[..].into(),
+            premises: premises.into(),
+            guesses: guesses.into(),
         });
         narrow(self.lemmas.len() - 1)
     }
@@ -207,8 +206,8 @@ impl ViewChoices {
     fn behind(&mut self, lemma: u32) -> Vec<u32> {
         let (mut open, mut operations) = (vec![lemma], Vec::new());
         while let Some(lemma) = open.pop() {
-            operations.append(&mut self.lemmas[lemma as usize].operations);
-            open.append(&mut self.lemmas[lemma as usize].premises);
+            operations.extend(std::mem::take(&mut self.lemmas[lemma as usize].operations));
+            open.extend(std::mem::take(&mut self.lemmas[lemma as usize].premises));
         }
         sorted_once(operations)
     }

@@ -191,7 +191,12 @@ impl<'a> ViewGraph<'a> {
             self.reorder(low, &moved, &rest);
             self.attempt.visit(high - low);
         }
-        self.incoming[edge.to as usize].push((edge, ground));
+        let incoming = &mut self.incoming[edge.to as usize];
+        // Most nodes have one or two edges, and a first push would make room for four.
+        if incoming.len() < 2 {
+            incoming.reserve_exact(1);
+        }
+        incoming.push((edge, ground));
     }
 
     /// Puts the nodes from a place on into a new order, and the updates of each key with them.

@@ -213,11 +213,15 @@ impl<'a> Sight<'a> {
     /// On a key that only grows, an operation cannot see one that found more. The search would
     /// learn that only by trying every subset of the updates.
     pub(super) fn descent(&self) -> Option<Vec<Repair>> {
-        let height = self.facts.height?;
+        let height = **self.facts.height.as_ref()?;
         let is_higher = |&&other: &&u32| {
             let facts = &self.rules.facts[other as usize];
             let own = if self.sees(other) { facts.amount } else { 0 };
-            self.sees(self.rules.view(other)) && facts.height.is_some_and(|it| it + own > height)
+            self.sees(self.rules.view(other))
+                && facts
+                    .height
+                    .as_deref()
+                    .is_some_and(|found| found + own > height)
         };
         let higher = self.facts.neighbours.iter().filter(is_higher);
         let first = *higher.min_by_key(|&&it| self.place(it))?;

@@ -17,7 +17,7 @@ use crate::shell::stopwatch::Stopwatch;
 const LARGE: usize = 100_000;
 
 /// What an inquiry keeps for each operation before it searches, as measured on maps.
-const INQUIRY_BYTES: u64 = 1_300;
+const INQUIRY_BYTES: u64 = 700;
 
 pub(super) struct WeakerPromise(pub(super) Promise);
 
@@ -52,14 +52,22 @@ impl Check for WeakerPromise {
             };
             return Judged::new(judgement, watch.seconds());
         }
-        let (model, initial, history) =
-            (file.model(), file.initial.as_ref(), file.history.expand());
+        let model = file.model();
+        let initial = file.initial.as_ref();
         let error = file.recording.header.clock_error();
-        let inquiry = Inquiry::with_clock_error(model, initial, &history, &budget, error);
+        let mut inquiry = Inquiry::of_columns(initial, &file.history, &budget, error);
         let mut judged = Judged::new(inquiry.judge(self.0), watch.seconds());
         if !limits.verdict_only {
-            judged.detail.other_promises = inquiry.others(self.0);
-            judged.detail.undelivered = undelivered(model, initial, &history, self.0);
+            judged.detail.other_promises = limits.after_verdict(|limits| {
+                let (budget, _deadline) = limits.start();
+                inquiry.stop_with(&budget);
+                inquiry.others(self.0)
+            });
+            drop(inquiry);
+            if Promise::AtLeastOnce.fitting(model).is_ok() {
+                let history = file.history.expand();
+                judged.detail.undelivered = undelivered(model, initial, &history, self.0);
+            }
             recall(&judged.judgement, file);
         }
         judged
