@@ -11,12 +11,14 @@
 //!    stalled.
 //! 5. Where outcomes are unknown, the search that [counts them](crate::search::search_priced).
 //! 6. From some round on, or when memory runs out, the search in breadth, which keeps little.
+//! 7. The [plain search](crate::search::plain), with as many steps as each of the others.
 
 use super::equal_timestamps;
 use super::hints::{Hints, Simplified};
 use super::refutation::Refuter;
 use crate::search::automaton::{Labelled, Problem};
 use crate::search::lazy::search_lazily;
+use crate::search::plain::search_in_call_order;
 use crate::search::{Found, Limits, Prunings, SearchAnswer, Work, search, search_breadth};
 use crate::spec::model::Model;
 use crate::spec::partition::{Op, Stall, narrow, retain};
@@ -94,7 +96,31 @@ impl<M: Model> Portfolio<'_, M> {
         }
         let mut result = self.decide_simplified(round, stalled_at, all - work.steps, limits);
         result.found.work += work;
-        result
+        self.or_plainly(result, all, limits)
+    }
+
+    /// Gives the plain search its turn if all others have stalled. It takes the operations as they
+    /// are, so that no simplification can lead it astray.
+    fn or_plainly(&self, mut others: Result, all: u64, limits: Limits<'_>) -> Result {
+        let steps = limits
+            .steps
+            .min(all.saturating_sub(others.found.work.steps));
+        if !is_stalled(&others.found) || steps == 0 {
+            return others;
+        }
+        let ops = without_unseen_reads(self.model, self.ops.to_vec());
+        let problem = Problem::of(self.model, Vec::new(), &ops);
+        let mut found = search_in_call_order(problem, Limits { steps, ..limits });
+        found.work += others.found.work;
+        if found.is_decided() {
+            return self.named(&ops, found, Algorithm::PlainSearch);
+        }
+        others.found.work = found.work;
+        // Another round is worth its steps as long as one search has memory left.
+        if found.answer != SearchAnswer::GaveUp(Reason::Bytes) {
+            others.found.answer = found.answer;
+        }
+        others
     }
 
     fn search_as_it_is(&self, limits: Limits<'_>) -> Option<Result> {

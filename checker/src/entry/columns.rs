@@ -106,6 +106,7 @@ impl<'a> ColumnCheck<'a> {
         let searched = for_object!(self.history.model(), B => self.search::<B>(&excused));
         for searched in searched.unwrap_or_default() {
             let (key, work) = (searched.key as usize, searched.found.work);
+            let algorithm = searched.algorithm;
             match searched.found.answer {
                 SearchAnswer::Order(of_key) => order.push(of_key),
                 SearchAnswer::NoOrder => illegal.push(searched),
@@ -123,9 +124,10 @@ impl<'a> ColumnCheck<'a> {
             excused[key] = false;
             judgement.steps += work.steps;
             judgement.stored += work.stored;
-            judgement.algorithms.push(Algorithm::LazySearch);
+            if let Err(place) = judgement.algorithms.binary_search(&algorithm) {
+                judgement.algorithms.insert(place, algorithm);
+            }
         }
-        judgement.algorithms.dedup();
         let Some(first) = illegal
             .into_iter()
             .min_by_key(|it| (it.found.work.steps, it.key))

@@ -32,6 +32,7 @@
 //! allows more, and saves trying which of forty were used.
 
 pub(crate) mod arithmetic;
+pub(crate) mod bridged;
 mod dead;
 mod moves;
 mod position;

@@ -13,8 +13,9 @@ use crate::objects::object::Object;
 use crate::objects::register::model::{Cell, CellInput, CellOutput};
 use crate::simulated::{Fault, Schedule, simulate};
 use crate::spec::budget::Budget;
-use crate::spec::decode::decode_by_key;
+use crate::spec::decode::{decode_by_key, verify_recorded_witness};
 use crate::spec::partition::Part;
+use crate::spec::verdict::{PartitionWitness, Witness};
 
 fn all_prunings() -> impl Iterator<Item = Prunings> {
     (0..32).map(|bits| Prunings {
@@ -112,6 +113,50 @@ fn every_combination_of_prunings_agrees_with_brute_force() {
             for_object!(kind, B => agrees::<B>(kind, &history, seed));
         }
     }
+}
+
+#[test]
+fn the_plain_search_agrees_with_brute_force() {
+    for kind in Kind::ALL {
+        for seed in prerequisites::history_seeds(150, 20) {
+            let mut rng = ChaCha8Rng::seed_from_u64(seed);
+            let (history, _) = simulate(&small(kind, &mut rng), &mut rng);
+            let expected = judge_recorded(kind, None, &history).unwrap().unwrap();
+            let found = for_object!(kind, B => has_plain_order::<B>(&history));
+            assert_eq!(found, expected, "{kind}, seed {seed}");
+        }
+    }
+}
+
+fn has_plain_order<B: Object>(history: &RecordedHistory) -> bool {
+    let model = B::starting_as(None).unwrap();
+    let budget = &Budget::for_tests();
+    let limits = Limits {
+        steps: budget.steps,
+        bytes: budget.bytes,
+        budget,
+    };
+    let mut witness = Witness::default();
+    for part in parts::<B>(history) {
+        let problem = Problem::of(&model, Vec::new(), &part.ops);
+        let order = match plain::search_in_call_order(problem, limits).answer {
+            SearchAnswer::Order(order) => order,
+            SearchAnswer::NoOrder => return false,
+            SearchAnswer::GaveUp(why) => panic!("{why}"),
+        };
+        let index = |op: u32| {
+            history.operations()[part.ops[op as usize].source as usize]
+                .call
+                .index
+        };
+        let order = order.into_iter().map(index).collect();
+        witness.partitions.push(PartitionWitness {
+            key: part.key,
+            order,
+        });
+    }
+    assert_eq!(verify_recorded_witness(&model, history, &witness), Ok(()));
+    true
 }
 
 /// Where brute force is out of reach: whatever two searches decide, they decide alike.

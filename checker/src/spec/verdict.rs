@@ -130,6 +130,10 @@ pub enum Algorithm {
     Audit,
     /// The decider of a [promise](crate::promises).
     Promise,
+    /// The search of a register that lets updates of unknown outcome happen only on demand.
+    BridgedSearch,
+    /// The search of Wing, Gong and Lowe, which tries operations in the order of their calls.
+    PlainSearch,
 }
 
 /// An order of the operations that the model accepts.
@@ -290,6 +294,8 @@ impl Algorithm {
             Algorithm::SetChain => "set-chain",
             Algorithm::SetGreedy => "set-greedy",
             Algorithm::SetSights => "set-sights",
+            Algorithm::BridgedSearch => "bridged-search",
+            Algorithm::PlainSearch => "plain-search",
             Algorithm::LazySearch => "lazy-search",
             Algorithm::Replay => "replay",
             Algorithm::DependencyGraph => "dependency-graph",

@@ -31,6 +31,7 @@ mod small;
 mod stopping;
 mod streaming;
 mod timeless;
+mod timeouts;
 mod transactions;
 mod updates;
 mod watched;

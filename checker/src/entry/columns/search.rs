@@ -6,12 +6,10 @@ use crate::decide::keys::Keys;
 use crate::decide::portfolio::first_steps;
 use crate::objects::object::rows::{KeyRows, OnRows};
 use crate::parallel;
-use crate::search::lazy::arithmetic::States;
-use crate::search::lazy::search_formulas;
 use crate::search::{Found, Limits, SearchAnswer};
 use crate::spec::budget::Budget;
 use crate::spec::partition::{narrow, too_many};
-use crate::spec::verdict::Reason;
+use crate::spec::verdict::Algorithm;
 
 /// The search result for one key.
 pub(super) struct Searched {
@@ -19,10 +17,11 @@ pub(super) struct Searched {
     /// An order is by number in the history and has been replayed; `furthest` is a place in
     /// `numbers`.
     pub(super) found: Found,
+    pub(super) algorithm: Algorithm,
     pub(super) numbers: Vec<u32>,
 }
 
-/// Searches the `chosen` keys that have formulas and no links.
+/// Searches the `chosen` keys that have no links.
 pub(super) fn search(
     object: &dyn OnRows,
     history: &CompactHistory,
@@ -52,28 +51,29 @@ pub(super) fn search(
     let searched = (0..).zip(parts).zip(found);
     searched
         .filter_map(|((key, numbers), found)| {
+            let (found, algorithm) = found?;
             Some(Searched {
                 key,
-                found: found?,
+                found,
+                algorithm,
                 numbers: numbers?,
             })
         })
         .collect()
 }
 
-fn search_key(object: &dyn OnRows, key: KeyRows<'_>, limits: Limits<'_>) -> Option<Found> {
-    let (arithmetic, rows) = object.formulas(key)?;
-    let mut found = search_formulas(arithmetic, &rows, limits)?;
+fn search_key(
+    object: &dyn OnRows,
+    key: KeyRows<'_>,
+    limits: Limits<'_>,
+) -> Option<(Found, Algorithm)> {
+    let (mut found, algorithm) = object.search(key, limits)?;
     if let SearchAnswer::Order(order) = &mut found.answer {
-        match object.replay(key, order) {
-            Ok(()) => order
-                .iter_mut()
-                .for_each(|op| *op = key.numbers[*op as usize]),
-            Err(_) if arithmetic.states == States::Hashes => return None,
-            Err(why) => found.answer = SearchAnswer::GaveUp(Reason::EvidenceFailed(why)),
+        for op in order {
+            *op = key.numbers[*op as usize];
         }
     }
-    Some(found)
+    Some((found, algorithm))
 }
 
 /// The operations that may have happened on each chosen key without links. O(n).

@@ -5,7 +5,7 @@ use std::hint::select_unpredictable;
 use testimony_history::compact::{self, Action, Fate, ValueId, Values};
 
 use super::model::Counter;
-use crate::objects::object::rows::{KeyRows, OnRows};
+use crate::objects::object::rows::{AsFormulas, KeyRows};
 use crate::search::lazy::Row;
 use crate::search::lazy::arithmetic::{Arithmetic, Formula, States};
 
@@ -43,7 +43,7 @@ fn addition(values: &Values, row: &compact::Row) -> Option<Addition> {
     )
 }
 
-impl OnRows for Counter {
+impl AsFormulas for Counter {
     fn formulas(&self, key: KeyRows<'_>) -> Option<(Arithmetic, Vec<Row<Formula>>)> {
         let initial = i64::try_from(self.initial())
             .ok()

@@ -5,7 +5,7 @@ use testimony_history::Value;
 use testimony_history::compact::{self, Action, CompactHistory, Fate, ValueId};
 
 use super::model::{Mutex, MutexInput, MutexOutput};
-use crate::objects::object::rows::{KeyRows, OnRows};
+use crate::objects::object::rows::{AsFormulas, KeyRows};
 use crate::search::lazy::Row;
 use crate::search::lazy::arithmetic::{Arithmetic, Formula, States};
 use crate::spec::model::Model;
@@ -70,7 +70,7 @@ fn formula(input: MutexInput, seen: Option<MutexOutput>) -> Option<Formula> {
     })
 }
 
-impl OnRows for Mutex {
+impl AsFormulas for Mutex {
     fn formulas(&self, key: KeyRows<'_>) -> Option<(Arithmetic, Vec<Row<Formula>>)> {
         let reader = MutexReader::of(key.history);
         let rows = key.translate(|number, row| {

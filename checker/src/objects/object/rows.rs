@@ -1,18 +1,76 @@
 //! Objects that are searched where their rows lie, without an operation being decoded.
 
-use testimony_history::compact::{self, CompactHistory, NEVER};
+use testimony_history::compact::{self, CompactHistory, NEVER, ValueId};
 
-use crate::search::lazy::Row;
-use crate::search::lazy::arithmetic::{Arithmetic, Formula};
+use crate::search::lazy::arithmetic::{Arithmetic, Formula, States};
+use crate::search::lazy::bridged::search_bridged;
+use crate::search::lazy::{Row, search_formulas};
+use crate::search::{Found, Limits, SearchAnswer};
+use crate::spec::verdict::{Algorithm, Reason};
+
+/// An object with a fast attempt at the rows of a key.
+pub(crate) trait OnRows: Sync {
+    /// `None` if the attempt does not cover the key. Operations go by their places in the key's
+    /// `numbers`, and an order has been replayed.
+    fn search(&self, key: KeyRows<'_>, limits: Limits<'_>) -> Option<(Found, Algorithm)>;
+}
 
 /// An object that can be put as arithmetic.
-pub(crate) trait OnRows: Sync {
+pub(crate) trait AsFormulas: Sync {
     /// A formula for each operation; `None` if some operation has none. An operation of unknown
     /// outcome need only be legal where it has an effect, since it need not happen at all.
     fn formulas(&self, key: KeyRows<'_>) -> Option<(Arithmetic, Vec<Row<Formula>>)>;
 
     /// Verifies an order of operations that have formulas, without these.
     fn replay(&self, key: KeyRows<'_>, order: &[u32]) -> Result<(), String>;
+}
+
+impl<T: AsFormulas> OnRows for T {
+    fn search(&self, key: KeyRows<'_>, limits: Limits<'_>) -> Option<(Found, Algorithm)> {
+        let (arithmetic, rows) = self.formulas(key)?;
+        let (found, algorithm) = search_rows(arithmetic, &rows, limits)?;
+        let was_decided = found.is_decided();
+        let found = replayed(found, |order| self.replay(key, order));
+        let has_collided =
+            arithmetic.states == States::Hashes && was_decided && !found.is_decided();
+        (!has_collided).then_some((found, algorithm))
+    }
+}
+
+/// The lazy search, and the bridged one if that stalls or has too many unknown outcomes.
+pub(crate) fn search_rows(
+    object: Arithmetic,
+    rows: &[Row<Formula>],
+    limits: Limits<'_>,
+) -> Option<(Found, Algorithm)> {
+    let lazy = search_formulas(object, rows, limits);
+    if !lazy.as_ref().is_some_and(Found::is_decided) {
+        let work = lazy.as_ref().map(|found| found.work).unwrap_or_default();
+        let steps = limits
+            .steps
+            .min(limits.budget.steps.saturating_sub(work.steps));
+        if let Some(mut found) = search_bridged(object, rows, Limits { steps, ..limits }) {
+            found.work += work;
+            if let Some(lazy) = &lazy {
+                found = found.after(lazy);
+            }
+            return Some((found, Algorithm::BridgedSearch));
+        }
+    }
+    Some((lazy?, Algorithm::LazySearch))
+}
+
+/// The result of a search, unless it is an order that fails its replay.
+pub(crate) fn replayed(
+    mut found: Found,
+    replay: impl FnOnce(&[u32]) -> Result<(), String>,
+) -> Found {
+    if let SearchAnswer::Order(order) = &found.answer
+        && let Err(why) = replay(order)
+    {
+        found.answer = SearchAnswer::GaveUp(Reason::EvidenceFailed(why));
+    }
+    found
 }
 
 /// The operations of one key, none of which failed or has a link.
@@ -23,10 +81,30 @@ pub(crate) struct KeyRows<'a> {
 }
 
 impl<'a> KeyRows<'a> {
-    fn rows(self) -> impl Iterator<Item = &'a compact::Row> {
+    pub(crate) fn rows(self) -> impl Iterator<Item = &'a compact::Row> {
         self.numbers
             .iter()
             .map(|&number| &self.history.rows()[number as usize])
+    }
+
+    #[inline]
+    pub(crate) fn row(self, place: u32) -> &'a compact::Row {
+        &self.history.rows()[self.numbers[place as usize] as usize]
+    }
+
+    /// Whether a value has the form that all equal ones share. Every reader ensures that, but
+    /// a history that a program has built may have both `1` and `1.0`.
+    pub(crate) fn is_canonical(self, id: ValueId) -> bool {
+        let values = self.history.values();
+        id == ValueId::ABSENT
+            || values.integer(id).is_some()
+            || values.get(id).canonical() == values.get(id)
+    }
+
+    /// Whether exactly the completed operations return, and none before its call.
+    pub(crate) fn is_well_formed(self) -> bool {
+        self.rows()
+            .all(|row| row.fate.happened() != (row.returned == NEVER) && row.called <= row.returned)
     }
 
     /// The rows of the search, given the formula of an operation's number and row.

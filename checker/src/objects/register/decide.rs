@@ -6,6 +6,7 @@
 
 mod blocks;
 mod clusters;
+mod formulas;
 mod gaps;
 mod states;
 mod sums;
@@ -21,6 +22,8 @@ use testimony_history::Value;
 use super::model::{Cell, CellInput, CellOutput, RegisterAbstraction};
 use crate::decide::hints::{Decided, Hints, Simplified};
 use crate::decide::stretch::Stretch;
+use crate::search::lazy::bridged::search_bridged;
+use crate::search::{Found, Limits};
 use crate::spec::budget::Budget;
 use crate::spec::partition::Op;
 use crate::spec::verdict::Algorithm;
@@ -47,6 +50,24 @@ impl Hints<Cell> for CellHints {
         let ops = &*without_sums(model.initial(), ops)?;
         clusters::decide(model.initial(), ops)
             .or_else(|| gaps::judge(model.initial(), ops).decided(Algorithm::CellGreedy, ops))
+    }
+
+    fn search(
+        &self,
+        model: &Cell,
+        ops: &[CellOp],
+        limits: Limits<'_>,
+    ) -> Option<(Found, Algorithm)> {
+        let (object, rows) = formulas::of(model.initial(), ops)?;
+        // It refutes little, so it must leave steps for the searches that can.
+        let half = Limits {
+            steps: limits.steps / 2,
+            ..limits
+        };
+        Some((
+            search_bridged(object, &rows, half)?,
+            Algorithm::BridgedSearch,
+        ))
     }
 
     fn simplify(&self, model: &Cell, ops: &[CellOp], budget: &Budget) -> Simplified<Cell> {

@@ -8,14 +8,14 @@ use std::hint::select_unpredictable;
 use testimony_history::compact::{self, Action, Fate, ValueId, Values};
 
 use super::model::Cell;
-use crate::objects::object::rows::{KeyRows, OnRows};
+use crate::objects::object::rows::{AsFormulas, KeyRows};
 use crate::search::lazy::Row;
 use crate::search::lazy::arithmetic::{Arithmetic, Formula, States};
 use crate::spec::decode::decode_row;
 use crate::spec::model::Model;
 use crate::spec::values::truth;
 
-impl OnRows for Cell {
+impl AsFormulas for Cell {
     fn formulas(&self, key: KeyRows<'_>) -> Option<(Arithmetic, Vec<Row<Formula>>)> {
         let values = key.history.values();
         let Some(rows) = key.translate(|_, row| formula(values, row)) else {

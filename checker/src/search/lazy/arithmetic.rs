@@ -59,6 +59,20 @@ impl Formula {
         Formula { plus, ..self }
     }
 
+    pub(super) fn is_legal_at(&self, state: u64) -> bool {
+        state.wrapping_sub(self.low) <= self.span
+    }
+
+    /// The state that it needs, if it is legal in no other.
+    pub(super) fn needed(&self) -> Option<u64> {
+        (self.span == 0).then_some(self.low)
+    }
+
+    /// The state that it leads to, if that is always the same.
+    pub(super) fn written(&self) -> Option<u64> {
+        (self.times == 0).then_some(self.plus)
+    }
+
     /// The one state in which it is legal, or illegal.
     fn compared(&self) -> Option<u64> {
         (self.span != u64::MAX).then(|| self.low.wrapping_sub(u64::from(self.span != 0)))
@@ -112,7 +126,7 @@ impl Rules for Arithmetic {
     #[inline(always)]
     fn step(&mut self, state: u64, formula: &Formula) -> (bool, u64) {
         let next = state.wrapping_mul(formula.times).wrapping_add(formula.plus);
-        (state.wrapping_sub(formula.low) <= formula.span, next)
+        (formula.is_legal_at(state), next)
     }
 
     fn starts(&mut self, opening: &Opening<'_, Formula>) -> Option<Vec<u64>> {

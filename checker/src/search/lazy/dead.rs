@@ -46,16 +46,25 @@ impl DeadEntry {
 impl Dead {
     #[inline]
     pub(super) fn contains(&self, here: &Here) -> bool {
-        here.position < self.end && self.dominates(here)
+        self.find(here, |_| true).is_some()
     }
 
-    fn dominates(&self, here: &Here) -> bool {
+    /// The number of an entry that dominates a configuration, among those that are `valid`.
+    #[inline]
+    pub(super) fn find(&self, here: &Here, valid: impl Fn(usize) -> bool) -> Option<usize> {
+        if here.position >= self.end {
+            return None;
+        }
+        self.dominating(here, valid)
+    }
+
+    fn dominating(&self, here: &Here, valid: impl Fn(usize) -> bool) -> Option<usize> {
         let alike = std::iter::successors(self.latest.get(&key(here)).copied(), |&at| {
             self.entries[at].earlier
         });
         alike
             .take(MOST_COMPARED)
-            .any(|at| self.entries[at].dominates(here))
+            .find(|&at| self.entries[at].dominates(here) && valid(at))
     }
 
     pub(super) fn insert(&mut self, here: &Here) {

@@ -17,7 +17,7 @@ pub(super) enum Move {
     Hidden(u8),
 }
 
-fn has(set: u64, slot: u8) -> bool {
+pub(super) fn has(set: u64, slot: u8) -> bool {
     set >> slot & 1 == 1
 }
 
@@ -76,7 +76,7 @@ impl<R: Rules> Walker<'_, R> {
 
     /// Lets an operation happen, and then the pure ones `among` some that are legal.
     #[inline(always)]
-    fn apply(&mut self, state: u64, slot: u8, mark: u32, among: u64) -> u64 {
+    pub(super) fn apply(&mut self, state: u64, slot: u8, mark: u32, among: u64) -> u64 {
         let next = self.rules.step(state, &self.at(slot).label).1;
         match slot.checked_sub(SLOTS) {
             Some(unknown) => self.here.used |= 1 << unknown,

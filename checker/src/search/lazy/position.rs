@@ -52,6 +52,8 @@ pub(super) struct Walker<'a, R: Rules> {
     slots: Vec<u8>,
     /// The operation in each slot.
     pub(super) open: [u32; 2 * SLOTS as usize],
+    /// Whether unknown updates get slots.
+    has_unknown: bool,
     /// The unknown operations that are no writes.
     pub(super) unknown_updates: u64,
     /// The unknown operations that stay used after a return: all, except in a window.
@@ -65,12 +67,21 @@ pub(super) struct Walker<'a, R: Rules> {
 impl<'a, R: Rules> Walker<'a, R> {
     /// `None` if the slots do not suffice, or an operation returns before its call. O(n).
     pub(super) fn new(rules: R, rows: &'a [Row<R::Label>]) -> Option<Self> {
+        Walker::start(rules, rows, true)
+    }
+
+    /// The same for a search that keeps the unknown updates itself, however many they are.
+    pub(super) fn of_completed(rules: R, rows: &'a [Row<R::Label>]) -> Option<Self> {
+        Walker::start(rules, rows, false)
+    }
+
+    fn start(rules: R, rows: &'a [Row<R::Label>], has_unknown: bool) -> Option<Self> {
         let (mut open, mut unknown_updates, mut unknown) = ([0; 2 * SLOTS as usize], 0, 0);
         let mut returns = Returns::with_capacity(rows.len());
         for (op, row) in (0..).zip(rows) {
             if row.returned != NEVER {
                 returns.insert(op, row.called, row.returned)?;
-            } else if !rules.is_pure(&row.label) {
+            } else if has_unknown && !rules.is_pure(&row.label) {
                 *open.get_mut(usize::from(SLOTS) + unknown)? = op;
                 unknown_updates |= u64::from(!rules.overwrites(&row.label)) << unknown;
                 unknown += 1;
@@ -86,6 +97,7 @@ impl<'a, R: Rules> Walker<'a, R> {
             returns: returns.in_order(),
             slots: vec![0; rows.len()],
             open,
+            has_unknown,
             unknown_updates,
             counted: u64::MAX,
             alone: 0,
@@ -182,7 +194,7 @@ impl<'a, R: Rules> Walker<'a, R> {
         let op = here.called;
         here.called += 1;
         if *returned == NEVER {
-            here.unknown += u8::from(!is_pure);
+            here.unknown += u8::from(self.has_unknown && !is_pure);
             return;
         }
         let (slot, is_write) = (lowest(!here.open()), self.rules.overwrites(label));

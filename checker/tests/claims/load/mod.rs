@@ -6,6 +6,7 @@
 //! never.
 
 mod clients;
+pub(crate) mod timed;
 
 use testimony_history::{Model, RecordedHistory};
 

@@ -12,14 +12,14 @@ use testimony_history::{
 use crate::objects::counter::model::Counter;
 use crate::objects::mutex::model::Mutex;
 use crate::objects::object::Object;
-use crate::objects::object::rows::KeyRows;
+use crate::objects::object::rows::{AsFormulas, KeyRows};
 use crate::objects::register::model::Cell;
 use crate::search::lazy::arithmetic::States;
 use crate::search::lazy::{HOPELESS, with_patience};
 use crate::search::{Limits, Prunings, SearchAnswer, search};
 use crate::spec::budget::Budget;
 use crate::spec::decode::{decode_key, decode_one, verify_recorded_witness};
-use crate::spec::verdict::{PartitionWitness, Witness};
+use crate::spec::verdict::{PartitionWitness, Reason, Witness};
 
 /// Draws a call and an answer, which need not fit the state.
 type Draw = fn(&mut ChaCha8Rng) -> (Function, Option<Value>, RecordedAnswer);
@@ -79,8 +79,8 @@ fn history<B: Object>(object: &B, draw: Draw, rng: &mut ChaCha8Rng) -> RecordedH
 
 /// Refutations are confirmed by trying every order. Orders, and damaged copies of them, are
 /// replayed on rows and by the verifier of witnesses.
-fn agrees<B: Object>(kind: Kind, object: &B, draw: Draw) {
-    let (on_rows, budget) = (object.on_rows().unwrap(), &Budget::for_tests());
+fn agrees<B: Object + AsFormulas>(kind: Kind, object: &B, draw: Draw) {
+    let budget = &Budget::for_tests();
     let limits = Limits {
         steps: u64::MAX,
         bytes: budget.bytes,
@@ -101,7 +101,7 @@ fn agrees<B: Object>(kind: Kind, object: &B, draw: Draw) {
             let partitions = vec![PartitionWitness { key: None, order }];
             verify_recorded_witness(object, &recorded, &Witness { partitions }).is_ok()
         };
-        let (arithmetic, rows) = on_rows.formulas(key).unwrap();
+        let (arithmetic, rows) = object.formulas(key).unwrap();
         let patience = [1, 1, HOPELESS][rng.random_range(0..3)];
         match with_patience(arithmetic, &rows, limits, patience, 1)
             .unwrap()
@@ -115,7 +115,7 @@ fn agrees<B: Object>(kind: Kind, object: &B, draw: Draw) {
                 legal += usize::from(is_witness(&order));
                 for _ in 0..3 {
                     assert_eq!(
-                        on_rows.replay(key, &order).is_ok(),
+                        object.replay(key, &order).is_ok(),
                         is_witness(&order),
                         "{seed}"
                     );
@@ -145,30 +145,32 @@ fn agrees<B: Object>(kind: Kind, object: &B, draw: Draw) {
     );
 }
 
+fn cell_call(rng: &mut ChaCha8Rng) -> (Function, Option<Value>, RecordedAnswer) {
+    let [one, other, actual] = [(); 3].map(|()| match rng.random_range(0..4) {
+        0 => Value::Null,
+        number => Value::Int(number),
+    });
+    let truth = rng.random_bool(0.5);
+    match rng.random_range(0..12) {
+        0..2 => (Function::Write, Some(one), RecordedAnswer::default()),
+        2 => (Function::Remove, None, perhaps(truth.into(), rng)),
+        3 => (Function::Contains, None, perhaps(truth.into(), rng)),
+        4..7 => {
+            let actual = (!truth && actual != one && rng.random_bool(0.5)).then_some(actual);
+            let told = RecordedAnswer {
+                swapped: Some(truth),
+                actual,
+                ..RecordedAnswer::default()
+            };
+            (Function::Cas, Some(Value::list([one, other])), told)
+        }
+        _ => (Function::Read, None, saw(one)),
+    }
+}
+
 #[test]
 fn cells_agree_with_their_model() {
-    agrees(Kind::Kv, &Cell::new(Value::Int(1)), |rng| {
-        let [one, other, actual] = [(); 3].map(|()| match rng.random_range(0..4) {
-            0 => Value::Null,
-            number => Value::Int(number),
-        });
-        let truth = rng.random_bool(0.5);
-        match rng.random_range(0..12) {
-            0..2 => (Function::Write, Some(one), RecordedAnswer::default()),
-            2 => (Function::Remove, None, perhaps(truth.into(), rng)),
-            3 => (Function::Contains, None, perhaps(truth.into(), rng)),
-            4..7 => {
-                let actual = (!truth && actual != one && rng.random_bool(0.5)).then_some(actual);
-                let told = RecordedAnswer {
-                    swapped: Some(truth),
-                    actual,
-                    ..RecordedAnswer::default()
-                };
-                (Function::Cas, Some(Value::list([one, other])), told)
-            }
-            _ => (Function::Read, None, saw(one)),
-        }
-    });
+    agrees(Kind::Kv, &Cell::new(Value::Int(1)), cell_call);
 }
 
 #[test]
@@ -219,3 +221,60 @@ fn mutexes_agree_with_their_model() {
         _ => (Function::Release, None, RecordedAnswer::default()),
     });
 }
+
+/// Compares a search that may give up with trying every order. Of the legal histories that it
+/// covers, it has to decide 99 in 100.
+fn is_sound<B: Object>(
+    object: &B,
+    draw: Draw,
+    attempt: impl Fn(&RecordedHistory, Limits<'_>) -> Option<SearchAnswer>,
+) {
+    let budget = &Budget::for_tests();
+    let limits = Limits {
+        steps: u64::MAX,
+        bytes: budget.bytes,
+        budget,
+    };
+    let mut ordered = 0;
+    let mut refuted = 0;
+    let mut missed = 0;
+    for seed in history_seeds(800, 4) {
+        let recorded = history(object, draw, &mut ChaCha8Rng::seed_from_u64(seed));
+        let ops = decode_key::<B>(recorded.operations());
+        let is_legal =
+            || search(object, &ops, Prunings::NONE, limits).answer != SearchAnswer::NoOrder;
+        match attempt(&recorded, limits) {
+            Some(SearchAnswer::Order(order)) => {
+                let order = order.into_iter().map(u64::from).collect();
+                let partitions = vec![PartitionWitness { key: None, order }];
+                let replayed = verify_recorded_witness(object, &recorded, &Witness { partitions });
+                assert_eq!(replayed, Ok(()), "{seed}");
+                ordered += 1;
+            }
+            Some(SearchAnswer::NoOrder) => {
+                assert!(!is_legal(), "{seed}");
+                refuted += 1;
+            }
+            Some(SearchAnswer::GaveUp(reason)) => {
+                assert_eq!(reason, Reason::Steps, "{seed}");
+                missed += usize::from(is_legal());
+            }
+            None => {}
+        }
+    }
+    assert!(
+        refuted * 50 > ordered && missed * 100 < ordered,
+        "{ordered}, {refuted}, {missed}"
+    );
+}
+
+
+#[test]
+fn the_bridged_search_agrees_with_the_model_of_cells() {
+    let cell = Cell::new(Value::Int(1));
+    is_sound(&cell, cell_call, |recorded, limits| {
+        let ops = decode_key::<Cell>(recorded.operations());
+        Some(Cell::hints().search(&cell, &ops, limits).unwrap().0.answer)
+    });
+}
+

@@ -1,0 +1,394 @@
+//! The search with lazy writes for a register with any number of unknown outcomes.
+//!
+//! An update of unknown outcome, a *spare*, stays open for ever. The other searches try each spare
+//! at every dead end, and take configurations for different if they have spent different ones. With
+//! hundreds of spares they do not get back from one wrong guess. This search differs in two ways:
+//!
+//! - Spares happen only on demand, as a *bridge*: the shortest chain of them after which an open
+//!   operation is legal.
+//! - A dead configuration remembers only the spent spares that it missed, its *blame*. It rules out
+//!   its like wherever those are spent, whichever others are.
+//!
+//! [`thrift`] keeps spares for the operations that cannot do without them.
+//!
+//! The search does not try every bridge, so it only finds orders, and its failure proves nothing.
+//! Before it starts, [`overwritten`] refutes the plain stale reads.
+
+mod bridges;
+mod overwritten;
+mod spares;
+#[cfg(test)]
+mod tests;
+mod thrift;
+
+use super::arithmetic::{Arithmetic, Formula, States};
+use super::dead::Dead;
+use super::moves::{Move, has};
+use super::position::{Here, SLOTS, Walker, each};
+use super::rules::{Row, Rules};
+use super::trail::HIDDEN;
+use crate::search::found::LOOKS_PER_STEP;
+use crate::search::{Found, Limits, SearchAnswer, Work};
+use crate::spec::verdict::Reason;
+use bridges::{Bridge, BridgeFinder, Goal};
+use spares::{Blame, Claim, Spares};
+use thrift::{RUN_UP, Thrift};
+
+/// The patience of the second attempt, and how many times more each further one has.
+const FIRST_PATIENCE: u64 = 32;
+const PATIENCE_GROWTH: u64 = 4;
+/// An attempt is made only if the steps suffice for so many stalls.
+const STALLS: u64 = 128;
+/// Spares are claimed within so many returns before a stall.
+const CLAIMING: u32 = 12;
+
+/// Searches operations without links, in the order of their calls. `None` if the object is no
+/// register, or more than 64 completed operations are open at once.
+pub(crate) fn search_bridged(
+    object: Arithmetic,
+    rows: &[Row<Formula>],
+    limits: Limits<'_>,
+) -> Option<Found> {
+    if object.states != States::Names {
+        return None;
+    }
+    let walker = Walker::of_completed(object, rows)?;
+    if let Some(stale) = overwritten::first_stale(&walker) {
+        return Some(Found {
+            furthest: Some(stale),
+            ..Found::impossible()
+        });
+    }
+    let mut found = attempt(walker, 0, limits);
+    let mut patience = FIRST_PATIENCE;
+    // More patience does not help in a short history, which one attempt has searched to its end.
+    let most = limits.steps.min((rows.len() as u64).saturating_pow(2)) / STALLS;
+    while found.answer == SearchAnswer::GaveUp(Reason::Steps)
+        && found.work.steps < limits.steps
+        && patience <= most
+    {
+        let steps = limits.steps - found.work.steps;
+        let walker = Walker::of_completed(object, rows)?;
+        let mut next = attempt(walker, patience, Limits { steps, ..limits });
+        next.work += found.work;
+        found = next.after(&found);
+        patience *= PATIENCE_GROWTH;
+    }
+    Some(found)
+}
+
+fn attempt(walker: Walker<'_, Arithmetic>, patience: u64, limits: Limits<'_>) -> Found {
+    let rows = walker.rows;
+    let mut search = BridgedSearch {
+        walker,
+        spares: Spares::among(rows),
+        thrift: Thrift::new(patience, rows.len()),
+        called_at_write: 0,
+        frames: Vec::new(),
+        dead: Dead::default(),
+        blames: Vec::new(),
+        blame_bytes: 0,
+        is_obstacle: vec![false; rows.len()],
+        obstacles: 0,
+        claims: Vec::new(),
+        furthest: 0,
+        turns: 0,
+        looks: 0,
+    };
+    let end = search.run(limits);
+    Found {
+        work: Work {
+            steps: search.steps(),
+            stored: search.dead.len() as u64,
+        },
+        furthest: search.walker.returning_at(search.furthest),
+        states: 0,
+        answer: match end {
+            Ok(()) => SearchAnswer::Order(search.walker.trail.order()),
+            Err(reason) => SearchAnswer::GaveUp(reason),
+        },
+    }
+}
+
+struct BridgedSearch<'a> {
+    walker: Walker<'a, Arithmetic>,
+    spares: Spares,
+    thrift: Thrift,
+    /// How many operations had been called at the last write. Only those can be hidden before it.
+    called_at_write: u32,
+    frames: Vec<BridgedFrame>,
+    dead: Dead,
+    /// The blame of each dead configuration.
+    blames: Vec<Blame>,
+    blame_bytes: usize,
+    /// Whether the search has ever gone back from the return of an operation, and of how many.
+    is_obstacle: Vec<bool>,
+    obstacles: usize,
+    /// The spares that were missed at the return where the search has stalled.
+    claims: Vec<Claim>,
+    furthest: u32,
+    turns: u64,
+    looks: u64,
+}
+
+struct BridgedFrame {
+    here: Here,
+    called_at_write: u32,
+    trail: u32,
+    spent: usize,
+    guess: Option<Move>,
+    /// Most guesses are right, so the others are listed only when it fails.
+    others: Option<Box<Alternatives>>,
+}
+
+/// The ways on from a frame that are left, the next one last.
+#[derive(Default)]
+struct Alternatives {
+    moves: Vec<Move>,
+    bridges: Vec<Bridge>,
+    /// The classes that a later operation has missed after a bridge from here.
+    avoided: Vec<usize>,
+    /// The number of obstacles and avoided classes for which the bridges were listed.
+    listed_for: Option<usize>,
+    blame: Blame,
+}
+
+impl BridgedSearch<'_> {
+    fn run(&mut self, limits: Limits<'_>) -> Result<(), Reason> {
+        while let Some(slot) = self.walker.advance(self.walker.returns()) {
+            self.furthest = self.furthest.max(self.walker.here.position);
+            self.turns += 1;
+            if let Some(reason) = limits.exhausted(self.steps(), self.turns, || self.bytes()) {
+                return Err(reason);
+            }
+            if self
+                .thrift
+                .has_stalled(self.walker.here.position, self.steps())
+                || !self.step(slot)
+            {
+                // Other searches may still find an order, or prove that there is none.
+                self.recover().ok_or(Reason::Steps)?;
+            }
+        }
+        Ok(())
+    }
+
+    /// After a stall, allows more bridges. If all are allowed, it reserves a spare that was missed,
+    /// and goes back to where that was spent. `None` if there is no such spare.
+    fn recover(&mut self) -> Option<()> {
+        let claims = std::mem::take(&mut self.claims);
+        if let Some(position) = self.thrift.relent(&self.walker, self.steps()) {
+            self.start_again(position);
+            return Some(());
+        }
+        let spare = self.spares.reserve(&claims)?;
+        while self.spares.is_spent(spare) {
+            self.drop_frame()?;
+        }
+        self.start_again(self.walker.here.position.saturating_sub(RUN_UP));
+        self.thrift
+            .begin_at(self.walker.here.position, self.steps());
+        Some(())
+    }
+
+    /// Goes on to another configuration. Whether there was one.
+    fn step(&mut self, returning: u8) -> bool {
+        let is_valid = |entry: usize| self.spares.are_spent(&self.blames[entry]);
+        if let Some(entry) = self.dead.find(&self.walker.here, is_valid) {
+            return self.backtrack(self.blames[entry].clone());
+        }
+        let guess = self.walker.guess(returning);
+        self.frames.push(BridgedFrame {
+            here: self.walker.here,
+            called_at_write: self.called_at_write,
+            trail: self.walker.trail.len(),
+            spent: self.spares.spent.len(),
+            guess,
+            others: None,
+        });
+        let Some(guess) = guess else {
+            return self.backtrack(Blame::default());
+        };
+        self.make(guess, returning);
+        true
+    }
+
+    /// Goes back to a position, and forgets the failures, which more bridges may mend.
+    fn start_again(&mut self, position: u32) {
+        while self.walker.here.position > position && self.drop_frame().is_some() {}
+        self.dead = Dead::default();
+        self.blames.clear();
+        self.blame_bytes = 0;
+    }
+
+    fn drop_frame(&mut self) -> Option<()> {
+        let frame = self.frames.pop()?;
+        self.go_back(&frame);
+        while self.spares.take_back(frame.spent).is_some() {}
+        Some(())
+    }
+
+    /// Restores all of a frame but its spares. The slot that returns there.
+    fn go_back(&mut self, frame: &BridgedFrame) -> u8 {
+        self.walker.trail.truncate(frame.trail);
+        self.called_at_write = frame.called_at_write;
+        self.walker.go_back(&frame.here)
+    }
+
+    /// Goes on from the last frame that has a way left, if any has. `blame` is that of the way that
+    /// has failed.
+    fn backtrack(&mut self, mut blame: Blame) -> bool {
+        while let Some(mut frame) = self
+            .frames
+            .pop_if(|frame| self.thrift.may_go_back_to(frame.here.position))
+        {
+            let slot = self.go_back(&frame);
+            self.looks += blame.len() as u64;
+            let others = frame.others.get_or_insert_with(|| {
+                let mut others = Box::<Alternatives>::default();
+                self.walker.list(slot, frame.guess, &mut others.moves);
+                others
+            });
+            while let Some(spare) = self.spares.take_back(frame.spent) {
+                if blame.before_spending(spare.class) && !others.avoided.contains(&spare.class) {
+                    others.avoided.push(spare.class);
+                }
+            }
+            others.blame.merge(&blame);
+            if self.take_next(others, slot) {
+                self.frames.push(frame);
+                return true;
+            }
+            blame = std::mem::take(&mut others.blame);
+            self.bury(slot, &blame);
+        }
+        false
+    }
+
+    /// Makes the next move, or else crosses the next bridge. Whether there was one.
+    fn take_next(&mut self, others: &mut Alternatives, returning: u8) -> bool {
+        if let Some(next) = others.moves.pop() {
+            self.make(next, returning);
+            return true;
+        }
+        if self.walker.here.needs_update {
+            return false;
+        }
+        let learnt = Some(self.obstacles + others.avoided.len());
+        if others.bridges.is_empty() && others.listed_for != learnt {
+            others.listed_for = learnt;
+            self.list_bridges(others, returning);
+        }
+        let Some(bridge) = others.bridges.pop() else {
+            return false;
+        };
+        self.cross(&bridge);
+        true
+    }
+
+    /// A read gets a bridge before its return only if waiting for that has failed.
+    fn list_bridges(&mut self, others: &mut Alternatives, returning: u8) {
+        let here = &self.walker.here;
+        let is_stalled_here =
+            self.thrift.is_last_stage() && here.position + CLAIMING >= self.thrift.furthest;
+        let mut finder = BridgeFinder {
+            walker: &self.walker,
+            spares: &self.spares,
+            avoided: &others.avoided,
+            blame: &mut others.blame,
+            claims: is_stalled_here.then_some(&mut self.claims),
+            bridges: Vec::new(),
+            looks: 0,
+        };
+        let may_bridge = |slot| self.thrift.may_bridge(self.walker.op(slot));
+        if has(here.past & !here.writes, returning) && may_bridge(returning) {
+            finder.add(Goal {
+                slot: returning,
+                is_hidden: true,
+                called: self.called_at_write,
+            });
+        }
+        for slot in each((here.pure | here.updates) & !here.done) {
+            let is_obstacle = self.is_obstacle[self.walker.op(slot) as usize];
+            let is_due = slot == returning || is_obstacle || has(here.updates, slot);
+            if is_due && may_bridge(slot) && !self.walker.at(slot).label.is_legal_at(here.state) {
+                finder.add(Goal {
+                    slot,
+                    is_hidden: false,
+                    called: here.called,
+                });
+            }
+        }
+        self.looks += finder.looks;
+        others.bridges = finder.bridges;
+        // A write fits every state, so it is worth more later than a compare-and-set.
+        others.bridges.sort_by_key(|bridge| {
+            let spends_write = self.spares.classes[bridge.classes[0]].from.is_none();
+            (
+                bridge.goal.slot != returning,
+                spends_write,
+                bridge.classes.len(),
+            )
+        });
+        others.bridges.reverse();
+    }
+
+    fn make(&mut self, next: Move, returning: u8) {
+        if let Move::Now(slot) = next
+            && self.walker.rules.overwrites(&self.walker.at(slot).label)
+        {
+            self.called_at_write = self.walker.here.called;
+        }
+        self.walker.make(next, returning);
+    }
+
+    fn cross(&mut self, bridge: &Bridge) {
+        let goal = bridge.goal;
+        if let Some(write) = bridge.write {
+            self.update(write, goal);
+        }
+        for &class in &bridge.classes {
+            // Every spare passes through the walker's first slot for unknown operations.
+            self.walker.open[usize::from(SLOTS)] = self.spares.spend(class);
+            self.update(SLOTS, goal);
+        }
+        if !has(self.walker.here.done, goal.slot) {
+            self.update(goal.slot, goal);
+        }
+        self.walker.here.used = 0;
+        self.walker.here.needs_update = false;
+    }
+
+    /// Lets an update of a bridge happen. The value that it writes does not depend on the state.
+    fn update(&mut self, slot: u8, goal: Goal) {
+        if goal.is_hidden {
+            let Here { state, past, .. } = self.walker.here;
+            self.walker.apply(state, slot, HIDDEN, past);
+        } else {
+            self.make(Move::Now(slot), goal.slot);
+        }
+    }
+
+    fn bury(&mut self, returning: u8, blame: &Blame) {
+        // With moves ruled out, others may still lead on from the same configuration.
+        if self.walker.here.needs_update {
+            return;
+        }
+        self.dead.insert(&self.walker.here);
+        self.blames.push(blame.clone());
+        self.blame_bytes += blame.bytes();
+        let op = self.walker.op(returning) as usize;
+        self.obstacles += usize::from(!self.is_obstacle[op]);
+        self.is_obstacle[op] = true;
+    }
+
+    fn steps(&self) -> u64 {
+        self.turns + self.walker.alone + self.looks / LOOKS_PER_STEP
+    }
+
+    /// Memory in use, counting what growing would add.
+    fn bytes(&self) -> u64 {
+        let growing = self.frames.capacity() * size_of::<BridgedFrame>() + self.blame_bytes;
+        (3 * growing + self.dead.bytes() + self.walker.bytes()) as u64
+    }
+}

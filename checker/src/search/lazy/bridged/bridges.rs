@@ -1,0 +1,175 @@
+//! Finds the shortest chains of spares after which an open operation is legal.
+
+use rustc_hash::FxHashSet;
+
+use super::spares::{Blame, Claim, Spares};
+use crate::search::lazy::arithmetic::Arithmetic;
+use crate::search::lazy::position::{Walker, each};
+
+/// An operation that any write would help blames the writes among so many spares spent last.
+const BLAMED_LAST: usize = 8;
+
+/// Spares that happen one after the other, and then an open operation.
+pub(super) struct Bridge {
+    /// The slot of an open write that comes first.
+    pub(super) write: Option<u8>,
+    pub(super) classes: Vec<usize>,
+    pub(super) goal: Goal,
+}
+
+/// The open operation at the end of a bridge.
+#[derive(Clone, Copy)]
+pub(super) struct Goal {
+    pub(super) slot: u8,
+    /// Whether the bridge goes before the last write.
+    pub(super) is_hidden: bool,
+    /// How many operations have been called where the bridge goes.
+    pub(super) called: u32,
+}
+
+/// A spare on the way to the goal, and the place of the next one in the list of all.
+struct Hop {
+    class: usize,
+    next: Option<usize>,
+}
+
+/// Collects the bridges from one configuration.
+pub(super) struct BridgeFinder<'a> {
+    pub(super) walker: &'a Walker<'a, Arithmetic>,
+    pub(super) spares: &'a Spares,
+    /// The classes that a later operation has missed after a bridge from here.
+    pub(super) avoided: &'a [usize],
+    pub(super) blame: &'a mut Blame,
+    pub(super) bridges: Vec<Bridge>,
+    /// Collects the spares that were missed, if the search has stalled here.
+    pub(super) claims: Option<&'a mut Vec<Claim>>,
+    /// How many classes were looked at.
+    pub(super) looks: u64,
+}
+
+impl BridgeFinder<'_> {
+    pub(super) fn add(&mut self, goal: Goal) {
+        match self.walker.at(goal.slot).label.needed() {
+            Some(value) => self.reach_value(value, goal),
+            None => self.reach_another_value(goal),
+        }
+    }
+
+    fn may_spend(&mut self, class: usize, goal: Goal) -> bool {
+        self.looks += 1;
+        if self.spares.has_left(class, goal.called, self.blame) {
+            return !self.avoided.contains(&class);
+        }
+        if self.claims.is_some()
+            && self.is_near(class, goal)
+            && let Some(claims) = &mut self.claims
+        {
+            claims.extend(
+                self.spares
+                    .claims(class, goal.called, self.walker.op(goal.slot)),
+            );
+        }
+        false
+    }
+
+    /// Whether a bridge can begin with a class, or with one spare before it.
+    fn is_near(&self, class: usize, goal: Goal) -> bool {
+        let from = self.spares.classes[class].from;
+        let mut before = from.iter().flat_map(|&value| self.spares.leading_to(value));
+        self.beginning(from, goal).is_some()
+            || before.any(|&other| {
+                self.beginning(self.spares.classes[other].from, goal)
+                    .is_some()
+                    && self
+                        .spares
+                        .has_left(other, goal.called, &mut Blame::default())
+            })
+    }
+
+    /// Searches backwards from the value, breadth first. A spare write ends the search, because it
+    /// can begin a bridge in every state.
+    fn reach_value(&mut self, mut value: u64, goal: Goal) {
+        let wanted = value;
+        let mut reached = FxHashSet::default();
+        let mut hops: Vec<Hop> = Vec::new();
+        let mut next: Option<usize> = None;
+        loop {
+            let mut has_write = false;
+            for &class in self.spares.leading_to(value) {
+                let from = self.spares.classes[class].from;
+                if from == Some(wanted) || reached.contains(&from) || !self.may_spend(class, goal) {
+                    continue;
+                }
+                reached.insert(from);
+                hops.push(Hop { class, next });
+                if let Some(mut bridge) = self.beginning(from, goal) {
+                    let way = std::iter::successors(hops.last(), |hop| Some(&hops[hop.next?]));
+                    bridge.classes.extend(way.map(|hop| hop.class));
+                    self.bridges.push(bridge);
+                }
+                has_write |= from.is_none();
+            }
+            let place = next.map_or(0, |place| place + 1);
+            match hops
+                .get(place)
+                .and_then(|hop| self.spares.classes[hop.class].from)
+            {
+                Some(from) if !has_write => value = from,
+                _ => return,
+            }
+            next = Some(place);
+        }
+    }
+
+    /// A bridge without spares, to which those can be added that lead on from a value. `None` if
+    /// the register neither has that value nor gets it from an open write.
+    fn beginning(&self, from: Option<u64>, goal: Goal) -> Option<Bridge> {
+        let here = &self.walker.here;
+        let mut bridge = Bridge {
+            write: None,
+            classes: Vec::new(),
+            goal,
+        };
+        if from.is_none() || from == Some(here.state) && !goal.is_hidden {
+            return Some(bridge);
+        }
+        let mut writes = here.writes & !here.done;
+        if goal.is_hidden {
+            writes &= here.past;
+        }
+        let fitting = each(writes).filter(|&slot| self.walker.at(slot).label.written() == from);
+        bridge.write = Some(fitting.min_by_key(|&slot| self.walker.at(slot).returned)?);
+        Some(bridge)
+    }
+
+    /// A compare-and-set that did not match needs any change. Of the writes it takes the oldest,
+    /// which is the least likely to be needed later.
+    fn reach_another_value(&mut self, goal: Goal) {
+        let spares = self.spares;
+        let formula = self.walker.at(goal.slot).label;
+        let helps = |class: usize| formula.is_legal_at(spares.classes[class].to);
+        let bridge = |class| Bridge {
+            write: None,
+            classes: vec![class],
+            goal,
+        };
+        let mut writes = spares.writes(goal.called);
+        if let Some(class) = writes.find(|&class| self.may_spend(class, goal) && helps(class)) {
+            self.bridges.push(bridge(class));
+        } else {
+            for &spare in spares.spent.iter().rev().take(BLAMED_LAST) {
+                if spares.classes[spare.class].from.is_none() {
+                    self.blame.add(spare);
+                }
+            }
+        }
+        if goal.is_hidden {
+            return;
+        }
+        for &class in spares.leading_from(self.walker.here.state) {
+            if helps(class) && self.may_spend(class, goal) {
+                self.bridges.push(bridge(class));
+            }
+        }
+    }
+}

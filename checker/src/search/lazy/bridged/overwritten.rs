@@ -1,0 +1,51 @@
+//! Finds an operation that saw a value which had been overwritten for certain.
+//!
+//! Let an update *u* return before an operation is called that needs a value. In every order, the
+//! last update before that operation writes the value, and is *u* or comes after it. So some writer
+//! of the value is called by the time that the operation returns, and does not return before *u* is
+//! called. An update of unknown outcome never returns. The same holds if *u* is a read of another
+//! value.
+
+use rustc_hash::FxHashMap;
+use testimony_history::Position;
+
+use crate::search::lazy::Row;
+use crate::search::lazy::arithmetic::{Arithmetic, Formula};
+use crate::search::lazy::position::Walker;
+
+/// The first operation to return for which there is no such writer. O(n).
+pub(super) fn first_stale(walker: &Walker<'_, Arithmetic>) -> Option<u32> {
+    let rows = walker.rows;
+    let mut last_returns: FxHashMap<u64, Position> = FxHashMap::default();
+    // Of the updates and of the reads that have returned, those called last prove the most.
+    let mut overwritten_at: Option<Position> = None;
+    let mut last_read: Option<&Row<Formula>> = None;
+    let mut at_calls = Vec::with_capacity(rows.len());
+    for position in 0..walker.returns() {
+        let op = walker.returning_at(position)?;
+        let returning = &rows[op as usize];
+        while let Some(row) = rows.get(at_calls.len())
+            && row.called <= returning.returned
+        {
+            let other_read = last_read.filter(|read| read.label.needed() != row.label.needed());
+            at_calls.push(overwritten_at.max(other_read.map(|read| read.called)));
+            if let Some(value) = row.label.written() {
+                let last = last_returns.entry(value).or_default();
+                *last = row.returned.max(*last);
+            }
+        }
+        if let Some(value) = returning.label.needed()
+            && last_returns.get(&value).copied() < at_calls[op as usize]
+        {
+            return Some(op);
+        }
+        if returning.label.written().is_some() {
+            overwritten_at = overwritten_at.max(Some(returning.called));
+        } else if returning.label.needed().is_some()
+            && last_read.is_none_or(|read| read.called < returning.called)
+        {
+            last_read = Some(returning);
+        }
+    }
+    None
+}

@@ -1,0 +1,236 @@
+//! The updates of unknown outcome, by the values that they lead from and to.
+
+use std::cmp::Reverse;
+use std::collections::BTreeSet;
+
+use rustc_hash::FxHashMap;
+use testimony_history::compact::NEVER;
+
+use crate::search::lazy::Row;
+use crate::search::lazy::arithmetic::Formula;
+
+/// How often one spare may be reserved.
+const MOST_RESERVATIONS: u32 = 6;
+
+/// An update of unknown outcome.
+#[derive(Clone, Copy, PartialEq, Eq, Hash)]
+pub(super) struct Spare {
+    pub(super) class: usize,
+    /// Its place among the members of its class.
+    rank: usize,
+}
+
+/// Spares that do the same. They are spent in the order of their calls.
+pub(super) struct SpareClass {
+    /// The value that a compare-and-set needs; `None` for writes.
+    pub(super) from: Option<u64>,
+    pub(super) to: u64,
+    members: Vec<u32>,
+    spent: usize,
+}
+
+/// A spare that would have begun a bridge to an operation, had it not been spent or reserved.
+#[derive(Clone, Copy)]
+pub(super) struct Claim {
+    spare: Spare,
+    op: u32,
+}
+
+/// Keeps a spare from being spent before an operation is called.
+#[derive(Clone, Copy, Default)]
+struct Reservation {
+    op: u32,
+    /// How often the spare has been reserved.
+    times: u32,
+}
+
+/// The spent spares that a search missed. It would fail again wherever they are all spent.
+#[derive(Clone, Default)]
+pub(super) struct Blame(Vec<Spare>);
+
+#[derive(Default)]
+pub(super) struct Spares {
+    pub(super) classes: Vec<SpareClass>,
+    /// Classes by value, in the order of their first calls.
+    leading_to: FxHashMap<u64, Vec<usize>>,
+    leading_from: FxHashMap<u64, Vec<usize>>,
+    /// The writes that are not spent, each with its class.
+    writes: BTreeSet<(u32, usize)>,
+    reserved: FxHashMap<Spare, Reservation>,
+    /// In the order in which they were spent.
+    pub(super) spent: Vec<Spare>,
+}
+
+impl Spares {
+    pub(super) fn among(rows: &[Row<Formula>]) -> Self {
+        let mut spares = Spares::default();
+        let mut numbers = FxHashMap::default();
+        for (op, row) in (0..).zip(rows).filter(|(_, row)| row.returned == NEVER) {
+            let Some(to) = row.label.written() else {
+                continue;
+            };
+            let from = row.label.needed();
+            let class = *numbers
+                .entry((from, to))
+                .or_insert_with(|| spares.add_class(from, to));
+            spares.classes[class].members.push(op);
+            if from.is_none() {
+                spares.writes.insert((op, class));
+            }
+        }
+        spares
+    }
+
+    fn add_class(&mut self, from: Option<u64>, to: u64) -> usize {
+        let class = self.classes.len();
+        self.classes.push(SpareClass {
+            from,
+            to,
+            members: Vec::new(),
+            spent: 0,
+        });
+        self.leading_to.entry(to).or_default().push(class);
+        if let Some(from) = from {
+            self.leading_from.entry(from).or_default().push(class);
+        }
+        class
+    }
+
+    pub(super) fn leading_to(&self, value: u64) -> &[usize] {
+        self.leading_to.get(&value).map_or(&[], Vec::as_slice)
+    }
+
+    pub(super) fn leading_from(&self, value: u64) -> &[usize] {
+        self.leading_from.get(&value).map_or(&[], Vec::as_slice)
+    }
+
+    /// The classes of the unspent writes among so many first calls, oldest first.
+    pub(super) fn writes(&self, called: u32) -> impl Iterator<Item = usize> {
+        self.writes.range(..(called, 0)).map(|&(_, class)| class)
+    }
+
+    /// Whether a class has an unspent member among so many first calls. If not, its spent members
+    /// are to blame.
+    pub(super) fn has_left(&self, class: usize, called: u32, blame: &mut Blame) -> bool {
+        let SpareClass { members, spent, .. } = &self.classes[class];
+        let next = Spare {
+            class,
+            rank: *spent,
+        };
+        if members.get(*spent).is_some_and(|&op| op < called) && self.reservation(next).op < called
+        {
+            return true;
+        }
+        if let Some(rank) = spent.checked_sub(1) {
+            blame.add(Spare { class, rank });
+        }
+        false
+    }
+
+    fn reservation(&self, spare: Spare) -> Reservation {
+        self.reserved.get(&spare).copied().unwrap_or_default()
+    }
+
+    /// The claims of an operation on a class that has nothing left among so many first calls.
+    pub(super) fn claims(&self, class: usize, called: u32, op: u32) -> impl Iterator<Item = Claim> {
+        let SpareClass { members, spent, .. } = &self.classes[class];
+        (spent.saturating_sub(1)..=*spent)
+            .filter(move |&rank| members.get(rank).is_some_and(|&member| member < called))
+            .map(move |rank| Claim {
+                spare: Spare { class, rank },
+                op,
+            })
+    }
+
+    /// Grants the claim on the least contested spare, and returns that spare. Two operations that
+    /// need the same one thus take turns in looking for another way.
+    pub(super) fn reserve(&mut self, claims: &[Claim]) -> Option<Spare> {
+        let times = |claim: &Claim| self.reservation(claim.spare).times;
+        let claim = claims
+            .iter()
+            .min_by_key(|claim| (times(claim), Reverse(claim.op)))?;
+        let reservation = Reservation {
+            op: claim.op,
+            times: times(claim) + 1,
+        };
+        if reservation.times > MOST_RESERVATIONS {
+            return None;
+        }
+        self.reserved.insert(claim.spare, reservation);
+        Some(claim.spare)
+    }
+
+    /// Spends the next member of a class, and returns its operation.
+    pub(super) fn spend(&mut self, class: usize) -> u32 {
+        let SpareClass { members, spent, .. } = &mut self.classes[class];
+        let op = members[*spent];
+        self.spent.push(Spare {
+            class,
+            rank: *spent,
+        });
+        *spent += 1;
+        self.writes.remove(&(op, class));
+        op
+    }
+
+    /// Takes back the spare that was spent last, unless no more than `kept` are spent.
+    pub(super) fn take_back(&mut self, kept: usize) -> Option<Spare> {
+        if self.spent.len() <= kept {
+            return None;
+        }
+        let spare = self.spent.pop()?;
+        let class = &mut self.classes[spare.class];
+        class.spent = spare.rank;
+        if class.from.is_none() {
+            self.writes.insert((class.members[spare.rank], spare.class));
+        }
+        Some(spare)
+    }
+
+    pub(super) fn is_spent(&self, spare: Spare) -> bool {
+        spare.rank < self.classes[spare.class].spent
+    }
+
+    pub(super) fn are_spent(&self, blame: &Blame) -> bool {
+        blame.0.iter().all(|&spare| self.is_spent(spare))
+    }
+}
+
+impl Blame {
+    pub(super) fn add(&mut self, spare: Spare) {
+        match self
+            .0
+            .binary_search_by_key(&spare.class, |known| known.class)
+        {
+            Ok(at) => self.0[at].rank = spare.rank.max(self.0[at].rank),
+            Err(at) => self.0.insert(at, spare),
+        }
+    }
+
+    pub(super) fn merge(&mut self, other: &Blame) {
+        for &spare in &other.0 {
+            self.add(spare);
+        }
+    }
+
+    /// Makes this the blame from before a member of a class was spent. Whether it names the class.
+    pub(super) fn before_spending(&mut self, class: usize) -> bool {
+        let Ok(at) = self.0.binary_search_by_key(&class, |known| known.class) else {
+            return false;
+        };
+        if self.0[at].rank == 0 {
+            self.0.remove(at);
+        } else {
+            self.0[at].rank -= 1;
+        }
+        true
+    }
+
+    pub(super) fn len(&self) -> usize {
+        self.0.len()
+    }
+
+    pub(super) fn bytes(&self) -> usize {
+        size_of::<Blame>() + self.0.capacity() * size_of::<Spare>()
+    }
+}
