@@ -40,9 +40,18 @@ pub(crate) struct Point {
 impl Timeline {
     /// The events of operations that are in the order of their calls. O(n log n).
     pub(crate) fn of<I, O>(ops: &[Op<I, O>]) -> Self {
+        Timeline::by(ops, |op| op.called, |op| op.returned)
+    }
+
+    /// The same for operations in any form, given the positions of their calls and returns.
+    pub(crate) fn by<T>(
+        ops: &[T],
+        called: impl Fn(&T) -> u32,
+        returned: impl Fn(&T) -> Option<u32>,
+    ) -> Self {
         let mut ends: Vec<(u32, u32)> = Vec::with_capacity(ops.len());
         for (number, op) in ops.iter().enumerate() {
-            ends.extend(op.returned.map(|returned| (returned, narrow(number))));
+            ends.extend(returned(op).map(|returned| (returned, narrow(number))));
         }
         ends.sort_unstable();
         let mut timeline = Timeline {
@@ -52,7 +61,7 @@ impl Timeline {
         };
         let mut ends = ends.into_iter().peekable();
         for (number, op) in ops.iter().enumerate() {
-            while let Some((_, ended)) = ends.next_if(|(returned, _)| *returned < op.called) {
+            while let Some((_, ended)) = ends.next_if(|(returned, _)| *returned < called(op)) {
                 timeline.end(ended);
             }
             timeline.calls.push(narrow(timeline.events.len()));
@@ -69,7 +78,14 @@ impl Timeline {
 
     /// The operations in the order of their points; those at one point stay in the order given.
     pub(crate) fn in_order(&self, points: &[Point]) -> Vec<u32> {
-        let mut starts = vec![0_u32; self.events.len() + 1];
+        Point::in_order(points, self.events.len())
+    }
+}
+
+impl Point {
+    /// The operations of points at so many places, in a stable order. O(n).
+    pub(crate) fn in_order(points: &[Point], places: usize) -> Vec<u32> {
+        let mut starts = vec![0_u32; places + 1];
         for point in points {
             starts[point.place as usize + 1] += 1;
         }

@@ -6,12 +6,14 @@ mod decide;
 mod explain;
 pub mod model;
 mod online;
+mod rows;
 mod shrink;
 
 use testimony_history::{Model as Kind, Value};
 
 use super::guesses::Guesses;
 use super::object::Object;
+use super::object::rows::OnRows;
 use crate::decide::hints::Hints;
 use crate::explain::wording::Wording;
 use crate::online::follow::Follow;
@@ -38,6 +40,10 @@ impl Object for Queue {
 
     fn hints() -> &'static dyn Hints<Self> {
         &QueueHints
+    }
+
+    fn on_rows(&self) -> Option<&dyn OnRows> {
+        Some(self)
     }
 
     fn reductions(&self, _kind: Kind) -> Box<dyn Reductions> {

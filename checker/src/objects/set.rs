@@ -6,12 +6,14 @@ mod decide;
 mod explain;
 pub mod model;
 mod needs;
+mod rows;
 mod shrink;
 
 use testimony_history::{Function, Model as Kind, Value};
 
 use super::guesses::Guesses;
 use super::object::Object;
+use super::object::rows::OnRows;
 use crate::consistency::findings::Examiner;
 use crate::consistency::need::MakeReader;
 use crate::decide::hints::Hints;
@@ -39,6 +41,10 @@ impl Object for Set {
 
     fn hints() -> &'static dyn Hints<Self> {
         &SetHints
+    }
+
+    fn on_rows(&self) -> Option<&dyn OnRows> {
+        Some(self)
     }
 
     fn reductions(&self, _kind: Kind) -> Box<dyn Reductions> {

@@ -12,8 +12,10 @@ use testimony_history::{
 use crate::objects::counter::model::Counter;
 use crate::objects::mutex::model::Mutex;
 use crate::objects::object::Object;
-use crate::objects::object::rows::{AsFormulas, KeyRows};
+use crate::objects::object::rows::{AsFormulas, KeyRows, OnRows};
+use crate::objects::queue::model::Queue;
 use crate::objects::register::model::Cell;
+use crate::objects::set::model::Set;
 use crate::search::lazy::arithmetic::States;
 use crate::search::lazy::{HOPELESS, with_patience};
 use crate::search::{Limits, Prunings, SearchAnswer, search};
@@ -268,6 +270,21 @@ fn is_sound<B: Object>(
     );
 }
 
+fn on_rows(
+    kind: Kind,
+    object: &dyn OnRows,
+    recorded: &RecordedHistory,
+    limits: Limits<'_>,
+) -> Option<SearchAnswer> {
+    let history = &CompactHistory::of(kind, recorded);
+    let numbers: &Vec<u32> = &(0..).take(history.len()).collect();
+    Some(
+        object
+            .search(KeyRows { history, numbers }, limits)?
+            .0
+            .answer,
+    )
+}
 
 #[test]
 fn the_bridged_search_agrees_with_the_model_of_cells() {
@@ -278,3 +295,32 @@ fn the_bridged_search_agrees_with_the_model_of_cells() {
     });
 }
 
+#[test]
+fn the_rows_of_sets_agree_with_their_model() {
+    let set = Set::new([Value::Int(1)]);
+    let draw: Draw = |rng| {
+        let f =
+            [Function::Add, Function::Remove, Function::Contains][rng.random_range(0..3)].clone();
+        let element = Value::Int(rng.random_range(0..3));
+        (f, Some(element), perhaps(rng.random_bool(0.5).into(), rng))
+    };
+    is_sound(&set, draw, |recorded, limits| {
+        on_rows(Kind::Set, &set, recorded, limits)
+    });
+}
+
+#[test]
+fn the_rows_of_queues_agree_with_their_model() {
+    let queue = Queue::default();
+    let draw: Draw = |rng| {
+        let value = Value::Int(rng.random_range(0..30));
+        match rng.random_range(0..30) {
+            0 => (Function::Enqueue, Some(value), RecordedAnswer::default()),
+            1 => (Function::Dequeue, None, saw(Value::Null)),
+            _ => (Function::Dequeue, None, saw(value)),
+        }
+    };
+    is_sound(&queue, draw, |recorded, limits| {
+        on_rows(Kind::Queue, &queue, recorded, limits)
+    });
+}

@@ -1,0 +1,176 @@
+//! Searches a set without full reads on its rows. Each element is a register of one bit, and
+//! linearizability is local, so the orders of the elements merge into one.
+
+use rustc_hash::FxHashMap;
+use testimony_history::Value;
+use testimony_history::compact::{self, Action, ValueId, Values};
+
+use super::model::Set;
+use crate::decide::timeline::Point;
+use crate::objects::object::rows::{KeyRows, OnRows, replayed, search_rows};
+use crate::search::lazy::Row;
+use crate::search::lazy::arithmetic::{Arithmetic, Formula, States};
+use crate::search::{Found, Limits, SearchAnswer};
+use crate::spec::partition::narrow;
+use crate::spec::values::numbered;
+use crate::spec::verdict::Algorithm;
+
+const MISSING: u64 = 0;
+const PRESENT: u64 = 1;
+
+impl OnRows for Set {
+    fn search(&self, key: KeyRows<'_>, limits: Limits<'_>) -> Option<(Found, Algorithm)> {
+        let truths = Truths::among(key.history.values());
+        if !key.is_well_formed() || !key.rows().all(|row| truths.covers(row)) {
+            return None;
+        }
+        let ByElement {
+            elements,
+            starts_present,
+        } = ByElement::of(self, key)?;
+        let element_of = |op: u32| elements[op as usize].place as usize;
+        let grouped = Point::in_order(&elements, starts_present.len());
+        let formulas = formulas();
+        let mut all = Found::impossible();
+        let mut rows = Vec::new();
+        let mut points = Vec::with_capacity(grouped.len());
+        for ops in grouped.chunk_by(|&one, &next| element_of(one) == element_of(next)) {
+            rows.clear();
+            rows.extend(ops.iter().map(|&op| {
+                let row = key.row(op);
+                let label = formulas[action_number(row)][truths.number(row)];
+                Row {
+                    called: row.called,
+                    returned: row.returned,
+                    label,
+                }
+            }));
+            let initial = starts_present[element_of(ops[0])].into();
+            let bit = Arithmetic {
+                initial,
+                states: States::Names,
+            };
+            let steps = limits.steps.saturating_sub(all.work.steps);
+            let (found, _) = search_rows(bit, &rows, Limits { steps, ..limits })?;
+            all.work += found.work;
+            match found.answer {
+                SearchAnswer::Order(order) => add_points(&order, ops, &mut points),
+                SearchAnswer::NoOrder => return Some((all, Algorithm::SetGreedy)),
+                SearchAnswer::GaveUp(_) => return None,
+            }
+        }
+        all.answer = SearchAnswer::Order(Point::in_order(&points, grouped.len()));
+        let found = replayed(all, |order| replay(self, key, truths, order));
+        Some((found, Algorithm::SetGreedy))
+    }
+}
+
+/// Lets each operation of an element's order take effect at the latest call so far.
+fn add_points(order: &[u32], ops: &[u32], points: &mut Vec<Point>) {
+    let mut place = 0;
+    points.extend(order.iter().map(|&number| {
+        let op = ops[number as usize];
+        place = op.max(place);
+        Point { place, op }
+    }));
+}
+
+/// The elements of a key, numbered.
+struct ByElement {
+    /// Each operation, with the number of its element for a place.
+    elements: Vec<Point>,
+    starts_present: Vec<bool>,
+}
+
+impl ByElement {
+    fn of(set: &Set, key: KeyRows<'_>) -> Option<Self> {
+        let mut numbers = FxHashMap::default();
+        let mut elements = Vec::with_capacity(key.numbers.len());
+        let mut starts_present = Vec::new();
+        for (op, row) in (0..).zip(key.rows()) {
+            let next = narrow(starts_present.len());
+            let place = *numbers.entry(row.argument).or_insert(next);
+            if place == next {
+                starts_present.push(starts_with(set, key, row));
+            }
+            elements.push(Point { place, op });
+        }
+        let are_distinct = numbers.keys().all(|&element| key.is_canonical(element));
+        are_distinct.then_some(ByElement {
+            elements,
+            starts_present,
+        })
+    }
+}
+
+fn starts_with(set: &Set, key: KeyRows<'_>, row: &compact::Row) -> bool {
+    !set.initial().is_empty()
+        && numbered(key.history.values(), row.argument)
+            .is_some_and(|element| set.initial().binary_search(&element).is_ok())
+}
+
+/// The numbers that a history has for `true` and `false`.
+#[derive(Clone, Copy)]
+struct Truths {
+    yes: Option<ValueId>,
+    no: Option<ValueId>,
+}
+
+impl Truths {
+    fn among(values: &Values) -> Self {
+        Truths {
+            yes: values.find(&Value::Bool(true)),
+            no: values.find(&Value::Bool(false)),
+        }
+    }
+
+    /// 0 if an operation tells nothing, 1 for `false` and 2 for `true`.
+    fn number(self, row: &compact::Row) -> usize {
+        usize::from(Some(row.answer) == self.no) + 2 * usize::from(Some(row.answer) == self.yes)
+    }
+
+    fn covers(self, row: &compact::Row) -> bool {
+        let is_silent = (row.answer == ValueId::ABSENT) | (row.answer == ValueId::NULL);
+        let tells = (self.number(row) != 0) & row.fate.happened();
+        matches!(row.action, Action::Add | Action::Remove | Action::Contains)
+            & (row.argument != ValueId::ABSENT)
+            & (is_silent | tells)
+    }
+}
+
+/// 0 for `contains`, 1 for `add` and 2 for `remove`.
+fn action_number(row: &compact::Row) -> usize {
+    usize::from(row.action == Action::Add) + 2 * usize::from(row.action == Action::Remove)
+}
+
+/// By the numbers of action and answer. These come at random, so a table is faster than branches.
+fn formulas() -> [[Formula; 3]; 3] {
+    let missing = Formula::at(MISSING);
+    let present = Formula::at(PRESENT);
+    [
+        [Formula::ALWAYS, missing, present],
+        [
+            Formula::ALWAYS.setting(PRESENT),
+            present,
+            missing.setting(PRESENT),
+        ],
+        [
+            Formula::ALWAYS.setting(MISSING),
+            missing,
+            present.setting(MISSING),
+        ],
+    ]
+}
+
+fn replay(set: &Set, key: KeyRows<'_>, truths: Truths, order: &[u32]) -> Result<(), String> {
+    let mut members = FxHashMap::default();
+    key.replay(order, |_, row| {
+        let is_present = members
+            .entry(row.argument)
+            .or_insert_with(|| starts_with(set, key, row));
+        let adds = row.action == Action::Add;
+        let result = *is_present != adds;
+        *is_present = adds | (*is_present & (row.action == Action::Contains));
+        Some(row.answer) != [truths.yes, truths.no][usize::from(result)]
+    })
+}
