@@ -15,6 +15,7 @@
 )]
 
 mod case;
+mod grid;
 #[path = "../../tests/claims/load/mod.rs"]
 mod load;
 mod measured;
@@ -49,6 +50,13 @@ fn main() {
         .filter(|case| wanted(&case.name()))
     {
         table.row(&case.name(), &judge.case(&case));
+    }
+    table.heading("The grid");
+    for cell in grid::cells() {
+        let name = grid::name(&cell);
+        if wanted(&name) {
+            table.row(&name, &judge.cell(&cell));
+        }
     }
     table.heading("Recorded histories");
     match recorded::sets() {

@@ -10,13 +10,14 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use testimony_checker::{Budget, Decision, decide_compact};
-use testimony_history::{CompactHistory, Value};
+use testimony_history::{CompactHistory, Model, Value};
 
 use crate::case::Case;
-use crate::memory;
+use crate::load::timed::TimedLoad;
 #[cfg(feature = "porcupine")]
 use crate::peer::{self, Prepared};
 use crate::recorded::Set;
+use crate::{grid, memory};
 
 /// The result of one checker on the histories of one row.
 #[derive(Clone, Debug)]
@@ -103,6 +104,15 @@ impl Judge {
         // The processor learns the branches of one short history that is judged again and again.
         let count = 5_000_u64.div_ceil(case.load.operations as u64);
         self.row(&case.series(), &(1..=count).map(item).collect::<Vec<_>>())
+    }
+
+    pub(crate) fn cell(&mut self, cell: &TimedLoad) -> Row {
+        let item = Item {
+            history: CompactHistory::of(Model::CasRegister, &cell.history()),
+            initial: None,
+            legal: !cell.stale,
+        };
+        self.row(&grid::series(cell), &[item])
     }
 
     pub(crate) fn recorded(&mut self, set: &Set) -> Row {

@@ -34,6 +34,9 @@ const SHOWN: [&str; 15] = [
     "recorded/porcupine-etcd",
 ];
 
+/// So many cells of the grid are shown, those with the lowest ratios.
+const WORST_CELLS: usize = 5;
+
 /// Runs the benchmark, and replaces the file of all rows and the manual's excerpt.
 pub(crate) fn write(full: bool) -> Result<()> {
     let mut arguments = vec![
@@ -58,12 +61,58 @@ pub(crate) fn write(full: bool) -> Result<()> {
 fn excerpt(tables: &str) -> String {
     let rows = tables.lines().filter(|line| line.starts_with('|'));
     let is_shown = |row: &&str| SHOWN.iter().any(|it| row.starts_with(&format!("| {it} |")));
-    Vec::from_iter(rows.clone().take(2).chain(rows.filter(is_shown))).join("\n")
+    let head = Vec::from_iter(rows.clone().take(2)).join("\n");
+    let shown = Vec::from_iter(rows.clone().filter(is_shown)).join("\n");
+    let cells = Vec::from_iter(rows.filter(|row| row.starts_with("| grid/")));
+    format!("{head}\n{shown}\n\n{}", grid(&head, &cells))
+}
+
+/// How many cells each checker decides, the median ratio, and the worst cells.
+fn grid(head: &str, cells: &[&str]) -> String {
+    let number = |row: &str, column: &str| -> Option<f64> {
+        let place = head.split('|').position(|name| name.trim() == column)?;
+        row.split('|').nth(place)?.trim().parse().ok()
+    };
+    // A cell that only the peer decides has no ratio, and is the worst of all.
+    let ratio = |row: &str| number(row, "ratio").unwrap_or(0.0);
+    let ours = cells.iter().filter_map(|row| number(row, "ns/op")).count();
+    let mut compared = cells.to_vec();
+    compared.retain(|row| number(row, "peer ns/op").is_some());
+    compared.sort_by(|one, other| ratio(one).total_cmp(&ratio(other)));
+    let peers = compared.len();
+    let median = compared.get(peers / 2).map_or(0.0, |row| ratio(row));
+    compared.truncate(WORST_CELLS);
+    format!(
+        "Testimony decides {ours} of the {} cells of [the grid](#the-grid), and the peer {peers}. \
+         Among the peer's, the median ratio is\n{median:.0}, and these are the worst:\n\n{head}\n{}",
+        cells.len(),
+        compared.join("\n")
+    )
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_cell_that_only_the_peer_decides_is_the_worst() {
+        let head = "| history | ns/op | peer ns/op | ratio |";
+        let cells = [
+            "| a | 1 | 20 | 20.0 |",
+            "| b | 1 | none in 2 s | > 9.0 |",
+            "| c | none in 2 s | 5 | - |",
+            "| d | 1 | 3 | 3.0 |",
+        ];
+        let told = grid(head, &cells);
+        assert!(
+            told.contains("3 of the 4 cells") && told.contains("is\n3,"),
+            "{told}"
+        );
+        assert!(
+            told.ends_with(&[head, cells[2], cells[3], cells[0]].join("\n")),
+            "{told}"
+        );
+    }
 
     #[test]
     fn the_manual_shows_an_excerpt_of_the_recorded_rows() {
