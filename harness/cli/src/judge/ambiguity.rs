@@ -162,9 +162,12 @@ impl AsRead {
 /// file's. Under the first reading, the proof might blame an answer that was only misread.
 fn judge_closest(file: &mut HistoryFile, closest: Closest, limits: &Limits) -> Option<Judged> {
     let mut other = closest.file;
-    let mut judged = AsRead::of(&mut other, limits)
-        .ok()?
-        .into_proof(&mut other, limits);
+    let mut judged = limits.after_verdict(|limits| {
+        let first = AsRead::of(&mut other, limits).ok()?;
+        let judged = first.into_proof(&mut other, limits);
+        // A proof that was cut short is worse than the first one.
+        (!limits.time().is_zero()).then_some(judged)
+    })?;
     let Verdict::Illegal(found) = &mut judged.judgement.verdict else {
         return None;
     };
