@@ -1,5 +1,7 @@
 //! Finds histories that could not have broken a promise, so that keeping it says nothing.
 
+use std::ops::Deref;
+
 use testimony_history::{Answer, Contents, Function, Promise, RecordedHistory};
 
 use super::attempt::{Attempt, predecessors};
@@ -46,24 +48,27 @@ pub(super) fn occasions(
 }
 
 /// Why none of these histories tests a promise about sessions, if none does.
-pub(super) fn gap<'h>(
+pub(super) fn gap<H: Deref<Target = RecordedHistory>>(
     attempt: &Attempt<'_>,
     promise: Promise,
-    parts: impl Iterator<Item = &'h RecordedHistory> + Clone,
+    mut parts: impl Iterator<Item = H> + Clone,
 ) -> Option<String> {
     let (_, then, what) = roles(promise)?;
     if parts
         .clone()
-        .all(|part| occasions(attempt, promise, &[part]) == 0)
+        .all(|part| occasions(attempt, promise, &[&part]) == 0)
     {
         return Some(format!("no process {what}, so nothing tests \"{promise}\""));
     }
     if then != Some(true) {
         return None;
     }
-    let mut all = parts.flat_map(|part| part.operations());
-    let accumulates =
-        attempt.model.contents() == Contents::Set || all.any(|op| op.input.f == Function::Append);
+    let appends = |part: H| {
+        part.operations()
+            .iter()
+            .any(|op| op.input.f == Function::Append)
+    };
+    let accumulates = attempt.model.contents() == Contents::Set || parts.any(appends);
     (!accumulates).then(|| {
         format!(
             "no answer shows which updates led to it, so nothing tests \"{promise}\". Use a \

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use rustc_hash::{FxHashMap, FxHashSet};
+use rustc_hash::FxHashSet;
 use testimony_history::{Position, Promise, RecordedHistory};
 
 use super::attempt::{Attempt, Failure, Suspects};
@@ -13,9 +13,9 @@ use crate::spec::operations::Recorded;
 use crate::spec::partition::narrow;
 use crate::spec::verdict::{Reason, Verdict, Witness};
 
-/// When operations probably took effect, by the index of their invocations: a position in the whole
-/// history, and a rank among those at that position. It only guides the search.
-pub(super) type Moments = FxHashMap<u64, (Position, u32)>;
+/// When operations probably took effect, sorted by the index of their invocations: a position in
+/// the whole history, and a rank among those at that position. It only guides the search.
+pub(super) type Moments = Vec<(u64, (Position, u32))>;
 
 /// A promise, and how to decide it.
 #[derive(Clone, Copy)]
@@ -68,7 +68,9 @@ impl Decider<'_> {
     fn likely_order(self, all: &[Recorded]) -> Vec<u32> {
         let mut order: Vec<u32> = (0..narrow(all.len())).collect();
         order.order_by(|&op| {
-            let (position, rank) = self.moments[&all[op as usize].call.index];
+            let index = all[op as usize].call.index;
+            let place = self.moments.partition_point(|&(other, _)| other < index);
+            let (_, (position, rank)) = self.moments[place];
             u64::from(position) << 32 | u64::from(rank)
         });
         order

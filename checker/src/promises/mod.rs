@@ -21,7 +21,7 @@ mod views;
 mod words;
 
 use std::borrow::Cow;
-use std::cell::{OnceCell, RefCell};
+use std::cell::RefCell;
 use std::time::Duration;
 
 use rustc_hash::FxHashMap;
@@ -113,8 +113,6 @@ impl<'a> HistorySource<'a> {
 struct KeyPart {
     /// Their numbers in the whole history.
     numbers: Vec<u32>,
-    /// Made on demand, since a promise that spans keys needs no second copy of every operation.
-    history: OnceCell<RecordedHistory>,
     /// Whether the key is known to be linearizable.
     is_linearizable: bool,
 }
@@ -144,8 +142,8 @@ fn stronger(promise: Promise) -> Option<Promise> {
     }
 }
 
-/// Why a promise was not shown to hold, and in which part of the history.
-type Attempted<'h> = Result<(), (Failure, &'h RecordedHistory)>;
+/// Why a promise was not shown to hold, and on which key, unless in the whole history.
+type Attempted<'h> = Result<(), (Failure, Option<&'h KeyPart>)>;
 
 impl<'a> Inquiry<'a> {
     /// Finds the linearizable keys. Each key starts as `initial`.
@@ -234,6 +232,7 @@ impl<'a> Inquiry<'a> {
             }
             inquiry.add_key(key);
         }
+        inquiry.moments.sort_unstable();
         inquiry.witness.partitions.order_by_key(|it| it.key.clone());
         inquiry
     }
@@ -249,23 +248,21 @@ impl<'a> Inquiry<'a> {
         numbers.iter().map(|&op| all[op as usize].clone()).collect()
     }
 
-    /// The history of a key, or the whole one.
-    fn part<'s>(&'s self, key: Option<&'s KeyPart>) -> &'s RecordedHistory {
+    /// The history of a key, or the whole one. Keeping those of the keys would double the memory.
+    fn part(&self, key: Option<&KeyPart>) -> Cow<'_, RecordedHistory> {
         match key {
-            Some(key) => key
-                .history
-                .get_or_init(|| excerpt(self.select(&key.numbers))),
-            None => &self.whole,
+            Some(key) => Cow::Owned(excerpt(self.select(&key.numbers))),
+            None => Cow::Borrowed(&self.whole),
         }
     }
 
     fn add_key(&mut self, numbers: Vec<u32>) {
         let operations = self.select(&numbers);
         let mut calls: FxHashMap<u64, Position> = FxHashMap::default();
+        let mut moments = FxHashMap::default();
         for op in &operations {
             calls.insert(op.call.index, op.called);
-            self.moments
-                .insert(op.call.index, (op.returned.unwrap_or(Position::MAX), 0));
+            moments.insert(op.call.index, (op.returned.unwrap_or(Position::MAX), 0));
         }
         let key = excerpt(operations);
         // Only a lease gives a renewal its meaning.
@@ -280,11 +277,11 @@ impl<'a> Inquiry<'a> {
                 .flat_map(|it| &it.order),
         ) {
             now = calls[index].max(now);
-            self.moments.insert(*index, (now, rank));
+            moments.insert(*index, (now, rank));
         }
+        self.moments.extend(moments);
         self.keys.push(KeyPart {
             numbers,
-            history: OnceCell::new(),
             is_linearizable: witness.is_some(),
         });
         self.witness
@@ -379,7 +376,8 @@ impl<'a> Inquiry<'a> {
                 steps: self.total.steps(),
                 ..Exhausted::because(reason)
             }),
-            Err((Failure::Broken(suspects), part)) => {
+            Err((Failure::Broken(suspects), key)) => {
+                let part = &*self.part(key);
                 let shrunk =
                     shrink::shrink(&self.total, self.decider(promise, false), part, suspects);
                 Verdict::Illegal(Box::new(words::counterexample(
@@ -494,10 +492,10 @@ impl<'a> Inquiry<'a> {
             .err()
             .or_else(|| self.problem.clone())
         {
-            return Err((problem.into(), &self.whole));
+            return Err((problem.into(), None));
         }
         if self.is_stopped {
-            return Err((Reason::Stopped.into(), &self.whole));
+            return Err((Reason::Stopped.into(), None));
         }
         if self.is_implied(promise) {
             return Ok(());
@@ -517,9 +515,9 @@ impl<'a> Inquiry<'a> {
             found = Ok(());
             for key in std::mem::take(&mut open) {
                 if !is_asked && self.total.is_stopped() {
-                    return Err((Reason::Stopped.into(), &self.whole));
+                    return Err((Reason::Stopped.into(), None));
                 }
-                let part = self.part(key);
+                let part = &*self.part(key);
                 let attempt = if is_across {
                     self.total.within(ACROSS_KEYS_STEPS)
                 } else if is_brief {
@@ -531,8 +529,8 @@ impl<'a> Inquiry<'a> {
                 self.total.spend(attempt.steps());
                 match decided {
                     Ok(()) => continue,
-                    Err(broken @ Failure::Broken(_)) => return Err((broken, part)),
-                    Err(undecided) => found = Err((undecided, part)),
+                    Err(broken @ Failure::Broken(_)) => return Err((broken, key)),
+                    Err(undecided) => found = Err((undecided, key)),
                 }
                 open.push(key);
                 if !is_asked && open.len() >= HARD_KEYS_MAX {
@@ -545,7 +543,7 @@ impl<'a> Inquiry<'a> {
         }
         let all = parts(true).into_iter().map(|key| self.part(key));
         match coverage::gap(&self.total, promise, all) {
-            Some(gap) if !follows() => Err((Reason::Untested(gap).into(), &self.whole)),
+            Some(gap) if !follows() => Err((Reason::Untested(gap).into(), None)),
             _ => found,
         }
     }

@@ -12,16 +12,20 @@ use crate::spec::operations::Recorded;
 #[derive(Clone, Default)]
 pub(super) struct OperationFacts {
     pub(super) needs: Box<[Rc<Need>]>,
-    /// The number of its key.
-    pub(super) key: u32,
-    /// The operations on its key.
-    pub(super) neighbours: Rc<[u32]>,
-    /// The updates among them.
-    pub(super) updates: Rc<[u32]>,
+    pub(super) key: Rc<KeyFacts>,
     /// The amount that it adds to a counter, or to the length of a log.
     pub(super) amount: i128,
     /// The sum that it found, if its key only grows. The box saves 24 bytes on every other key.
     pub(super) height: Option<Box<i128>>,
+}
+
+/// What the operations on one key share.
+#[derive(Default)]
+pub(super) struct KeyFacts {
+    pub(super) number: u32,
+    pub(super) operations: Vec<u32>,
+    /// The updates among them.
+    pub(super) updates: Rc<[u32]>,
 }
 
 impl OperationFacts {
@@ -37,7 +41,7 @@ impl OperationFacts {
         let sources = self.needs.iter().flat_map(|need| match &**need {
             Need::Ending(ending) => [&ending.bases[..], &ending.tail].concat(),
             Need::Sum(Sum { or_less: true, .. }) => Vec::new(),
-            Need::Sum(_) | Need::Replay => self.updates.to_vec(),
+            Need::Sum(_) | Need::Replay => self.key.updates.to_vec(),
         });
         sources.collect()
     }
@@ -61,11 +65,14 @@ pub(super) fn facts(
             facts[op as usize].amount = reader.amount(&all[op as usize])?;
         }
         let grows = !updates.is_empty() && updates.iter().all(|&op| facts[op as usize].amount > 0);
-        let key = Rc::<[u32]>::from(key);
-        for &op in key.iter().filter(|&&op| is_wanted(op)) {
+        let key = Rc::new(KeyFacts {
+            number,
+            operations: key,
+            updates,
+        });
+        for &op in key.operations.iter().filter(|&&op| is_wanted(op)) {
             let known = &mut facts[op as usize];
-            (known.neighbours, known.updates) = (key.clone(), updates.clone());
-            known.key = number;
+            known.key = Rc::clone(&key);
             known.needs = reader.needs(&all[op as usize])?.into();
             known.height = match known.needs.first().filter(|_| grows).map(|it| &**it) {
                 Some(Need::Sum(Sum {
@@ -81,7 +88,7 @@ pub(super) fn facts(
             if let Some(Need::Ending(ending)) = known.needs.first().map(|it| &**it) {
                 attempt.store(4 * (ending.bases.len() + ending.tail.len()));
             }
-            attempt.store(2 * size_of::<OperationFacts>() + 8 * known.needs.len());
+            attempt.store(4 * size_of::<OperationFacts>() + 8 * known.needs.len());
             attempt.may_go_on()?;
         }
     }

@@ -50,6 +50,11 @@ pub(crate) fn guarantees(
     let inquiry = Inquiry::of(model, initial, stretch.as_ref().unwrap_or(history), &budget);
     let mut glance = Glance {
         inquiry: &inquiry,
+        keys: inquiry
+            .keys
+            .iter()
+            .map(|key| inquiry.part(Some(key)).into_owned())
+            .collect(),
         history,
         is_whole,
         steps,
@@ -70,6 +75,7 @@ pub(crate) fn guarantees(
 
 struct Glance<'a> {
     inquiry: &'a Inquiry<'a>,
+    keys: Vec<RecordedHistory>,
     /// All that was recorded; the inquiry may have only a stretch of it.
     history: &'a RecordedHistory,
     is_whole: bool,
@@ -98,7 +104,7 @@ impl Glance<'_> {
             let is_implied =
                 key.is_linearizable || self.is_sequential[at] && !heeds_real_time(promise);
             if !is_implied
-                && self.keeps(promise, inquiry.part(Some(key)), &mut attempts)
+                && self.keeps(promise, &self.keys[at], &mut attempts)
                 && spans_keys(promise)
             {
                 self.is_sequential[at] = true;
@@ -106,11 +112,7 @@ impl Glance<'_> {
         }
         let parts = match spans_keys(promise) {
             true => vec![&inquiry.whole],
-            false => inquiry
-                .keys
-                .iter()
-                .map(|key| inquiry.part(Some(key)))
-                .collect(),
+            false => self.keys.iter().collect(),
         };
         let is_each_kept = attempts.example.is_none() && !attempts.is_open;
         let may_clash = spans_keys(promise) && inquiry.keys.len() > 1;

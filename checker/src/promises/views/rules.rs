@@ -90,7 +90,7 @@ impl PromiseRules<'_> {
         }
         let key_of = |node: u32| {
             let facts = self.facts.get(node as usize)?;
-            self.is_update(node).then_some(facts.key)
+            self.is_update(node).then_some(facts.key.number)
         };
         let mut graph = ViewGraph::new(attempt, order, &key_of);
         let mut link =
@@ -135,7 +135,11 @@ impl PromiseRules<'_> {
     }
 
     fn is_update(&self, op: u32) -> bool {
-        self.facts[op as usize].updates.binary_search(&op).is_ok()
+        self.facts[op as usize]
+            .key
+            .updates
+            .binary_search(&op)
+            .is_ok()
     }
 
     /// Orders the updates of the only key by real time.

@@ -54,7 +54,11 @@ impl<'a> Sight<'a> {
         floor: u32,
     ) -> Self {
         let facts = &rules.facts[op as usize];
-        let whole = if floor == 0 { &facts.updates[..] } else { &[] };
+        let whole = if floor == 0 {
+            &facts.key.updates[..]
+        } else {
+            &[]
+        };
         graph.attempt.visit(16 + 2 * whole.len());
         if rules.promise != Promise::Sequential {
             // A write that the answer must show may be far back. If no edge shows it directly, it
@@ -65,7 +69,7 @@ impl<'a> Sight<'a> {
                 }),
                 _ => false,
             };
-            let mut updates = graph.updates(facts.key, floor, u32::MAX).iter();
+            let mut updates = graph.updates(facts.key.number, floor, u32::MAX).iter();
             let first = updates.find(|it| !is_certain(it));
             let first = first.map_or(u32::MAX, |&it| graph.place(it));
             graph.walk(rules.view(op), first, true);
@@ -97,7 +101,7 @@ impl<'a> Sight<'a> {
     /// Those of some sorted updates of the key that it sees, from the floor on.
     fn seen(&self, among: &[u32]) -> Vec<u32> {
         let end = self.place(self.rules.view(self.op));
-        let stretch = self.graph.updates(self.facts.key, self.floor, end);
+        let stretch = self.graph.updates(self.facts.key.number, self.floor, end);
         let visits = stretch.len().min(among.len());
         self.graph.attempt.visit(visits);
         if among.len() <= stretch.len() {
@@ -110,7 +114,7 @@ impl<'a> Sight<'a> {
 
     /// The other updates of the key that it sees, or those that it does not, in order.
     pub(super) fn updates(&self, seen: bool) -> Vec<u32> {
-        let all = &self.facts.updates;
+        let all = &self.facts.key.updates;
         let mut updates = match seen {
             true => self.seen(all),
             false => all.iter().copied().filter(|&it| !self.sees(it)).collect(),
@@ -223,7 +227,7 @@ impl<'a> Sight<'a> {
                     .as_deref()
                     .is_some_and(|found| found + own > height)
         };
-        let higher = self.facts.neighbours.iter().filter(is_higher);
+        let higher = self.facts.key.operations.iter().filter(is_higher);
         let first = *higher.min_by_key(|&&it| self.place(it))?;
         let mut repairs = vec![Repair::Hide(self.rules.view(first))];
         if self.rules.view(first) != first && self.sees(first) {
@@ -244,6 +248,7 @@ impl<'a> Sight<'a> {
     fn shortfall(&self, need: &Sum) -> i128 {
         let counted = self
             .facts
+            .key
             .updates
             .iter()
             .filter(|&&it| self.sees(it) && self.counts(need, it));
