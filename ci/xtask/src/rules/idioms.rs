@@ -27,25 +27,25 @@ struct IdiomLimit {
 const LIMITS: [IdiomLimit; 5] = [
     IdiomLimit {
         idiom: Idiom::ArgumentCalledIt,
-        count: 3_228,
+        count: 3_205,
         name: "closure arguments called `it`",
         advice: "name the argument for what it is",
     },
     IdiomLimit {
         idiom: Idiom::PackedAssignment,
-        count: 1_775,
+        count: 1_768,
         name: "assignments packed into tuples",
         advice: "write one `let` for each value",
     },
     IdiomLimit {
         idiom: Idiom::FilterAsIf,
-        count: 352,
+        count: 351,
         name: "uses of `.filter(|_| condition)`",
         advice: "write an `if`",
     },
     IdiomLimit {
         idiom: Idiom::MatchOnBool,
-        count: 348,
+        count: 346,
         name: "matches on a bool",
         advice: "write an `if`",
     },

@@ -17,11 +17,9 @@ mod trial;
 mod values;
 
 use testimony_checker::beginning::AnyBeginning;
-use testimony_checker::{
-    Budget, Counterexample, Exhausted, Reason, Standing, Verdict, decide_recorded,
-};
+use testimony_checker::{Budget, Counterexample, Exhausted, Reason, Standing, Verdict};
+use testimony_history::Property;
 use testimony_history::account::{Concern, Doubt};
-use testimony_history::{Property, RecordedHistory};
 
 use crate::files::history_file::HistoryFile;
 use crate::files::keys;
@@ -247,10 +245,4 @@ fn certainty(file: &HistoryFile, found: &Counterexample, budget: &Budget) -> Cer
     } else {
         Certainty::Certain
     }
-}
-
-fn is_linearizable(file: &HistoryFile, history: &RecordedHistory, limits: &Limits) -> bool {
-    let (budget, _deadline) = limits.start();
-    let decision = decide_recorded(file.model(), file.initial.as_ref(), history, &budget);
-    !decision.is_illegal() && !decision.is_undecided()
 }

@@ -96,7 +96,12 @@ impl JudgedRun {
             ..as_recorded(&artifacts.plan)
         };
         let file = HistoryFile::load(folder.path(), &reading)?;
-        JudgedRun::of_checked(folder, artifacts, Checked::of_run(file, limits)?)
+        let checked = if has_fixed_bytes(&artifacts.plan) {
+            Checked::of_run(file, &limits.for_fixed_bytes())
+        } else {
+            Checked::of_run(file, limits)
+        };
+        JudgedRun::of_checked(folder, artifacts, checked?)
     }
 
     /// The same, where the history has been judged.

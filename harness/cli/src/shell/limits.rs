@@ -55,6 +55,8 @@ pub(crate) struct Extras {
     spent_micros: Arc<AtomicU64>,
     /// Runs during such work, so that all its checks end together.
     running: Option<Stopwatch>,
+    /// Whether only steps bound that work, so that it gives the same on a busy machine.
+    ignores_the_clock: bool,
 }
 
 impl Limits {
@@ -69,15 +71,22 @@ impl Limits {
 
     /// The same limits, with none of the [`Extras`] spent.
     pub(crate) fn for_next_history(&self) -> Self {
-        Limits {
-            extras: Extras::default(),
-            ..self.clone()
-        }
+        let mut limits = self.clone();
+        limits.extras.spent_micros = Arc::default();
+        limits.extras.running = None;
+        limits
+    }
+
+    /// The same limits for a run in virtual time, whose files must not depend on a clock.
+    pub(crate) fn for_fixed_bytes(&self) -> Self {
+        let mut limits = self.clone();
+        limits.extras.ignores_the_clock = true;
+        limits
     }
 
     /// Runs work that cannot change the verdict, with what is left of the [`Extras`] as its limits.
     pub(crate) fn after_verdict<T>(&self, work: impl FnOnce(&Limits) -> T) -> T {
-        if self.extras.running.is_some() {
+        if self.extras.running.is_some() || self.extras.ignores_the_clock {
             return work(self);
         }
         let spent = Duration::from_micros(self.extras.spent_micros.load(Ordering::Relaxed));
@@ -215,6 +224,12 @@ mod tests {
         });
         assert!(limits.after_verdict(Limits::time).is_zero());
         assert_eq!(Some(limits.time()), limits.time_limit);
+        assert!(
+            !limits
+                .for_fixed_bytes()
+                .after_verdict(Limits::time)
+                .is_zero()
+        );
         let next = limits.for_next_history();
         assert_eq!(
             next.after_verdict(|extras| extras.time_limit),

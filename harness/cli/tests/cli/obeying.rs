@@ -145,7 +145,8 @@ const OPTIONS: &str = r#"
 /// The options that are about the runs and their output, and not about a plan.
 const OTHERS: &str = "--seed --seeds --runs --for --shard --jobs --keep-going --to-the-end --dry-run \
     --no-shrink --no-regressions --out --out-limit --keep --keep-data --open --junit --json \
-    --color --quiet --verbose --help --time-limit --memory-limit --step-limit --threads";
+    --earlier --color --quiet --verbose --help --time-limit --memory-limit --step-limit \
+    --threads";
 
 #[test]
 fn every_option_of_every_command_reaches_the_plan_or_is_refused() {

@@ -92,9 +92,7 @@ impl<'a> Setup<'a> {
             reader: self.reader,
             is_unusual: false,
         };
-        spelling
-            .text(history, &|place| millisecond(place) * 1_000_000)
-            .replace("[pod/control] INFO jepsen.print", "INFO  jepsen.util -")
+        spelling.text(history, &|place| millisecond(place) * 1_000_000)
     }
 
     /// The report of each history, from one command. That of a refused file is empty.
