@@ -15,35 +15,51 @@ const LINTS: &str = "clippy --workspace --all-targets --locked \
 const TESTS: &str = "test --workspace --locked";
 /// The protocol that others wrote is behind a feature.
 const TIKV_TESTS: &str = "test --locked --lib --package=testimony-consensus --all-features tikv";
-/// The test programs that hold slow tests, built as the README's first command builds. Their other
-/// tests run again, and one of those shows that an optimised simulator writes the same bytes.
-const SLOW_TESTS: &str = "test --release --workspace --locked --no-fail-fast \
-    --features=slow-tests --test=claims --test=engine --test=lab --test=cli";
-/// How many times their default number of cases the optimised tests draw.
+/// The slow tests are built as the README's first command builds. The other tests of their programs
+/// run again, and one of those shows that an optimised simulator writes the same bytes.
+const SLOW_TESTS: &str = "test --release --workspace --locked --no-fail-fast --features=slow-tests";
+const OF_LIBRARIES: &str = "--test=claims --test=engine --test=lab";
+const OF_COMMANDS: &str = "--test=cli";
+/// How many times their default number of cases the optimised tests of the libraries draw. Each
+/// case of the commands starts the program, so those keep their number.
 const TIMES: u32 = 3;
 
 /// Most slow tests wait for their clusters, so more of them run at once than there are cores.
 const THREADS_PER_CORE: usize = 2;
 
 /// Checks format, layers, tidiness and lints, and runs the README's tests and the slow ones.
+///
+/// The slow tests of the commands come first, because they leave the cores idle for much of their
+/// time. All other builds use that time.
 pub(crate) fn run() -> Result<()> {
+    // It is silent, because the command that needs this build reports its errors again.
+    let quick_build = Background::start(&format!("{TESTS} --no-run"), Stdio::null())?;
     cargo(&["fmt", "--all", "--check"], &[])?;
     layers::check()?;
     tidy::check()?;
     public::check()?;
-    // It is silent, because the command that needs this build reports its errors again.
-    let head_start = Background::start(&format!("{SLOW_TESTS} --no-run"), Stdio::null())?;
-    cargo(&words(TESTS), &[])?;
-    no_warnings(TESTS)?;
-    toolbox::say("building the slow tests with --release, which takes minutes");
-    let _ = head_start.wait();
+    cargo(&words(&format!("{SLOW_TESTS} {OF_COMMANDS} --no-run")), &[])?;
     let lints = Background::start(LINTS, Stdio::inherit())?;
     let tikv_tests = Background::start(TIKV_TESTS, Stdio::inherit())?;
+    let commands = slow_tests(OF_COMMANDS, 1);
+    let libraries = slow_tests(OF_LIBRARIES, TIMES);
+    let _ = quick_build.wait();
+    cargo(&words(TESTS), &[])?;
+    no_warnings(TESTS)?;
+    lints
+        .wait()
+        .and(tikv_tests.wait())
+        .and(commands)
+        .and(libraries)
+}
+
+fn slow_tests(programs: &str, times: u32) -> Result<()> {
     let threads = THREADS_PER_CORE * thread::available_parallelism().map_or(1, usize::from);
-    let slow_tests = format!("{SLOW_TESTS} -- --test-threads={threads}");
-    let times = [("TESTIMONY_TIMES", TIMES.to_string())];
-    let tested = cargo(&words(&slow_tests), &times);
-    lints.wait().and(tikv_tests.wait()).and(tested)
+    let arguments = format!("{SLOW_TESTS} {programs} -- --test-threads={threads}");
+    cargo(
+        &words(&arguments),
+        &[("TESTIMONY_TIMES", times.to_string())],
+    )
 }
 
 fn words(arguments: &str) -> Vec<&str> {

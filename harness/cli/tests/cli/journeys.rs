@@ -13,7 +13,7 @@ macro_rules! journeys {
 
 // Tests begin in the order of their names, and the labs in real time take longest.
 journeys! {
-    simulator_with_a_wrong_answer: simulated("linearizability", "raft", "half-quorum", BRIEF);
+    simulator_with_a_wrong_answer: simulated("linearizability", "raft", "stale-leader-read", BRIEF);
     simulator_with_a_crash: simulated("crash", "single", "crash-taken-for-damage", BRIEF);
     simulator_with_a_stall: simulated("stall", "single", "recovery-never-ends", BRIEF);
     simulator_with_a_divergence: simulated("divergence", "raft", "snapshot-misses-last", WRITES);
