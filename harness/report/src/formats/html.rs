@@ -40,6 +40,12 @@ fn banner(report: &Report<'_>) -> Banner {
     let mut meaning = report.shortcomings();
     meaning.truncate(deaths.map_or(0, |run| run.leading_shortcomings()));
     meaning.push(report.reason());
+    if report.counterexample().is_some()
+        && let Some(finding) = report.finding()
+        && !meaning.contains(&finding.text)
+    {
+        meaning.push(finding.text.clone());
+    }
     let advice = report
         .exhausted()
         .map(|it| advice::after_undecided(&it.reason));
