@@ -121,10 +121,8 @@
     TESTIMONY_HUNT: 10m
   cache:
     - *testimony-build
-    # The results of this job's earlier hunts. A new branch begins with those of the default one.
+    # The results of this job's earlier hunts on this branch.
     - key: testimony-hunts-$CI_JOB_NAME_SLUG-$CI_COMMIT_REF_SLUG
-      fallback_keys:
-        - testimony-hunts-$CI_JOB_NAME_SLUG-$CI_DEFAULT_BRANCH
       when: always
       paths:
         - .testimony-hunts

@@ -60,9 +60,9 @@ pub(crate) struct Account {
     /// Whether a person has ended it.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) interrupted: bool,
-    /// The signatures that also showed in runs which count for another finding.
-    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
-    pub(crate) further_signatures: BTreeSet<String>,
+    /// How often each signature showed in runs that count for another finding.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub(crate) further_signatures: Counts,
     /// How many broken runs of a repeated plan only completed too few of their listed calls.
     #[serde(skip)]
     pub(crate) unserved: u64,
@@ -92,6 +92,13 @@ impl Account {
         let causes = self.causes.iter().filter(|it| it.outcome == outcome);
         let passed = u64::from(outcome == RunOutcome::Pass) * self.passed;
         causes.fold(passed, |sum, it| sum.saturating_add(it.count))
+    }
+
+    /// Whether it says what became of each of its runs.
+    pub(crate) fn adds_up(&self) -> bool {
+        let failed = self.causes.iter().map(|cause| cause.count);
+        let known = self.known.values().copied();
+        counts::total(failed.chain(known).chain([self.passed])) >= self.runs
     }
 
     /// Its causes, the known ones too.
@@ -137,8 +144,11 @@ impl Account {
         let mut best = attempts.pop()?;
         for other in attempts.iter().rev() {
             best.clear_broken_runs(other);
-            best.further_signatures
-                .extend(other.further_signatures.clone());
+            for (signature, runs) in &other.further_signatures {
+                best.further_signatures
+                    .entry(signature.clone())
+                    .or_insert(*runs);
+            }
             best.panics.extend(other.panics.clone());
             best.coverage.assertions.extend(&other.coverage.assertions);
         }

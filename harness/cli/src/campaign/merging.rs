@@ -71,7 +71,8 @@ impl Merger {
             let (one, other) = (pair[0].part, pair[1].part);
             ensure!(
                 one.is_sibling_of(other) || one.end <= other.first,
-                "{one} and {other} have seeds in common"
+                "{one} and {other} may have seeds in common; give the results of an earlier hunt \
+                 with --earlier"
             );
         }
         let causes = whole.accounts.iter().flat_map(|it| &it.causes);

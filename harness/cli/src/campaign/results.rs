@@ -5,7 +5,7 @@ mod file;
 mod known;
 mod sums;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use testimony_report::{RunOutcome, counted};
 
@@ -147,12 +147,13 @@ impl Results {
         self.change_runs(&|_| true);
     }
 
-    /// Adds hunts to compare this one with. It may be among them itself, if it is merged again.
+    /// Adds hunts to compare this one with. Those that did not begin before it are left out.
     pub(crate) fn remember(&mut self, mut hunts: Vec<HuntRecord>) {
         hunts.extend(self.earlier.take().into_iter().flatten());
         let shards = self.accounts.iter().flat_map(|account| &account.hunt);
-        let own = BTreeSet::from_iter(shards.map(|facts| &facts.started));
-        hunts.retain(|hunt| !own.contains(&hunt.started));
+        if let Some(started) = shards.map(|facts| &facts.started).min() {
+            hunts.retain(|hunt| hunt.started < *started);
+        }
         self.earlier = Some(HuntRecord::in_order(hunts));
     }
 

@@ -8,6 +8,7 @@ pub(crate) mod real_time;
 mod remembered;
 mod repeating;
 mod runs;
+mod scope;
 pub(crate) mod setup;
 
 use std::time::Duration;
@@ -233,6 +234,7 @@ fn facts(setup: &HuntSetup<'_>) -> HuntFacts {
     let mut facts = HuntFacts {
         started: Utc::now().to_rfc3339_opts(SecondsFormat::Micros, true),
         commits: checkout::commit().into_iter().collect(),
+        scope: scope::of(setup),
         weaker_lab: setup.weaker_lab.clone(),
         known_entries: hunt
             .known_findings()

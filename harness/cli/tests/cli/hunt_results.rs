@@ -67,6 +67,39 @@ fn the_shard_of_an_older_release_merges_and_claims_no_coverage() {
     let merged = typed(folder.path(), "merge old.json").exits_with(0);
     let merged = merged.says(&["and 7 faults", "1 with a known cause", "not recorded"]);
     assert!(!merged.stdout.contains("none was injected"));
+    let damaged = shard.to_string().replace("\"^crash\":1", "");
+    file(folder.path(), "old.json", damaged);
+    typed(folder.path(), "merge old.json")
+        .exits_with(2)
+        .complains(&["what became of all runs"]);
+}
+
+#[test]
+fn only_a_hunt_that_tests_alike_counts_against_a_finding() {
+    let folder = tempfile::tempdir().unwrap();
+    let at = folder.path();
+    let hunt = "hunt --target single --time 2s --rate 30 --nodes 3 --workload register --no-shrink";
+    typed(
+        at,
+        &format!("{hunt} --seeds 20 --bug crash-taken-for-damage --out red"),
+    )
+    .exits_with(1);
+    for weaker in [
+        "",
+        "--promise eventual",
+        "--no-audit",
+        "--nemesis pause",
+        "--clients 10",
+    ] {
+        typed(at, &format!("{hunt} --seeds 1 --earlier red {weaker}"));
+        let trend = &results(at, "runs")["earlier_findings"][0]["trend"];
+        assert_eq!(trend["mark"], "unseen");
+        assert_eq!(
+            trend["differences"] == json!([]),
+            weaker.is_empty(),
+            "{weaker}: {trend}"
+        );
+    }
 }
 
 #[test]

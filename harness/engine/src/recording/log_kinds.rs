@@ -22,9 +22,10 @@ pub struct LogKinds {
 }
 
 impl LogKinds {
-    /// Notes a line. An indented line is left out, because it only continues the one before it.
+    /// Notes a line, unless it belongs to a stack trace. That follows from a crash, and says
+    /// nothing about what led to it.
     pub fn add(&mut self, line: &str) {
-        if line.starts_with('\t') || line.starts_with("  ") {
+        if is_of_stack_trace(line) {
             return;
         }
         let kind = LogKinds::kind_of(line);
@@ -60,6 +61,10 @@ impl LogKinds {
             }
             start += part.len();
         }
+        let closes = |letter: &char| ")]}>\"'".contains(*letter);
+        if !kind.is_empty() {
+            kind.extend(line[last_end..].chars().take(LINE_MAX).take_while(closes));
+        }
         kind
     }
 
@@ -67,6 +72,22 @@ impl LogKinds {
     pub fn pattern_of(kind: &str) -> String {
         Vec::from_iter(kind.split(GAP).map(regex_lite::escape)).join(".*")
     }
+}
+
+/// Most languages indent their frames. Go writes a call, and only its place is indented.
+fn is_of_stack_trace(line: &str) -> bool {
+    const STARTS: [&str; 7] = [
+        "\t",
+        "  ",
+        "goroutine ",
+        "created by ",
+        "Traceback (",
+        "stack backtrace:",
+        "note: run with",
+    ];
+    let callee = line.split_once('(').map(|(callee, _)| callee);
+    let is_call = callee.is_some_and(|name| name.contains('.') && !name.contains(' '));
+    (is_call && line.ends_with(')')) || STARTS.iter().any(|start| line.starts_with(start))
 }
 
 /// Appends the text between two words, with a gap from its first varying letter to its last.
@@ -91,6 +112,8 @@ mod tests {
         log.add("12:00:01.5 \x1b[1mINFO\x1b[0m n1 sent [1, 2] to 10.0.0.1:80");
         log.add("13:10:00.0 INFO n2 sent [7] to 10.0.0.2:80");
         log.add("  at Server.main");
+        log.add("goroutine 1 [running]:");
+        log.add("main.(*Store).load(0xc0, {0x1, 0x2})");
         log.add("42");
         assert_eq!(Vec::from_iter(log.kinds), ["INFO … sent […] to"]);
     }

@@ -25,7 +25,7 @@ pub(crate) struct Cause {
     /// Whether its runs had a symptom that nothing has explained. A hunt forgives none of those.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) open: bool,
-    /// The run with the fewest operations.
+    /// The best example of its runs.
     pub(crate) smallest: Found,
     /// Present if the scenario knows these runs already.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -86,6 +86,9 @@ pub(crate) struct Found {
     /// How many operations it completed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) operations: Option<u64>,
+    /// Whether this run of a hunt has other findings too. `shrink` follows the earliest.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) has_other_findings: bool,
     /// Where the recording of its shrunk plan is.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) shrunk: Option<String>,
@@ -184,11 +187,20 @@ impl Found {
         }
     }
 
+    /// The best example has no other finding that shrinking could follow, and is in the hunt's own
+    /// lab, which replays it best.
+    ///
     /// Older files have no sizes, and of their runs one with a recording is the best example.
     fn size(&self) -> impl Ord {
         let operations = self.operations.unwrap_or(u64::MAX);
         let is_unrecorded = self.folder.is_empty();
-        (operations, is_unrecorded, self.seed)
+        (
+            self.has_other_findings,
+            self.lab.is_some(),
+            operations,
+            is_unrecorded,
+            self.seed,
+        )
     }
 
     /// The first line of its words, without a full stop.

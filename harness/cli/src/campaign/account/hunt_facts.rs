@@ -1,6 +1,6 @@
 //! What a hunt knows beside its runs: what it tested, what it could draw, and why it ended.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 
@@ -23,6 +23,8 @@ pub(crate) struct HuntFacts {
     pub(crate) workloads: Vec<String>,
     /// The kinds of faults that could not take effect.
     pub(crate) dropped: BTreeSet<String>,
+    /// A fingerprint of each key and option that says how it tests.
+    pub(crate) scope: BTreeMap<String, String>,
     /// The entries of `hunt.known`.
     pub(crate) known_entries: BTreeSet<String>,
     /// Whether `--for` has ended a run, or left no time for one.

@@ -18,8 +18,10 @@ pub(crate) struct HuntRecord {
     pub(crate) started: String,
     pub(crate) commit: Option<String>,
     pub(crate) seeds: Range<u64>,
-    /// Its lab, the faults and workloads that it could draw, and the settings that it varied.
-    pub(crate) scope: BTreeSet<String>,
+    /// A fingerprint of each key and option that says how it tested.
+    pub(crate) scope: BTreeMap<String, String>,
+    /// The scenario and the options as a whole, which is all that older releases say of that.
+    pub(crate) subject: String,
     /// How many runs passed or had a finding.
     pub(crate) judged: u64,
     pub(crate) passed: u64,
@@ -27,8 +29,8 @@ pub(crate) struct HuntRecord {
     pub(crate) open: u64,
     /// By signature.
     pub(crate) findings: BTreeMap<String, Sighting>,
-    /// The signatures that also showed in runs which count for another finding.
-    pub(crate) further_signatures: BTreeSet<String>,
+    /// How often each signature showed in runs that count for another finding.
+    pub(crate) further_signatures: Counts,
 }
 
 /// The runs of one hunt that had one finding.
@@ -67,6 +69,17 @@ impl HuntRecord {
             return self == other;
         }
         self.started == other.started && self.seeds.start == other.seeds.start
+    }
+
+    /// The keys and options by which the two hunts may have tested differently.
+    pub(crate) fn differences_from(&self, other: &HuntRecord) -> Vec<String> {
+        if self.scope.is_empty() || other.scope.is_empty() {
+            let differs = self.subject != other.subject;
+            return Vec::from_iter(differs.then(|| "its scenario or options".to_owned()));
+        }
+        let mut keys = BTreeSet::from_iter(self.scope.keys().chain(other.scope.keys()));
+        keys.retain(|key| self.scope.get(*key) != other.scope.get(*key));
+        keys.into_iter().cloned().collect()
     }
 
     pub(crate) fn shares_seeds_with(&self, other: &HuntRecord) -> bool {

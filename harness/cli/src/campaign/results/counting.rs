@@ -4,6 +4,7 @@ use testimony_report::RunOutcome;
 
 use super::{PANICS_KEPT, Results};
 use crate::campaign::account::cause::{Cause, Found};
+use crate::campaign::account::counts::add_to;
 use crate::campaign::decision::repeats::Settlement;
 use crate::campaign::run_result::RunResult;
 
@@ -77,7 +78,13 @@ impl Results {
                 .signatures
                 .iter()
                 .filter(|other| **other != cause.signature);
-            self.own().further_signatures.extend(further.cloned());
+            for signature in further {
+                add_to(
+                    &mut self.own().further_signatures,
+                    signature,
+                    is_seed.into(),
+                );
+            }
         } else if is_seed {
             self.list_trouble(found.seed, format!("{}: {}", found.finding, found.what));
         }
@@ -121,6 +128,7 @@ impl Results {
             lab: lab.filter(|lab| *lab != self.subject.lab),
             drawn: drawn.unwrap_or_default(),
             operations: Some(run.summary.completed()),
+            has_other_findings: run.drawn.is_some() && run.signatures.len() > 1,
             shrunk: None,
         };
         found.command = self.subject.again(&found);

@@ -68,6 +68,12 @@ impl Results {
             true => std::mem::take(&mut file.shards),
             false => file.accounts_from_sums(),
         };
+        if let Some(account) = accounts.iter().find(|account| !account.adds_up()) {
+            anyhow::bail!(
+                "it does not say what became of all runs of {}",
+                account.part
+            );
+        }
         let mut results = Results {
             subject: Subject {
                 method: file.command,

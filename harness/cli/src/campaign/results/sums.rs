@@ -8,7 +8,7 @@ use super::{PANICS_KEPT, Results};
 use crate::campaign::account::Account;
 use crate::campaign::account::activity::Activity;
 use crate::campaign::account::cause::Cause;
-use crate::campaign::account::counts::total;
+use crate::campaign::account::counts::{Counts, add_all, total};
 use crate::campaign::account::hunt_facts::HuntFacts;
 use crate::campaign::schedule::FirstRun;
 use crate::judge::own_coverage::OwnCoverage;
@@ -85,6 +85,19 @@ impl Results {
     pub(crate) fn first_runs_that(&self, have_passed: bool) -> u64 {
         let counts = |outcome: &RunOutcome| (*outcome == RunOutcome::Pass) == have_passed;
         self.first_runs().into_values().filter(counts).count() as u64
+    }
+
+    /// How often each signature showed in runs that count for another finding.
+    pub(crate) fn further_signatures(&self) -> Counts {
+        let mut all = Counts::new();
+        for account in &self.accounts {
+            add_all(&mut all, &account.further_signatures);
+        }
+        // The accounts do not count the first runs, which every shard makes.
+        for runs in all.values_mut() {
+            *runs = 1.max(*runs);
+        }
+        all
     }
 
     pub(crate) fn unfinished(&self) -> BTreeSet<u64> {

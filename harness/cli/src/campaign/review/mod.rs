@@ -6,15 +6,14 @@ pub(crate) mod shared;
 pub(crate) mod suggestion;
 pub(crate) mod trend;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use serde::Serialize;
 use testimony_report::RunOutcome;
 
-use crate::campaign::account::Account;
 use crate::campaign::account::cause::Cause;
 use crate::campaign::account::circumstances::CircumstanceCounts;
-use crate::campaign::account::counts::add_to;
+use crate::campaign::account::counts::{add_to, count_of, total};
 use crate::campaign::account::record::HuntRecord;
 use crate::campaign::results::Results;
 use crate::campaign::subject::Method;
@@ -22,7 +21,7 @@ use crate::judge::rate::Rate;
 use reach::Reach;
 use shared::SharedCircumstance;
 use suggestion::Suggestion;
-use trend::{Mark, TrackedFinding, Trend};
+use trend::{Mark, RunsOf, TrackedFinding, Trend};
 
 /// The runs of so many findings are compared with the passing ones, the most frequent first.
 const COMPARED_MAX: usize = 50;
@@ -45,6 +44,8 @@ pub(crate) struct Group {
     pub(crate) cause: Cause,
     /// Only a finding has a rate, which is taken over the runs that were judged.
     pub(crate) rate: Option<Rate>,
+    /// How many more runs had the finding, but count for another.
+    pub(crate) behind_others: u64,
     pub(crate) shared: Vec<SharedCircumstance>,
     pub(crate) trend: Option<Trend>,
     pub(crate) suggestion: Option<Suggestion>,
@@ -96,11 +97,13 @@ impl<'a> Review<'a> {
             passing.add(&account.passing);
         }
         let judged = self.results.judged();
+        let further = self.results.further_signatures();
         let is_hunt = self.results.subject.method == Method::Hunt;
         let compared = COMPARED_MAX.min(self.findings.len() + self.known.len());
         for (place, finding) in self.findings.iter_mut().chain(&mut self.known).enumerate() {
             let cause = &finding.cause;
             finding.rate = Some(Rate::of(cause.count, judged));
+            finding.behind_others = count_of(&further, &cause.signature);
             if place < compared {
                 let failing = &cause.circumstances;
                 finding.shared = shared::find(&cause.signature, failing, &passing, compared);
@@ -115,21 +118,24 @@ impl<'a> Review<'a> {
         let own = self.record();
         let hunts = Vec::from_iter(earlier.iter().chain([&own]));
         let trend_of =
-            |signature: &str, except| TrackedFinding { signature, except }.through(&hunts);
-        let no_entries = &BTreeSet::new();
+            |signature: &str, part| TrackedFinding::new(signature, part, &hunts).through(&hunts);
         let reach = self.reach.as_ref();
-        let entries = reach.map_or(no_entries, |reach| &reach.facts.known_entries);
-        for finding in &mut self.findings {
-            finding.trend = trend_of(&finding.cause.signature, entries);
-        }
-        for finding in &mut self.known {
-            finding.trend = trend_of(&finding.cause.signature, no_entries);
+        let unknown = reach.map_or(RunsOf::All, |reach| {
+            RunsOf::NoEntry(&reach.facts.known_entries)
+        });
+        for finding in self.findings.iter_mut().chain(&mut self.known) {
+            let known = finding.cause.known.as_ref();
+            let part = known.map_or(unknown, |known| RunsOf::Entry(&known.entry));
+            finding.trend = trend_of(&finding.cause.signature, part);
         }
         let sightings = BTreeMap::from_iter(earlier.iter().flat_map(|hunt| &hunt.findings));
         for (signature, sighting) in sightings {
-            if !own.findings.contains_key(signature)
-                && let Some(trend) = trend_of(signature, no_entries)
-            {
+            let part = match own.findings.get(signature) {
+                None => RunsOf::All,
+                Some(now) if now.runs == total(now.known.values().copied()) => unknown,
+                Some(_) => continue,
+            };
+            if let Some(trend) = trend_of(signature, part) {
                 self.earlier_findings.push(EarlierFinding {
                     kind: sighting.kind.clone(),
                     signature: signature.clone(),
@@ -151,16 +157,15 @@ impl<'a> Review<'a> {
             judged: results.judged(),
             passed: results.count(RunOutcome::Pass),
             open: results.open_runs().saturating_add(undecided),
+            subject: format!("{} {:?}", results.subject, results.subject.scenario),
+            further_signatures: results.further_signatures(),
             ..HuntRecord::default()
         };
         if let Some(reach) = &self.reach {
             record.started.clone_from(&reach.facts.started);
             record.commit = reach.facts.commit();
-            record.scope = reach.scope();
+            record.scope.clone_from(&reach.facts.scope);
         }
-        record
-            .scope
-            .insert(format!("the {} lab", results.subject.lab));
         for Group { cause, .. } in self.findings.iter().chain(&self.known) {
             let sighting = record.findings.entry(cause.signature.clone()).or_default();
             sighting.kind.clone_from(&cause.smallest.finding);
@@ -169,8 +174,6 @@ impl<'a> Review<'a> {
                 add_to(&mut sighting.known, &known.entry, cause.count);
             }
         }
-        let further = |account: &Account| account.further_signatures.clone();
-        record.further_signatures = results.accounts.iter().flat_map(further).collect();
         record
     }
 
@@ -199,6 +202,7 @@ impl Group {
         Group {
             cause,
             rate: None,
+            behind_others: 0,
             shared: Vec::new(),
             trend: None,
             suggestion: None,

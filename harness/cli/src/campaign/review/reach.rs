@@ -102,17 +102,4 @@ impl Reach {
             None
         }
     }
-
-    /// What a later hunt needs too, if its passes are to count against this one's findings.
-    pub(super) fn scope(&self) -> BTreeSet<String> {
-        let mut scope = BTreeSet::from_iter(self.facts.faults.iter().cloned());
-        let workloads = self.facts.workloads.iter();
-        scope.extend(workloads.map(|name| format!("the workload {name}")));
-        for (name, values) in &self.settings {
-            if values.len() > 1 {
-                scope.insert(format!("a varying {name}"));
-            }
-        }
-        scope
-    }
 }

@@ -11,14 +11,14 @@ use serde::Serialize;
 use testimony_report::counted;
 
 use crate::campaign::account::counts::{count_of, total};
-use crate::campaign::account::record::HuntRecord;
+use crate::campaign::account::record::{HuntRecord, Sighting};
 use crate::judge::rate::{RUNS_MAX, Rate};
 
 /// A rate has clearly risen if it is so many times the earlier one, and that has at most this
 /// chance. The chance is small because every finding is tested every night.
 const RISE_MIN: f64 = 1.5;
 const RISE_CHANCE: f64 = 0.002;
-/// A finding that is gone is listed by so many hunts.
+/// A finding that is gone, or no longer tested for, is listed by so many hunts.
 const GONE_LISTED: u64 = 7;
 /// A commit is named by so many of its digits.
 const COMMIT_DIGITS: usize = 10;
@@ -56,16 +56,40 @@ pub(crate) struct Trend {
     pub(crate) other_findings_since: u64,
     /// For `unseen`: how many passes would show that it is gone. Null if open runs could hide it.
     pub(crate) passes_needed: Option<u64>,
-    /// For `unseen`: the lab, faults, workloads and settings of its last hunt that this one lacks.
-    pub(crate) lacking: Vec<String>,
+    /// For `unseen`: the keys and options in which this hunt differs from the last that had it.
+    pub(crate) differences: Vec<String>,
 }
 
 /// The runs of a series of hunts that belong to one finding.
 #[derive(Clone, Copy)]
 pub(super) struct TrackedFinding<'a> {
-    pub(super) signature: &'a str,
-    /// The runs that these entries of `hunt.known` have covered are those of another bug.
-    pub(super) except: &'a BTreeSet<String>,
+    signature: &'a str,
+    part: RunsOf<'a>,
+    /// When the first hunt began in which an entry of that part covered a run.
+    known_since: Option<&'a str>,
+}
+
+/// An entry of `hunt.known` divides the runs with one signature among two bugs. The runs from
+/// before the entry are those of the bug that it was written for.
+#[derive(Clone, Copy)]
+pub(super) enum RunsOf<'a> {
+    All,
+    Entry(&'a str),
+    /// The runs that none of these entries covers.
+    NoEntry(&'a BTreeSet<String>),
+}
+
+impl RunsOf<'_> {
+    /// How many of the runs its entries have covered.
+    fn covered(self, sighting: &Sighting) -> u64 {
+        match self {
+            RunsOf::All => 0,
+            RunsOf::Entry(entry) => count_of(&sighting.known, entry),
+            RunsOf::NoEntry(entries) => {
+                total(entries.iter().map(|entry| count_of(&sighting.known, entry)))
+            }
+        }
+    }
 }
 
 /// The hunts since a finding last came up.
@@ -77,10 +101,24 @@ struct Episode<'a> {
     absent: Vec<&'a HuntRecord>,
     /// For how many hunts it has been gone.
     gone_for: u64,
+    /// How many hunts in a row have tested in another way.
+    untested_for: u64,
     has_returned: bool,
 }
 
-impl TrackedFinding<'_> {
+impl<'f> TrackedFinding<'f> {
+    pub(super) fn new(signature: &'f str, part: RunsOf<'f>, hunts: &[&'f HuntRecord]) -> Self {
+        let first_covered = hunts.iter().find(|hunt| {
+            let sighting = hunt.findings.get(signature);
+            sighting.is_some_and(|sighting| part.covered(sighting) > 0)
+        });
+        TrackedFinding {
+            signature,
+            part,
+            known_since: first_covered.map(|hunt| hunt.started.as_str()),
+        }
+    }
+
     /// Its trend at the last of these hunts. `None` if none had it, or if it is long gone.
     pub(super) fn through(self, hunts: &[&HuntRecord]) -> Option<Trend> {
         let episode = self.last_episode(hunts);
@@ -88,6 +126,7 @@ impl TrackedFinding<'_> {
         let first = *episode.present.first()?;
         let (last, before) = episode.present.split_last()?;
         let mark = match episode.gone_for {
+            0 if episode.untested_for > GONE_LISTED => return None,
             0 if !self.shows_in(latest) => Mark::Unseen,
             0 if before.is_empty() => Mark::New,
             0 => Mark::Ongoing,
@@ -106,7 +145,7 @@ impl TrackedFinding<'_> {
             passes_since: since.passed,
             other_findings_since: since.judged.saturating_sub(since.passed),
             passes_needed: None,
-            lacking: Vec::new(),
+            differences: Vec::new(),
         };
         if mark == Mark::Ongoing {
             let was = self.rate_over(&independent(before));
@@ -117,7 +156,7 @@ impl TrackedFinding<'_> {
             }
         } else if mark == Mark::Unseen {
             trend.passes_needed = self.rate_to_beat(&episode).passes_needed_beside(since.open);
-            trend.lacking = last.scope.difference(&latest.scope).cloned().collect();
+            trend.differences = latest.differences_from(last);
         }
         Some(trend)
     }
@@ -132,11 +171,15 @@ impl TrackedFinding<'_> {
                 }
                 episode.present.append(&mut episode.absent);
                 episode.present.push(hunt);
+                episode.untested_for = 0;
             } else if episode.gone_for > 0 {
                 episode.gone_for += 1;
-            } else if let Some(last) = episode.present.last()
-                && hunt.scope.is_superset(&last.scope)
-            {
+            } else if let Some(last) = episode.present.last() {
+                if !hunt.differences_from(last).is_empty() {
+                    episode.untested_for += 1;
+                    continue;
+                }
+                episode.untested_for = 0;
                 episode.absent.push(hunt);
                 let since = RunsSince::of(&episode.absent);
                 if self
@@ -151,19 +194,23 @@ impl TrackedFinding<'_> {
     }
 
     fn shows_in(self, hunt: &HuntRecord) -> bool {
-        let is_further = hunt.further_signatures.contains(self.signature);
-        self.runs_in(hunt) > 0 || (is_further && !hunt.findings.contains_key(self.signature))
+        self.runs_in(hunt) > 0
     }
 
     fn runs_in(self, hunt: &HuntRecord) -> u64 {
-        let Some(sighting) = hunt.findings.get(self.signature) else {
-            return 0;
-        };
-        let covered = self
-            .except
-            .iter()
-            .map(|entry| count_of(&sighting.known, entry));
-        sighting.runs.saturating_sub(total(covered))
+        let sighting = hunt.findings.get(self.signature);
+        let own = sighting.map_or(0, |sighting| sighting.runs);
+        let covered = sighting.map_or(0, |sighting| self.part.covered(sighting));
+        let behind_others = count_of(&hunt.further_signatures, self.signature);
+        let has_entry = self
+            .known_since
+            .is_some_and(|since| *hunt.started >= *since);
+        match self.part {
+            RunsOf::Entry(_) if has_entry => covered.saturating_add(behind_others),
+            RunsOf::NoEntry(_) if has_entry => own.saturating_sub(covered),
+            RunsOf::NoEntry(_) if self.known_since.is_some() => 0,
+            _ => own.saturating_add(behind_others),
+        }
     }
 
     fn rate_over(self, hunts: &[&HuntRecord]) -> Rate {
@@ -173,7 +220,7 @@ impl TrackedFinding<'_> {
         rates.fold(Rate::default(), Rate::and)
     }
 
-    /// The finding has shown at least once, if only behind another or in a hunt that is left out.
+    /// The finding has shown at least once, if only in a hunt that is left out.
     fn rate_to_beat(self, episode: &Episode<'_>) -> Rate {
         let rate = self.rate_over(&independent(&episode.present));
         Rate::of(rate.hits.max(1), rate.runs)
@@ -267,11 +314,11 @@ impl fmt::Display for Trend {
                 write!(f, ", and {} had other findings", self.other_findings_since)?;
             }
             Ok(())
-        } else if !self.lacking.is_empty() {
+        } else if !self.differences.is_empty() {
             write!(
                 f,
-                "; this hunt does not count, as it lacks {}",
-                self.lacking.join(", ")
+                "; this hunt does not count, as it differs in {}",
+                self.differences.join(", ")
             )
         } else if let Some(needed) = self.passes_needed {
             write!(
@@ -298,11 +345,10 @@ mod tests {
         let judged = count("hits") + count("passed") + count("other");
         let first_seed = number("seed").unwrap_or(night * 1_000_000);
         let mut hunt = HuntRecord {
+            started: night.to_string(),
             commit: Some(night.to_string()),
             seeds: first_seed..first_seed + judged,
-            scope: (0..count("faults"))
-                .map(|fault| fault.to_string())
-                .collect(),
+            scope: [("time".to_owned(), count("time").to_string())].into(),
             judged,
             passed: count("passed"),
             open: count("open"),
@@ -314,19 +360,23 @@ mod tests {
             sighting.known.insert("entry".to_owned(), count("known"));
         }
         if count("behind") > 0 {
-            hunt.further_signatures.insert("crash".to_owned());
+            hunt.further_signatures
+                .insert("crash".to_owned(), count("behind"));
         }
         hunt
     }
 
     fn marked(nights: &str) -> String {
+        let entries = ["entry".to_owned()].into();
+        let part = if nights.starts_with("entry: ") {
+            RunsOf::Entry("entry")
+        } else {
+            RunsOf::NoEntry(&entries)
+        };
         let nights = (1..).zip(nights.split(" | "));
         let hunts = Vec::from_iter(nights.map(|(night, words)| hunt(night, words)));
-        let tracked = TrackedFinding {
-            signature: "crash",
-            except: &["entry".to_owned()].into(),
-        };
-        let Some(trend) = tracked.through(&Vec::from_iter(&hunts)) else {
+        let hunts = Vec::from_iter(&hunts);
+        let Some(trend) = TrackedFinding::new("crash", part, &hunts).through(&hunts) else {
             return "not listed".to_owned();
         };
         let Rate { hits, runs } = trend.rate;

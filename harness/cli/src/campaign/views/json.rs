@@ -104,8 +104,8 @@ struct ResultsJson<'a> {
     /// Why the first ten other runs did not pass, by seed. A hunt without `--shard` prints a list
     /// like its `findings` instead.
     troubles: TroubleList<'a>,
-    /// The ledger of each shard, which `merge` reads. Its `causes` have the `seeds` of all runs
-    /// that did not pass.
+    /// The ledger of each shard, which `merge` reads. Its `causes` list all `seeds` and
+    /// `first_runs` that did not pass.
     shards: &'a [Account],
     /// What `--earlier` remembers of earlier hunts.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -116,7 +116,7 @@ struct ResultsJson<'a> {
 struct HuntJson<'a> {
     /// When the hunt began. The fields from here to `weaker_lab` are only those of a hunt.
     started: &'a str,
-    /// The commit that was checked out.
+    /// The commit that was checked out. If shards differ in that, all are named.
     commit: Option<String>,
     /// The outcome of each run that came before the seeds.
     first_runs: BTreeMap<FirstRun, RunOutcome>,
@@ -180,7 +180,10 @@ struct CauseJson<'a> {
     open: bool,
     /// The rate of a finding.
     rate: Option<Rate>,
-    /// The run with the fewest operations.
+    /// How many more runs had it, but count for another finding. Only `trend` includes them.
+    behind_others: u64,
+    /// The run with the fewest operations. A hunt prefers one without other findings, in its own
+    /// lab.
     smallest: &'a Found,
     /// Up to five things that its runs have and passing runs lack.
     shared: Vec<SharedJson<'a>>,
@@ -373,6 +376,7 @@ impl<'a> CauseJson<'a> {
             count: cause.count,
             open: cause.open,
             rate: group.rate,
+            behind_others: group.behind_others,
             smallest: &cause.smallest,
             shared: group.shared.iter().map(SharedJson::of).collect(),
             trend: group.trend.as_ref(),

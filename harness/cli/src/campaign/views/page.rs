@@ -8,7 +8,7 @@ use testimony_report::campaign::{
 };
 use testimony_report::counted;
 
-use super::summary::{SummaryRow, drawn_in_words, trouble_label};
+use super::summary::{SummaryRow, behind_in_words, drawn_in_words, trouble_label};
 use crate::campaign::account::Account;
 use crate::campaign::account::cause::{Cause, Found};
 use crate::campaign::account::counts::{Counts, total};
@@ -188,7 +188,8 @@ fn cause_entry(group: &Group, listed: &BTreeMap<u64, &Found>, out: &Path) -> Cau
     entry.next = group.next().map(|step| step.command());
     if let Some(rate) = group.rate {
         entry.signature = Some(cause.signature.clone());
-        entry.rate = Some(rate.in_full());
+        let behind = behind_in_words(group).map(|words| format!("; {words}"));
+        entry.rate = Some(rate.in_full() + &behind.unwrap_or_default());
     } else {
         entry.marks.push(trouble_label(group).to_owned());
     }

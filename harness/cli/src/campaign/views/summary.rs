@@ -10,6 +10,7 @@ use crate::campaign::account::counts::total;
 use crate::campaign::account::hunt_facts::NoFailover;
 use crate::campaign::decision::{FORGIVEN_SHARE, Ruling};
 use crate::campaign::review::reach::Reach;
+use crate::campaign::review::trend::short_commit;
 use crate::campaign::review::{Group, Review};
 use crate::campaign::schedule::FirstRun;
 use crate::campaign::subject::Method;
@@ -136,6 +137,15 @@ impl Review<'_> {
             && only.part.of > 1
         {
             rows.push(row("shard", only.part.to_string()));
+        }
+        if let Some(reach) = &self.reach
+            && reach.facts.commits.len() > 1
+            && let Some(commits) = reach.facts.commit()
+        {
+            rows.push(row(
+                "commits",
+                format!("the shards differ, and tested {}", short_commit(&commits)),
+            ));
         }
         let mut counts = format!(
             "{}: {} passed, {} with a finding, {} undecided, {} broken",
@@ -385,6 +395,7 @@ fn in_words(group: &Group) -> String {
         run.brief(),
         names.join(", ")
     )];
+    lines.extend(behind_in_words(group));
     lines.extend(trend_in_words(group));
     for shared in &group.shared {
         lines.push(format!(
@@ -395,6 +406,12 @@ fn in_words(group: &Group) -> String {
         ));
     }
     lines.extend(drawn_in_words(run));
+    if run.has_other_findings {
+        lines.push(format!(
+            "{} has other findings too, and shrinking follows the earliest",
+            run.id()
+        ));
+    }
     if !run.folder.is_empty() {
         lines.push(format!("recorded in {}", run.folder));
     }
@@ -404,6 +421,11 @@ fn in_words(group: &Group) -> String {
         lines.push(format!("shrunk in {shrunk}"));
     }
     lines.join("\n")
+}
+
+pub(super) fn behind_in_words(finding: &Group) -> Option<String> {
+    let runs = counted(finding.behind_others, "run");
+    (finding.behind_others > 0).then(|| format!("it also showed in {runs} of other findings"))
 }
 
 fn trend_in_words(finding: &Group) -> Option<String> {

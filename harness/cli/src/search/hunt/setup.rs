@@ -129,6 +129,21 @@ impl<'a> HuntSetup<'a> {
         !lab.repeatable && lab.nodes == NodeSource::Started && is_apart
     }
 
+    /// The keys that a hunt would draw if the scenario did not set them.
+    pub(super) fn fixed_keys(&self) -> impl Iterator<Item = &'static str> {
+        let draft = &self.draft;
+        let keys = [
+            ("clients", draft.clients.is_some()),
+            ("nemesis", draft.nemesis.is_some()),
+            ("nodes", draft.nodes.is_some()),
+            ("rate", draft.rate.is_some()),
+            ("time", draft.time.is_some()),
+            ("workload", draft.workload.is_some()),
+        ];
+        keys.into_iter()
+            .filter_map(|(key, is_set)| is_set.then_some(key))
+    }
+
     /// The run of a seed.
     pub(crate) fn draft(&self, seed: u64) -> Result<Draft, PlanError> {
         match self.options.method {

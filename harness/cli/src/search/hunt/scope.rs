@@ -1,0 +1,55 @@
+//! Fingerprints of how a hunt tests. Only a hunt that tests alike can show that a finding is gone.
+
+use std::collections::BTreeMap;
+
+use toml::{Table, Value};
+use xxhash_rust::xxh64::xxh64;
+
+use super::setup::HuntSetup;
+
+/// The keys of a plan that say which build is tested and where, and so may change with a fix. Any
+/// other key may weaken the test, also one that a later release adds.
+const NOT_OF_THE_TEST: [&str; 12] = [
+    "bug",
+    "compose",
+    "external",
+    "hunt.failover",
+    "hunt.known",
+    "program",
+    "secrets",
+    "server",
+    "system.start",
+    "variables",
+    "version",
+    "virtual",
+];
+
+/// A fingerprint of each key of the scenario's usual plan, and of the options that are in no plan.
+pub(super) fn of(setup: &HuntSetup<'_>) -> BTreeMap<String, String> {
+    let mut plan: Table = setup.usual.to_toml().parse().unwrap_or_default();
+    for table in ["hunt", "system"] {
+        if let Some(Value::Table(inner)) = plan.remove(table) {
+            plan.extend(
+                inner
+                    .into_iter()
+                    .map(|(key, value)| (format!("{table}.{key}"), value)),
+            );
+        }
+    }
+    plan.insert("--no-audit".to_owned(), setup.options.no_audit.into());
+    plan.insert("--lab".to_owned(), setup.covers_real_time.into());
+    // A key that is absent is drawn, so it differs from one that is set to its default.
+    for key in setup.fixed_keys() {
+        plan.insert(format!("whether {key} is set"), true.into());
+    }
+    plan.retain(|key, _| !NOT_OF_THE_TEST.contains(&key));
+    let fingerprint = |value: Value| {
+        format!(
+            "{:08x}",
+            xxh64(value.to_string().as_bytes(), 0) >> u32::BITS
+        )
+    };
+    plan.into_iter()
+        .map(|(key, value)| (key, fingerprint(value)))
+        .collect()
+}
