@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use testimony_engine::LabKind;
 use toml::{Table, Value};
 use xxhash_rust::xxh64::xxh64;
 
@@ -9,10 +10,8 @@ use super::setup::HuntSetup;
 
 /// The keys of a plan that say which build is tested and where, and so may change with a fix. Any
 /// other key may weaken the test, also one that a later release adds.
-const NOT_OF_THE_TEST: [&str; 12] = [
+const NOT_OF_THE_TEST: [&str; 9] = [
     "bug",
-    "compose",
-    "external",
     "hunt.failover",
     "hunt.known",
     "program",
@@ -21,8 +20,15 @@ const NOT_OF_THE_TEST: [&str; 12] = [
     "system.start",
     "variables",
     "version",
-    "virtual",
 ];
+
+/// The table of a lab says where its servers are, but the simulator's table shapes the faults.
+fn is_of_the_test(key: &str) -> bool {
+    match LabKind::from_name(key) {
+        Some(lab) => lab.is_simulated(),
+        None => !NOT_OF_THE_TEST.contains(&key),
+    }
+}
 
 /// A fingerprint of each key of the scenario's usual plan, and of the options that are in no plan.
 pub(super) fn of(setup: &HuntSetup<'_>) -> BTreeMap<String, String> {
@@ -42,7 +48,7 @@ pub(super) fn of(setup: &HuntSetup<'_>) -> BTreeMap<String, String> {
     for key in setup.fixed_keys() {
         plan.insert(format!("whether {key} is set"), true.into());
     }
-    plan.retain(|key, _| !NOT_OF_THE_TEST.contains(&key));
+    plan.retain(|key, _| is_of_the_test(key));
     let fingerprint = |value: Value| {
         format!(
             "{:08x}",
