@@ -80,7 +80,7 @@ mod slow {
                     &format!("[system.upgrade]\nenv.{variable} = '1'\n{nemesis}"),
                 );
                 change(folder, SCENARIO, "nodes = 3", "nodes = 2");
-                typed(folder, "run --time 5s --seed 1 --to-the-end")
+                typed(folder, "run --time 5s --seed 1 --to-the-end --verbose")
                     .says(&[verdict, "2 planned, 2 verified"]);
                 for node in ["n1", "n2"] {
                     let commands = text_of(folder, &format!("runs/latest/nodes/{node}/commands"));

@@ -159,8 +159,10 @@ mod slow {
 
     #[test]
     fn an_expected_exit_and_a_survived_panic_are_warnings() {
-        let line = "if self.calls == 5 and not os.path.exists('gone'): open('gone', 'w'); os._exit(3)\n\
-                    \x20           if self.calls == 5: os.write(2, b'AssertionError: odd\\n')";
+        // A follower gets only a few calls in a run.
+        let line = "if not os.path.exists('gone'):
+                if self.calls == 3: open('gone', 'w'); os._exit(3)
+            elif self.calls == 1: os.write(2, b'AssertionError: odd\\n')";
         let Some(folder) = server(line, "findings.expected_exits = [{ code = 3 }]") else {
             return;
         };
