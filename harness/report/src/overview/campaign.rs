@@ -1,7 +1,7 @@
 //! What the page of many runs shows: its findings, its coverage and its shards.
 
 use crate::decision::outcome::RunOutcome;
-use crate::words::phrase::counted;
+use crate::words::phrase::{self, counted};
 
 /// The combined results of a campaign's shards.
 #[derive(Clone, Debug)]
@@ -235,6 +235,7 @@ impl CampaignPage {
         let counts = self.counts();
         let runs = counted(counts.runs, "run");
         let [_, red, ..] = counts.outcomes;
+        let red = phrase::count(red);
         match self.outcome {
             RunOutcome::Pass if counts.known > 0 => format!("Only known findings in {runs}"),
             RunOutcome::Pass => format!("Nothing found in {runs}"),

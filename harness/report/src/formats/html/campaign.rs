@@ -77,7 +77,7 @@ impl CampaignPage {
         numbers.extend(optional.into_iter().filter(|(count, _)| *count > 0));
         let texts = numbers
             .into_iter()
-            .map(|(count, words)| (count.to_string(), words.to_owned()));
+            .map(|(count, words)| (phrase::count(count), words.to_owned()));
         let mut tiles = Vec::from_iter(texts);
         if let Some(percent) = self.availability {
             tiles.push((format!("{percent} %"), "availability".to_owned()));
@@ -159,7 +159,7 @@ fn cause_card(cause: &CauseEntry) -> Markup {
             }
             dl {
                 dt { "runs" }
-                dd { @if let Some(rate) = &cause.rate { (rate) } @else { (cause.count) } }
+                dd { @if let Some(rate) = &cause.rate { (rate) } @else { (phrase::count(cause.count)) } }
                 @if let Some(history) = &cause.history { dt { "history" } dd { (history) } }
                 @if let Some(entry) = &cause.known_as { dt { "known as" } dd { code { (entry) } } }
                 @if let Some(link) = cause.issue_link() {
@@ -189,7 +189,7 @@ fn suggestion(entry: &KnownEntry, runs: u64) -> Markup {
             summary {
                 "An entry of " code { "hunt.known" } " that would cover "
                 @if entry.covers < runs { "at least " }
-                (entry.covers) " of " (counted(runs, "run"))
+                (phrase::count(entry.covers)) " of " (counted(runs, "run"))
             }
             @for warning in &entry.warnings { p { (warning) } }
             p { "Append this to the scenario:" }
