@@ -21,8 +21,10 @@ pub mod tikv_raft;
 
 pub use simple::{broadcast, primary_backup, quorum, single, timestamp, two_phase_commit};
 
+pub use parts::buffered_disk::{BufferedDisk, Records};
 pub use parts::journal::Journal;
 pub use parts::ledger::{Ledger, Update};
 pub use replica::Replica;
+pub use replica::digest::Digest;
 pub use replica::node_id::{MalformedNodeId, NodeId};
 pub use small_map::SmallMap;

@@ -15,6 +15,9 @@ pub mod transaction;
 
 /// A deterministic state machine: equal commands in equal order give equal states and responses on
 /// every node. Its default is the state in which every node begins.
+///
+/// A machine of your own implements the four required methods. Only the bundled Raft calls the
+/// others.
 pub trait StateMachine: Default + Debug + PartialEq {
     /// Changes the state; kept in the log.
     type Command: Clone + Eq + Debug + Serialize + DeserializeOwned;

@@ -1,5 +1,6 @@
 //! Building blocks that several protocols share: sessions, journals, election timeouts, handovers.
 
+pub(crate) mod buffered_disk;
 pub(crate) mod handover;
 pub(crate) mod hex;
 pub(crate) mod journal;

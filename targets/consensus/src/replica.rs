@@ -4,10 +4,12 @@
 //! disk or randomness of its own, so the same inputs always give the same outputs. Its runner
 //! carries the outputs out, on a simulated network and disk or on real ones.
 //!
-//! To bring a protocol of your own, implement [`Replica`] for its node: six types, and five
-//! functions. What must hold across all nodes goes into an [`Audit`]. `examples/own-protocol` does
+//! To bring a protocol of your own, implement [`Replica`] for its node: five types, and
+//! three functions. What must hold across all nodes goes into an [`Audit`]. `examples/own-protocol` does
 //! it.
 
+// Users import this module with `*`, so a new public name in it could collide with one of theirs.
+pub(crate) mod digest;
 pub(crate) mod node_id;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -20,11 +22,14 @@ use serde::{Deserialize, Serialize};
 use crate::bug::Bug;
 use crate::machine::StateMachine;
 use crate::machine::store::Store;
+use digest::Digest;
 use node_id::NodeId;
 
+mod description;
 mod reply;
 mod request;
 
+pub use description::Description;
 pub use reply::Reply;
 pub use request::Request;
 
@@ -48,6 +53,11 @@ pub trait Replica: Sized {
     /// once. Clients of a system without sessions never send an update twice.
     const SESSIONS: bool;
 
+    /// Only the simulator's bridge to tokio sets this. Its `now` never jumps, and no output waits
+    /// for a save, because its tasks wait for [`saved`](Self::saved) themselves.
+    #[doc(hidden)]
+    const IS_ASYNC: bool = false;
+
     /// A node that goes on where its disk says that it was.
     ///
     /// # Errors
@@ -57,6 +67,14 @@ pub trait Replica: Sized {
     /// Takes an input and adds what is to be done, in order. `now` is what the node's own clock
     /// shows; it may run fast or slow, and jump.
     fn step(&mut self, now: Duration, input: Input<Self>, outputs: &mut Vec<Output<Self>>);
+
+    /// The disk has the next so many records of a node that [is async](Self::IS_ASYNC).
+    #[doc(hidden)]
+    fn saved(&mut self, _now: Duration, _records: usize, _outputs: &mut Vec<Output<Self>>) {}
+
+    /// With `sim.links = "ordered"`: the next message of this peer comes over a new connection, so
+    /// messages before it may be lost.
+    fn reconnected(&mut self, _peer: NodeId) {}
 
     /// The node's own view of its role and progress.
     fn view(&self) -> View;
@@ -68,10 +86,19 @@ pub trait Replica: Sized {
 
     /// The state, and how many commands led to it: nodes with the same number must have the same
     /// state. `None` where no number says that much.
-    fn state(&self) -> Option<(u64, &Self::Machine)>;
+    fn state(&self) -> Option<(u64, &Self::Machine)> {
+        None
+    }
+
+    /// Takes the place of [`state`](Self::state) where the state cannot be lent, as behind a lock.
+    fn digest(&self) -> Option<Digest> {
+        None
+    }
 
     /// Describes a message, independently of its receiver.
-    fn describe(message: &Self::Message) -> Description;
+    fn describe(message: &Self::Message) -> Description {
+        Description::of(message)
+    }
 }
 
 /// A node that can be a server: it replicates a map, and what it saves and sends can be written
@@ -236,15 +263,6 @@ pub enum Role {
     Follower,
     /// It wants to lead.
     Candidate,
-}
-
-/// Describes a message, for counting and drawing it.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Description {
-    /// The kind of message, in a word or two: `append`, `vote granted`.
-    pub kind: &'static str,
-    /// About how many bytes it takes on a wire.
-    pub bytes: usize,
 }
 
 /// Why a node cannot start.

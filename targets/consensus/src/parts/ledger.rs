@@ -84,11 +84,12 @@ impl<M: StateMachine> Default for Ledger<M> {
 
 impl<M: StateMachine> Ledger<M> {
     /// How many updates led here.
-    pub(crate) fn applied(&self) -> u64 {
+    pub fn applied(&self) -> u64 {
         self.applied
     }
 
-    pub(crate) fn machine(&self) -> &M {
+    /// The state machine without the sessions.
+    pub fn machine(&self) -> &M {
         &self.machine
     }
 
