@@ -6,7 +6,7 @@ use testimony::{Options, hunt};
 
 #[test]
 fn the_chain_survives_a_hunt() {
-    // Without the seeds and the scenario, it would hunt for 30 s.
+    // Without the seeds, it would make 256 runs.
     hunt::<Chain<Store>>(&Options::new("chain").scenario("rate = 20").seeds(0..4)).unwrap();
 }
 

@@ -1,20 +1,9 @@
 //! Tests replicated systems from `cargo test`, with the outcomes and guards of the command line.
 //!
-//! [`hunt`], [`simulate`] and [`shrink`] run a protocol that implements [`consensus::Replica`] in
-//! the simulator. [`check`] judges a recorded history. Each returns `Ok` only for a pass, so a test
-//! fails with the whole report if it returns or unwraps the result.
+// The first guide's test needs the feature.
+#![cfg_attr(any(feature = "async", not(doctest)), doc = include_str!("../manual/guides/async-protocol.md"))]
 //!
-//! ```no_run
-//! use testimony::consensus::{Replica, machine::store::Store};
-//!
-//! fn test<MyRaft: Replica<Machine = Store>>() {
-//!     testimony::hunt::<MyRaft>(&testimony::Options::new("my-raft")).unwrap();
-//! }
-//! ```
-//!
-//! Turn the default features off: they are the command line and the labs that run programs.
-//! `testimony manual your-protocol` is the guide.
-
+#![doc = include_str!("../manual/guides/your-protocol.md")]
 // Much of the lower floors serves only the commands. The full build finds what nothing uses.
 #![cfg_attr(
     not(feature = "cli"),
@@ -42,6 +31,21 @@ pub use library::simulating::{hunt, shrink, simulate};
 pub use testimony_consensus as consensus;
 pub use testimony_report::RunOutcome as Outcome;
 
-#[cfg(doctest)]
-#[doc = include_str!("../manual/guides/your-protocol.md")]
-mod guide {}
+/// All that the adapter of a protocol needs: `use testimony::protocol::*`.
+pub mod protocol {
+    pub use testimony_checker::Model;
+    pub use testimony_consensus::machine::store::{self, Store};
+    pub use testimony_consensus::machine::{MalformedSnapshot, StateMachine};
+    pub use testimony_consensus::replica::{
+        Audit, Breach, Description, Disk, Input, NoAudit, Note, Output, Replica, Reply, Request,
+        Role, Setup, StartError, TICK, View,
+    };
+    pub use testimony_consensus::{BufferedDisk, Digest, Ledger, NodeId, Records, Update};
+    pub use testimony_engine::workload::Draw;
+    pub use testimony_history::Value as Key;
+    #[cfg(feature = "async")]
+    pub use testimony_sim::{Async, AsyncNode, Host, StartResult};
+    pub use testimony_sim::{Completed, Operation};
+
+    pub use crate::library::operations::{Operations, Testable};
+}

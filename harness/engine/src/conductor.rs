@@ -40,7 +40,7 @@ use crate::plan::{CALL_GRACE, Plan, RunSpec, Tempo};
 use crate::recording::summary::RunSummary;
 use crate::trigger::StrikeLog;
 use crate::units::nanos::Nanos;
-use crate::workload::Workload;
+use crate::workload::{CallSource, Workload};
 use calls::Calls;
 use final_reads::FinalReads;
 use final_reads::readers::PastReads;
@@ -74,8 +74,6 @@ pub struct Conductor {
     calls: Option<Calls>,
     /// Whether a program of the user's makes all calls, so that the conductor makes none.
     has_program: bool,
-    /// The names of the declared operations that are no reads.
-    declared_updates: Option<BTreeSet<String>>,
     injections: Injections,
     status: Option<ClusterStatus>,
     /// The last leader, and its term.
@@ -125,12 +123,6 @@ impl Conductor {
             least_warm_up: None,
             workload: spec.generator(),
             has_program: spec.workload_program().is_some(),
-            declared_updates: spec.declared_operations().map(|all| {
-                all.iter()
-                    .filter(|it| !it.1.read)
-                    .map(|it| it.0.clone())
-                    .collect()
-            }),
             processes: Processes::new(plan),
             pace: Pace::new(plan),
             calls: Calls::new(spec),
@@ -152,6 +144,13 @@ impl Conductor {
             monitor: monitor.clone(),
             summary: tally::blank(spec),
         }
+    }
+
+    /// Has the clients call the operations of a Rust test in place of the plan's.
+    #[doc(hidden)]
+    pub fn draw_calls_from(&mut self, source: CallSource) {
+        self.workload = Workload::supplied(self.plan.seed, &self.plan.workload, source);
+        self.summary.mix = source.mix();
     }
 
     /// Handles `signal`, and returns the commands for the lab. A time before the last one counts as

@@ -36,7 +36,7 @@ pub use script::{PlannedCall, Script};
 pub use spec::RunSpec;
 pub use spec::compose::Compose;
 pub(crate) use spec::hunt_keys::HuntKeys;
-pub use spec::hunt_keys::{Choices, SimKeys, Values};
+pub use spec::hunt_keys::{Choices, LinkOrder, SimKeys, Values};
 pub use spec::keys::{ScenarioKeys, Server, ServerProgram};
 pub use spec::known::KnownFinding;
 pub use spec::tempo::{Tempo, Until};

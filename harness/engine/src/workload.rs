@@ -20,6 +20,8 @@ use generator::Generator;
 pub(crate) use generator::is_update;
 pub(crate) use generators::declared::DeclaredOperation;
 use generators::declared::DeclaredOperations;
+use generators::supplied::SuppliedOperations;
+pub use generators::supplied::{CallSource, Draw, LastCall};
 pub use kinds::WorkloadKind;
 pub use params::{Mix, WorkloadParams};
 
@@ -48,6 +50,15 @@ impl Workload {
         Workload(Box::new(
             DeclaredOperations::new(seed, params).with(operations),
         ))
+    }
+
+    /// The workload of the operations that a Rust test supplies.
+    pub(crate) fn supplied(seed: u64, params: &WorkloadParams, source: CallSource) -> Self {
+        Workload(Box::new(SuppliedOperations::new(seed, params, source)))
+    }
+
+    pub(crate) fn shows_service(&self, call: &Call) -> Option<bool> {
+        self.0.shows_service(call)
     }
 
     /// The same workload, whose transactions have at most so many accesses.

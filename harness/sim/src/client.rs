@@ -11,6 +11,7 @@ use testimony_engine::map_lock::{self, LockStep};
 use testimony_engine::{Nanos, NodeName, ProcessId};
 use testimony_history::{Answer, Call, Ending, Model, Reply as RecordedReply};
 
+use super::translation::own::OwnCalls;
 use super::translation::{Asked, Reply, Request, Wrong, answer, asked};
 
 /// How many answers in a row may name another node; an election can make two nodes name each other.
@@ -29,6 +30,25 @@ pub(super) struct Rules {
     pub(super) timeout: Duration,
     pub(super) model: Model,
     pub(super) nodes: Vec<NodeName>,
+    /// Present if the nodes replicate a machine of the user's own.
+    pub(super) own_calls: Option<OwnCalls>,
+}
+
+impl Rules {
+    fn asked(&self, call: &Call) -> Result<Asked, String> {
+        match self.own_calls {
+            Some(own_calls) => (own_calls.asked)(call),
+            None => asked(call, self.model),
+        }
+    }
+
+    /// The first step of a call on a lock, which the client builds from operations of the map.
+    fn first_lock_step(&self, call: &Call) -> Option<Call> {
+        if self.own_calls.is_some() {
+            return None;
+        }
+        map_lock::first_step(call)
+    }
 }
 
 /// A client.
@@ -122,8 +142,8 @@ impl Client {
 
     /// Begins a call at a node.
     pub(super) fn begin(&mut self, rules: &Rules, now: Nanos, node: usize, call: Call) -> Move {
-        let step = map_lock::first_step(&call).unwrap_or_else(|| call.clone());
-        let asked = match asked(&step, rules.model) {
+        let step = rules.first_lock_step(&call).unwrap_or_else(|| call.clone());
+        let asked = match rules.asked(&step) {
             Ok(asked) => asked,
             Err(why) => {
                 let told = told(Ending::Fail(why.into()), 1, &rules.nodes[node]);
@@ -162,7 +182,7 @@ impl Client {
         let Some(open) = &self.open else {
             return Move::Wait(rules.timeout);
         };
-        if map_lock::first_step(&open.call).is_none() {
+        if rules.first_lock_step(&open.call).is_none() {
             return self.end(rules, Some(Ending::Ok(answer)));
         }
         match map_lock::next_step(&open.call, self.process, &open.step, &answer) {
@@ -174,7 +194,7 @@ impl Client {
 
     /// The step before this one changed nothing, whatever became of its repetitions.
     fn go_on(&mut self, rules: &Rules, now: Nanos, step: Call) -> Move {
-        let asked = match asked(&step, rules.model) {
+        let asked = match rules.asked(&step) {
             Ok(asked) => asked,
             Err(why) => return self.end(rules, Some(Ending::Fail(why.into()))),
         };
@@ -267,14 +287,16 @@ impl Client {
             return self.end(rules, None);
         }
         open.attempts += 1;
-        let request = match (&open.asked, self.session) {
-            _ if open.opening => Request::OpenSession,
-            (Asked::Query(query), _) => Request::Query(query.clone()),
-            (Asked::Command(command), session) => Request::Apply {
-                session: session.map_or(0, |session| session.id),
-                sequence: session.map_or((now + self.ahead).0, |session| session.sequence),
-                command: command.clone(),
-            },
+        let request = if open.opening {
+            Request::OpenSession
+        } else {
+            Request::Call {
+                session: self.session.map_or(0, |session| session.id),
+                sequence: self
+                    .session
+                    .map_or((now + self.ahead).0, |session| session.sequence),
+                asked: open.asked.clone(),
+            }
         };
         Move::Ask {
             node: open.at,

@@ -5,6 +5,8 @@
 //! as a run of processes. Time runs to the next event. Nothing in here knows the hour, sleeps, or
 //! depends on the order of a hash map: the same plan gives the same bytes on every machine.
 
+#[cfg(feature = "async")]
+mod asynchronous;
 mod client;
 mod cores;
 mod delay;
@@ -21,12 +23,20 @@ use testimony_consensus::Replica;
 use testimony_consensus::machine::store::Store;
 use testimony_engine::{Plan, RunSpec};
 
-pub use cores::watch::RunWatcher;
+#[cfg(feature = "async")]
+pub use asynchronous::{Async, AsyncNode, Host, StartResult};
+#[doc(hidden)]
+pub use cores::panics::with_panics_printed;
+#[doc(hidden)]
+pub use cores::watch::{Activity, NodeActivity, Observer, RunWatcher};
 pub use finding::standstill::{Breakpoint, Standstill, StoppedReplica};
 pub use finding::{
     Costs, Finding, Latency, MessageTraffic, MessageTraffic as Traffic, SimError, SimOptions,
     SimRun, Simulated,
 };
+pub use translation::own::{Completed, Operation};
+#[doc(hidden)]
+pub use translation::own::{OwnOperations, decode_call, decode_response};
 // The Maelstrom lab carries its messages through the same network.
 pub use cores::panics::keep_panics_quiet;
 #[doc(hidden)]

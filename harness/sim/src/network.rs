@@ -22,6 +22,8 @@ pub struct SimNetwork {
     calls: Moments,
     nodes: usize,
     links: Vec<Link>,
+    /// Whether no link doubles a message, or lets one overtake another.
+    is_ordered: bool,
 }
 
 /// One direction between two nodes.
@@ -39,6 +41,11 @@ struct Link {
     distance: Duration,
     /// When the last message was sent, and how many were sent before it at that moment.
     last: (Nanos, u64),
+    /// The numbers of the last message that was sent, and of the last that was delivered in order.
+    sent: u32,
+    delivered: u32,
+    /// When the last message of an ordered link is due.
+    due: Nanos,
 }
 
 /// A message on its way; to be shown when it arrives.
@@ -47,6 +54,16 @@ struct Link {
 pub struct Passage {
     link: u32,
     breaks: u32,
+    number: u32,
+}
+
+/// What becomes of a message at the end of its way.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Delivery {
+    Lost,
+    Arrives,
+    /// It arrives over an ordered link, after a loss or a restart.
+    OverNewConnection,
 }
 
 impl SimNetwork {
@@ -56,6 +73,7 @@ impl SimNetwork {
             calls: Moments::new(seed, "calls"),
             nodes,
             links: links(seed, nodes),
+            is_ordered: false,
         }
     }
 
@@ -102,9 +120,11 @@ impl SimNetwork {
             0
         };
         link.last = (now, before);
+        link.sent = link.sent.wrapping_add(1);
         let passage = Passage {
             link: u32::try_from(at).expect("few links"),
             breaks: link.breaks,
+            number: link.sent,
         };
         let place = (before << 32) + ((from as u64) << 16) + to as u64;
         let chance = &mut self.messages.at(place, now);
@@ -113,6 +133,10 @@ impl SimNetwork {
             return ([None, None], passage);
         }
         let first = link.arrival(now, bytes, chance);
+        if self.is_ordered {
+            link.due = link.due.max(first);
+            return ([Some(link.due), None], passage);
+        }
         let doubled = chance.percent(flaws.doubled);
         let second = doubled.then(|| link.arrival(now, bytes, chance));
         ([Some(first), second], passage)
@@ -124,11 +148,53 @@ impl SimNetwork {
         !link.shape.cut && link.breaks == passage.breaks
     }
 
+    /// From now on no link doubles a message, or lets one overtake another.
+    pub(super) fn keep_order(&mut self) {
+        self.is_ordered = true;
+    }
+
+    /// Hands a message to a node that is up.
+    pub(super) fn deliver(&mut self, passage: Passage) -> Delivery {
+        if !self.arrives(passage) {
+            return Delivery::Lost;
+        }
+        if !self.is_ordered {
+            return Delivery::Arrives;
+        }
+        let link = &mut self.links[passage.link as usize];
+        if passage.number <= link.delivered {
+            return Delivery::Lost;
+        }
+        let follows = passage.number == link.delivered + 1;
+        link.delivered = passage.number;
+        if follows {
+            Delivery::Arrives
+        } else {
+            Delivery::OverNewConnection
+        }
+    }
+
+    /// A node that restarts has new connections. What it sent before may still arrive, but what
+    /// was sent to it may not.
+    pub(super) fn note_restart(&mut self, node: usize) {
+        if !self.is_ordered {
+            return;
+        }
+        for peer in 0..self.nodes {
+            self.reset(peer, node);
+            // The number that is left out tells the receiver of the new connection.
+            self.links[peer * self.nodes + node].sent += 1;
+            self.links[node * self.nodes + peer].sent += 1;
+        }
+    }
+
     /// Sets the shape and flaws of a link.
     pub fn shape(&mut self, from: usize, to: usize, shape: Shape, flaws: Flaws) {
         let link = &mut self.links[from * self.nodes + to];
         link.shape = shape;
         link.flaws = flaws;
+        // A healed link must not stay slow behind its old messages. Those are lost if overtaken.
+        link.due = Nanos::ZERO;
     }
 
     /// Loses all that is under way.
@@ -155,6 +221,9 @@ impl Link {
             breaks: 0,
             distance: Duration::ZERO,
             last: (Nanos::ZERO, 0),
+            sent: 0,
+            delivered: 0,
+            due: Nanos::ZERO,
         }
     }
 
@@ -246,6 +315,45 @@ mod tests {
         assert!(!network.arrives(passage));
         assert_eq!(network.send(Nanos(5), 0, 1, 100).0, [None, None]);
         assert!(network.send(Nanos(5), 1, 0, 100).0[0].is_some());
+    }
+
+    #[test]
+    fn an_ordered_link_delivers_in_order_and_tells_of_every_gap() {
+        let mut network = network();
+        network.keep_order();
+        let flaws = Flaws {
+            lost: 10,
+            doubled: 30,
+            late: 30,
+            lateness: Duration::from_secs(1),
+        };
+        network.shape(0, 1, Shape::default(), flaws);
+        let mut under_way = Vec::new();
+        for number in 1..=4_000 {
+            if number == 3_000 {
+                network.shape(0, 1, Shape::default(), Flaws::default());
+            }
+            let (copies, passage) = network.send(Nanos::from_millis(number), 0, 1, 1);
+            under_way.extend(copies.into_iter().flatten().map(|at| (at, number, passage)));
+        }
+        under_way.sort_by_key(|(at, ..)| *at);
+        let mut delivered = vec![0];
+        for (_, number, passage) in under_way {
+            let next = delivered[delivered.len() - 1] + 1;
+            match network.deliver(passage) {
+                Delivery::Lost => continue,
+                Delivery::Arrives => assert_eq!(number, next),
+                Delivery::OverNewConnection => assert!(number > next),
+            }
+            delivered.push(number);
+        }
+        assert!((2_500..3_900).contains(&delivered.len()));
+
+        let (_, to_the_old) = network.send(Nanos::from_secs(9), 1, 0, 1);
+        network.note_restart(0);
+        let (_, of_the_new) = network.send(Nanos::from_secs(9), 0, 1, 1);
+        assert_eq!(network.deliver(to_the_old), Delivery::Lost);
+        assert_eq!(network.deliver(of_the_new), Delivery::OverNewConnection);
     }
 
     #[test]

@@ -17,6 +17,10 @@ pub(super) struct Node<'a> {
     is_up: bool,
     /// Counts the starts, so that what belongs to an earlier life is not taken for this one's.
     pub(super) life: u32,
+    pub(super) started_at: Nanos,
+    /// The term of a user's node, and when it last changed.
+    pub(super) term: u64,
+    pub(super) term_since: Nanos,
     pub(super) paused: bool,
     pub(super) inbox: VecDeque<Input<'a>>,
     /// The core's outputs that wait until the preceding saves are on disk.
@@ -25,13 +29,17 @@ pub(super) struct Node<'a> {
     pub(super) writing: usize,
     /// About how many bytes those are, while triggers may ask.
     pub(super) writing_bytes: usize,
-    /// Records that were acknowledged and are not on the disk: only a planted bug does that.
+    /// Records that the disk has not begun to write: those of an async node while it writes
+    /// others, and those that a planted bug has acknowledged.
     pub(super) unsynced: usize,
+    pub(super) unsynced_bytes: usize,
     /// Dies after so many more outputs.
     pub(super) fuse: Option<usize>,
     /// The requests that it owes an answer.
     pub(super) owed: BTreeSet<u64>,
     pub(super) clock: NodeClock,
+    /// It drifts with the clock, but never jumps.
+    pub(super) monotonic_clock: NodeClock,
     /// How much longer than usual its disk takes.
     pub(super) disk_delay: Duration,
     /// Why its disk will not end what it saves, which kills the node.
@@ -58,15 +66,20 @@ impl Node<'_> {
             setup,
             is_up: false,
             life: 0,
+            started_at: Nanos::ZERO,
+            term: 0,
+            term_since: Nanos::ZERO,
             paused: false,
             inbox: VecDeque::new(),
             held: Vec::new(),
             writing: 0,
             writing_bytes: 0,
             unsynced: 0,
+            unsynced_bytes: 0,
             fuse: None,
             owed: BTreeSet::new(),
             clock: NodeClock::default(),
+            monotonic_clock: NodeClock::default(),
             disk_delay: Duration::ZERO,
             disk_trouble: None,
             lies: false,
@@ -79,7 +92,8 @@ impl Node<'_> {
     }
 
     /// Its core has started.
-    pub(super) fn start(&mut self) {
+    pub(super) fn start(&mut self, now: Nanos) {
+        self.started_at = now;
         self.life += 1;
         self.is_up = true;
     }
@@ -88,6 +102,7 @@ impl Node<'_> {
     pub(super) fn die(&mut self) -> usize {
         self.inbox.clear();
         self.held.clear();
+        self.unsynced_bytes = 0;
         (self.is_up, self.fuse) = (false, None);
         self.take_unsaved()
     }
@@ -102,8 +117,8 @@ impl Node<'_> {
         let mut ranks = BTreeMap::new();
         self.inbox.make_contiguous().sort_by_cached_key(|input| {
             let connection = match input {
-                Input::Tick => return None,
-                Input::Message { from, .. } => (Some(*from), 0),
+                Input::Tick | Input::Saved { .. } => return None,
+                Input::Message { from, .. } | Input::Reconnected { from } => (Some(*from), 0),
                 Input::Request { ticket, .. } => (None, *ticket),
             };
             Some(
@@ -117,6 +132,17 @@ impl Node<'_> {
     /// How many records wait for the disk; from now on none does.
     pub(super) fn take_unsaved(&mut self) -> usize {
         std::mem::take(&mut self.writing) + std::mem::take(&mut self.unsynced)
+    }
+
+    /// Its clock jumps by so many nanoseconds, and drifts by so many millionths from now on.
+    pub(super) fn skew_clock(&mut self, now: Nanos, jump: i64, drift: i64) {
+        self.clock.set(now, jump, drift);
+        self.monotonic_clock.set(now, 0, drift);
+    }
+
+    pub(super) fn heal_clock(&mut self, now: Nanos) {
+        self.clock = NodeClock::default();
+        self.monotonic_clock.set(now, 0, 0);
     }
 
     /// That its core has panicked.

@@ -7,11 +7,14 @@ use testimony_consensus::protocols::{self, Task};
 use testimony_consensus::replica::Servable;
 use testimony_engine::RunSpec;
 
-use crate::cores::watch::RunWatcher;
-use crate::cores::{Cores, TypedCores};
+use crate::cores::Cores;
+use crate::cores::typed::TypedCores;
+use crate::cores::watch::{Observer, RunWatcher};
 use crate::finding::standstill::{Breakpoint, Standstill};
 use crate::finding::{SimError, SimOptions, SimRun};
-use crate::world::World;
+use crate::translation::own::OwnOperations;
+use crate::translation::vocabulary::Vocabulary;
+use crate::world::{OWN_TARGET, World};
 
 /// The simulator with a protocol. It hides the protocol's types, so that a hunt and a shrinker are
 /// compiled once for all protocols.
@@ -29,17 +32,38 @@ impl Simulator {
     };
 
     /// The target of a plan whose protocol exists only in a user's test.
-    pub const OWN_TARGET: &str = "replica";
+    pub const OWN_TARGET: &str = OWN_TARGET;
 
     /// Runs this protocol, whichever target a plan names.
     pub fn of<R: Replica<Machine = Store>>() -> Self {
         Simulator {
-            run: |simulation| run_replica::<R>(simulation, false),
+            run: |simulation| run_replica::<R>(simulation, Vocabulary::OF_STORE, false),
             watcher: None,
         }
     }
 
+    /// Runs this protocol with operations of the user's own, whichever workload a plan names.
+    #[doc(hidden)]
+    pub fn with_operations<R: Replica, O: OwnOperations<Machine = R::Machine>>() -> Self {
+        Simulator {
+            run: |simulation| run_replica::<R>(simulation, Vocabulary::of_own::<O>(), false),
+            watcher: None,
+        }
+    }
+
+    /// Carries a plan out for this observer alone.
+    #[doc(hidden)]
+    pub fn observe(self, plan: &RunSpec, observer: Observer) {
+        // The observer has seen all that led to an error.
+        let _ = (self.run)(Simulation {
+            plan,
+            options: SimOptions::default(),
+            observer: Some(observer),
+        });
+    }
+
     /// The same simulator, which shows each of its runs to the watcher.
+    #[doc(hidden)]
     #[must_use]
     pub fn watched_by(self, watcher: &'static dyn RunWatcher) -> Self {
         Simulator {
@@ -56,7 +80,7 @@ impl Simulator {
         (self.run)(Simulation {
             plan,
             options,
-            watcher: self.watcher,
+            observer: self.watcher.map(|watcher| watcher.watch(plan)),
         })
     }
 }
@@ -79,8 +103,9 @@ impl Task for Inspected<'_> {
     type Outcome = Box<dyn Cores>;
 
     fn carry_out<R: Servable>(self) -> Self::Outcome {
-        let cores = TypedCores::<R>::new(self.0.nodes, self.0.keys().sim.audit);
-        Box::new(cores.showing_disks(|disk| serde_json::to_string(disk).ok()))
+        let mut cores = TypedCores::<R>::new(self.0, Vocabulary::OF_STORE);
+        cores.show_disk = |disk| serde_json::to_string(disk).ok();
+        Box::new(cores)
     }
 }
 
@@ -91,29 +116,29 @@ fn run_bundled(simulation: Simulation<'_>) -> Result<SimRun, SimError> {
 }
 
 /// A run of whichever protocol it is.
-#[derive(Clone, Copy)]
 struct Simulation<'a> {
     plan: &'a RunSpec,
     options: SimOptions,
-    watcher: Option<&'a dyn RunWatcher>,
+    observer: Option<Observer>,
 }
 
 impl Task for Simulation<'_> {
     type Outcome = Result<SimRun, SimError>;
 
     fn carry_out<R: Servable>(self) -> Self::Outcome {
-        run_replica::<R>(self, protocols::catches_up(&self.plan.target))
+        let catches_up = protocols::catches_up(&self.plan.target);
+        run_replica::<R>(self, Vocabulary::OF_STORE, catches_up)
     }
 }
 
-fn run_replica<R: Replica<Machine = Store>>(
+fn run_replica<R: Replica>(
     simulation: Simulation<'_>,
+    vocabulary: Vocabulary<R::Machine>,
     catches_up: bool,
 ) -> Result<SimRun, SimError> {
     let plan = simulation.plan;
-    let before_call = simulation.watcher.map(|watcher| watcher.watch(plan));
-    let cores = TypedCores::<R>::new(plan.nodes, plan.keys().sim.audit);
-    let cores = cores.announcing_calls(before_call);
+    let mut cores = TypedCores::<R>::new(plan, vocabulary);
+    cores.observer = simulation.observer;
     perform(plan, &cores, simulation.options, catches_up)
 }
 

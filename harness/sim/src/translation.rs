@@ -1,5 +1,9 @@
 //! Calls of a history as requests to a core, and its replies as answers.
 
+pub(crate) mod own;
+pub(crate) mod vocabulary;
+
+use testimony_consensus::NodeId;
 use testimony_consensus::machine::revisions::Watch;
 use testimony_consensus::machine::store::{Command, Query, Response, Store};
 use testimony_consensus::machine::transaction::Transaction;
@@ -10,13 +14,15 @@ use testimony_history::{Answer, Call, Function, Model, Value};
 /// The key of a call that names none.
 const ONLY_KEY: &str = "object";
 
-/// A call, translated for the replicated map.
+/// A call, translated for the replicated machine.
 #[derive(Clone, Debug, PartialEq)]
 pub(super) enum Asked {
     /// Something that changes it.
     Command(Command),
     /// A request that does not, so that no client can tell whether it happened.
     Query(Query),
+    /// An operation of the user's own machine, which only the cores can name.
+    Own { call: Box<Call>, is_query: bool },
 }
 
 /// The call as a request to a map.
@@ -77,7 +83,7 @@ pub(super) fn asked(call: &Call, model: Model) -> Result<Asked, String> {
 
 impl Asked {
     pub(super) fn is_pure(&self) -> bool {
-        matches!(self, Asked::Query(_))
+        matches!(self, Asked::Query(_) | Asked::Own { is_query: true, .. })
     }
 }
 
@@ -96,6 +102,7 @@ pub(super) enum Wrong {
 /// If it refuses the call, or answers another question.
 pub(super) fn answer(call: &Call, model: Model, response: &Response) -> Result<Answer, Wrong> {
     let fits = match response {
+        Response::Value(told) if model == Model::Own => return Ok(own::answer(told)),
         Response::Value(told) if model == Model::Watch => {
             return watches::answer(call, told).map_err(|_| Wrong::Strange);
         }
@@ -146,9 +153,22 @@ pub(super) fn answer(call: &Call, model: Model, response: &Response) -> Result<A
     })
 }
 
-/// A request to the replicated map.
-pub(super) type Request = testimony_consensus::replica::Request<Store>;
-/// A reply from the replicated map.
+/// A [request](testimony_consensus::replica::Request) to a node of any machine.
+#[derive(Debug)]
+pub(super) enum Request {
+    OpenSession,
+    Call {
+        session: u64,
+        sequence: u64,
+        asked: Asked,
+    },
+    AddNode(NodeId),
+    RemoveNode(NodeId),
+    Transfer(NodeId),
+    Snapshot,
+}
+
+/// A reply from the replicated map. The response of another machine is a value with its JSON.
 pub(super) type Reply = testimony_consensus::replica::Reply<Store>;
 
 #[cfg(test)]
@@ -173,6 +193,7 @@ mod tests {
             let response = match asked(&call, Model::Kv).unwrap() {
                 Asked::Command(command) => store.apply(&command),
                 Asked::Query(query) => store.query(&query),
+                Asked::Own { .. } => unreachable!("the model is a map"),
             };
             answer(&call, Model::Kv, &response).unwrap()
         };

@@ -5,9 +5,11 @@ pub(super) mod agenda;
 mod ambush;
 mod catching_up;
 pub(super) mod clients;
+mod crossings;
 pub(super) mod faults;
 pub(super) mod nodes;
 mod stopping;
+mod storm;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
@@ -17,6 +19,7 @@ use testimony_consensus::bug::Bug;
 use testimony_consensus::replica::{Breach, Role, Setup, View};
 use testimony_engine::finding::{self, FindingKind, Stream};
 use testimony_engine::hunt::Served;
+use testimony_engine::plan::LinkOrder;
 use testimony_engine::proof::{BreakOff, Proof};
 use testimony_engine::trigger::NodeEvent;
 use testimony_engine::{
@@ -37,7 +40,10 @@ use super::recording::{self, SimRecording};
 use super::translation::Request;
 use agenda::Agenda;
 use faults::Faults;
+use storm::RecentMessages;
 
+/// The target of a plan whose protocol exists only in a user's test.
+pub(super) const OWN_TARGET: &str = "replica";
 /// How often the nodes are asked what they take themselves for.
 const LOOK_EVERY: Duration = Duration::from_millis(100);
 /// How long the nodes may take until one leads.
@@ -78,6 +84,10 @@ pub(super) struct World<'a> {
     /// Whether nodes answer before their disks have it.
     pub(super) hasty: bool,
     shuffles_after_pause: bool,
+    /// Whether the protocol is a user's. Only its runs stop at a storm and tell of late messages,
+    /// because the seeds of the bundled protocols have to keep their bytes.
+    is_own: bool,
+    recent_messages: RecentMessages,
     served: Served,
     log: BTreeSet<String>,
     looks: u64,
@@ -161,7 +171,7 @@ impl<'a> World<'a> {
             traffic: TrafficCounts::default(),
             faults: Faults::new(plan),
             clients: BTreeMap::new(),
-            rules: rules(plan, cores.has_sessions()),
+            rules: rules(plan, cores),
             names,
             askers: Vec::new(),
             recording,
@@ -177,6 +187,8 @@ impl<'a> World<'a> {
             client_clocks: Moments::new(plan.seed, "client clocks"),
             hasty: matches!(bug, Some(Bug::AckBeforeFsync | Bug::WriteWithoutSync)),
             shuffles_after_pause: plan.keys().sim.shuffle_after_pause,
+            is_own: plan.target == OWN_TARGET,
+            recent_messages: RecentMessages::default(),
             served: Served::default(),
             log: BTreeSet::new(),
             looks: 0,
@@ -188,6 +200,9 @@ impl<'a> World<'a> {
             breakpoint: None,
             standstill: None,
         };
+        if let Some(own_calls) = cores.own_calls() {
+            world.conductor.draw_calls_from(own_calls.source);
+        }
         for node in 0..world.nodes.len() {
             world.start(node)?;
         }
@@ -217,9 +232,10 @@ impl<'a> World<'a> {
                 break;
             }
             self.now = at;
+            self.cores.set_time(at);
             self.costs.events += 1;
-            if let Some(most) = self.events_max.filter(|most| self.costs.events > *most) {
-                self.deaths.push(SimError::Endless(most).to_string());
+            if let Some(why) = self.why_too_busy() {
+                self.deaths.push(why);
                 self.broke_off = Some(BreakOff::EventLimit);
                 break;
             }
@@ -316,6 +332,7 @@ impl<'a> World<'a> {
 
     fn look(&mut self) {
         self.looks += 1;
+        self.recent_messages.begin_interval();
         let statuses = (0..self.nodes.len()).map(|place| self.status(place));
         let nodes = self.names.iter().cloned().zip(statuses);
         let sample = StatusSample {
@@ -398,22 +415,10 @@ impl<'a> World<'a> {
         if !self.conductor.monitor().rules().divergence {
             return;
         }
-        let cores = self.cores;
-        let states: Vec<_> = (0..self.nodes.len())
-            .map(|place| cores.state(place))
-            .collect();
-        let known = || {
-            states
-                .iter()
-                .enumerate()
-                .filter_map(|(place, state)| Some((place, state.as_ref()?)))
-        };
-        let differ = known().rev().find_map(|(place, (applied, store))| {
-            let (first, (_, other)) = known().find(|(_, state)| state.0 == *applied)?;
-            (first != place && **other != **store).then_some((first, place, *applied))
-        });
-        if let Some((one, other, applied)) = differ {
-            let (one, other) = (&self.names[one], &self.names[other]);
+        if let Some(diverged) = self.cores.diverged() {
+            let one = &self.names[diverged.first];
+            let other = &self.names[diverged.second];
+            let applied = diverged.applied;
             let what = format!("{one} and {other} have applied {applied} and differ");
             let (kind, nodes) = (FindingKind::Divergence, vec![one.clone(), other.clone()]);
             let finding = finding::Finding::new(kind, self.now, nodes, format!("{what}."));
@@ -549,10 +554,13 @@ fn nodes<'a>(plan: &RunSpec, bug: Option<Bug>) -> Vec<Node<'a>> {
         .collect()
 }
 
-fn network(plan: &Plan) -> SimNetwork {
+fn network(plan: &RunSpec) -> SimNetwork {
     let mut network = SimNetwork::new(plan.seed, plan.node_names().len());
     if let Some(delays) = &plan.site_delays {
         network.spread(delays);
+    }
+    if plan.keys().sim.links == Some(LinkOrder::Ordered) {
+        network.keep_order();
     }
     network
 }
@@ -567,11 +575,12 @@ fn homes(plan: &Plan) -> Vec<usize> {
     (0..u64::from(plan.clients)).map(home).collect()
 }
 
-fn rules(plan: &Plan, sessions: bool) -> Rules {
+fn rules(plan: &Plan, cores: &dyn Cores) -> Rules {
     let attempt = plan.settings.get("attempt-timeout");
     let attempt = attempt.and_then(|text| testimony_engine::span::parse(text).ok());
     Rules {
-        sessions,
+        sessions: cores.has_sessions(),
+        own_calls: cores.own_calls(),
         attempt: attempt.unwrap_or(Duration::from_millis(400)),
         timeout: plan.call_timeout,
         model: plan.model(),

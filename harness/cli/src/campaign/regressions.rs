@@ -14,6 +14,7 @@ use crate::campaign::repetition::{Goal, Repetition};
 use crate::campaign::run_result::RunResult;
 use crate::campaign::schedule::RunId;
 use crate::campaign::schedule::shard::Shard;
+use crate::campaign::subject::caller::Caller;
 use crate::files::disk;
 use crate::files::run_folder::RunFolder;
 use crate::running::planning;
@@ -127,7 +128,8 @@ impl Regressions<'_> {
             return match repeated.is_interrupted {
                 true => Err(Failure::Broken(anyhow!("interrupted"))),
                 false if repeated.rate.runs < runs => Err(Failure::Broken(anyhow!(
-                    "the time of --for was used up after {} of its runs; give more time",
+                    "the time of {} was used up after {} of its runs; give more time",
+                    Caller::of(self.usual).duration_option(),
                     repeated.rate.runs
                 ))),
                 false => {

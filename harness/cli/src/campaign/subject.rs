@@ -1,5 +1,7 @@
 //! What a campaign tests, which all its shards have in common, and the command for one of its runs.
 
+pub(crate) mod caller;
+
 use std::path::Path;
 use std::{fmt, fs};
 
@@ -8,7 +10,9 @@ use testimony_engine::{LabKind, RunSpec, quoted};
 use xxhash_rust::xxh64::xxh64;
 
 use crate::campaign::account::cause::Found;
+use crate::judge::judged_run::REPLAY;
 use crate::shell::program;
+use caller::{Caller, SEED};
 
 /// The options that say which runs are made and where they go, but not what a run is.
 const WITH_A_VALUE: [&str; 15] = [
@@ -56,6 +60,7 @@ pub(crate) enum Method {
 #[derive(Clone, Debug, Default, PartialEq)]
 pub(crate) struct Subject {
     pub(crate) method: Method,
+    pub(crate) caller: Caller,
     pub(crate) target: String,
     pub(crate) bug: Option<String>,
     pub(crate) lab: String,
@@ -86,6 +91,7 @@ impl Subject {
         let hash = xxh64(format!("{}{variables:?}", lines.join("\n")).as_bytes(), 0);
         Subject {
             method,
+            caller: Caller::of(plan),
             target: plan.system_name().to_owned(),
             bug: plan.bug.clone(),
             lab: plan.lab.clone(),
@@ -97,6 +103,13 @@ impl Subject {
     /// The command that repeats a run.
     pub(crate) fn again(&self, found: &Found) -> String {
         let seed = found.seed;
+        if self.caller == Caller::RustTest {
+            return if found.folder.is_empty() {
+                format!("{SEED}={seed} cargo test")
+            } else {
+                format!("{REPLAY}={} cargo test", quoted(&found.folder))
+            };
+        }
         let lab = found.lab.as_ref().unwrap_or(&self.lab);
         let own = match (self.method, found.interleaving) {
             (Method::Simulate, _) => format!("--seeds {seed}..{}", seed.saturating_add(1)),

@@ -50,6 +50,7 @@ const GUIDE: &[(&str, &[Page])] = &[
             "guides/your-test",
             "guides/ci",
             "guides/your-protocol",
+            "guides/async-protocol",
             "guides/maelstrom"
         ],
     ),

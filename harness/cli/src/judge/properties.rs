@@ -6,6 +6,7 @@ pub(super) mod linearizable;
 mod model_program;
 mod one_pass;
 mod promise;
+mod test_model;
 
 use std::io::{self, Write};
 
@@ -47,6 +48,9 @@ pub(super) fn judge(
         Property::Promise(promise) if covers(promise) => &one_pass::OnePass(promise),
         Property::Promise(promise) => &promise::WeakerPromise(promise),
         Property::Isolation(_) => &isolation::Isolation,
+        Property::ModelProgram if let Some(model) = limits.test_model => {
+            &test_model::ModelOfTest::new(model)
+        }
         Property::ModelProgram => &model_program::CustomModel::start(file)?,
     };
     let judged = judge_by(check, file, limits);

@@ -11,6 +11,7 @@ pub struct Options {
     pub(super) scenario: String,
     pub(super) faults: String,
     pub(super) seeds: Option<Range<u64>>,
+    pub(super) runs: Option<u64>,
     pub(super) duration: Option<Duration>,
     out: Option<PathBuf>,
 }
@@ -23,6 +24,7 @@ impl Options {
             scenario: String::new(),
             faults: String::new(),
             seeds: None,
+            runs: None,
             duration: None,
             out: None,
         }
@@ -44,14 +46,23 @@ impl Options {
         self
     }
 
-    /// Runs these seeds. By default the first is random, and the others follow it.
+    /// Makes so many runs, from a random seed on; 256 by default.
+    #[must_use]
+    pub fn runs(mut self, runs: u64) -> Self {
+        self.runs = Some(runs);
+        self
+    }
+
+    /// Runs these seeds, in place of a number of [`runs`](Self::runs).
     #[must_use]
     pub fn seeds(mut self, seeds: Range<u64>) -> Self {
         self.seeds = Some(seeds);
         self
     }
 
-    /// Begins no run after this time: 30 s by default, and no limit with [`seeds`](Self::seeds).
+    /// Begins no run after this time. Alone, it takes the place of the default number of runs.
+    ///
+    /// A test that it ends before 64 runs does not pass, unless it was asked for so few.
     #[must_use]
     pub fn duration(mut self, duration: Duration) -> Self {
         self.duration = Some(duration);

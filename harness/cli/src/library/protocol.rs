@@ -1,39 +1,99 @@
 //! Describes a user's protocol as a target, and tests whether its runs repeat.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
 
 use anyhow::{Context, anyhow};
-use testimony_consensus::machine::store::Store;
-use testimony_consensus::replica::{Role, Setup};
+use testimony_consensus::replica::{Output, Role, Setup};
 use testimony_consensus::{NodeId, Replica};
-use testimony_engine::{Draft, FaultKind, LabKind, NemesisDraft, RunSpec, TargetInfo};
+use testimony_engine::{
+    Draft, FaultKind, LabKind, NemesisDraft, RunSpec, TargetInfo, WorkloadKind,
+};
 use testimony_history::Model;
 use testimony_sim::{SimOptions, Simulator};
 
+use super::operations::Testable;
 use super::options::Options;
 use super::watchdog::Watchdog;
 use crate::shell::failure::Failure;
+use crate::shell::limits::{Limits, TestModel};
 
-pub(super) const NOT_DETERMINISTIC: &str = "the protocol is not deterministic: two runs of one plan \
-    differ, so no finding can be repeated or shrunk. Look for a `HashMap` or `HashSet` that is \
-    iterated, random numbers that do not come from `Setup::seed`, a clock other than `now`, a \
+const NOT_DETERMINISTIC: &str = "the protocol is not deterministic: two runs of one plan differ, so \
+    no finding can be repeated or shrunk. Look for a `HashMap` or `HashSet` that is iterated, \
+    random numbers that do not come from `Setup::seed`, a clock other than `now` or tokio's, a \
     thread or a global variable, also in its dependencies";
+const UNSEEDED_TOKIO: &str = ". First put `build.rustflags = [\"--cfg\", \"tokio_unstable\"]` into \
+    .cargo/config.toml, without which `tokio::select!` and `watch` channels choose at random";
+const UNSEEDED_FUTURES: &str =
+    ". `futures::select!` chooses at random too, unlike `select_biased!`";
+/// The start of an async node may wait for so many saves in a row before it shows its role.
+const STARTING_SAVES_MAX: u32 = 10;
 
 /// All that depends on the type of a protocol.
 #[derive(Clone, Copy)]
 pub(super) struct Protocol {
     pub(super) simulator: Simulator,
+    /// Present if the protocol has operations of its own.
+    model: Option<TestModel>,
+    is_async: bool,
     first_role: fn(&Setup) -> Option<Role>,
-    watchdog: &'static Watchdog,
+    pub(super) watchdog: &'static Watchdog,
 }
 
 impl Protocol {
-    pub(super) fn of<R: Replica<Machine = Store>>(watchdog: &'static Watchdog) -> Self {
+    pub(super) fn of<R: Replica<Machine: Testable>>(watchdog: &'static Watchdog) -> Self {
         testimony_sim::keep_panics_quiet();
         Protocol {
-            simulator: Simulator::of::<R>().watched_by(watchdog),
+            simulator: R::Machine::simulator::<R>().watched_by(watchdog),
+            model: R::Machine::MODEL,
+            is_async: R::IS_ASYNC,
             watchdog,
-            first_role: |setup| Some(R::start(setup, &R::Disk::default()).ok()?.view().role),
+            first_role: first_role::<R>,
+        }
+    }
+
+    pub(super) fn limits(self) -> Limits {
+        Limits {
+            test_model: self.model,
+            ..Limits::default()
+        }
+    }
+
+    /// Says that its runs do not repeat, and where to look.
+    pub(super) fn not_deterministic(self) -> String {
+        let hint = if !self.is_async {
+            ""
+        } else if cfg!(tokio_unstable) {
+            UNSEEDED_FUTURES
+        } else {
+            UNSEEDED_TOKIO
+        };
+        format!("{NOT_DETERMINISTIC}{hint}")
+    }
+
+    /// The models of the workloads that its runs may have.
+    fn models(self, draft: &mut Draft, name: &str) -> Result<Vec<Model>, Failure> {
+        let named = draft.workload.as_ref().and_then(|workload| workload.name);
+        let mut models = vec![
+            Model::Kv,
+            Model::CasRegister,
+            Model::Register,
+            Model::Counter,
+            Model::Mutex,
+        ];
+        if self.model.is_some() {
+            draft.workload.get_or_insert_default().name = Some(WorkloadKind::Own);
+            models = vec![Model::Own];
+        } else if named.is_some_and(WorkloadKind::is_transactional) {
+            // A hunt does not draw transactions, since a node may know only commands of one key.
+            models.push(Model::Txn);
+        }
+        match named {
+            Some(kind) if !models.contains(&kind.model()) => Err(Failure::usage(anyhow!(
+                "the state machine of {name} lacks the operations of workload `{kind}`: remove \
+                 `workload.name` from the scenario"
+            ))),
+            _ => Ok(models),
         }
     }
 
@@ -46,7 +106,7 @@ impl Protocol {
                 "the test names the protocol: remove `target` and `[system]` from its scenario";
             return Err(Failure::usage(anyhow!(why)));
         }
-        let settings = own_settings(&draft, &options.scenario);
+        let settings = own_settings(&draft, &options.scenario)?;
         let nodes = (1..=draft.nodes.unwrap_or(3).clamp(1, 99)).map(|it| NodeId(it.into()));
         let setup = Setup {
             mode: draft.mode.clone(),
@@ -61,13 +121,7 @@ impl Protocol {
             modes: Vec::from_iter(setup.mode),
             labs: vec![LabKind::Sim.to_string()],
             leaderless,
-            models: vec![
-                Model::Kv,
-                Model::CasRegister,
-                Model::Register,
-                Model::Counter,
-                Model::Mutex,
-            ],
+            models: self.models(&mut draft, &options.name)?,
             faults: faults(leaderless, &options.faults)?,
             beyond: FaultKind::known().collect(),
             settings,
@@ -91,18 +145,37 @@ impl Protocol {
     }
 }
 
+/// The role of a node that has just started with an empty disk.
+fn first_role<R: Replica>(setup: &Setup) -> Option<Role> {
+    let mut node = R::start(setup, &R::Disk::default()).ok()?;
+    let mut outputs = Vec::new();
+    for _ in 0..=STARTING_SAVES_MAX {
+        let saves = outputs
+            .drain(..)
+            .filter(|output| matches!(output, Output::Save(_)));
+        let saves = saves.count();
+        node.saved(Duration::ZERO, saves, &mut outputs);
+    }
+    Some(node.view().role)
+}
+
 /// The `[settings]` of a scenario. Its draft keeps other keys among them.
-fn own_settings(draft: &Draft, scenario: &str) -> BTreeMap<String, String> {
-    let (written, mut settings) = (
-        scenario.parse::<toml::Table>().unwrap_or_default(),
-        draft.settings.clone(),
-    );
-    settings.retain(|name, _| {
-        written
-            .get("settings")
-            .is_some_and(|it| it.get(name).is_some())
-    });
-    settings
+fn own_settings(draft: &Draft, scenario: &str) -> Result<BTreeMap<String, String>, Failure> {
+    let written = scenario.parse::<toml::Table>().unwrap_or_default();
+    let defaults = written.get("settings");
+    let mut settings = draft.settings.clone();
+    settings.retain(|name, _| defaults.is_some_and(|table| table.get(name).is_some()));
+    let drawn = written
+        .get("hunt")
+        .and_then(|hunt| hunt.get("settings")?.as_table());
+    let mut names = drawn.into_iter().flat_map(toml::Table::keys);
+    if let Some(name) = names.find(|name| !settings.contains_key(*name)) {
+        return Err(Failure::usage(anyhow!(
+            "`hunt.settings.{name}` needs a default for the runs that do not draw it: add \
+             `settings.{name}` to the scenario"
+        )));
+    }
+    Ok(settings)
 }
 
 /// The faults that ask nothing of a protocol, and the `further` ones.
@@ -115,8 +188,12 @@ fn faults(leaderless: bool, further: &str) -> Result<BTreeSet<FaultKind>, Failur
     let named = named.transpose().map_err(Failure::usage)?;
     for kind in named.into_iter().flat_map(|it| it.kinds).flatten() {
         if !kind.is_possible_in(LabKind::Sim.name()) {
+            let others = FaultKind::known().filter(|other| {
+                other.is_possible_in(LabKind::Sim.name()) && !faults.contains(other)
+            });
+            let others = Vec::from_iter(others.map(|other| other.to_string())).join(", ");
             return Err(Failure::usage(anyhow!(
-                "the simulator has no fault `{kind}`; `testimony manual faults` lists those of each lab"
+                "the simulator has no fault `{kind}`; `.faults(..)` can add {others}"
             )));
         }
         faults.insert(kind);

@@ -6,19 +6,23 @@ use std::time::Duration;
 
 use anyhow::{Context, anyhow};
 use testimony_consensus::Replica;
-use testimony_consensus::machine::store::Store;
+use testimony_engine::finding::FindingKind;
 use testimony_engine::plan::Choices;
 use testimony_engine::{Draft, RunSpec, quoted};
-use testimony_report::RunOutcome;
+use testimony_report::{RunOutcome, counted};
 use xxhash_rust::xxh64::xxh64;
 
+use super::operations::Testable;
 use super::options::Options;
-use super::protocol::{NOT_DETERMINISTIC, Protocol};
+use super::protocol::Protocol;
 use super::report::{Error, Report, passed};
+use super::tracing;
 use super::watchdog::{self, PATIENCE};
 use crate::campaign::regressions;
+use crate::campaign::results::Results;
 use crate::campaign::review::Review;
 use crate::campaign::subject::Method;
+use crate::campaign::subject::caller::{Caller, SEED};
 use crate::campaign::views::files::ResultFiles;
 use crate::files::run_folder::RunFolder;
 use crate::files::runs::{Runs, Storage};
@@ -31,11 +35,12 @@ use crate::search::hunt::{FirstFinding, Hunted};
 use crate::search::shrink::ShrinkOptions;
 use crate::shell::console;
 use crate::shell::failure::Failure;
-use crate::shell::limits::Limits;
 
-/// The variable that has a test run one seed.
-const SEED: &str = "TESTIMONY_SEED";
-const USUAL_DURATION: Duration = Duration::from_secs(30);
+/// The variable that has a replay print the inputs and outputs of its nodes.
+const TRACE: &str = "TESTIMONY_TRACE";
+const USUAL_RUNS: u64 = 256;
+/// The fewest runs with which a test passes if its time ends it.
+const RUNS_MIN: u64 = 64;
 const SHRINKING: Duration = Duration::from_secs(30);
 /// The time under faults of the run that shows whether a protocol is deterministic.
 const TRIAL_TIME: Duration = Duration::from_secs(10);
@@ -45,12 +50,13 @@ const REGRESSION_RUNS: u64 = 50;
 /// Searches for bugs with many different runs, as `testimony hunt` does, after the plans in
 /// `testimony-regressions/`. The first finding is shrunk for up to 30 s.
 ///
-/// `TESTIMONY_SEED=N` runs only that seed, and `TESTIMONY_REPLAY=FOLDER` only that run.
+/// `TESTIMONY_SEED=N` runs only that seed, and `TESTIMONY_REPLAY=FOLDER` only that run, whose
+/// messages and records `TESTIMONY_TRACE=1` prints.
 ///
 /// # Errors
 /// On a finding; if too many runs tested nothing; if the options describe no possible run; if
 /// the protocol is not deterministic; or if a call of a node has not returned after 10 s.
-pub fn hunt<R: Replica<Machine = Store>>(options: &Options) -> Result<Report, Error> {
+pub fn hunt<R: Replica<Machine: Testable>>(options: &Options) -> Result<Report, Error> {
     watched::<R>(options, |protocol, options| {
         test(protocol, Method::Hunt, options)
     })
@@ -61,7 +67,7 @@ pub fn hunt<R: Replica<Machine = Store>>(options: &Options) -> Result<Report, Er
 ///
 /// # Errors
 /// As [`hunt`], but every run has to pass.
-pub fn simulate<R: Replica<Machine = Store>>(options: &Options) -> Result<Report, Error> {
+pub fn simulate<R: Replica<Machine: Testable>>(options: &Options) -> Result<Report, Error> {
     watched::<R>(options, |protocol, options| {
         test(protocol, Method::Run, options)
     })
@@ -71,7 +77,10 @@ pub fn simulate<R: Replica<Machine = Store>>(options: &Options) -> Result<Report
 ///
 /// # Errors
 /// With the report of the smallest plan. It passes only if the protocol now passes that run.
-pub fn shrink<R: Replica<Machine = Store>>(run: &Path, options: &Options) -> Result<Report, Error> {
+pub fn shrink<R: Replica<Machine: Testable>>(
+    run: &Path,
+    options: &Options,
+) -> Result<Report, Error> {
     let run = run.to_owned();
     watched::<R>(options, move |protocol, options| {
         shrink_again(protocol, &run, options)
@@ -79,17 +88,21 @@ pub fn shrink<R: Replica<Machine = Store>>(run: &Path, options: &Options) -> Res
 }
 
 /// Does the `work` of a test under the watchdog.
-fn watched<R: Replica<Machine = Store>>(
+fn watched<R: Replica<Machine: Testable>>(
     options: &Options,
     work: impl FnOnce(Protocol, &Options) -> Result<Report, Failure> + Send + 'static,
 ) -> Result<Report, Error> {
     // A pointer to the function may go to another thread even if the protocol's type borrows.
     let protocol_with: fn(_) -> Protocol = Protocol::of::<R>;
+    let simulator = R::Machine::simulator::<R>();
     let out = options.out_folder();
     let options = options.clone();
-    passed(watchdog::guard(PATIENCE, &out, move |watchdog| {
-        work(protocol_with(watchdog), &options)
-    }))
+    passed(watchdog::guard(
+        PATIENCE,
+        simulator,
+        &out,
+        move |watchdog| work(protocol_with(watchdog), &options),
+    ))
 }
 
 fn shrink_again(protocol: Protocol, run: &Path, options: &Options) -> Result<Report, Failure> {
@@ -106,18 +119,16 @@ fn shrink_again(protocol: Protocol, run: &Path, options: &Options) -> Result<Rep
 
 fn test(protocol: Protocol, method: Method, options: &Options) -> Result<Report, Failure> {
     let (mut draft, info) = protocol.target(options)?;
-    let (first, runs) = seeds(options)?.unzip();
-    draft.seed = first.or(draft.seed);
+    let seeds = seeds(options)?;
+    draft.seed = seeds.first.or(draft.seed);
     let storage = Storage {
         out: options.out_folder(),
         ..Storage::default()
     };
     let hunting = HuntOptions {
         method,
-        duration: options
-            .duration
-            .or(runs.is_none().then_some(USUAL_DURATION)),
-        runs,
+        duration: options.duration,
+        runs: seeds.count,
         keep_going: false,
         no_regressions: variable(SEED).is_some(),
         no_audit: false,
@@ -125,7 +136,7 @@ fn test(protocol: Protocol, method: Method, options: &Options) -> Result<Report,
         shard: None,
         overrides: &Overrides::default(),
         storage: &storage,
-        limits: &Limits::default(),
+        limits: &protocol.limits(),
         simulator: protocol.simulator,
     };
     let mut setup = HuntSetup::new(hunting, None, draft.clone(), info, Choices::default())?;
@@ -135,7 +146,10 @@ fn test(protocol: Protocol, method: Method, options: &Options) -> Result<Report,
         .transpose()?;
     if let Some(plan) = replayed {
         if regressions::is_same_system(&plan, &setup.usual) {
-            return replay(protocol, &plan, &storage.out);
+            if variable(TRACE).is_some_and(|value| value != "0") {
+                protocol.watchdog.trace_next_run();
+            }
+            return testimony_sim::with_panics_printed(|| replay(protocol, &plan, &storage.out));
         }
         console::tell(&format!(
             "{REPLAY} names a run of another protocol or mode, so this test runs as usual"
@@ -148,7 +162,7 @@ fn test(protocol: Protocol, method: Method, options: &Options) -> Result<Report,
         ..draft
     });
     if !protocol.repeats(trial.as_ref().unwrap_or(&setup.usual))? {
-        return Err(Failure::usage(anyhow!(NOT_DETERMINISTIC)));
+        return Err(Failure::usage(anyhow!(protocol.not_deterministic())));
     }
     search(protocol, &mut setup)
 }
@@ -158,6 +172,7 @@ fn search(protocol: Protocol, setup: &mut HuntSetup<'_>) -> Result<Report, Failu
     let out = &setup.options.storage.out;
     let mut hunted = Hunted::new(setup, result_files(setup))?;
     hunted.run(setup, &Vec::new)?;
+    require_enough_runs(&mut hunted.sweep.results, setup.options.runs);
     let first = hunted.keep_findings(&setup.options);
     let results = &hunted.sweep.results;
     let mut report = Report {
@@ -165,6 +180,12 @@ fn search(protocol: Protocol, setup: &mut HuntSetup<'_>) -> Result<Report, Failu
         text: Review::of(results).to_summary() + &hunted.sweep.files.to_line(),
         folder: None,
     };
+    if report.outcome == RunOutcome::Pass {
+        let runs = counted(results.count(RunOutcome::Pass), "run");
+        let name = setup.usual.system_name();
+        let seed = results.first_seed();
+        console::tell_past_capture(&format!("testimony: {name} passed {runs} from seed {seed}"));
+    }
     let Some(FirstFinding { found, run }) = first else {
         let troubled = results.troubles.keys().next();
         if let Some(&seed) = troubled.filter(|_| report.outcome != RunOutcome::Pass)
@@ -179,14 +200,20 @@ fn search(protocol: Protocol, setup: &mut HuntSetup<'_>) -> Result<Report, Failu
     };
     let folder = Path::new(&run.folder);
     if run.case.outcome != RunOutcome::Violation || !protocol.repeats(&plan_in(folder)?)? {
-        report.text += &format!("\nwarning: {NOT_DETERMINISTIC}\n");
+        report.text += &format!("\nwarning: {}\n", protocol.not_deterministic());
         return Ok(report);
     }
     let is_new = !hunted.is_regression;
     let shrinks = is_new && setup.options.method == Method::Hunt;
     let small = shrinks.then(|| shrunk(protocol, folder, SHRINKING, out));
     let small = small.and_then(|it| it.inspect_err(|it| console::tell(&it.to_string())).ok());
-    let (text, folder) = small.map_or((run.text, Some(folder.into())), |it| (it.text, it.folder));
+    let Report { text, folder, .. } = match small {
+        Some(small) => small,
+        None => report_of(
+            protocol,
+            &JudgedRun::of(RunFolder::open(folder)?, &protocol.limits())?,
+        ),
+    };
     report.text += &format!("\n{text}");
     if is_new {
         let seed = found.seed;
@@ -210,18 +237,49 @@ fn result_files(setup: &HuntSetup<'_>) -> ResultFiles {
     )
 }
 
-/// The first seed and the number of seeds, if they are given.
-fn seeds(options: &Options) -> Result<Option<(u64, u64)>, Failure> {
-    let Some(text) = variable(SEED) else {
-        return Ok(options
-            .seeds
-            .as_ref()
-            .map(|it| (it.start, it.end.saturating_sub(it.start))));
-    };
-    let seed = text
-        .parse()
-        .with_context(|| format!("{SEED} is {text:?}, which is no seed"));
-    Ok(Some((seed.map_err(Failure::usage)?, 1)))
+/// The seeds that a test runs.
+struct ChosenSeeds {
+    /// Random if absent.
+    first: Option<u64>,
+    /// Absent if only the time ends the test.
+    count: Option<u64>,
+}
+
+fn seeds(options: &Options) -> Result<ChosenSeeds, Failure> {
+    if let Some(text) = variable(SEED) {
+        let seed = text
+            .parse()
+            .with_context(|| format!("{SEED} is {text:?}, which is no seed"));
+        return Ok(ChosenSeeds {
+            first: Some(seed.map_err(Failure::usage)?),
+            count: Some(1),
+        });
+    }
+    if let Some(seeds) = &options.seeds {
+        return Ok(ChosenSeeds {
+            first: Some(seeds.start),
+            count: Some(seeds.end.saturating_sub(seeds.start)),
+        });
+    }
+    let usual = options.duration.is_none().then_some(USUAL_RUNS);
+    Ok(ChosenSeeds {
+        first: None,
+        count: options.runs.or(usual),
+    })
+}
+
+/// A test that its time has ended after a few runs has tested too little to pass.
+fn require_enough_runs(results: &mut Results, asked: Option<u64>) {
+    let needed = asked.unwrap_or(RUNS_MIN).min(RUNS_MIN);
+    if results.outcome() == RunOutcome::Pass && results.runs() < needed {
+        let runs = counted(results.runs(), "run");
+        let why = format!(
+            "the time was up after {runs}, and a pass needs {needed}: give a longer \
+             `.duration(..)`, set `opt-level = 2` under `[profile.test]`, or ask for fewer \
+             `.runs(..)`"
+        );
+        results.doubts.push((RunOutcome::Broken, why));
+    }
 }
 
 fn variable(name: &str) -> Option<String> {
@@ -238,23 +296,38 @@ fn plan_in(folder: &Path) -> Result<RunSpec, Failure> {
 }
 
 fn replay(protocol: Protocol, plan: &RunSpec, out: &Path) -> Result<Report, Failure> {
-    let limits = Limits::default();
+    let limits = protocol.limits();
     let mut runner = Runner::new(Runs::usual(out), &limits);
     runner.simulator = protocol.simulator;
-    Ok(Report::of_run(&runner.perform(plan)?))
+    Ok(report_of(protocol, &runner.perform(plan)?))
 }
 
-/// The story of the smallest plan, and the commands that repeat it and keep it.
+/// The report of a run, with the input on which a node has panicked.
+fn report_of(protocol: Protocol, run: &JudgedRun) -> Report {
+    let mut report = Report::of_run(run);
+    let facts = run.report().run;
+    let mut findings = facts.iter().flat_map(|facts| &facts.findings);
+    if findings.any(|finding| matches!(finding.kind, FindingKind::Crash | FindingKind::Panic))
+        && let Some(input) = tracing::input_of_panic(protocol.simulator, run.plan())
+    {
+        report.text += &format!("the input of the panic: {input}\n");
+    }
+    report
+}
+
+/// The story and the report of the smallest plan, and the commands that repeat it and keep it.
 fn shrunk(protocol: Protocol, red: &Path, within: Duration, out: &Path) -> Result<Report, Failure> {
     console::progress(&format!("shrinking {}", red.display()));
-    let limits = Limits::default();
+    let limits = protocol.limits();
     let shrunk = search::shrink::shrink(&ShrinkOptions {
         within: Some(within),
+        caller: Caller::RustTest,
         simulator: protocol.simulator,
         ..ShrinkOptions::of(red, out, &limits)
     })?;
     let folder = RunFolder::open(&shrunk.folder)?;
     let run = JudgedRun::of(folder.clone(), &limits)?;
+    let explanation = report_of(protocol, &run).text;
     let finding = run.report().in_a_sentence();
     let (kept, plan) = regressions::file_of(run.plan(), &finding, REGRESSION_RUNS);
     folder.write("regression.toml", plan.as_bytes())?;
@@ -266,7 +339,8 @@ fn shrunk(protocol: Protocol, red: &Path, within: Duration, out: &Path) -> Resul
         word(&kept)?,
     );
     let text = format!(
-        "{}repeat it: {REPLAY}={run} cargo test\n\
+        "{}\n{explanation}\nrepeat it: {REPLAY}={run} cargo test\n\
+         print its messages: {TRACE}=1 {REPLAY}={run} cargo test\n\
          keep it: mkdir -p {all} && cp {run}/regression.toml {kept}\n",
         shrunk.text
     );

@@ -1,29 +1,30 @@
-//! Fails a test whose protocol never returns from a call, and says in which run.
+//! Fails a test whose protocol never returns from a call, and names the run and the call.
 //!
 //! A thread cannot be ended from outside. So the test's work runs on a thread of its own, and the
 //! calling thread watches it. That one can return an error, and leave the stuck thread behind.
 
+mod overflow;
+mod pulse;
 mod thread_time;
 
-use std::io::{self, Write};
 use std::panic::resume_unwind;
 use std::path::Path;
+use std::sync::atomic::AtomicBool;
 use std::sync::atomic::Ordering::Relaxed;
-use std::sync::atomic::{AtomicBool, AtomicU64};
 use std::sync::mpsc::{RecvTimeoutError, channel};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError, Weak};
 use std::thread;
 use std::time::Duration;
 
-use anyhow::anyhow;
-use testimony_consensus::NodeId;
-use testimony_engine::{NodeName, RunSpec, quoted, span};
-use testimony_sim::RunWatcher;
+use testimony_engine::RunSpec;
+use testimony_sim::{Activity, NodeActivity, Observer, RunWatcher, Simulator};
 
-use crate::files::run_folder::RunFolder;
-use crate::judge::judged_run::REPLAY;
+use super::tracing::stack_bytes;
+use crate::shell::console;
 use crate::shell::failure::Failure;
-use thread_time::{ObservedThread, Sample};
+use overflow::FaultGuard;
+use pulse::{Halt, Pulse};
+use thread_time::Sample;
 
 /// How long one call of a node may take. A usual one takes microseconds.
 pub(super) const PATIENCE: Duration = Duration::from_secs(10);
@@ -33,24 +34,23 @@ const WARNING_AFTER: Duration = Duration::from_secs(1);
 /// How often the runs are looked at. The watchdog counts its looks and reads no clock, so that the
 /// time in which the whole process was stopped does not count.
 const INTERVAL: Duration = Duration::from_millis(100);
-/// That of a program's main thread, on which the caller may be.
-const STACK_BYTES: usize = 8 << 20;
 
 /// Follows the runs of one test.
 #[derive(Debug, Default)]
 pub(super) struct Watchdog {
     runs: Mutex<Vec<WatchedRun>>,
+    /// The first run that a panic has ended.
+    panicked: Arc<OnceLock<Arc<Pulse>>>,
+    traces_next_run: AtomicBool,
     has_given_up: AtomicBool,
 }
 
-/// What a run shows of itself. It lives as long as the run.
-#[derive(Debug)]
-struct Pulse {
-    /// Absent for the start of a node that precedes all plans.
-    plan: Option<RunSpec>,
-    thread: ObservedThread,
-    calls: AtomicU64,
-    last_node: AtomicU64,
+/// What a run holds while it is followed.
+struct RunHandle {
+    pulse: Arc<Pulse>,
+    panicked: Arc<OnceLock<Arc<Pulse>>>,
+    is_traced: bool,
+    _fault_guard: FaultGuard,
 }
 
 /// A run, as it was at the last look.
@@ -63,16 +63,16 @@ struct WatchedRun {
     stuck_for: Duration,
 }
 
-/// A run that has made no new call for some time.
-struct StuckRun {
+struct HaltedRun {
     pulse: Arc<Pulse>,
-    time: Duration,
+    halt: Halt,
 }
 
-/// Does the `work` of a test, or fails if one of its runs is stuck for longer than `patience`. The
-/// plan of that run is then kept in `out`.
+/// Does the `work` of a test, or fails if one of its runs panics or is stuck for longer than
+/// `patience`. The plan of that run is then kept in `out`.
 pub(super) fn guard<T: Send + 'static>(
     patience: Duration,
+    simulator: Simulator,
     out: &Path,
     work: impl FnOnce(&'static Watchdog) -> Result<T, Failure> + Send + 'static,
 ) -> Result<T, Failure> {
@@ -87,63 +87,77 @@ pub(super) fn guard<T: Send + 'static>(
         work(watchdog)
     })?;
     let mut has_warned = false;
-    while ended.recv_timeout(INTERVAL) == Err(RecvTimeoutError::Timeout) {
-        let Some(StuckRun { pulse, time }) = watchdog.look() else {
+    let mut has_ended = false;
+    while !has_ended {
+        has_ended = ended.recv_timeout(INTERVAL) != Err(RecvTimeoutError::Timeout);
+        let Some(HaltedRun { pulse, halt }) = watchdog.look() else {
             continue;
         };
-        if time >= patience {
+        if halt >= Halt::Stuck(patience) {
             watchdog.has_given_up.store(true, Relaxed);
-            return Err(pulse.failure(patience, out));
+            let halt = if let Halt::Stuck(_) = halt {
+                Halt::Stuck(patience)
+            } else {
+                halt
+            };
+            let failure = pulse.failure(halt, simulator, out);
+            if halt == Halt::Overflow {
+                console::tell_past_capture(&failure.to_string());
+                pulse.fault.is_reported.store(true, Relaxed);
+                // The test must not go on to others while the process is about to abort.
+                let _ = ended.recv_timeout(PATIENCE);
+            }
+            return Err(failure);
         }
-        if time >= WARNING_AFTER && !has_warned {
+        if halt >= Halt::Stuck(WARNING_AFTER) && !has_warned {
             has_warned = true;
-            // A test shows the output of `eprintln!` only at its end, which may never come.
-            let _ = writeln!(io::stderr(), "warning: {}", pulse.describe(WARNING_AFTER));
+            let warning = pulse.describe(Halt::Stuck(WARNING_AFTER));
+            console::tell_past_capture(&format!("warning: {warning}"));
         }
     }
     worker.join().unwrap_or_else(|panic| resume_unwind(panic))
 }
 
-fn stack_bytes() -> usize {
-    let wanted = std::env::var("RUST_MIN_STACK").unwrap_or_default();
-    wanted.parse().unwrap_or(0).max(STACK_BYTES)
-}
-
 impl Watchdog {
     /// Follows a run on this thread, as [`RunWatcher::watch`] does.
-    pub(super) fn follow(&self, plan: Option<&RunSpec>) -> Box<dyn Fn(NodeId)> {
+    pub(super) fn follow(&self, plan: Option<&RunSpec>) -> Observer {
         // The test is over, and its other threads must not take the processors from later tests.
         while self.has_given_up.load(Relaxed) {
             thread::park();
         }
-        let pulse = Arc::new(Pulse {
-            plan: plan.cloned(),
-            thread: ObservedThread::current(),
-            calls: AtomicU64::new(0),
-            last_node: AtomicU64::new(1),
-        });
+        let pulse = Arc::new(Pulse::new(plan));
         self.runs().push(WatchedRun {
             pulse: Arc::downgrade(&pulse),
             calls: 0,
             sample: None,
             stuck_for: Duration::ZERO,
         });
-        Box::new(move |node| {
-            pulse.last_node.store(node.0, Relaxed);
-            pulse.calls.fetch_add(1, Relaxed);
-        })
+        let handle = RunHandle {
+            _fault_guard: FaultGuard::new(Arc::clone(&pulse.fault)),
+            pulse,
+            panicked: Arc::clone(&self.panicked),
+            is_traced: self.traces_next_run.swap(false, Relaxed),
+        };
+        Box::new(move |activity| handle.note(activity))
     }
 
-    /// Returns the run that has been stuck the longest.
-    fn look(&self) -> Option<StuckRun> {
+    /// Has the next run print the inputs and outputs of its nodes.
+    pub(super) fn trace_next_run(&self) {
+        self.traces_next_run.store(true, Relaxed);
+    }
+
+    /// Returns the run that is worst off.
+    fn look(&self) -> Option<HaltedRun> {
+        if let Some(pulse) = self.panicked.get() {
+            return Some(HaltedRun {
+                pulse: Arc::clone(pulse),
+                halt: Halt::Panic,
+            });
+        }
         let mut runs = self.runs();
         runs.retain(|run| run.pulse.strong_count() > 0);
-        runs.iter_mut().for_each(WatchedRun::look);
-        let worst = runs.iter().max_by_key(|run| run.stuck_for)?;
-        Some(StuckRun {
-            pulse: worst.pulse.upgrade()?,
-            time: worst.stuck_for,
-        })
+        let halted = runs.iter_mut().filter_map(WatchedRun::look);
+        halted.max_by_key(|run| run.halt)
     }
 
     fn runs(&self) -> MutexGuard<'_, Vec<WatchedRun>> {
@@ -152,17 +166,15 @@ impl Watchdog {
 }
 
 impl RunWatcher for Watchdog {
-    fn watch(&self, plan: &RunSpec) -> Box<dyn Fn(NodeId)> {
+    fn watch(&self, plan: &RunSpec) -> Observer {
         self.follow(Some(plan))
     }
 }
 
 impl WatchedRun {
-    fn look(&mut self) {
-        let Some(pulse) = self.pulse.upgrade() else {
-            return;
-        };
-        let calls = pulse.calls.load(Relaxed);
+    fn look(&mut self) -> Option<HaltedRun> {
+        let pulse = self.pulse.upgrade()?;
+        let calls = pulse.activities.load(Relaxed);
         let sample = pulse.thread.sample();
         if calls == self.calls {
             self.stuck_for += thread_time::used(self.sample, sample, INTERVAL);
@@ -171,36 +183,30 @@ impl WatchedRun {
         }
         self.calls = calls;
         self.sample = sample;
+        let halt = if pulse.fault.has_happened.load(Relaxed) {
+            Halt::Overflow
+        } else {
+            Halt::Stuck(self.stuck_for)
+        };
+        Some(HaltedRun { pulse, halt })
     }
 }
 
-impl Pulse {
-    fn describe(&self, time: Duration) -> String {
-        let number = u32::try_from(self.last_node.load(Relaxed)).unwrap_or(u32::MAX);
-        let node = NodeName::numbered(number);
-        let time = span::format(time);
-        match &self.plan {
-            Some(plan) => format!(
-                "the run of seed {} has been stuck for {time} since its last call of {node}",
-                plan.seed
-            ),
-            None => format!("the first start of {node} has been stuck for {time}"),
+impl RunHandle {
+    fn note(&self, activity: &NodeActivity<'_>) {
+        self.pulse.last_node.store(activity.node.0, Relaxed);
+        self.pulse.activities.fetch_add(1, Relaxed);
+        if self.is_traced && activity.kind != Activity::Routine {
+            console::tell(&activity.to_string());
         }
     }
+}
 
-    fn failure(&self, patience: Duration, out: &Path) -> Failure {
-        let mut text = self.describe(patience);
-        text += ": look for an endless loop or a deadlock in `step`, or in another method of the \
-                 protocol";
-        // The seed alone does not repeat a regression or a try of the shrinker.
-        if let Some(plan) = &self.plan
-            && let Ok(folder) = RunFolder::make(out, plan)
-            && let Ok(path) = std::path::absolute(folder.path())
-        {
-            let path = quoted(&path.display().to_string());
-            text += &format!("\nrepeat it: {REPLAY}={path} cargo test");
+impl Drop for RunHandle {
+    fn drop(&mut self) {
+        if thread::panicking() {
+            self.panicked.get_or_init(|| Arc::clone(&self.pulse));
         }
-        Failure::Broken(anyhow!(text))
     }
 }
 

@@ -23,6 +23,7 @@ use testimony_history::{Event, Kind, Process};
 use testimony_report::{RunOutcome, counted};
 use testimony_sim::Simulator;
 
+use crate::campaign::subject::caller::Caller;
 use crate::files::run_folder::RunFolder;
 use crate::files::runs::Runs;
 use crate::judge::judged_run::JudgedRun;
@@ -47,6 +48,7 @@ pub(crate) struct ShrinkOptions {
     pub(crate) out: PathBuf,
     pub(crate) limits: Limits,
     pub(crate) simulator: Simulator,
+    pub(crate) caller: Caller,
 }
 
 impl ShrinkOptions {
@@ -61,6 +63,7 @@ impl ShrinkOptions {
             out: out.to_owned(),
             limits: limits.clone(),
             simulator: Simulator::BUNDLED,
+            caller: Caller::Command,
         }
     }
 }
@@ -170,6 +173,7 @@ struct Allowance {
     left: u64,
     made: u64,
     seconds_max: f64,
+    caller: Caller,
     watch: Stopwatch,
 }
 
@@ -180,6 +184,7 @@ impl Allowance {
         Allowance {
             left: options.tries,
             made: 0,
+            caller: options.caller,
             seconds_max: within.as_secs_f64(),
             watch: Stopwatch::start(),
         }
@@ -206,12 +211,13 @@ impl Allowance {
 
     fn summary(&self, finding: &str, before: &Size, after: &Size) -> String {
         let (made, seconds) = (self.made, self.watch.seconds());
-        let bound = match self.is_spent() {
-            true if interrupts::count() > 0 => "; interrupted, so a smaller plan may exist",
-            true => {
-                "; stopped at the limit, so a smaller plan may exist (shrink --tries, --within)"
-            }
-            false => "",
+        let bound = if !self.is_spent() {
+            String::new()
+        } else if interrupts::count() > 0 {
+            "; interrupted, so a smaller plan may exist".to_owned()
+        } else {
+            let hint = self.caller.how_to_shrink_longer();
+            format!("; stopped at the limit, so a smaller plan may exist ({hint})")
         };
         format!("{finding}: from {before}\n  to {after}\n  {made} tries in {seconds:.1} s{bound}\n")
     }

@@ -3,6 +3,7 @@
 
 pub(crate) mod waiting;
 
+use std::io::{self, Write};
 use std::sync::OnceLock;
 
 use testimony_report::RunOutcome;
@@ -93,6 +94,11 @@ pub(crate) fn installed() -> &'static dyn Console {
 /// One line that is always shown.
 pub(crate) fn tell(line: &str) {
     installed().say(Importance::Warning, line);
+}
+
+/// One line that `cargo test` shows at once, also of a test that passes or never ends.
+pub(crate) fn tell_past_capture(line: &str) {
+    let _ = writeln!(io::stderr(), "{}", escaped(line, Destination::here(false)));
 }
 
 /// One line about how it goes, which `--quiet` hides.

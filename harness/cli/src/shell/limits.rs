@@ -7,7 +7,8 @@ use std::thread::available_parallelism;
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
-use testimony_checker::Budget;
+use testimony_checker::{Budget, Decision};
+use testimony_history::RecordedHistory;
 
 use crate::shell::deadline::Deadline;
 use crate::shell::memory;
@@ -46,7 +47,16 @@ pub(crate) struct Limits {
     pub(crate) skips_examination: bool,
     #[serde(skip)]
     pub(crate) extras: Extras,
+    /// The model of a Rust test's own operations. No plan can name it, so it goes with the limits,
+    /// which reach every check.
+    #[serde(skip)]
+    pub(crate) test_model: Option<TestModel>,
 }
+
+/// Decides a history by a model of any type, and hands the decision to the function. The error says
+/// why the model has failed.
+pub(crate) type TestModel =
+    fn(&RecordedHistory, &Budget, &mut dyn FnMut(Decision<'_>)) -> Result<(), String>;
 
 /// The budget for work that follows a verdict and cannot change it: other promises, remarks, and
 /// explanations under other readings. Its copies share it.
@@ -109,6 +119,7 @@ impl Limits {
             memory_limit: self.memory_limit.or(Some(SEED_BYTES)),
             step_limit: self.step_limit.or(Some(SEED_STEPS)),
             threads: Some(1),
+            test_model: self.test_model,
             verdict_only: true,
             ..Limits::default()
         }

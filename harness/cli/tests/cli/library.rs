@@ -1,5 +1,10 @@
 //! The functions that a Rust test calls have the guards of the command line.
 
+#[cfg(feature = "async")]
+mod async_nodes;
+mod halting;
+mod own_operations;
+
 use std::path::Path;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
@@ -48,6 +53,13 @@ impl Replica for Flawed {
             "step" => assert!(self.view().applied < 3, "a third update"),
             "global" if REQUESTS.fetch_add(1, Ordering::Relaxed) == 9 => return,
             "mute" => return,
+            // However many runs go on at once, only a few end within a second.
+            "slow" if ticket == 0 => {
+                static TURN: std::sync::Mutex<()> = std::sync::Mutex::new(());
+                let _turn = TURN.lock();
+                #[expect(clippy::disallowed_methods, reason = "the run is to take real time")]
+                std::thread::sleep(Duration::from_millis(100));
+            }
             _ => {}
         }
         let mut inner = Vec::new();
@@ -162,6 +174,34 @@ fn a_protocol_passes_only_if_it_is_deterministic_and_was_tested() {
     assert!(mute.report().and_then(Report::folder).is_some(), "{mute}");
 }
 
+#[test]
+fn a_time_limit_that_ends_a_test_after_a_few_runs_is_no_pass() {
+    let out = tempfile::tempdir().unwrap();
+    let options = options("slow", out.path()).duration(Duration::from_secs(1));
+    let error = simulate::<Flawed>(&options.clone().seeds(3..10_000)).unwrap_err();
+    assert_eq!(error.report().map(Report::outcome), Some(Outcome::Broken));
+    assert!(error.to_string().contains("a pass needs 64"), "{error}");
+    simulate::<Flawed>(&options).unwrap();
+}
+
+#[test]
+fn a_scenario_may_name_transactions_and_its_mistakes_are_told_in_the_words_of_a_test() {
+    let out = tempfile::tempdir().unwrap();
+    let with = |line: &str| {
+        let scenario = format!(
+            "nodes = 1\nrate = 50\ntime = '3s'\nnemesis = 'none'\nsettings.flaw = 0\n{line}"
+        );
+        simulate::<Flawed>(&options("", out.path()).scenario(&scenario))
+    };
+    with("workload.name = 'txn'").unwrap();
+    fails(with("workload.name = 'queue'"), None, &["of flawed lacks"]);
+    fails(
+        with("hunt.settings.batch = [1, 8]"),
+        None,
+        &["add `settings.batch`"],
+    );
+}
+
 /// The variables and the folder of the regressions belong to a process, so this test starts itself
 /// in the role of a user's test.
 #[test]
@@ -195,7 +235,20 @@ fn the_printed_commands_repeat_and_keep_a_finding() {
     assert!(shell(line("on any machine: "), false).contains("a third update"));
     let replayed = shell(line("repeat it: "), false);
     assert!(replayed.contains("a third update") && !replayed.contains("hunting"));
-    shell("FLAW=none cargo test", true);
+    assert!(replayed.contains("the input of the panic: "), "{replayed}");
+    let traced = shell(
+        &format!("RUST_BACKTRACE=1 {}", line("print its messages: ")),
+        false,
+    );
+    assert!(
+        traced.contains("n1 gets request #") && traced.contains("n1 saves "),
+        "{traced}"
+    );
+    assert!(
+        traced.contains("a third update\nstack backtrace"),
+        "{traced}"
+    );
+    assert!(shell("FLAW=none cargo test", true).contains("flawed passed 1 run from seed 3"));
     shell(line("keep it: "), true);
     assert!(shell("FLAW=none cargo test", false).contains("is red again"));
     assert!(shell("FIXED=1 cargo test", true).contains("trying testimony-regressions"));

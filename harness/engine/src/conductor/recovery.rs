@@ -111,8 +111,8 @@ impl Conductor {
         if self.is_quiet {
             return true;
         }
-        if let Some(updates) = &self.declared_updates {
-            return updates.is_empty() || updates.contains(call.f.name());
+        if let Some(shows_service) = self.workload.shows_service(call) {
+            return shows_service;
         }
         if self.plan.workload.name.is_transactional() {
             return !steps::only_reads(call);

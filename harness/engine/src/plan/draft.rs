@@ -83,6 +83,7 @@ pub struct Draft {
     pub site_delays: Option<SiteDelays>,
     /// Settings of the target; they win over those of the bug's profile.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    #[serde(deserialize_with = "crate::units::setting::table")]
     pub settings: BTreeMap<String, String>,
     /// Which operations.
     #[serde(skip_serializing_if = "Option::is_none")]

@@ -137,7 +137,7 @@ pub enum PlanError {
     },
     /// No fault fits into the time of faults.
     #[error(
-        "no fault fits into {time} on {}: give more --time, or another --nemesis",
+        "no fault fits into {time} on {}: give more `time`, or another `nemesis`",
         counted((*nodes).into(), "node")
     )]
     NoFaultFits {

@@ -129,6 +129,19 @@ pub enum Happening {
         /// The observation that breaks it.
         seen: String,
     },
+    /// A message arrived, and one of its nodes has restarted or changed its term since it was sent.
+    Late {
+        /// The sender.
+        from: String,
+        /// The receiver.
+        to: String,
+        /// When it was sent.
+        sent: Nanos,
+        /// What has happened since, in words: `n1 restarted`.
+        crossed: String,
+        /// The beginning of the message.
+        contents: String,
+    },
 }
 
 impl Moment {

@@ -24,6 +24,11 @@ pub(super) trait Generator:
     /// Learns the outcome of the operation that `process` had open.
     fn observe(&mut self, _process: ProcessId, _call: &Call, _ending: &Ending) {}
 
+    /// Whether a node that completes this call serves, if the call's function does not tell.
+    fn shows_service(&self, _call: &Call) -> Option<bool> {
+        None
+    }
+
     /// A fault has ended or the leader has changed, so recent updates should be read soon.
     fn look_back(&mut self, _now: Nanos) {}
 

@@ -162,7 +162,7 @@ fn turns(moments: &[Moment], cast: &Cast, focus: &Focus, stops: &Stops<'_>) -> V
             continue;
         }
         // One cut would otherwise be told again before each remark.
-        if !matches!(moment.what, Happening::Says { .. }) {
+        if !matches!(moment.what, Happening::Says { .. } | Happening::Late { .. }) {
             turns.extend(loss(moment.time.0, &std::mem::take(&mut lost)));
         }
         turns.push(turn);
@@ -229,6 +229,21 @@ fn turn(moment: &Moment, cast: &Cast, focus: &Focus, stops: &Stops<'_>) -> Optio
                 Weight::Remark
             };
             format!("{node} {says}")
+        }
+        Happening::Late {
+            from,
+            to,
+            sent,
+            crossed,
+            contents,
+        } => {
+            weight = if focus.is_recent_late_message(time) {
+                Weight::Cause
+            } else {
+                Weight::Remark
+            };
+            let sent = Instants::telling_apart([]).say(sent.0);
+            format!("{to} gets what {from} sent at {sent} s, before {crossed}: {contents}")
         }
         Happening::Injected { injection, action } => {
             format!("injection {injection}: {}", links::command(action))
@@ -524,6 +539,11 @@ mod tests {
             told_under(&story, &[fault(json!({"do": "kill", "nodes": ["n1"]}))]),
             ["n1 is killed (injection 3)", "n1 restarts from its disk"]
         );
+        // Of several nodes, all but the last die before the injection has taken effect.
+        let mut early = story.clone();
+        early[0].time = Nanos(5);
+        let kill = fault(json!({"do": "kill", "nodes": ["n1", "n2"]}));
+        assert_eq!(told_under(&early, &[kill])[0], "n1 is killed (injection 3)");
         // A user may give a fault any name.
         let own = fault(json!({"do": "command", "name": "kill", "node": "n1"}));
         assert_eq!(told_under(&story, &[own]).len(), 4);

@@ -1,13 +1,15 @@
 //! Catches the panic of a core, which is the crash of one node and not of the simulation.
 
-use std::cell::Cell;
+use std::any::Any;
+use std::cell::{Cell, RefCell};
 use std::panic::{self, AssertUnwindSafe};
 use std::sync::Once;
 
 thread_local! {
     static IS_IN_A_CORE: Cell<bool> = const { Cell::new(false) };
-    /// The file and line of the last panic in a core.
-    static PLACE: Cell<Option<String>> = const { Cell::new(None) };
+    static IS_PRINTED: Cell<bool> = const { Cell::new(false) };
+    /// The panics of the present call into a core, each with its file and line.
+    static PANICS: RefCell<Vec<String>> = const { RefCell::new(Vec::new()) };
 }
 
 /// From now on the panic of a simulated node is not printed, and its finding names its file and
@@ -16,11 +18,27 @@ pub fn keep_panics_quiet() {
     static HOOKED: Once = Once::new();
     HOOKED.call_once(|| {
         let print = panic::take_hook();
-        panic::set_hook(Box::new(move |panic| match IS_IN_A_CORE.get() {
-            true => PLACE.set(panic.location().map(ToString::to_string)),
-            false => print(panic),
+        panic::set_hook(Box::new(move |panic| {
+            if IS_IN_A_CORE.get()
+                && let Some(place) = panic.location()
+            {
+                let text = format!("{place}: {}", message(panic.payload()));
+                PANICS.with_borrow_mut(|panics| panics.push(text));
+            }
+            // Later panics of a run mostly repeat the first.
+            if !IS_IN_A_CORE.get() || IS_PRINTED.replace(false) {
+                print(panic);
+            }
         }));
     });
+}
+
+/// Does the `work`, in which the first panic of a node is printed with its backtrace after all.
+pub fn with_panics_printed<T>(work: impl FnOnce() -> T) -> T {
+    IS_PRINTED.set(true);
+    let result = work();
+    IS_PRINTED.set(false);
+    result
 }
 
 /// The result of a call into a core, or the message of its panic.
@@ -28,13 +46,20 @@ pub(crate) fn caught<T>(call: impl FnOnce() -> T) -> Result<T, String> {
     IS_IN_A_CORE.set(true);
     let result = panic::catch_unwind(AssertUnwindSafe(call));
     IS_IN_A_CORE.set(false);
-    result.map_err(|cause| {
-        let text = cause.downcast_ref::<&str>().copied();
-        let text = text.or_else(|| cause.downcast_ref::<String>().map(String::as_str));
-        let text = text.unwrap_or("without a reason");
-        match PLACE.take() {
-            Some(place) => format!("{place}: {text}"),
-            None => text.to_owned(),
-        }
-    })
+    let last = PANICS.take().pop();
+    result.map_err(|cause| last.unwrap_or_else(|| message(&*cause).to_owned()))
+}
+
+/// Ends the present call into a core with the first panic that tokio has caught in a task.
+#[cfg(feature = "async")]
+pub(crate) fn resume_panic_of_task() {
+    if let Some(first) = PANICS.take().into_iter().next() {
+        panic::resume_unwind(Box::new(first));
+    }
+}
+
+fn message(cause: &(dyn Any + Send)) -> &str {
+    let text = cause.downcast_ref::<&str>().copied();
+    let text = text.or_else(|| cause.downcast_ref::<String>().map(String::as_str));
+    text.unwrap_or("without a reason")
 }

@@ -1,15 +1,50 @@
-//! Lets another thread see that a run goes on. The simulator has no clock, so it cannot itself
+//! Shows what the nodes of a run do to an observer. The simulator has no clock, so it cannot itself
 //! notice a core that never returns.
 
 use std::fmt;
 use std::panic::RefUnwindSafe;
 
 use testimony_consensus::NodeId;
-use testimony_engine::RunSpec;
+use testimony_engine::{Nanos, RunSpec};
+
+/// Sees each activity of the nodes before it begins. A run drops it at its end.
+pub type Observer = Box<dyn Fn(&NodeActivity<'_>)>;
 
 /// Follows the runs of a [`Simulator`](crate::Simulator), and changes none.
 pub trait RunWatcher: fmt::Debug + RefUnwindSafe + Sync {
-    /// A run begins on this thread. It calls the returned function before each start and each step
-    /// of a node, and drops the function at its end.
-    fn watch(&self, plan: &RunSpec) -> Box<dyn Fn(NodeId)>;
+    /// A run begins on this thread.
+    fn watch(&self, plan: &RunSpec) -> Observer;
+}
+
+/// Something that a node does.
+#[derive(Debug)]
+pub struct NodeActivity<'a> {
+    /// The node.
+    pub node: NodeId,
+    /// The virtual time.
+    pub time: Nanos,
+    /// Its kind.
+    pub kind: Activity,
+    /// A sentence without its subject. It costs nothing unless it is written.
+    pub words: fmt::Arguments<'a>,
+}
+
+/// The kind of a [`NodeActivity`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Activity {
+    /// A start, a message, a request or a save.
+    Input,
+    /// A tick, or a look at the node's view or state.
+    Routine,
+    /// An output of the last input or tick.
+    Output,
+    /// The node has panicked on its last input or tick.
+    Panic,
+}
+
+impl fmt::Display for NodeActivity<'_> {
+    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let seconds = self.time.since(Nanos::ZERO).as_secs_f64();
+        write!(out, "{seconds:.6} s  {} {}", self.node, self.words)
+    }
 }

@@ -16,7 +16,6 @@ use testimony_engine::{Action, Happening, Link, Moments, NodeName, Plan, Signal,
 use super::admin::{AdminTask, What};
 use super::{Event, World};
 use crate::interrupted::Interrupted;
-use crate::node::NodeClock;
 
 /// A node that dies a little later has so many outputs more at most, unless it has more at once,
 /// and so much time.
@@ -145,8 +144,8 @@ impl World<'_> {
                 let jump = jump_ms.saturating_mul(1_000_000);
                 self.each(
                     nodes,
-                    |world, at| world.nodes[at].clock.set(now, jump, *drift_ppm),
-                    |world, at| world.nodes[at].clock = NodeClock::default(),
+                    |world, at| world.nodes[at].skew_clock(now, jump, *drift_ppm),
+                    |world, at| world.nodes[at].heal_clock(world.now),
                 )
             }
             Action::SlowDisk { nodes, delay } => self.each(

@@ -2,7 +2,8 @@
 //! dies.
 //!
 //! As the real server does, a node takes all that waits for it, has the disk save what its core
-//! wants saved, and only then lets messages and answers leave; meanwhile more may come.
+//! wants saved, and only then lets messages and answers leave; meanwhile more may come. An
+//! async node goes on while its disk writes, and is told when the records are durable.
 
 use std::time::Duration;
 
@@ -12,12 +13,13 @@ use testimony_consensus::replica::{Note, StartError, TICK};
 use testimony_engine::trigger::NodeEvent;
 use testimony_engine::{Happening, Nanos, Turn};
 
+use super::storm::Flow;
 use super::{Asker, Event, World};
 use crate::client::Heard;
 use crate::cores::{Input, Letter, Output, Steps};
 use crate::delay::{Delay, nanos};
 use crate::interrupted::Interrupted;
-use crate::network::Passage;
+use crate::network::{Delivery, Passage};
 use crate::translation::{Reply, Request};
 
 /// How long a disk takes to save.
@@ -38,8 +40,11 @@ impl<'a> World<'a> {
     pub(crate) fn start(&mut self, place: usize) -> Result<(), StartError> {
         let node = &mut self.nodes[place];
         let breach = self.cores.start(place, &node.setup)?;
-        node.start();
+        node.start(self.now);
         let life = node.life;
+        if life > 1 {
+            self.network.note_restart(place);
+        }
         if let Some(breach) = breach {
             self.breached(breach);
         }
@@ -100,12 +105,21 @@ impl<'a> World<'a> {
         passage: Passage,
         message: Letter<'a>,
     ) {
-        let arrived = self.network.arrives(passage) && self.nodes[to].is_up();
+        let delivery = if self.nodes[to].is_up() {
+            self.network.deliver(passage)
+        } else {
+            Delivery::Lost
+        };
+        let arrived = delivery != Delivery::Lost;
         if self.recording.is_told() {
             self.tell_of_message(from, to, sent, &message, arrived);
         }
         if arrived {
+            self.tell_of_crossing(from, to, sent, &message);
             let from = self.nodes[from].setup.id;
+            if delivery == Delivery::OverNewConnection {
+                self.nodes[to].inbox.push_back(Input::Reconnected { from });
+            }
             self.give(to, Input::Message { from, message });
         }
     }
@@ -131,13 +145,20 @@ impl<'a> World<'a> {
     /// that dies before it has saved or said anything of this.
     pub(crate) fn work(&mut self, place: usize) {
         let node = &mut self.nodes[place];
-        if node.paused || node.writing > 0 || node.inbox.is_empty() {
+        let is_async = self.cores.is_async();
+        let waits_for_disk = node.writing > 0 && !is_async;
+        if node.paused || waits_for_disk || node.inbox.is_empty() {
             return;
         }
+        let clock = if is_async {
+            node.monotonic_clock
+        } else {
+            node.clock
+        };
         let mut steps = Steps {
             place,
             id: node.setup.id,
-            clock: node.clock.shows(self.now),
+            clock: clock.shows(self.now),
             outputs: std::mem::take(&mut node.held),
             records: 0,
             bytes: self.conductor.wants_events().then_some(0),
@@ -154,10 +175,18 @@ impl<'a> World<'a> {
             }
         }
         node.held = steps.outputs;
-        node.writing_bytes = steps.bytes.unwrap_or(0);
         if let Some(breach) = steps.breach {
             self.breached(breach);
         }
+        self.follow_term(place);
+        let node = &mut self.nodes[place];
+        if is_async {
+            node.unsynced += steps.records;
+            node.unsynced_bytes += steps.bytes.unwrap_or(0);
+            self.save_in_background(place);
+            return self.release(place);
+        }
+        node.writing_bytes = steps.bytes.unwrap_or(0);
         match steps.records {
             0 => self.release(place),
             records if self.hasty => self.put_off(place, records),
@@ -165,7 +194,17 @@ impl<'a> World<'a> {
         }
     }
 
-    /// Holds everything back until the disk has the records.
+    /// Has an idle disk write all records that wait for it.
+    fn save_in_background(&mut self, place: usize) {
+        let node = &mut self.nodes[place];
+        if node.writing == 0 && node.unsynced > 0 {
+            node.writing_bytes = std::mem::take(&mut node.unsynced_bytes);
+            let records = std::mem::take(&mut node.unsynced);
+            self.save(place, records);
+        }
+    }
+
+    /// The disk begins to write so many records.
     fn save(&mut self, place: usize, records: usize) {
         let takes = SYNC.draw(&mut self.chance.at(place as u64, self.now));
         let node = &mut self.nodes[place];
@@ -197,7 +236,13 @@ impl<'a> World<'a> {
             return self.crash(place);
         }
         let bytes = node.writing_bytes;
-        self.cores.save(place, node.take_unsaved());
+        if self.cores.is_async() {
+            let records = std::mem::take(&mut node.writing);
+            self.cores.save(place, records);
+            node.inbox.push_back(Input::Saved { records });
+        } else {
+            self.cores.save(place, node.take_unsaved());
+        }
         self.report(place, || NodeEvent::Sync { bytes });
         self.release(place);
         self.work(place);
@@ -252,7 +297,11 @@ impl<'a> World<'a> {
         let message = self.perhaps_false(from, message);
         let description = message.describe();
         let (to, bytes, form) = (place, description.bytes, None);
-        self.traffic.count(description.kind, bytes);
+        let kind = description.kind;
+        self.traffic.count(kind, bytes);
+        if self.is_own {
+            self.recent_messages.count(Flow { from, to, kind });
+        }
         self.report(from, || NodeEvent::Send { to, bytes, form });
         let (copies, passage) = self.network.send(self.now, from, place, description.bytes);
         if copies[0].is_none() && self.recording.is_told() {

@@ -1,6 +1,5 @@
 //! Runs a world up to its breakpoint, and copies the state of its replicas there.
 
-use testimony_consensus::machine::StateMachine;
 use testimony_engine::Nanos;
 
 use super::{Asker, World};
@@ -52,7 +51,7 @@ impl World<'_> {
 
     fn copy_states(&mut self, time: Nanos, place: Option<usize>) {
         let replica = |place: usize| {
-            let snapshot = self.cores.state(place).map(|(_, store)| store.snapshot());
+            let snapshot = self.cores.snapshot(place);
             StoppedReplica {
                 node: self.names[place].clone(),
                 is_paused: self.nodes[place].paused,

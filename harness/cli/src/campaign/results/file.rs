@@ -82,6 +82,7 @@ impl Results {
                 lab: file.lab.unwrap_or_else(|| LabKind::Sim.to_string()),
                 with: file.with,
                 scenario: file.scenario,
+                ..Subject::default()
             },
             seconds: file.seconds,
             accounts,

@@ -14,6 +14,7 @@ use crate::campaign::review::trend::short_commit;
 use crate::campaign::review::{Group, Review};
 use crate::campaign::schedule::FirstRun;
 use crate::campaign::subject::Method;
+use crate::campaign::subject::caller::Caller;
 
 /// So many reasons for broken runs, and seeds of a cause, are shown.
 const SHOWN: usize = 5;
@@ -73,6 +74,10 @@ impl Review<'_> {
             }
         }
         text
+    }
+
+    fn caller(&self) -> Caller {
+        self.results.subject.caller
     }
 
     pub(super) fn has_stopped_at_finding(&self) -> bool {
@@ -166,11 +171,12 @@ impl Review<'_> {
         if !self.has_stopped_at_finding()
             && let Some(first) = unfinished.first()
         {
+            let caller = self.caller();
             let text = format!(
-                "--for left no time to judge {}; replace it by --seeds {first}..{} to repeat seed \
-                 {first}",
+                "{} left no time to judge {}; replace it by {} to repeat seed {first}",
+                caller.duration_option(),
                 seeds_in_words(&unfinished),
-                first.saturating_add(1)
+                caller.option_for_seed(*first)
             );
             rows.push(row("unfinished", text));
         }
@@ -216,7 +222,7 @@ impl Review<'_> {
                 .map(|assertion| row("never met", assertion)),
         );
         if let Some(reach) = &self.reach {
-            rows.extend(never_rows(reach));
+            rows.extend(never_rows(reach, self.caller()));
             rows.extend(reach.unexplored().map(|words| row("unexplored", words)));
         }
         let older = self.results.sum(|account| account.hunt.is_none().into());
@@ -243,7 +249,8 @@ impl Review<'_> {
             Ruling::Pass | Ruling::Violation => return None,
             _ if results.is_interrupted() => "the hunt was interrupted".to_owned(),
             _ if results.all_runs() == 0 && is_out_of_time => {
-                "no run came to its end in the time of --for; give more time".to_owned()
+                let option = self.caller().duration_option();
+                format!("no run came to its end in the time of {option}; give more time")
             }
             _ if results.all_runs() == 0 && !is_unfinished => "it had no seed to run".to_owned(),
             Ruling::Undecided | Ruling::Open if is_hunt => {
@@ -338,7 +345,7 @@ fn activity_rows(reach: &Reach) -> Vec<SummaryRow> {
     rows
 }
 
-fn never_rows(reach: &Reach) -> Vec<SummaryRow> {
+fn never_rows(reach: &Reach, caller: Caller) -> Vec<SummaryRow> {
     let Some(fixed) = &reach.activity.fixed_settings else {
         return Vec::new();
     };
@@ -358,7 +365,7 @@ fn never_rows(reach: &Reach) -> Vec<SummaryRow> {
         ));
     }
     if let Some(mut unvaried) = list_row("never varied", fixed.keys(), ", ") {
-        unvaried.text += "; `testimony manual hunt` says how to let them vary";
+        unvaried.text += &format!("; {}", caller.how_to_vary());
         rows.push(unvaried);
     }
     rows

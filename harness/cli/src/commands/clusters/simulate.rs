@@ -137,7 +137,7 @@ fn subject(arguments: &SimulateArguments, draft: &Draft) -> Subject {
         bug: draft.bug.clone(),
         lab: LabKind::Sim.to_string(),
         with: typed_words(arguments),
-        scenario: None,
+        ..Subject::default()
     }
 }
 

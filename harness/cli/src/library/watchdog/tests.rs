@@ -1,13 +1,13 @@
 //! A protocol that stops in a step, and work that is only slow.
 
+use testimony_consensus::NodeId;
 use testimony_consensus::machine::store::Store;
-use testimony_consensus::replica::{
-    Description, Input, NoAudit, Output, Replica, Setup, StartError, View,
-};
+use testimony_consensus::replica::{Input, NoAudit, Output, Replica, Setup, StartError, View};
 use testimony_consensus::single::Single;
-use testimony_engine::Plan;
+use testimony_engine::{Nanos, Plan};
 
 use super::*;
+use crate::files::run_folder::RunFolder;
 use crate::library::options::Options;
 use crate::library::protocol::Protocol;
 
@@ -41,27 +41,27 @@ impl Replica for Stuck {
     fn view(&self) -> View {
         View::default()
     }
-
-    fn state(&self) -> Option<(u64, &Store)> {
-        None
-    }
-
-    fn describe(_: &()) -> Description {
-        unreachable!("it sends nothing")
-    }
 }
 
 #[test]
 fn a_step_that_never_returns_fails_the_test_with_its_seed_its_node_and_its_plan() {
     let out = tempfile::tempdir().unwrap();
-    let failed = guard(SHORT_PATIENCE, out.path(), |watchdog| {
-        let protocol = Protocol::of::<Stuck>(watchdog);
-        let (draft, target) =
-            protocol.target(&Options::new("stuck").scenario("seed = 77\nlab = 'sim'"))?;
-        protocol.repeats(&RunSpec::of(&Plan::resolve(draft, &target)?))
-    });
+    let failed = guard(
+        SHORT_PATIENCE,
+        Simulator::of::<Stuck>(),
+        out.path(),
+        |watchdog| {
+            let protocol = Protocol::of::<Stuck>(watchdog);
+            let (draft, target) =
+                protocol.target(&Options::new("stuck").scenario("seed = 77\nlab = 'sim'"))?;
+            protocol.repeats(&RunSpec::of(&Plan::resolve(draft, &target)?))
+        },
+    );
     let text = failed.unwrap_err().to_string();
-    assert!(text.contains("seed 77") && text.contains("n2"), "{text}");
+    assert!(
+        text.contains("seed 77") && text.contains("n2 gets a tick"),
+        "{text}"
+    );
     let kept = RunFolder::open(&out.path().join("latest")).unwrap();
     assert_eq!(kept.plan().unwrap().seed, 77);
 }
@@ -69,13 +69,18 @@ fn a_step_that_never_returns_fails_the_test_with_its_seed_its_node_and_its_plan(
 #[test]
 fn a_call_that_computes_for_ever_fails_the_test() {
     static IS_OVER: AtomicBool = AtomicBool::new(false);
-    let failed = guard(SHORT_PATIENCE, Path::new("unused"), |watchdog| {
-        let _before_call = watchdog.follow(None);
-        while !IS_OVER.load(Relaxed) {
-            std::hint::spin_loop();
-        }
-        Ok(())
-    });
+    let failed = guard(
+        SHORT_PATIENCE,
+        Simulator::BUNDLED,
+        Path::new("unused"),
+        |watchdog| {
+            let _before_call = watchdog.follow(None);
+            while !IS_OVER.load(Relaxed) {
+                std::hint::spin_loop();
+            }
+            Ok(())
+        },
+    );
     IS_OVER.store(true, Relaxed);
     let text = failed.unwrap_err().to_string();
     assert!(text.contains("the first start of n1"), "{text}");
@@ -87,8 +92,13 @@ fn each_call_gets_the_whole_patience_and_a_run_that_has_ended_is_not_stuck() {
     let before_call = watchdog.follow(None);
     for _ in 0..3 {
         watchdog.runs()[0].stuck_for = PATIENCE;
-        before_call(NodeId(1));
-        assert_eq!(watchdog.look().unwrap().time, Duration::ZERO);
+        before_call(&NodeActivity {
+            node: NodeId(1),
+            time: Nanos::ZERO,
+            kind: Activity::Input,
+            words: format_args!("starts"),
+        });
+        assert_eq!(watchdog.look().unwrap().halt, Halt::Stuck(Duration::ZERO));
     }
     drop(before_call);
     assert!(watchdog.look().is_none());

@@ -7,6 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use super::known::KnownFinding;
 use crate::chance::Chance;
+use crate::units::setting::SettingText;
 use crate::units::span;
 
 /// The values that a hunt may give to settings or variables, by their names.
@@ -50,6 +51,20 @@ pub struct SimKeys {
     /// Whether a late fault postpones the rest of the schedule, as it does on real servers.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub stretch: bool,
+    /// What the links between nodes promise; unordered if absent.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub links: Option<LinkOrder>,
+}
+
+/// What a simulated link promises about its messages. Any link may lose some.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+#[non_exhaustive]
+pub enum LinkOrder {
+    /// A message may be doubled and overtaken.
+    Unordered,
+    /// As over TCP, no message is doubled or overtaken, and a loss ends the connection.
+    Ordered,
 }
 
 impl Default for SimKeys {
@@ -59,6 +74,7 @@ impl Default for SimKeys {
             events: None,
             shuffle_after_pause: false,
             stretch: false,
+            links: None,
         }
     }
 }
@@ -66,8 +82,16 @@ impl Default for SimKeys {
 /// The values of one setting. Each is a text, or a range of whole numbers with an optional unit,
 /// such as `60..400ms`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(try_from = "Vec<String>")]
+#[serde(try_from = "Vec<SettingText>")]
 pub struct Values(Vec<String>);
+
+impl TryFrom<Vec<SettingText>> for Values {
+    type Error = String;
+
+    fn try_from(values: Vec<SettingText>) -> Result<Self, String> {
+        Vec::from_iter(values.into_iter().map(String::from)).try_into()
+    }
+}
 
 impl TryFrom<Vec<String>> for Values {
     type Error = String;

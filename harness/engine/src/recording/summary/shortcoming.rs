@@ -361,15 +361,15 @@ impl fmt::Display for Shortcoming {
             Shortcoming::NothingDuringFaults => f.write_str(NOTHING_DURING_FAULTS),
             Shortcoming::NoFaultTookEffect { planned } => write!(
                 f,
-                "{} verified: injections.jsonl gives the reasons; to run without faults, use \
-                 --nemesis none",
+                "{} verified: injections.jsonl gives the reasons; to run without faults, set \
+                 `nemesis` to none",
                 none_was(*planned)
             ),
             Shortcoming::FewFaultsTookEffect { planned, verified } => write!(
                 f,
                 "only {verified} of {planned} planned faults were verified, at least half are \
                  needed: check the reasons in injections.jsonl, or choose other faults with \
-                 --nemesis"
+                 `nemesis`"
             ),
             Shortcoming::FaultsOutOfTime { count, reason } => {
                 f.write_str(&out_of_time(*count, reason))
@@ -387,7 +387,7 @@ const UNFINISHED: &str = "the run did not finish, so its final reads are missing
      interrupting it, or check the nodes' output for errors";
 
 const NOTHING_DURING_FAULTS: &str = "no operation completed while faults were active: use milder \
-     faults (--nemesis), longer gaps between them, or a longer --time";
+     faults (`nemesis`), longer gaps between them, or a longer `time`";
 
 fn not_healed(faults: u64) -> String {
     format!(

@@ -6,6 +6,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value as Json;
 use testimony_history::{Answer, Call, Ending, Function, Value};
 
+use super::live_keys::LiveKeys;
 use crate::chance::Chance;
 use crate::cluster::node::ProcessId;
 use crate::units::json::to_value;
@@ -108,18 +109,10 @@ impl DeclaredOperation {
 }
 
 #[derive(Clone, Debug)]
-struct KeyInUse {
-    key: Value,
-    calls: u32,
-    unknowns: u32,
-}
-
-#[derive(Clone, Debug)]
 pub(in crate::workload) struct DeclaredOperations {
-    params: WorkloadParams,
     chance: Chance,
     operations: Vec<(Function, DeclaredOperation)>,
-    in_use: Vec<KeyInUse>,
+    keys: LiveKeys,
     touched: Vec<Value>,
     calls: i64,
 }
@@ -128,10 +121,9 @@ impl DeclaredOperations {
     /// A workload that only reads.
     pub(in crate::workload) fn new(seed: u64, params: &WorkloadParams) -> Self {
         DeclaredOperations {
-            params: params.clone(),
             chance: Chance::new(seed, "workload"),
             operations: vec![(Function::Read, DeclaredOperation::default())],
-            in_use: Vec::new(),
+            keys: LiveKeys::new(params),
             touched: Vec::new(),
             calls: 0,
         }
@@ -156,26 +148,17 @@ impl DeclaredOperations {
     }
 
     fn draw_key(&mut self) -> Value {
-        let params = &self.params;
-        self.in_use.retain(|it| {
-            it.calls < params.operations_per_key && it.unknowns < params.unknowns_per_key
-        });
-        let place = self
-            .chance
-            .index(params.keys as usize)
-            .min(self.in_use.len());
-        if place == self.in_use.len() {
-            let key = Value::str(&format!("k{}", self.touched.len() + 1));
+        let number = self.keys.draw(&mut self.chance);
+        let key = key_named(number);
+        if number > self.touched.len() as u64 {
             self.touched.push(key.clone());
-            self.in_use.push(KeyInUse {
-                key,
-                calls: 0,
-                unknowns: 0,
-            });
         }
-        self.in_use[place].calls += 1;
-        self.in_use[place].key.clone()
+        key
     }
+}
+
+fn key_named(number: u64) -> Value {
+    Value::str(&format!("k{number}"))
 }
 
 impl Generator for DeclaredOperations {
@@ -206,10 +189,15 @@ impl Generator for DeclaredOperations {
 
     fn observe(&mut self, _process: ProcessId, call: &Call, ending: &Ending) {
         if matches!(ending, Ending::Info(_)) && self.reads().all(|(read, _)| read.0 != call.f) {
-            let keys = self.in_use.iter_mut();
-            keys.filter(|it| call.key.as_ref() == Some(&it.key))
-                .for_each(|it| it.unknowns += 1);
+            self.keys
+                .count_unknown(|number| call.key == Some(key_named(number)));
         }
+    }
+
+    fn shows_service(&self, call: &Call) -> Option<bool> {
+        let all = self.operations.iter();
+        let mut updates = all.filter(|(_, operation)| !operation.read).peekable();
+        Some(updates.peek().is_none() || updates.any(|(f, _)| *f == call.f))
     }
 
     fn final_keys(&self) -> &[Value] {

@@ -27,16 +27,20 @@ impl<'a> Stops<'a> {
         faults: &'a [InjectionRecord],
         exits: &'a [DeclaredExit],
     ) -> Self {
-        let actions =
-            BTreeMap::from_iter(faults.iter().map(|fault| (fault.injection, &fault.action)));
+        let faults = BTreeMap::from_iter(faults.iter().map(|fault| (fault.injection, fault)));
+        let mut last_crashes = BTreeMap::new();
         let mut stops = Stops::default();
         for moment in story {
+            if let Happening::Crashed { node, .. } = &moment.what {
+                last_crashes.insert(node.as_str(), moment.time);
+            }
             let Happening::Injected { injection, .. } = moment.what else {
                 continue;
             };
-            let Some(action) = actions.get(&injection) else {
+            let Some(fault) = faults.get(&injection) else {
                 continue;
             };
+            let action = &fault.action;
             match action {
                 Action::Kill { .. }
                 | Action::Pause { .. }
@@ -48,6 +52,15 @@ impl<'a> Stops<'a> {
                 _ => continue,
             }
             for node in action.lives() {
+                // A kill has taken effect when the last of its nodes is dead.
+                if let Action::Kill { .. } = action
+                    && let Some(crash) = last_crashes.get(node.as_str())
+                    && *crash >= fault.requested_at
+                {
+                    stops
+                        .all
+                        .insert((crash.0, node.as_str()), Stop::Injected(injection));
+                }
                 stops
                     .all
                     .insert((moment.time.0, node.as_str()), Stop::Injected(injection));

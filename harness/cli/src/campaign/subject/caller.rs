@@ -1,0 +1,57 @@
+//! The words of hints, which name the options that their reader has.
+
+use testimony_engine::RunSpec;
+use testimony_sim::Simulator;
+
+/// The variable that has a Rust test run one seed.
+pub(crate) const SEED: &str = "TESTIMONY_SEED";
+
+/// What has started the runs.
+#[derive(Clone, Copy, Debug, Default, PartialEq)]
+pub(crate) enum Caller {
+    #[default]
+    Command,
+    RustTest,
+}
+
+impl Caller {
+    pub(crate) fn of(plan: &RunSpec) -> Self {
+        if plan.target == Simulator::OWN_TARGET {
+            Caller::RustTest
+        } else {
+            Caller::Command
+        }
+    }
+
+    pub(crate) fn duration_option(self) -> &'static str {
+        match self {
+            Caller::Command => "--for",
+            Caller::RustTest => "`.duration(..)`",
+        }
+    }
+
+    pub(crate) fn option_for_seed(self, seed: u64) -> String {
+        let seeds = format!("{seed}..{}", seed.saturating_add(1));
+        match self {
+            Caller::Command => format!("--seeds {seeds}"),
+            Caller::RustTest => format!("`.seeds({seeds})`"),
+        }
+    }
+
+    pub(crate) fn how_to_vary(self) -> &'static str {
+        match self {
+            Caller::Command => "`testimony manual hunt` says how to let them vary",
+            Caller::RustTest => {
+                "a hunt draws the keys that `.scenario(..)` leaves out, and the settings that its \
+                 `hunt.settings` lists"
+            }
+        }
+    }
+
+    pub(crate) fn how_to_shrink_longer(self) -> &'static str {
+        match self {
+            Caller::Command => "shrink --tries, --within",
+            Caller::RustTest => "`testimony::shrink` with a longer `.duration(..)`",
+        }
+    }
+}

@@ -1,0 +1,85 @@
+//! Finds out which input a node has failed on, by making its run again.
+//!
+//! Writing every input down would slow all runs, for the sake of the few that fail.
+
+use std::cell::{Cell, RefCell};
+use std::panic::resume_unwind;
+use std::sync::mpsc::{Sender, channel};
+use std::thread;
+use std::time::Duration;
+
+use testimony_engine::RunSpec;
+use testimony_sim::{Activity, NodeActivity, Simulator};
+
+/// A protocol that is not deterministic may get stuck earlier in its second run.
+const PATIENCE: Duration = Duration::from_secs(60);
+/// How many characters of an input are shown.
+const SHOWN_MAX: usize = 1_000;
+/// That of a program's main thread, on which the caller may be.
+const STACK_BYTES: usize = 8 << 20;
+
+/// The activity with this number, from 1, in words. The run ends before that activity begins.
+pub(super) fn activity_numbered(
+    simulator: Simulator,
+    plan: &RunSpec,
+    number: u64,
+) -> Option<String> {
+    let count = Cell::new(0);
+    first_found(simulator, plan, move |activity| {
+        count.set(count.get() + 1);
+        (count.get() == number).then(|| activity.to_string())
+    })
+}
+
+/// The input on which a node first panics, in words.
+pub(super) fn input_of_panic(simulator: Simulator, plan: &RunSpec) -> Option<String> {
+    let last = RefCell::new(String::new());
+    first_found(simulator, plan, move |activity| {
+        match activity.kind {
+            Activity::Panic => return Some(last.take()),
+            Activity::Input | Activity::Routine => *last.borrow_mut() = activity.to_string(),
+            Activity::Output => {}
+        }
+        None
+    })
+}
+
+fn first_found(
+    simulator: Simulator,
+    plan: &RunSpec,
+    find: impl Fn(&NodeActivity<'_>) -> Option<String> + Send + 'static,
+) -> Option<String> {
+    let (sender, found) = channel();
+    let plan = plan.clone();
+    let run = move || {
+        simulator.observe(
+            &plan,
+            Box::new(move |activity| {
+                if let Some(words) = find(activity) {
+                    end_run_with(&sender, words);
+                }
+            }),
+        );
+    };
+    thread::Builder::new()
+        .stack_size(stack_bytes())
+        .spawn(run)
+        .ok()?;
+    let mut words: String = found.recv_timeout(PATIENCE).ok()?;
+    if let Some((end, _)) = words.char_indices().nth(SHOWN_MAX) {
+        words.replace_range(end.., "…");
+    }
+    Some(words)
+}
+
+fn end_run_with(sender: &Sender<String>, words: String) -> ! {
+    // The receiver may have lost its patience.
+    let _ = sender.send(words);
+    // Unlike a panic, this prints nothing.
+    resume_unwind(Box::new(()))
+}
+
+pub(super) fn stack_bytes() -> usize {
+    let wanted = std::env::var("RUST_MIN_STACK").unwrap_or_default();
+    wanted.parse().unwrap_or(0).max(STACK_BYTES)
+}

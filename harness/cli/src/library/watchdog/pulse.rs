@@ -1,0 +1,95 @@
+//! What a run shows the watchdog of itself, and the words for a run that cannot go on.
+
+use std::path::Path;
+use std::sync::Arc;
+use std::sync::atomic::AtomicU64;
+use std::sync::atomic::Ordering::Relaxed;
+use std::time::Duration;
+
+use anyhow::anyhow;
+use testimony_consensus::NodeId;
+use testimony_engine::{RunSpec, quoted, span};
+use testimony_sim::Simulator;
+
+use super::overflow::MemoryFault;
+use super::thread_time::ObservedThread;
+use crate::files::run_folder::RunFolder;
+use crate::judge::judged_run::REPLAY;
+use crate::library::tracing;
+use crate::shell::failure::Failure;
+
+/// It lives as long as its run, or until the run's panic is reported.
+#[derive(Debug)]
+pub(super) struct Pulse {
+    /// Absent for the start of a node that precedes all plans.
+    plan: Option<RunSpec>,
+    pub(super) thread: ObservedThread,
+    pub(super) activities: AtomicU64,
+    pub(super) last_node: AtomicU64,
+    pub(super) fault: Arc<MemoryFault>,
+}
+
+/// Why a run cannot go on. Each is worse than those before it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Halt {
+    Stuck(Duration),
+    /// A panic that is no crash of a node, such as one in `Disk::save`.
+    Panic,
+    Overflow,
+}
+
+impl Pulse {
+    /// The pulse of a run that begins on this thread.
+    pub(super) fn new(plan: Option<&RunSpec>) -> Self {
+        Pulse {
+            plan: plan.cloned(),
+            thread: ObservedThread::current(),
+            activities: AtomicU64::new(0),
+            last_node: AtomicU64::new(1),
+            fault: Arc::default(),
+        }
+    }
+
+    pub(super) fn describe(&self, halt: Halt) -> String {
+        let node = NodeId(self.last_node.load(Relaxed));
+        let what = match halt {
+            Halt::Stuck(time) => format!("has been stuck for {}", span::format(time)),
+            Halt::Panic => "has panicked".to_owned(),
+            Halt::Overflow => "has overflowed its stack or used bad memory".to_owned(),
+        };
+        match &self.plan {
+            Some(plan) => format!(
+                "the run of seed {} {what} since its last call of {node}",
+                plan.seed
+            ),
+            None => format!("the first start of {node} {what}"),
+        }
+    }
+
+    /// Names the seed, the node and the input, and keeps the plan in `out`.
+    pub(super) fn failure(&self, halt: Halt, simulator: Simulator, out: &Path) -> Failure {
+        let hint = match halt {
+            Halt::Stuck(_) => "look for an endless loop, a deadlock, or a task that never waits",
+            Halt::Panic => "the test's output has the panic's message",
+            Halt::Overflow => "look for endless recursion, or raise RUST_MIN_STACK",
+        };
+        let mut text = format!("{}: {hint}", self.describe(halt));
+        let Some(plan) = &self.plan else {
+            return Failure::Broken(anyhow!(text));
+        };
+        let number = self.activities.load(Relaxed);
+        if number > 0
+            && let Some(words) = tracing::activity_numbered(simulator, plan, number)
+        {
+            text += &format!("\nthat call: {words}");
+        }
+        // The seed alone does not repeat a regression or a try of the shrinker.
+        if let Ok(folder) = RunFolder::make(out, plan)
+            && let Ok(path) = std::path::absolute(folder.path())
+        {
+            let path = quoted(&path.display().to_string());
+            text += &format!("\nrepeat it: {REPLAY}={path} cargo test");
+        }
+        Failure::Broken(anyhow!(text))
+    }
+}

@@ -1,0 +1,196 @@
+//! Draws the operations of a Rust test with the function that the test supplies.
+
+use std::collections::BTreeMap;
+
+use testimony_history::{Answer, Call, Ending, Value};
+
+use super::live_keys::LiveKeys;
+use crate::chance::Chance;
+use crate::cluster::node::ProcessId;
+use crate::units::nanos::Nanos;
+use crate::workload::generator::{Generator, count_past};
+use crate::workload::params::WorkloadParams;
+
+/// So many calls are drawn aside to learn which functions there are.
+const MIX_SAMPLES: u64 = 200;
+/// The share of a rarer function among those is too uncertain to hold a run to it.
+const SAMPLED_MIN: u32 = 10;
+/// So many calls are drawn aside for each new key, to find the queries of its final read.
+const KEY_SAMPLES: u64 = 24;
+const FINAL_QUERIES_MAX: usize = 4;
+
+/// What a generator may use to make the next operation of a client.
+#[derive(Debug)]
+#[non_exhaustive]
+pub struct Draw<'a> {
+    /// The number of the object to call, such as a lock or a group of accounts. A few are in use at
+    /// a time, and each is retired after some calls, which keeps the check short.
+    pub key: u64,
+    /// The client. After an unknown outcome it goes on under a new number.
+    pub client: u64,
+    /// A number that no other operation of the run gets.
+    pub unique: u64,
+    chance: &'a mut Chance,
+}
+
+impl Draw<'_> {
+    /// A random number from 0 up to, but without, `bound`. It follows from the run's seed.
+    pub fn below(&mut self, bound: u64) -> u64 {
+        self.chance.below(bound)
+    }
+}
+
+/// A client's last call, which has completed.
+#[derive(Clone, Debug)]
+#[doc(hidden)]
+pub struct LastCall {
+    pub call: Call,
+    pub answer: Answer,
+}
+
+/// The generator of a Rust test, without its types. Each of its calls has a key.
+#[derive(Clone, Copy, Debug)]
+#[doc(hidden)]
+pub struct CallSource {
+    pub draw: fn(&mut Draw<'_>, Option<&LastCall>) -> Call,
+    pub is_query: fn(&Call) -> bool,
+}
+
+impl CallSource {
+    /// The weights of its frequent functions.
+    pub(crate) fn mix(self) -> BTreeMap<String, u32> {
+        let mut mix = BTreeMap::<String, u32>::new();
+        for call in self.sample(1, MIX_SAMPLES) {
+            *mix.entry(call.f.name().to_owned()).or_default() += 1;
+        }
+        mix.retain(|_, count| *count >= SAMPLED_MIN);
+        mix
+    }
+
+    fn sample(self, key: u64, count: u64) -> impl Iterator<Item = Call> {
+        let mut chance = Chance::new(key, "samples");
+        (1..=count).map(move |unique| {
+            let mut draw = Draw {
+                key,
+                client: unique,
+                unique,
+                chance: &mut chance,
+            };
+            (self.draw)(&mut draw, None)
+        })
+    }
+}
+
+#[derive(Clone, Debug)]
+pub(in crate::workload) struct SuppliedOperations {
+    source: CallSource,
+    chance: Chance,
+    keys: LiveKeys,
+    calls: i64,
+    last_calls: BTreeMap<ProcessId, LastCall>,
+    /// What is known of each key that a call has named, by its text.
+    called: BTreeMap<String, CalledKey>,
+    /// The called keys that have a query.
+    readable: Vec<Value>,
+}
+
+#[derive(Clone, Debug)]
+struct CalledKey {
+    /// The [`Draw::key`] of its first call.
+    number: u64,
+    queries: Vec<Call>,
+}
+
+impl SuppliedOperations {
+    pub(in crate::workload) fn new(seed: u64, params: &WorkloadParams, source: CallSource) -> Self {
+        SuppliedOperations {
+            source,
+            chance: Chance::new(seed, "workload"),
+            keys: LiveKeys::new(params),
+            calls: 0,
+            last_calls: BTreeMap::new(),
+            called: BTreeMap::new(),
+            readable: Vec::new(),
+        }
+    }
+
+    fn note_key(&mut self, key: &Value, number: u64) {
+        let name = key.to_string();
+        if self.called.contains_key(&name) {
+            return;
+        }
+        let mut queries = Vec::new();
+        for call in self.source.sample(number, KEY_SAMPLES) {
+            let is_new = call.key.as_ref() == Some(key) && !queries.contains(&call);
+            if is_new && (self.source.is_query)(&call) {
+                queries.push(call);
+            }
+        }
+        if !queries.is_empty() {
+            self.readable.push(key.clone());
+        }
+        self.called.insert(name, CalledKey { number, queries });
+    }
+}
+
+impl Generator for SuppliedOperations {
+    fn next(&mut self, process: ProcessId, _now: Nanos) -> Call {
+        self.calls += 1;
+        let number = self.keys.draw(&mut self.chance);
+        let mut draw = Draw {
+            key: number,
+            client: process.0,
+            unique: self.calls.cast_unsigned(),
+            chance: &mut self.chance,
+        };
+        let call = (self.source.draw)(&mut draw, self.last_calls.get(&process));
+        if let Some(key) = &call.key {
+            self.note_key(key, number);
+        }
+        call
+    }
+
+    fn adopt(&mut self, _process: ProcessId, call: &Call) -> bool {
+        count_past(&mut self.calls, call);
+        true
+    }
+
+    fn observe(&mut self, process: ProcessId, call: &Call, ending: &Ending) {
+        match ending {
+            Ending::Ok(answer) => {
+                let last = LastCall {
+                    call: call.clone(),
+                    answer: answer.clone(),
+                };
+                self.last_calls.insert(process, last);
+            }
+            Ending::Info(_) => {
+                if let Some(key) = &call.key
+                    && let Some(called) = self.called.get(&key.to_string())
+                {
+                    self.keys.count_unknown(|number| number == called.number);
+                }
+            }
+            Ending::Fail(_) => {}
+        }
+    }
+
+    fn shows_service(&self, call: &Call) -> Option<bool> {
+        Some(!(self.source.is_query)(call))
+    }
+
+    fn final_keys(&self) -> &[Value] {
+        &self.readable
+    }
+
+    fn final_read(&self, key: &Value, shown: u64) -> Call {
+        let queries = &self.called[&key.to_string()].queries;
+        queries[usize::try_from(shown).unwrap_or(0) % queries.len()].clone()
+    }
+
+    fn reads_on(&self, shown: u64, _answer: &Answer) -> Option<u64> {
+        let most = self.called.values().map(|key| key.queries.len()).max()?;
+        let next = shown + 1;
+        (next < most.min(FINAL_QUERIES_MAX) as u64).then_some(next)
+    }
+}

@@ -1,0 +1,209 @@
+//! The network and the disk of an async node.
+
+use std::collections::{BTreeMap, VecDeque};
+use std::fmt::{self, Debug};
+use std::future::pending;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+use testimony_consensus::replica::{Disk, Input, Note, Output};
+use testimony_consensus::{BufferedDisk, NodeId};
+use tokio::sync::oneshot;
+
+use super::{Async, AsyncNode};
+
+/// The simulated network and disk of one node. All clones are the same host.
+pub struct Host<N: AsyncNode> {
+    id: NodeId,
+    storage: BufferedDisk<N::Disk>,
+    waiting: Arc<Mutex<Waiting<N>>>,
+}
+
+struct Waiting<N: AsyncNode> {
+    outputs: Vec<Output<Async<N>>>,
+    /// The node's clock at its first step.
+    life: Option<Duration>,
+    calls_made: u64,
+    calls: BTreeMap<u64, oneshot::Sender<N::Message>>,
+    /// The saves that are not durable yet, oldest first.
+    saves: VecDeque<oneshot::Sender<()>>,
+}
+
+/// A message of an async node on its way.
+#[derive(Clone)]
+pub struct Packet<M> {
+    pub(super) purpose: Purpose,
+    pub(super) contents: M,
+}
+
+#[derive(Clone, Copy)]
+pub(super) enum Purpose {
+    Notice,
+    Call(CallNumber),
+    Answer(CallNumber),
+}
+
+#[derive(Clone, Copy)]
+pub(super) struct CallNumber {
+    /// It keeps an answer from ending the call that has the same number after a restart.
+    life: Option<Duration>,
+    number: u64,
+}
+
+impl<N: AsyncNode> Host<N> {
+    /// Sends a message, and does not wait. It may be lost, doubled and overtaken.
+    pub fn send(&self, to: NodeId, message: N::Message) {
+        self.push_packet(to, Purpose::Notice, message);
+    }
+
+    /// Sends a message, and waits for what [`receive`](AsyncNode::receive) returns for it. If one
+    /// of the two is lost, it waits for ever, so put it into a `tokio::time::timeout`.
+    pub async fn call(&self, to: NodeId, message: N::Message) -> N::Message {
+        let (sender, answer) = oneshot::channel();
+        let number = self.waiting().begin_call(sender);
+        self.push_packet(to, Purpose::Call(number), message);
+        match answer.await {
+            Ok(answer) => answer,
+            Err(_) => pending().await,
+        }
+    }
+
+    /// Writes a record at once, and returns a future that ends when the record is durable. Records
+    /// become durable in their order. A crash loses those that are not, whatever was sent since.
+    pub fn save(
+        &self,
+        record: <N::Disk as Disk>::Record,
+    ) -> impl Future<Output = ()> + Send + use<N> {
+        let (sender, durable) = oneshot::channel();
+        self.storage.write(record);
+        self.waiting().saves.push_back(sender);
+        async {
+            if durable.await.is_err() {
+                pending::<()>().await;
+            }
+        }
+    }
+
+    /// Looks at all that was written, as a process sees its files: also at what is not durable yet.
+    pub fn read<T>(&self, look: impl FnOnce(&N::Disk) -> T) -> T {
+        self.storage.read(look)
+    }
+
+    /// Adds an event to the story. Changes of the node's role are noted without this.
+    pub fn note(&self, note: Note) {
+        self.push(Output::Note(note));
+    }
+
+    pub(super) fn new(id: NodeId, disk: &N::Disk) -> Self {
+        let waiting = Waiting {
+            outputs: Vec::new(),
+            life: None,
+            calls_made: 0,
+            calls: BTreeMap::new(),
+            saves: VecDeque::new(),
+        };
+        Host {
+            id,
+            storage: BufferedDisk::new(disk),
+            waiting: Arc::new(Mutex::new(waiting)),
+        }
+    }
+
+    /// Answers a message that was sent for this purpose.
+    pub(super) fn answer(&self, to: NodeId, asked: Purpose, answer: N::Message) {
+        match asked {
+            Purpose::Call(number) => self.push_packet(to, Purpose::Answer(number), answer),
+            Purpose::Notice | Purpose::Answer(_) => self.send(to, answer),
+        }
+    }
+
+    pub(super) fn complete_call(&self, call: CallNumber, answer: N::Message) {
+        let mut waiting = self.waiting();
+        if call.life == waiting.life
+            && let Some(caller) = waiting.calls.remove(&call.number)
+        {
+            // The caller may have given up.
+            let _ = caller.send(answer);
+        }
+    }
+
+    pub(super) fn complete_saves(&self, records: usize) {
+        for saver in self.waiting().saves.drain(..records) {
+            // The node need not wait for its save.
+            let _ = saver.send(());
+        }
+    }
+
+    /// Hands out what the tasks have asked for, and returns the node's messages to itself.
+    pub(super) fn flush(
+        &self,
+        now: Duration,
+        outputs: &mut Vec<Output<Async<N>>>,
+    ) -> Vec<Input<Async<N>>> {
+        self.storage.flush(outputs);
+        let mut waiting = self.waiting();
+        let life = *waiting.life.get_or_insert(now);
+        let mut to_itself = Vec::new();
+        for output in waiting.outputs.drain(..) {
+            let Output::Send { to, mut message } = output else {
+                outputs.push(output);
+                continue;
+            };
+            // A call during the start is made before the first step.
+            if let Purpose::Call(call) = &mut message.purpose {
+                call.life = Some(life);
+            }
+            if to == self.id {
+                to_itself.push(Input::Message { from: to, message });
+            } else {
+                outputs.push(Output::Send { to, message });
+            }
+        }
+        to_itself
+    }
+
+    pub(super) fn push(&self, output: Output<Async<N>>) {
+        self.waiting().outputs.push(output);
+    }
+
+    fn push_packet(&self, to: NodeId, purpose: Purpose, contents: N::Message) {
+        let message = Packet { purpose, contents };
+        self.push(Output::Send { to, message });
+    }
+
+    fn waiting(&self) -> MutexGuard<'_, Waiting<N>> {
+        self.waiting.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+impl<N: AsyncNode> Waiting<N> {
+    fn begin_call(&mut self, caller: oneshot::Sender<N::Message>) -> CallNumber {
+        while let Some(oldest) = self.calls.first_entry()
+            && oldest.get().is_closed()
+        {
+            oldest.remove();
+        }
+        self.calls_made += 1;
+        self.calls.insert(self.calls_made, caller);
+        CallNumber {
+            life: self.life,
+            number: self.calls_made,
+        }
+    }
+}
+
+impl<N: AsyncNode> Clone for Host<N> {
+    fn clone(&self) -> Self {
+        Host {
+            id: self.id,
+            storage: self.storage.clone(),
+            waiting: Arc::clone(&self.waiting),
+        }
+    }
+}
+
+impl<M: Debug> Debug for Packet<M> {
+    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.contents.fmt(out)
+    }
+}

@@ -1,0 +1,80 @@
+//! A tokio runtime that runs only when it is told to, and whose clock moves only then.
+
+use std::io;
+use std::pin::pin;
+use std::sync::Arc;
+use std::time::Duration;
+
+use testimony_consensus::replica::Setup;
+use tokio::runtime::{Builder, Runtime};
+use tokio::sync::Notify;
+
+use crate::cores::panics::{keep_panics_quiet, resume_panic_of_task};
+
+pub(super) struct SteppedRuntime {
+    runtime: Runtime,
+    /// Notified when no task can run.
+    idle: Arc<Notify>,
+    /// The node's clock at its last step.
+    clock: Option<Duration>,
+    /// How far tokio's clock is behind that one.
+    behind: Duration,
+}
+
+impl SteppedRuntime {
+    pub(super) fn new(setup: &Setup) -> io::Result<Self> {
+        // Only the hook of panics sees those that tokio catches.
+        keep_panics_quiet();
+        let idle = Arc::new(Notify::new());
+        let notifier = Arc::clone(&idle);
+        let mut builder = Builder::new_current_thread();
+        builder.enable_time().start_paused(true);
+        // A runtime that parks would move its stopped clock to the next timer. Being woken just
+        // before keeps it from that.
+        builder.on_thread_park(move || notifier.notify_waiters());
+        seed(&mut builder, setup);
+        Ok(SteppedRuntime {
+            runtime: builder.build()?,
+            idle,
+            clock: None,
+            behind: Duration::ZERO,
+        })
+    }
+
+    pub(super) fn spawn(&self, task: impl Future<Output = ()> + Send + 'static) {
+        self.runtime.spawn(task);
+    }
+
+    /// Calls a function that may read tokio's clock or spawn a task.
+    pub(super) fn within<T>(&self, function: impl FnOnce() -> T) -> T {
+        let _entered = self.runtime.enter();
+        function()
+    }
+
+    pub(super) fn set_clock(&mut self, now: Duration) {
+        let before = self.clock.replace(now).unwrap_or(now);
+        self.behind += now.saturating_sub(before);
+    }
+
+    /// Fires the timers that are due, and runs the tasks until all of them wait.
+    pub(super) fn run_until_idle(&mut self) {
+        let behind = std::mem::take(&mut self.behind);
+        self.runtime.block_on(async {
+            let idle = pin!(self.idle.notified());
+            tokio::time::advance(behind).await;
+            idle.await;
+        });
+        resume_panic_of_task();
+    }
+}
+
+/// Seeds the choices of `select!`, and the order in which a `watch` channel wakes its receivers.
+#[cfg(tokio_unstable)]
+fn seed(builder: &mut Builder, setup: &Setup) {
+    let bytes = [setup.seed, setup.id.0].map(u64::to_le_bytes);
+    builder.rng_seed(tokio::runtime::RngSeed::from_bytes(bytes.as_flattened()));
+}
+
+/// A node that depends on those choices then fails the test of determinism, which names the flag.
+#[cfg(not(tokio_unstable))]
+fn seed(_builder: &mut Builder, _setup: &Setup) {}

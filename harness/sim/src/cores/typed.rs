@@ -1,0 +1,320 @@
+//! The [`Cores`] of one protocol. Every call of the protocol's code is made here.
+
+use std::cell::{Cell, RefCell};
+use std::fmt;
+
+use testimony_consensus::machine::StateMachine;
+use testimony_consensus::replica::{
+    self, Audit, Breach, Description, Disk, Replica, Setup, StartError, View,
+};
+use testimony_consensus::{Digest, NodeId};
+use testimony_engine::{Nanos, RunSpec};
+
+use super::panics::caught;
+use super::watch::{Activity, NodeActivity, Observer};
+use super::{Cores, DivergedPair, Input, Letter, Message, Output, Steps};
+use crate::translation::own::OwnCalls;
+use crate::translation::vocabulary::Vocabulary;
+
+pub(crate) struct TypedCores<R: Replica> {
+    inside: RefCell<Inside<R>>,
+    vocabulary: Vocabulary<R::Machine>,
+    /// A [`Replica`] does not promise that its disk can be written down.
+    pub(crate) show_disk: fn(&R::Disk) -> Option<String>,
+    now: Cell<Nanos>,
+    /// It is dropped last, because a core may also hang in its `drop`.
+    pub(crate) observer: Option<Observer>,
+}
+
+struct Inside<R: Replica> {
+    members: Vec<Member<R>>,
+    /// Absent if the plan forbids a look inside the nodes.
+    audit: Option<R::Audit>,
+    /// Of the present step; kept for its memory.
+    outputs: Vec<replica::Output<R>>,
+}
+
+struct Member<R: Replica> {
+    id: NodeId,
+    core: Option<R>,
+    disk: R::Disk,
+    unsaved: Vec<R::Record>,
+}
+
+struct Envelope<'a, R: Replica> {
+    cluster: &'a TypedCores<R>,
+    message: R::Message,
+}
+
+/// An [`Input`] with the types of the protocol.
+enum TypedInput<R: Replica> {
+    Step(replica::Input<R>),
+    Reconnected(NodeId),
+    Saved(usize),
+}
+
+/// What a core shows of its state.
+#[derive(PartialEq)]
+struct ShownState<'a, M> {
+    applied: u64,
+    machine: Option<&'a M>,
+    digest: Option<Digest>,
+}
+
+impl<R: Replica> TypedCores<R> {
+    /// The nodes of a plan with empty disks. None of them runs.
+    pub(crate) fn new(plan: &RunSpec, vocabulary: Vocabulary<R::Machine>) -> Self {
+        let member = |number: u32| Member {
+            id: NodeId(number.into()),
+            core: None,
+            disk: R::Disk::default(),
+            unsaved: Vec::new(),
+        };
+        TypedCores {
+            inside: RefCell::new(Inside {
+                members: (1..=plan.nodes).map(member).collect(),
+                audit: plan.keys().sim.audit.then(R::Audit::default),
+                outputs: Vec::new(),
+            }),
+            vocabulary,
+            show_disk: |_| None,
+            now: Cell::new(Nanos::ZERO),
+            observer: None,
+        }
+    }
+
+    fn announce(&self, node: NodeId, kind: Activity, words: fmt::Arguments<'_>) {
+        if let Some(observer) = &self.observer {
+            observer(&NodeActivity {
+                node,
+                time: self.now.get(),
+                kind,
+                words,
+            });
+        }
+    }
+
+    fn announce_input(&self, node: NodeId, input: &TypedInput<R>) {
+        let announce = |words: fmt::Arguments<'_>| self.announce(node, Activity::Input, words);
+        match input {
+            TypedInput::Step(replica::Input::Tick) => {
+                self.announce(node, Activity::Routine, format_args!("gets a tick"));
+            }
+            TypedInput::Step(replica::Input::Message { from, message }) => {
+                announce(format_args!("gets from {from}: {message:?}"));
+            }
+            TypedInput::Step(request) => announce(format_args!("gets request {request:?}")),
+            TypedInput::Reconnected(peer) => announce(format_args!("is reconnected to {peer}")),
+            TypedInput::Saved(_) => announce(format_args!("learns that its saves are durable")),
+        }
+    }
+
+    fn take<'a>(&'a self, input: TypedInput<R>, steps: &mut Steps<'a>) {
+        let Inside {
+            members,
+            audit,
+            outputs,
+        } = &mut *self.inside.borrow_mut();
+        let member = &mut members[steps.place];
+        let Some(core) = &mut member.core else {
+            return;
+        };
+        self.announce_input(steps.id, &input);
+        let stepped = caught(|| match input {
+            TypedInput::Step(input) => core.step(steps.clock, input, outputs),
+            TypedInput::Reconnected(peer) => core.reconnected(peer),
+            TypedInput::Saved(records) => core.saved(steps.clock, records, outputs),
+        });
+        if let Err(cause) = stepped {
+            self.announce(steps.id, Activity::Panic, format_args!("panics: {cause}"));
+            steps.panic = Some(cause);
+            return outputs.clear();
+        }
+        if let (None, Some(audit)) = (&steps.breach, audit) {
+            steps.breach = audit.stepped(steps.id, core, outputs).err();
+        }
+        for output in outputs.drain(..) {
+            self.announce(steps.id, Activity::Output, format_args!("-> {output:?}"));
+            steps.outputs.push(match output {
+                replica::Output::Save(record) => {
+                    // A simulated disk holds no bytes, so a record's text stands for its size.
+                    steps.bytes = steps
+                        .bytes
+                        .map(|bytes| bytes + Description::size_of(&record));
+                    member.unsaved.push(record);
+                    steps.records += 1;
+                    continue;
+                }
+                replica::Output::Send { to, message } => Output::Send {
+                    to,
+                    message: self.seal(message),
+                },
+                replica::Output::Reply { ticket, reply } => Output::Reply {
+                    ticket,
+                    reply: self.vocabulary.reply(reply),
+                },
+                replica::Output::Note(note) => Output::Note(note),
+            });
+        }
+    }
+
+    fn seal(&self, message: R::Message) -> Letter<'_> {
+        Box::new(Envelope {
+            cluster: self,
+            message,
+        })
+    }
+
+    fn shown_state<'a>(&self, member: &'a Member<R>) -> Option<ShownState<'a, R::Machine>> {
+        let core = member.core.as_ref()?;
+        self.announce(
+            member.id,
+            Activity::Routine,
+            format_args!("is asked for its state"),
+        );
+        if let Some((applied, machine)) = core.state() {
+            return Some(ShownState {
+                applied,
+                machine: Some(machine),
+                digest: None,
+            });
+        }
+        let digest = core.digest()?;
+        Some(ShownState {
+            applied: digest.applied(),
+            machine: None,
+            digest: Some(digest),
+        })
+    }
+}
+
+impl<M> ShownState<'_, M> {
+    fn is_comparable_to(&self, other: &Self) -> bool {
+        self.applied == other.applied && self.digest.is_some() == other.digest.is_some()
+    }
+}
+
+impl<R: Replica> Cores for TypedCores<R> {
+    fn has_sessions(&self) -> bool {
+        R::SESSIONS
+    }
+
+    fn is_async(&self) -> bool {
+        R::IS_ASYNC
+    }
+
+    fn own_calls(&self) -> Option<OwnCalls> {
+        self.vocabulary.own_calls
+    }
+
+    fn set_time(&self, now: Nanos) {
+        self.now.set(now);
+    }
+
+    fn start(&self, place: usize, setup: &Setup) -> Result<Option<Breach>, StartError> {
+        self.announce(setup.id, Activity::Input, format_args!("starts"));
+        let Inside { members, audit, .. } = &mut *self.inside.borrow_mut();
+        let member = &mut members[place];
+        member.id = setup.id;
+        let started = caught(|| R::start(setup, &member.disk));
+        let core = started.map_err(|why| setup.refuse(format!("panic: {why}")))??;
+        let core = member.core.insert(core);
+        Ok(audit
+            .as_mut()
+            .and_then(|audit| audit.started(setup.id, core).err()))
+    }
+
+    fn step<'a>(&'a self, input: Input<'a>, steps: &mut Steps<'a>) {
+        let input = match input {
+            Input::Message { from, message } => return message.deliver(from, steps),
+            Input::Tick => TypedInput::Step(replica::Input::Tick),
+            Input::Request { ticket, request } => {
+                let request = self.vocabulary.request(request);
+                TypedInput::Step(replica::Input::Request { ticket, request })
+            }
+            Input::Reconnected { from } => TypedInput::Reconnected(from),
+            Input::Saved { records } => TypedInput::Saved(records),
+        };
+        self.take(input, steps);
+    }
+
+    fn save(&self, place: usize, records: usize) {
+        let member = &mut self.inside.borrow_mut().members[place];
+        for record in member.unsaved.drain(..records) {
+            self.announce(member.id, Activity::Input, format_args!("saves {record:?}"));
+            member.disk.save(&record);
+        }
+    }
+
+    fn kill(&self, place: usize) {
+        let member = &mut self.inside.borrow_mut().members[place];
+        self.announce(member.id, Activity::Input, format_args!("stops"));
+        member.unsaved.clear();
+        member.core = None;
+    }
+
+    fn wipe(&self, place: usize) {
+        self.inside.borrow_mut().members[place].disk = R::Disk::default();
+    }
+
+    fn view(&self, place: usize) -> Option<View> {
+        let member = &self.inside.borrow().members[place];
+        let core = member.core.as_ref()?;
+        self.announce(
+            member.id,
+            Activity::Routine,
+            format_args!("is asked for its view"),
+        );
+        Some(core.view())
+    }
+
+    fn diverged(&self) -> Option<DivergedPair> {
+        let members = &self.inside.borrow().members;
+        let states = Vec::from_iter(members.iter().map(|member| self.shown_state(member)));
+        (0..states.len()).rev().find_map(|second| {
+            let state = states[second].as_ref()?;
+            let first = states[..second].iter().position(|other| {
+                other
+                    .as_ref()
+                    .is_some_and(|other| other.is_comparable_to(state))
+            })?;
+            let pair = DivergedPair {
+                first,
+                second,
+                applied: state.applied,
+            };
+            (states[first] != states[second]).then_some(pair)
+        })
+    }
+
+    fn snapshot(&self, place: usize) -> Option<Vec<u8>> {
+        let member = &self.inside.borrow().members[place];
+        Some(self.shown_state(member)?.machine?.snapshot())
+    }
+
+    fn disk(&self, place: usize) -> Option<String> {
+        (self.show_disk)(&self.inside.borrow().members[place].disk)
+    }
+}
+
+impl<'a, R: Replica> Message<'a> for Envelope<'a, R> {
+    fn describe(&self) -> Description {
+        R::describe(&self.message)
+    }
+
+    fn contents(&self) -> &dyn fmt::Debug {
+        &self.message
+    }
+
+    fn copy(&self) -> Letter<'a> {
+        self.cluster.seal(self.message.clone())
+    }
+
+    fn deliver(self: Box<Self>, from: NodeId, steps: &mut Steps<'a>) {
+        let Envelope { cluster, message } = *self;
+        cluster.take(
+            TypedInput::Step(replica::Input::Message { from, message }),
+            steps,
+        );
+    }
+}

@@ -1,0 +1,55 @@
+//! Tells of the messages that arrive after a restart or in a later term. A protocol that takes such
+//! a message for a fresh one has one of the most frequent bugs.
+
+use testimony_engine::{Happening, Nanos};
+
+use super::World;
+use crate::cores::Letter;
+
+/// How many characters of a message a story shows.
+const SHOWN_MAX: usize = 160;
+
+impl World<'_> {
+    /// Notes when the term of a node changes. It looks in runs without a story too, so that an
+    /// observer counts the same activities in both.
+    pub(super) fn follow_term(&mut self, place: usize) {
+        if self.is_own
+            && let Some(view) = self.cores.view(place)
+            && view.term != self.nodes[place].term
+        {
+            self.nodes[place].term = view.term;
+            self.nodes[place].term_since = self.now;
+        }
+    }
+
+    pub(super) fn tell_of_crossing(
+        &mut self,
+        from: usize,
+        to: usize,
+        sent: Nanos,
+        message: &Letter<'_>,
+    ) {
+        if !self.is_own || !self.recording.is_told() {
+            return;
+        }
+        let ends = [&self.nodes[from], &self.nodes[to]];
+        let crossed = if let Some(node) = ends.iter().find(|node| node.started_at > sent) {
+            format!("{} restarted", node.name)
+        } else if let Some(node) = ends.iter().find(|node| node.term_since > sent) {
+            format!("{} entered term {}", node.name, node.term)
+        } else {
+            return;
+        };
+        let mut contents = format!("{:?}", message.contents());
+        if let Some((end, _)) = contents.char_indices().nth(SHOWN_MAX) {
+            contents.replace_range(end.., "…");
+        }
+        self.recording.tell(self.now, || Happening::Late {
+            from: self.names[from].to_string(),
+            to: self.names[to].to_string(),
+            sent,
+            crossed,
+            contents,
+        });
+    }
+}
