@@ -5,7 +5,8 @@ use testimony::Options;
 
 #[test]
 fn omnipaxos_survives_a_hunt() -> Result<(), Box<dyn std::error::Error>> {
-    let mut options = Options::new("omnipaxos").faults("snapshot-now");
+    let mut options =
+        Options::new("omnipaxos").faults("snapshot-now").scenario("sim.links = 'ordered'");
     if let Ok(seeds) = std::env::var("SEEDS") {
         let (first, end) = seeds.split_once("..").ok_or("SEEDS has the form A..B")?;
         options = options.seeds(first.parse()?..end.parse()?);

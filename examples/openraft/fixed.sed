@@ -1,0 +1,7 @@
+# Moves the adapter to the release 0.10.0-alpha.37 and its API.
+s/alpha\.19/alpha.37/
+s/, SnapshotData = Store//
+s/SnapshotOf<C>/SnapshotOf<C, Store>/g
+/^impl Raft\(SnapshotBuilder\|StateMachine\|NetworkV2\)</a\    type SnapshotData = Store;
+/fn begin_receiving_snapshot/,+2d
+/fn transfer_leader/,+2{s/Rpc<()>/Rpc<TransferLeaderResponse<C>>/;s/Ok(())/Ok(Ok(()))/}
