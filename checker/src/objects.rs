@@ -9,6 +9,7 @@ pub(crate) mod priority_queue;
 pub(crate) mod queue;
 pub(crate) mod register;
 pub(crate) mod set;
+pub(crate) mod starts;
 #[cfg(test)]
 pub(crate) mod tests;
 

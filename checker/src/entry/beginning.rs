@@ -13,13 +13,11 @@ use super::decide_recorded;
 use crate::objects::for_object;
 use crate::objects::guesses::Guesses;
 use crate::objects::object::Object;
+use crate::objects::starts::Starts;
 use crate::sorting::sorted_once;
 use crate::spec::budget::Budget;
 use crate::spec::operations::Recorded;
 use crate::spec::verdict::{Counterexample, Exhausted, Judgement, Reason, Verdict, Witness};
-
-/// The unlikely first values of a key are tried on so many operations in all.
-const OVERLAPPING_WORK: usize = 200_000;
 
 /// The result for a history whose initial values are unknown.
 #[derive(Clone, Debug)]
@@ -42,7 +40,8 @@ impl AnyBeginning {
 
 /// Judges each key of a history from whatever value explains it. Takes as long as
 /// [`check_recorded`](crate::check_recorded) for each value that may have been there at first:
-/// those that were seen before anything was surely changed.
+/// those that were seen before anything was surely changed. A key is undecided if it has too many
+/// of them, or needs an element that was seen only after the history had added it too.
 ///
 /// ```
 /// use testimony_checker::{Budget, Verdict, beginning::check_from_any};
@@ -181,20 +180,26 @@ fn from_any(
         return (plain.conclude(), None);
     }
     let mut guesses = Guesses::of(part, for_object!(model, B => B::first_values));
+    let mut starts = Starts::default();
     if let Some(admits) = admits {
         guesses
             .values
             .retain(|value| admits(value, part.operations()));
-        guesses.overlapping.clear();
+        starts.are_all = guesses.are_all;
+    } else {
+        starts = Starts::of(part, for_object!(model, B => B::starts));
+        starts
+            .likely
+            .retain(|value| !guesses.values.contains(value));
     }
-    guesses
-        .overlapping
-        .truncate(OVERLAPPING_WORK / part.operations().len().max(1));
     let mut undecided = None;
-    for value in guesses.values.iter().chain(&guesses.overlapping) {
+    for value in guesses.values.iter().chain(&starts.likely) {
         let decision = decide_recorded(model, Some(value), part, budget);
         if decision.is_undecided() {
             undecided.get_or_insert(decision);
+            if budget.stopped() {
+                break;
+            }
         } else if !decision.is_illegal() {
             return (decision.conclude(), Some(value.clone()));
         }
@@ -202,11 +207,12 @@ fn from_any(
     if let Some(decision) = undecided {
         return (decision.conclude(), None);
     }
-    if !guesses.are_all {
+    let fails = |value: &Value| decide_recorded(model, Some(value), part, budget).is_illegal();
+    if !starts.are_all || !starts.unlikely.iter().all(fails) {
         let mut judgement = plain.conclude();
         judgement.verdict = Verdict::Undecided(Exhausted::because(Reason::Reading(
             "an initial value may explain the history: give it with `--initial JSON` \
-             (`[]` for an empty queue, set or log)"
+             (`[]` for an empty queue, set or log, `null` for a free lock)"
                 .to_owned(),
         )));
         return (judgement, None);

@@ -16,6 +16,7 @@ use testimony_history::Model as Kind;
 use super::guesses::Guesses;
 use super::object::Object;
 use super::object::rows::OnRows;
+use super::starts::Starts;
 use crate::consistency::findings::Examiner;
 use crate::consistency::need::MakeReader;
 use crate::decide::hints::Hints;
@@ -53,6 +54,10 @@ impl Object for Counter {
 
     fn first_values(operations: &[&Recorded]) -> Guesses {
         beginning::guesses(operations)
+    }
+
+    fn starts(operations: &[&Recorded]) -> Starts {
+        beginning::starts(operations)
     }
 
     const NEEDS: Option<MakeReader> = Some(needs::reader);

@@ -8,21 +8,20 @@ use std::collections::{HashMap, HashSet};
 
 use testimony_history::{Function, Outcome, Position, RecordedHistory, Value};
 
-use crate::sorting::Sorting;
 use crate::spec::operations::Recorded;
 
 /// More first values than these are not tried.
 pub(crate) const MOST: usize = 64;
+
+/// Stands for a value that was there at first, and that no answer tells.
+pub(crate) const SOMETHING: &str = "(unknown)";
 
 /// The values that may explain what nothing does not.
 #[derive(Debug, Default)]
 pub(crate) struct Guesses {
     /// The likeliest first.
     pub(crate) values: Vec<Value>,
-    /// Values with elements that were seen while a call was putting them there. Only an initial
-    /// value that is stated to be unknown may be one of these.
-    pub(crate) overlapping: Vec<Value>,
-    /// Whether no other value would explain what none of these does.
+    /// Whether no other plausible value would explain what none of these does.
     pub(crate) are_all: bool,
     /// Whether an operation saw that there was nothing at first.
     pub(crate) was_empty: bool,
@@ -31,16 +30,7 @@ pub(crate) struct Guesses {
 impl Guesses {
     /// The candidate initial values of an object with these operations.
     pub(crate) fn of(history: &RecordedHistory, guess: fn(&[&Recorded]) -> Self) -> Self {
-        // `precedes` needs each call's client, and its place among that client's calls.
-        let mut all = history.operations().to_vec();
-        for (place, op) in (0..).zip(&mut all) {
-            op.process = history.client(op.process);
-            op.call.index = place;
-        }
-        let happened = |op: &&Recorded| !matches!(op.outcome, Outcome::Failed);
-        let mut operations: Vec<&Recorded> = all.iter().filter(happened).collect();
-        operations.order_by(|op| op.returned.unwrap_or(Position::MAX));
-        guess(&operations)
+        guess(&Vec::from_iter(&by_return(history)))
     }
 
     pub(crate) fn all(values: impl IntoIterator<Item = Value>) -> Self {
@@ -59,9 +49,31 @@ impl Guesses {
     }
 }
 
+/// The operations that may have happened, in the order of their returns and with their values as
+/// the models compare them.
+pub(super) fn by_return(history: &RecordedHistory) -> Vec<Recorded> {
+    let mut all = history.operations().to_vec();
+    for (place, op) in (0..).zip(&mut all) {
+        // `precedes` needs each call's client, and its place among that client's calls.
+        op.process = history.client(op.process);
+        op.call.index = place;
+        op.input.value = op.input.value.as_ref().map(Value::canonical);
+        if let Outcome::Completed(answer) = &mut op.outcome {
+            for value in [&mut answer.value, &mut answer.actual, &mut answer.result] {
+                *value = value.as_ref().map(Value::canonical);
+            }
+        }
+    }
+    all.retain(|op| op.outcome != Outcome::Failed);
+    all.sort_by_key(|op| op.returned.unwrap_or(Position::MAX));
+    all
+}
+
 pub(crate) fn added(op: &Recorded) -> Option<i64> {
     match (&op.input.f, &op.input.value) {
         (Function::Add, Some(Value::Int(number))) => Some(*number),
+        (Function::Increment, _) => Some(1),
+        (Function::Decrement, _) => Some(-1),
         _ => None,
     }
 }
@@ -121,16 +133,4 @@ impl<'a> Insertions<'a> {
             Sighted::During
         }
     }
-}
-
-/// The lists of all sure elements with some of the first few others.
-pub(crate) fn with_subsets(sure: &[Value], others: &[Value]) -> Vec<Value> {
-    let mut lists = vec![sure.to_vec()];
-    for other in others.iter().take(MOST.ilog2() as usize) {
-        for mut list in lists.clone() {
-            list.push(other.clone());
-            lists.push(list);
-        }
-    }
-    lists.into_iter().skip(1).map(Value::list).collect()
 }

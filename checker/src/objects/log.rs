@@ -12,6 +12,7 @@ use testimony_history::{Model as Kind, Value};
 
 use super::guesses::Guesses;
 use super::object::Object;
+use super::starts::Starts;
 use crate::consistency::findings::Examiner;
 use crate::consistency::need::MakeReader;
 use crate::decide::hints::Hints;
@@ -46,6 +47,10 @@ impl Object for Log {
 
     fn first_values(operations: &[&Recorded]) -> Guesses {
         beginning::guesses(operations)
+    }
+
+    fn starts(operations: &[&Recorded]) -> Starts {
+        beginning::starts(operations)
     }
 
     const NEEDS: Option<MakeReader> = Some(needs::reader);

@@ -6,18 +6,19 @@ pub mod model;
 mod rows;
 mod shrink;
 
-use testimony_history::Model as Kind;
+use testimony_history::{Function, Model as Kind, Position, Value};
 
 use super::guesses::Guesses;
 use super::object::Object;
 use super::object::rows::OnRows;
+use super::starts::{Starts, first_return};
 use crate::decide::hints::Hints;
 use crate::explain::scene::Scene;
 use crate::explain::wording::Wording;
 use crate::online::follow::Follow;
 use crate::shrink::reductions::Reductions;
 use crate::spec::explanation::Explanation;
-use crate::spec::operations::Recorded;
+use crate::spec::operations::{Recorded, result};
 use decide::{MutexHints, anomalies};
 use model::{Mutex, MutexState};
 
@@ -54,6 +55,18 @@ impl Object for Mutex {
     /// A mutex starts free.
     fn first_values(_operations: &[&Recorded]) -> Guesses {
         Guesses::all([])
+    }
+
+    /// No value stands for a held lock. It was free if it was granted before any release.
+    fn starts(operations: &[&Recorded]) -> Starts {
+        let granted = first_return(operations, |op| {
+            op.input.f == Function::Acquire && result(op) != Some(&Value::Bool(false))
+        });
+        let may_free = |op: &&Recorded| op.input.f == Function::Release && op.called <= granted;
+        if granted == Position::MAX || operations.iter().any(may_free) {
+            return Starts::default();
+        }
+        Starts::exhaustive()
     }
 }
 

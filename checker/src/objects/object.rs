@@ -5,6 +5,7 @@ pub(crate) mod rows;
 use testimony_history::Model as Kind;
 
 use super::guesses::Guesses;
+use super::starts::Starts;
 use crate::consistency::findings::Examiner;
 use crate::consistency::need::MakeReader;
 use crate::decide::hints::{Hints, NoHints};
@@ -51,6 +52,12 @@ pub(crate) trait Object: Follow {
     /// Without guesses, an illegal history that leaves its beginning open is undecided.
     fn first_values(_operations: &[&Recorded]) -> Guesses {
         Guesses::default()
+    }
+
+    /// The same for an initial value that is stated to be unknown. Unless these starts are
+    /// exhaustive, a history that none explains is undecided.
+    fn starts(_operations: &[&Recorded]) -> Starts {
+        Starts::default()
     }
 
     /// Measures staleness, if the object has reads.

@@ -3,8 +3,9 @@
 use rustc_hash::FxHashSet;
 use testimony_history::{Answer, Call, Function, Model as Kind, Value};
 
-use super::guesses::{Guesses, Insertions, Sighted, with_subsets};
+use super::guesses::{Guesses, Insertions, Sighted};
 use super::object::Object;
+use super::starts::{Starts, dequeued_from_start, each_subset};
 use crate::explain::wording::Wording;
 use crate::online::follow::Follow;
 use crate::shrink::reductions::{Anchor, Reductions};
@@ -103,18 +104,27 @@ impl Object for PriorityQueue {
     /// The numbers that were dequeued before any call enqueued them.
     fn first_values(operations: &[&Recorded]) -> Guesses {
         let enqueues = Insertions::of(operations, &Function::Enqueue);
-        let dequeued = |when| {
-            Vec::from_iter(operations.iter().filter_map(|op| {
-                let value = returned_value(op).filter(|value| integer(value).is_ok())?;
-                (enqueues.sighted(value, op) == when).then(|| value.clone())
-            }))
-        };
-        let first = dequeued(Sighted::Before);
+        let first = Vec::from_iter(operations.iter().filter_map(|op| {
+            let value = returned_value(op).filter(|value| integer(value).is_ok())?;
+            (enqueues.sighted(value, op) == Sighted::Before).then(|| value.clone())
+        }));
         Guesses {
-            overlapping: with_subsets(&first, &dequeued(Sighted::During)),
             are_all: first.is_empty() || enqueues.is_empty(),
             ..Guesses::all([Value::list(first)])
         }
+    }
+
+    /// A number that no answer shows explains nothing.
+    fn starts(operations: &[&Recorded]) -> Starts {
+        let mut dequeues = dequeued_from_start(operations);
+        dequeues.retain(|dequeue| integer(dequeue.element).is_ok());
+        dequeues.sort_by_key(|dequeue| dequeue.sighted == Sighted::After);
+        let (sure, open): (Vec<_>, Vec<_>) = dequeues
+            .iter()
+            .partition(|dequeue| dequeue.sighted == Sighted::Before);
+        let mut starts = Starts::exhaustive();
+        each_subset(&sure, &open, |chosen| starts.add_taken(&chosen));
+        starts
     }
 }
 

@@ -14,6 +14,7 @@ use testimony_history::{Model as Kind, Value};
 use super::guesses::Guesses;
 use super::object::Object;
 use super::object::rows::OnRows;
+use super::starts::Starts;
 use crate::decide::hints::Hints;
 use crate::explain::wording::Wording;
 use crate::online::follow::Follow;
@@ -58,6 +59,10 @@ impl Object for Queue {
 
     fn first_values(operations: &[&Recorded]) -> Guesses {
         beginning::guesses(operations)
+    }
+
+    fn starts(operations: &[&Recorded]) -> Starts {
+        beginning::starts(operations)
     }
 }
 

@@ -18,6 +18,7 @@ use testimony_history::{Model as Kind, Value};
 use super::guesses::Guesses;
 use super::object::Object;
 use super::object::rows::OnRows;
+use super::starts::Starts;
 use crate::consistency::findings::Examiner;
 use crate::consistency::need::MakeReader;
 use crate::decide::hints::Hints;
@@ -62,6 +63,10 @@ impl Object for Cell {
 
     fn first_values(operations: &[&Recorded]) -> Guesses {
         beginning::guesses(operations)
+    }
+
+    fn starts(operations: &[&Recorded]) -> Starts {
+        beginning::starts(operations)
     }
 
     const NEEDS: Option<MakeReader> = Some(needs::reader);

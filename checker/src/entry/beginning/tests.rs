@@ -7,17 +7,17 @@ use testimony_history::{Answer, Call, Function, Model as Kind, Operation, Origin
 use super::*;
 use crate::entry::oracle::judge_recorded;
 use crate::objects::tests::arbitrary::{KINDS, history};
+use crate::objects::tests::lines::history_at;
 
-const SEEDS: u32 = 300;
+const SEEDS: u32 = 200;
 
-/// The initial values that these histories can distinguish. A growing object may have started with
-/// an element that is later added again; such values are not tried.
+/// The initial values that these histories can distinguish.
 fn beginnings(kind: Kind) -> Vec<Value> {
     let texts = ["a", "b", "ab", "ba", "aab", "bab", "aba", "bba", "", "z"];
     match kind {
         Kind::Counter => (-12..12).map(Value::Int).collect(),
         Kind::Register | Kind::CasRegister | Kind::Kv => {
-            let numbers = (0..8).map(Value::Int);
+            let numbers = (-4..8).map(Value::Int);
             let texts = texts.map(Value::str);
             [Value::Null]
                 .into_iter()
@@ -25,16 +25,61 @@ fn beginnings(kind: Kind) -> Vec<Value> {
                 .chain(texts)
                 .collect()
         }
-        _ => vec![Value::Null],
+        Kind::Mutex => vec![Value::Null],
+        _ => {
+            let mut lists = vec![Vec::new()];
+            // Those of up to three elements.
+            for shorter in 0..13 {
+                for element in 0..3 {
+                    lists.push([&lists[shorter][..], &[Value::Int(element)]].concat());
+                }
+            }
+            lists.into_iter().map(Value::list).collect()
+        }
     }
+}
+
+/// A random history in which the calls of a client do not overlap, unless it may hold a lock.
+fn drawn(kind: Kind, seed: u64) -> RecordedHistory {
+    let rng = &mut ChaCha8Rng::seed_from_u64(seed);
+    let mut operations = match kind {
+        Kind::Mutex => return history(kind, rng),
+        Kind::PriorityQueue => history(Kind::Queue, rng).into_operations(),
+        _ => history(kind, rng).into_operations(),
+    };
+    for operation in &mut operations {
+        operation.process = operation.call.index;
+    }
+    RecordedHistory::from_operations(operations)
+}
+
+/// Whether the history of a lock is legal if this process held it at first.
+fn is_legal_if_held(history: &RecordedHistory, process: u64) -> bool {
+    let acquire = history_at(
+        Kind::Mutex,
+        1,
+        &format!("{process} invoke acquire\n{process} ok acquire"),
+    );
+    let mut operations = acquire.into_operations();
+    for mut operation in history.operations().iter().cloned() {
+        operation.called += 10;
+        operation.returned = operation.returned.map(|returned| returned + 10);
+        operation.call.index += 10;
+        operations.push(operation);
+    }
+    judge_recorded(
+        Kind::Mutex,
+        None,
+        &RecordedHistory::from_operations(operations),
+    ) == Ok(Some(true))
 }
 
 #[test]
 fn a_history_is_judged_from_every_beginning() {
-    for kind in KINDS {
+    for kind in KINDS.into_iter().chain([Kind::PriorityQueue]) {
         let (mut explained, mut illegal, mut undecided) = (0, 0, 0);
         for seed in prerequisites::seeds(SEEDS) {
-            let history = history(kind, &mut ChaCha8Rng::seed_from_u64(seed));
+            let history = drawn(kind, seed);
             let explains =
                 |value: &Value| judge_recorded(kind, Some(value), &history) == Ok(Some(true));
             let found = check_from_any(kind, &history, &Budget::for_tests());
@@ -47,6 +92,8 @@ fn a_history_is_judged_from_every_beginning() {
                 }
                 Verdict::Illegal(counterexample) => {
                     assert!(!beginnings(kind).iter().any(explains), "{}", shown());
+                    let may_hold = |process| is_legal_if_held(&history, process);
+                    assert!(kind != Kind::Mutex || !(1..3).any(may_hold), "{}", shown());
                     let value = found.common();
                     let again = judge_recorded(kind, value, &counterexample.operations);
                     assert_eq!(again, Ok(Some(false)), "{}", shown());
@@ -55,8 +102,8 @@ fn a_history_is_judged_from_every_beginning() {
                 Verdict::Undecided(_) => undecided += 1,
             }
         }
-        // A register, a map's key and a counter always get an answer.
-        assert!(!matches!(kind, Kind::Kv | Kind::Counter) || undecided == 0);
+        // A register, a map's key, a counter and a small set always get an answer.
+        assert!(!matches!(kind, Kind::Kv | Kind::Counter | Kind::Set) || undecided == 0);
         assert!(
             illegal > 10,
             "{kind:?}: {illegal} illegal, {undecided} undecided"
@@ -112,8 +159,6 @@ fn an_order_does_not_lead_through_an_unknown_outcome() {
 
 #[test]
 fn only_a_plausible_first_value_excuses() {
-    use crate::objects::tests::lines::history_at;
-
     let excuses = |model, lines: &str| {
         let found = check_from_plausible(model, &history_at(model, 1, lines), &Budget::for_tests());
         matches!(found.judgement.verdict, Verdict::Linearizable(_))

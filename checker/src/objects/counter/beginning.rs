@@ -3,8 +3,9 @@
 use testimony_history::{Function, Value};
 
 use crate::objects::guesses::{Guesses, MOST, added};
+use crate::objects::starts::Starts;
 use crate::sorting::sorted_once;
-use crate::spec::operations::{Recorded, answer};
+use crate::spec::operations::{Recorded, answer, result, returned_value};
 
 /// The first number that is told is the initial one, what was added before, and some of what was
 /// being added.
@@ -37,6 +38,16 @@ pub(super) fn guesses(operations: &[&Recorded]) -> Guesses {
         sums.iter()
             .map(|sum| Value::Int(number.saturating_sub(*sum))),
     )
+}
+
+/// The guesses are exhaustive as long as the numbers have 64 bits.
+pub(super) fn starts(operations: &[&Recorded]) -> Starts {
+    let mut values = operations
+        .iter()
+        .flat_map(|op| [op.input.value.as_ref(), returned_value(op), result(op)]);
+    let mut starts = Starts::from(guesses(operations));
+    starts.are_all &= !values.any(|value| matches!(value, Some(Value::Number(_))));
+    starts
 }
 
 /// The number that was there when an operation took effect.

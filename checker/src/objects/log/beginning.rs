@@ -1,9 +1,13 @@
 //! Guesses the contents of a log before its first recorded operation.
 
+use std::collections::BTreeMap;
+use std::ops::RangeInclusive;
+
 use testimony_history::{Function, Value};
 
-use crate::objects::guesses::{Guesses, Insertions, MOST, Sighted};
-use crate::spec::operations::{Recorded, answer};
+use crate::objects::guesses::{Guesses, Insertions, SOMETHING, Sighted};
+use crate::objects::starts::{ELEMENTS_MAX, Starts};
+use crate::spec::operations::{Recorded, answer, result, returned_value};
 
 /// The elements before the first that an operation appended.
 pub(super) fn guesses(operations: &[&Recorded]) -> Guesses {
@@ -27,14 +31,8 @@ pub(super) fn guesses(operations: &[&Recorded]) -> Guesses {
         .iter()
         .rposition(|element| appends.sighted(element, read) == Sighted::Before);
     let Some(last) = least else {
-        let open = elements
-            .iter()
-            .take(MOST)
-            .take_while(|element| appends.sighted(element, read) == Sighted::During);
-        let starts = (1..=open.count()).map(|end| Value::list(elements[..end].iter().cloned()));
         return Guesses {
             are_all: !by_offset,
-            overlapping: starts.collect(),
             ..Guesses::all([])
         };
     };
@@ -45,4 +43,70 @@ pub(super) fn guesses(operations: &[&Recorded]) -> Guesses {
         are_all: guesses.are_all && !by_offset,
         ..guesses
     }
+}
+
+/// One start for each possible length. An element never leaves its offset, so reads tell the rest.
+pub(super) fn starts(operations: &[&Recorded]) -> Starts {
+    let appends = Insertions::of(operations, &Function::Append);
+    let whole = operations.iter().find_map(|op| Some((op, whole_log(op)?)));
+    let mut seen = BTreeMap::new();
+    if let Some((op, elements)) = whole {
+        for (offset, element) in elements.iter().enumerate() {
+            seen.insert(offset, (element, appends.sighted(element, op)));
+        }
+    }
+    for op in operations.iter().filter(|op| op.input.f == Function::Read) {
+        if let Some(offset) = offset(op.input.value.as_ref())
+            && let Some(element) = result(op)
+            && *element != Value::Null
+        {
+            seen.entry(offset)
+                .or_insert_with(|| (element, appends.sighted(element, op)));
+        }
+    }
+    let longest = seen.keys().last().map_or(0, |last| last.saturating_add(1));
+    let unseen = Value::str(SOMETHING);
+    let mut starts = Starts::exhaustive();
+    for length in lengths(operations).unwrap_or(0..=longest) {
+        if length > ELEMENTS_MAX {
+            return Starts::default();
+        }
+        let mut elements = vec![unseen.clone(); length];
+        let mut is_likely = true;
+        for (&offset, &(element, sighted)) in seen.range(..length) {
+            elements[offset] = element.clone();
+            is_likely &= sighted != Sighted::After;
+        }
+        if !starts.add(elements, is_likely) {
+            break;
+        }
+    }
+    starts
+}
+
+/// The lengths of the start that fit the first answer which tells a length.
+fn lengths(operations: &[&Recorded]) -> Option<RangeInclusive<usize>> {
+    let (first, length) = operations.iter().find_map(|op| match op.input.f {
+        Function::Append => Some((op, offset(result(op))?)),
+        _ => Some((op, whole_log(op)?.len())),
+    })?;
+    let appends = operations
+        .iter()
+        .filter(|op| op.input.f == Function::Append && op.call != first.call);
+    let perhaps = appends
+        .clone()
+        .filter(|op| Some(op.called) <= first.returned);
+    let surely = appends.filter(|op| op.returned.is_some_and(|end| end < first.called));
+    Some(length.saturating_sub(perhaps.count())..=length.saturating_sub(surely.count()))
+}
+
+fn whole_log(op: &Recorded) -> Option<&[Value]> {
+    match (&op.input.f, &op.input.value, returned_value(op)?) {
+        (Function::Read, None | Some(Value::Null), Value::List(elements)) => Some(elements),
+        _ => None,
+    }
+}
+
+fn offset(value: Option<&Value>) -> Option<usize> {
+    usize::try_from(value?.to_u64()?).ok()
 }

@@ -1,8 +1,11 @@
 //! Guesses the contents of a queue before its first recorded operation.
 
+use std::collections::VecDeque;
+
 use testimony_history::{Function, Value};
 
 use crate::objects::guesses::{Guesses, Insertions, Sighted, precedes};
+use crate::objects::starts::{Dequeued, Starts, dequeued_from_start, first_return};
 use crate::sorting::Sorting;
 use crate::spec::operations::{Recorded, answer};
 
@@ -10,7 +13,6 @@ use crate::spec::operations::{Recorded, answer};
 /// calls.
 pub(super) fn guesses(operations: &[&Recorded]) -> Guesses {
     let makers = Insertions::of(operations, &Function::Enqueue);
-    let mut perhaps: Vec<&Recorded> = Vec::new();
     let mut first: Vec<&Recorded> = Vec::new();
     for op in operations
         .iter()
@@ -20,20 +22,14 @@ pub(super) fn guesses(operations: &[&Recorded]) -> Guesses {
         let Some(value) = value.filter(|value| **value != Value::Null) else {
             continue;
         };
-        match makers.sighted(value, op) {
-            Sighted::Before => first.push(op),
-            Sighted::During => perhaps.push(op),
-            Sighted::After => {}
+        if makers.sighted(value, op) == Sighted::Before {
+            first.push(op);
         }
     }
     first.order_by(|op| op.call.index);
     let in_turn = |pair: &[&Recorded]| precedes(pair[0], pair[1]);
     if first.is_empty() {
-        let values = Vec::from_iter(perhaps.iter().filter_map(|op| answer(op)?.value.clone()));
-        return Guesses {
-            overlapping: arrangements(&values),
-            ..Guesses::all([])
-        };
+        return Guesses::all([]);
     }
     // Where something was left over, so may have been what was enqueued once more.
     let are_all = makers.is_empty() && first.windows(2).all(in_turn);
@@ -42,15 +38,31 @@ pub(super) fn guesses(operations: &[&Recorded]) -> Guesses {
     Guesses { are_all, ..guesses }
 }
 
-/// Some of the first four elements in every order. Concurrent dequeues do not show which it was.
-fn arrangements(elements: &[Value]) -> Vec<Value> {
-    let mut lists = vec![Vec::new()];
-    for element in elements.iter().take(4) {
-        for list in lists.clone() {
-            for place in 0..=list.len() {
-                lists.push_mut(list.clone()).insert(place, element.clone());
+/// The start leaves first, so it is what the first dequeues of some order took.
+pub(super) fn starts(operations: &[&Recorded]) -> Starts {
+    let dequeues = dequeued_from_start(operations);
+    let mut starts = Starts::exhaustive();
+    let mut orders: VecDeque<Vec<&Dequeued<'_>>> = VecDeque::from([Vec::new()]);
+    while let Some(order) = orders.pop_front() {
+        let is_left = |op: &Recorded| order.iter().all(|taken| taken.op.call != op.call);
+        let end = first_return(operations, |op| {
+            op.input.f == Function::Dequeue && is_left(op)
+        });
+        for next in dequeues
+            .iter()
+            .filter(|next| next.op.called <= end && is_left(next.op))
+        {
+            let longer = [&order[..], &[next]].concat();
+            if !starts.add_taken(&longer) {
+                return starts;
+            }
+            // The likely starts must not find their room taken.
+            if longer.iter().all(|taken| taken.sighted != Sighted::After) {
+                orders.push_front(longer);
+            } else {
+                orders.push_back(longer);
             }
         }
     }
-    lists.into_iter().skip(1).map(Value::list).collect()
+    starts
 }

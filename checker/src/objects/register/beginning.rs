@@ -4,19 +4,30 @@ use std::collections::VecDeque;
 
 use testimony_history::{Function, Position, Value};
 
-use crate::objects::guesses::{Guesses, MOST, added};
+use crate::objects::guesses::{Guesses, MOST, SOMETHING, added};
+use crate::objects::starts::Starts;
 use crate::sorting::sorted_once;
 use crate::spec::operations::{Recorded, answer};
 
-/// Stands for a value that was there at first, and that no answer tells.
-const SOMETHING: &str = "(unknown)";
-
-/// The same where it was incremented, so that it has to be a number.
+/// Stands for a number that was there at first, and that no answer tells.
 const SOME_NUMBER: i64 = 1 << 40;
+
+pub(super) fn guesses(operations: &[&Recorded]) -> Guesses {
+    from_found(operations, told_of_cell)
+}
+
+/// A compare-and-set without an answer may also have found what it expected.
+pub(super) fn starts(operations: &[&Recorded]) -> Starts {
+    let may_have_found = |op: &Recorded| match (&op.input.f, &op.input.value, answer(op)) {
+        (Function::Cas, Some(Value::List(pair)), None) => pair.first().cloned(),
+        _ => told_of_cell(op),
+    };
+    from_found(operations, may_have_found).into()
+}
 
 /// A register, or a key of a map. Once an operation has told what was there, or surely changed it,
 /// the first value is told or gone: it is among what operations called before that have told.
-pub(super) fn guesses(operations: &[&Recorded]) -> Guesses {
+fn from_found(operations: &[&Recorded], found: fn(&Recorded) -> Option<Value>) -> Guesses {
     let tells = |op: &Recorded| told_of_cell(op).is_some() || changes_cell(op);
     let end = operations
         .iter()
@@ -24,7 +35,7 @@ pub(super) fn guesses(operations: &[&Recorded]) -> Guesses {
     let end = end.and_then(|op| op.returned).unwrap_or(Position::MAX);
     let early = || operations.iter().filter(|op| op.called <= end);
     let appended = sorted_once(early().filter_map(|op| appended(op)));
-    let told: Vec<Value> = early().filter_map(|op| told_of_cell(op)).collect();
+    let told: Vec<Value> = early().filter_map(|op| found(op)).collect();
     let added = sums(early().filter_map(|op| added(op)));
     let numbers: Vec<Value> = told
         .iter()
@@ -97,9 +108,10 @@ fn before_appends(told: Vec<Value>, appended: &[&str]) -> Vec<Value> {
     let mut open: VecDeque<Value> = told.into();
     let mut all = Vec::new();
     while let Some(value) = open.pop_front() {
-        if let Value::Str(text) = &value
-            && all.len() + open.len() <= MOST
-        {
+        if all.len() > MOST || all.contains(&value) {
+            continue;
+        }
+        if let Value::Str(text) = &value {
             let shorter = appended.iter().filter(|end| !end.is_empty());
             let shorter = shorter.filter_map(|end| text.strip_suffix(end));
             open.extend(shorter.map(Value::str));

@@ -1,11 +1,12 @@
 //! Guesses the contents of a set before its first recorded operation.
 
-use rustc_hash::FxHashSet;
+use rustc_hash::{FxHashMap, FxHashSet};
 use testimony_history::{Function, Value};
 
-use crate::objects::guesses::{Guesses, Insertions, Sighted, with_subsets};
+use crate::objects::guesses::{Guesses, Insertions, Sighted};
+use crate::objects::starts::{Starts, each_subset, first_return};
 use crate::sorting::sorted_once;
-use crate::spec::operations::{Recorded, answer};
+use crate::spec::operations::{Recorded, answer, result};
 
 /// An element was there at first if it was seen before any call that adds it.
 pub(super) fn guesses(operations: &[&Recorded]) -> Guesses {
@@ -28,18 +29,58 @@ pub(super) fn guesses(operations: &[&Recorded]) -> Guesses {
     let mut listed = surely.clone();
     perhaps.retain(|element| listed.insert(element.clone()));
     let surely = sorted_once(surely);
-    let overlapping = with_subsets(&surely, &perhaps);
     if surely.is_empty() {
-        return Guesses {
-            overlapping,
-            ..Guesses::all([])
-        };
+        return Guesses::all([]);
     }
     Guesses {
         are_all: perhaps.is_empty(),
-        overlapping,
         ..Guesses::all([Value::list(surely), Value::list(sorted_once(listed))])
     }
+}
+
+/// The start of an element matters only to the first completed operation on it. So it is open only
+/// if one that may be the first saw the element, and another missed it.
+pub(super) fn starts(operations: &[&Recorded]) -> Starts {
+    let first_read = first_return(operations, |op| op.input.f == Function::Read);
+    let mut reads = Vec::new();
+    let mut by_element: FxHashMap<&Value, Vec<&Recorded>> = FxHashMap::default();
+    for &op in operations.iter().filter(|op| op.called <= first_read) {
+        if op.input.f != Function::Read {
+            let element = op.input.value.as_ref().unwrap_or(&Value::Null);
+            by_element.entry(element).or_default().push(op);
+        } else if answer(op).is_some() {
+            reads.push((op.called, FxHashSet::from_iter(seen_in_set(op))));
+            for element in seen_in_set(op) {
+                by_element.entry(element).or_default();
+            }
+        }
+    }
+    let mut sure = Vec::new();
+    let mut open = Vec::new();
+    for (element, mut own) in by_element {
+        let end = first_return(&own, |_| true);
+        own.retain(|op| op.called <= end);
+        let answered = own.iter().filter(|op| result(op).is_some());
+        let mut sightings = Vec::from_iter(answered.map(|op| !seen_in_set(op).is_empty()));
+        let early = reads.iter().filter(|(called, _)| *called <= end);
+        sightings.extend(early.map(|(_, seen)| seen.contains(element)));
+        if sightings.contains(&true) && sightings.contains(&false) {
+            open.push(element.clone());
+        } else if sightings.contains(&true) {
+            sure.push(element.clone());
+        }
+    }
+    // An element that was missed, and that no call removes, was not there.
+    let removals = operations
+        .iter()
+        .filter(|op| op.input.f == Function::Remove);
+    let removed = FxHashSet::from_iter(removals.filter_map(|op| op.input.value.as_ref()));
+    open.retain(|element| removed.contains(element));
+    let mut starts = Starts::exhaustive();
+    each_subset(&sure, &sorted_once(open), |chosen| {
+        starts.add(sorted_once(chosen), true)
+    });
+    starts
 }
 
 fn seen_in_set(op: &Recorded) -> &[Value] {

@@ -18,8 +18,8 @@ mod values;
 
 use testimony_checker::beginning::AnyBeginning;
 use testimony_checker::{Budget, Counterexample, Exhausted, Reason, Standing, Verdict};
-use testimony_history::Property;
 use testimony_history::account::{Concern, Doubt};
+use testimony_history::{Contents, Property};
 
 use crate::files::history_file::HistoryFile;
 use crate::files::keys;
@@ -232,7 +232,12 @@ fn certainty(file: &HistoryFile, found: &Counterexample, budget: &Budget) -> Cer
     }
     let numbers = file.history.on_key(found.key.as_ref());
     let mut part = file.with_history(&file.history.select(&numbers));
-    if part.beginning == Beginning::Unstated {
+    // A value that is implausible for one key becomes plausible if another key needs it too.
+    let may_share = matches!(
+        file.model().contents(),
+        Contents::Value | Contents::Number | Contents::Set
+    );
+    if part.beginning == Beginning::Unstated && may_share {
         part.beginning = Beginning::Any;
     }
     let from_any = beginning::search(&part, limits);

@@ -4,7 +4,7 @@ use std::rc::Rc;
 
 use testimony_checker::beginning::AnyBeginning;
 use testimony_checker::promises::one_pass::Census;
-use testimony_checker::{Counterexample, Exhausted, Standing};
+use testimony_checker::{Counterexample, Exhausted, Reason, Standing};
 use testimony_history::account::{Concern, Doubt};
 use testimony_history::{Level, Precedence, Promise};
 
@@ -50,6 +50,12 @@ pub(super) enum Advice {
     Undecided(Exhausted),
     /// The file has to be recorded in another way.
     Refusal(String),
+}
+
+impl Advice {
+    pub(super) fn undecided(why: String) -> Self {
+        Advice::Undecided(Exhausted::because(Reason::Reading(why)))
+    }
 }
 
 impl Alternative {

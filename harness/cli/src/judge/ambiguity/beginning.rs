@@ -3,7 +3,7 @@
 use testimony_checker::beginning::{AnyBeginning, check_from_any, check_from_plausible};
 use testimony_checker::{Budget, Counterexample, Standing, Verdict, decide_compact};
 use testimony_history::account::Concern;
-use testimony_history::{Promise, Property, Value};
+use testimony_history::{Answer, Outcome, Promise, Property, Value};
 
 use super::alternative::{Advice, Alternative, Change, Doubted};
 use crate::files::history_file::HistoryFile;
@@ -84,6 +84,31 @@ pub(super) fn filled(subject: &Doubted<'_>) -> Vec<Alternative> {
                a first update of each";
     all.extend(unknown(Advice::PassesIf(how.to_owned())));
     all
+}
+
+/// The order across keys is searched from the empty start only. No other start helps a read that
+/// found nothing.
+pub(super) fn across_keys(subject: &Doubted<'_>) -> Option<Alternative> {
+    if subject.file.beginning != Beginning::Any || !subject.judged?.keys.is_across_keys {
+        return None;
+    }
+    let shows_something = |answer: &Answer| {
+        let is_something = |value: &Value| *value != Value::Null && *value != Value::list([]);
+        answer.swapped.is_some() || answer.value.iter().chain(&answer.result).any(is_something)
+    };
+    let mut operations = subject.found?.operations.operations().iter();
+    operations
+        .find(|op| matches!(&op.outcome, Outcome::Completed(answer) if shows_something(answer)))?;
+    let advice = Advice::undecided(
+        "from an empty start the clients' orders across keys contradict each other, and another \
+         start may explain them: give it with `--initial JSON`"
+            .to_owned(),
+    );
+    Some(Alternative::new(
+        Concern::Violation,
+        Change::Unknown,
+        advice,
+    ))
 }
 
 /// The initial value that explains a counterexample.

@@ -33,6 +33,7 @@ pub(super) fn of_operations(subject: &Doubted<'_>) -> Vec<Alternative> {
         return Vec::new();
     }
     let mut all = Vec::from_iter(outsiders::named_update(subject));
+    all.extend(beginning::across_keys(subject));
     let keys = subject.judged.map(|judged| &judged.keys);
     if !keys.is_some_and(|keys| keys.is_certain || keys.is_across_keys) {
         all.extend(values::earlier_balances(subject));

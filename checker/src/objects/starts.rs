@@ -1,0 +1,144 @@
+//! The starts of an object whose initial value is stated to be unknown.
+//!
+//! Unlike [guesses](super::guesses), they are exhaustive or say that they are not: a history is a
+//! violation only if no start at all explains it.
+
+use rustc_hash::FxHashMap;
+use testimony_history::{Function, Position, RecordedHistory, Value};
+
+use super::guesses::{Guesses, Insertions, Sighted, by_return};
+use crate::spec::operations::{Recorded, returned_value};
+
+/// So many starts of a collection are listed, with so many elements in all.
+const STARTS_MAX: usize = 256;
+pub(crate) const ELEMENTS_MAX: usize = 1 << 21;
+
+/// The starts to try beside the empty one.
+#[derive(Debug, Default)]
+pub(crate) struct Starts {
+    /// A history passes from any of these.
+    pub(crate) likely: Vec<Value>,
+    /// These have an element that was seen only after the history had added it too. A duplicate or
+    /// a wrong order looks the same, so a history that needs one of them is undecided.
+    pub(crate) unlikely: Vec<Value>,
+    /// Whether no other start explains what none of these does.
+    pub(crate) are_all: bool,
+    elements: usize,
+}
+
+impl Starts {
+    pub(crate) fn of(history: &RecordedHistory, list: fn(&[&Recorded]) -> Self) -> Self {
+        list(&Vec::from_iter(&by_return(history)))
+    }
+
+    /// The empty start alone, to which all others that matter are then added.
+    pub(crate) fn exhaustive() -> Self {
+        Starts {
+            are_all: true,
+            ..Starts::default()
+        }
+    }
+
+    /// Adds the start of a collection. Returns whether there was room for it.
+    pub(crate) fn add(&mut self, elements: Vec<Value>, is_likely: bool) -> bool {
+        self.elements += elements.len();
+        if self.likely.len() + self.unlikely.len() == STARTS_MAX || self.elements > ELEMENTS_MAX {
+            self.are_all = false;
+            return false;
+        }
+        if is_likely {
+            self.likely.push(Value::list(elements));
+        } else {
+            self.unlikely.push(Value::list(elements));
+        }
+        true
+    }
+
+    /// Adds the start whose elements these dequeues took.
+    pub(crate) fn add_taken(&mut self, dequeues: &[&Dequeued<'_>]) -> bool {
+        let elements = dequeues.iter().map(|dequeue| dequeue.element.clone());
+        let is_likely = dequeues
+            .iter()
+            .all(|dequeue| dequeue.sighted != Sighted::After);
+        self.add(elements.collect(), is_likely)
+    }
+}
+
+impl From<Guesses> for Starts {
+    fn from(guesses: Guesses) -> Self {
+        Starts {
+            likely: guesses.values,
+            are_all: guesses.are_all,
+            ..Starts::default()
+        }
+    }
+}
+
+/// Shows `take` the sure items with each subset of the open ones, until it returns false.
+pub(crate) fn each_subset<T: Clone>(sure: &[T], open: &[T], mut take: impl FnMut(Vec<T>) -> bool) {
+    // One subset more than there is room for tells the starts that they are not all.
+    let open = &open[..open.len().min(STARTS_MAX.ilog2() as usize + 1)];
+    for bits in 0..1_usize << open.len() {
+        let chosen = (0..open.len()).filter(|at| bits >> at & 1 == 1);
+        if !take(
+            sure.iter()
+                .chain(chosen.map(|at| &open[at]))
+                .cloned()
+                .collect(),
+        ) {
+            return;
+        }
+    }
+}
+
+/// The earliest return of such an operation. Whatever is called later comes after it.
+pub(crate) fn first_return(
+    operations: &[&Recorded],
+    counts: impl Fn(&Recorded) -> bool,
+) -> Position {
+    let first = operations.iter().find(|op| counts(op));
+    first.and_then(|op| op.returned).unwrap_or(Position::MAX)
+}
+
+/// A dequeue that may have taken an element of the start.
+pub(crate) struct Dequeued<'a> {
+    pub(crate) op: &'a Recorded,
+    pub(crate) element: &'a Value,
+    pub(crate) sighted: Sighted,
+}
+
+/// Once a queue was found empty, its start is gone, and so is all that was enqueued before.
+pub(crate) fn dequeued_from_start<'a>(operations: &[&'a Recorded]) -> Vec<Dequeued<'a>> {
+    let finds_nothing =
+        |op: &Recorded| op.input.f == Function::Dequeue && returned_value(op) == Some(&Value::Null);
+    let empty = operations.iter().find(|op| finds_nothing(op));
+    let end = first_return(operations, finds_nothing);
+    let enqueues = Insertions::of(operations, &Function::Enqueue);
+    let mut dequeues = Vec::new();
+    let mut surplus: FxHashMap<&Value, i64> = FxHashMap::default();
+    let mut unanswered = 0;
+    for &op in operations.iter().filter(|op| op.called <= end) {
+        if op.input.f == Function::Dequeue {
+            match returned_value(op) {
+                None => unanswered += 1,
+                Some(Value::Null) => {}
+                Some(element) => {
+                    *surplus.entry(element).or_default() += 1;
+                    let sighted = enqueues.sighted(element, op);
+                    dequeues.push(Dequeued {
+                        op,
+                        element,
+                        sighted,
+                    });
+                }
+            }
+        } else if let (Some(element), Some(returned), Some(empty)) =
+            (&op.input.value, op.returned, empty)
+            && returned < empty.called
+        {
+            *surplus.entry(element).or_default() -= 1;
+        }
+    }
+    dequeues.retain(|dequeue| surplus[dequeue.element] + unanswered > 0);
+    dequeues
+}
