@@ -11,6 +11,7 @@ mod clocks;
 mod contradictions;
 pub(crate) mod converted;
 mod extent;
+mod first_values;
 mod outsiders;
 mod readings;
 mod trial;
@@ -26,6 +27,7 @@ use crate::files::keys;
 use crate::files::reading::Beginning;
 use crate::judge::judged::Judged;
 use crate::judge::properties;
+use crate::judge::properties::isolation::Isolation;
 use crate::judge::properties::linearizable::Linearizability;
 use crate::judge::simplest_key::Certainty;
 use crate::shell::failure::Failure;
@@ -33,6 +35,7 @@ use crate::shell::limits::Limits;
 use crate::shell::stopwatch::Stopwatch;
 use alternative::{Advice, Doubted};
 use contradictions::contradictions_of;
+use first_values::Seeded;
 use trial::{Closest, Trial};
 
 /// Judges a history, and doubts a verdict that rests on how its file was read.
@@ -130,6 +133,10 @@ impl AsRead {
     /// Otherwise the proof would blame what may have been there at first.
     fn into_proof(self, file: &mut HistoryFile, limits: &Limits) -> Judged {
         let AsRead { judged, from_any } = self;
+        if let Some(seeded) = Seeded::of(file, &judged) {
+            file.database = Some(seeded.database);
+            return properties::judge_by(&Isolation, file, limits);
+        }
         let Some(any) = from_any else { return judged };
         let Verdict::Illegal(found) = &any.judgement.verdict else {
             return judged;

@@ -1,7 +1,7 @@
 //! The table of properties: the check that judges each one. A counterexample counts only after it
 //! has been written as a file, read back and judged again.
 
-mod isolation;
+pub(super) mod isolation;
 pub(super) mod linearizable;
 mod model_program;
 mod one_pass;

@@ -442,3 +442,18 @@ fn equal_times_hide_no_initial_value() {
     let register = events(&["0 read 4", "0 write 4"], |_| "5".to_owned());
     check(&register, "", 3, &["`--initial 4`"]);
 }
+
+#[test]
+fn an_unknown_start_may_hold_what_a_transaction_writes_later() {
+    let history = events(&[r#"0 txn [["r",1,5]]"#, r#"1 txn [["w",1,5]]"#], |at| {
+        at.to_string()
+    });
+    for (start, code) in [("unknown", 3), ("null", 1)] {
+        check(
+            &history,
+            &format!("--level strict-serializable --initial {start}"),
+            code,
+            &[],
+        );
+    }
+}

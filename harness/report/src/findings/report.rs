@@ -239,8 +239,12 @@ impl<'a> Report<'a> {
 
     /// A counterexample is one for a single start, and by itself might fit another.
     fn assumed_start(&self) -> String {
+        if self.model == Model::Txn {
+            return "The operations below assume the start that the reads suggest, and that no \
+                    transaction writes a value of it again."
+                .to_owned();
+        }
         let start = match self.initial {
-            _ if self.model == Model::Txn => "the start that the reads suggest".to_owned(),
             Some(value) => format!("the start {}", phrase::value(value, START_MAX)),
             None => "an empty start".to_owned(),
         };

@@ -14,6 +14,7 @@ use crate::shell::console;
 use crate::shell::failure::Failure;
 
 /// A history of the model `txn`.
+#[derive(Clone)]
 pub(crate) struct Database {
     pub(crate) transactions: Transactions,
     pub(crate) question: Question,

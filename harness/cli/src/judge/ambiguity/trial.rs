@@ -11,7 +11,7 @@ use testimony_history::Property;
 
 use super::alternative::{Advice, Alternative, Change, Doubted};
 use super::contradictions::contradictions;
-use super::{beginning, converted, extent, outsiders, readings, values};
+use super::{beginning, converted, extent, first_values, outsiders, readings, values};
 use crate::files::history_file::HistoryFile;
 use crate::files::reading::Beginning;
 use crate::judge::properties;
@@ -29,8 +29,12 @@ pub(super) fn of_operations(subject: &Doubted<'_>) -> Vec<Alternative> {
         subject.file.property(),
         Property::Linearizable | Property::Promise(_)
     );
-    if subject.standing != Standing::Broken || !has_objects {
+    if subject.standing != Standing::Broken {
         return Vec::new();
+    }
+    if !has_objects {
+        let unwritten = first_values::unwritten(subject);
+        return Vec::from_iter(unwritten.or_else(|| first_values::written_again(subject)));
     }
     let mut all = Vec::from_iter(outsiders::named_update(subject));
     all.extend(beginning::across_keys(subject));

@@ -1,0 +1,137 @@
+//! Transactions on keys whose first values the file does not state.
+
+use std::collections::{HashMap, HashSet};
+
+use testimony_history::account::Concern;
+use testimony_history::compact::NEVER;
+use testimony_history::{Micro, Outcome, Transactions, Value};
+
+use super::alternative::{Advice, Alternative, Change, Doubted};
+use super::values::parts;
+use crate::files::history_file::{Database, HistoryFile};
+use crate::files::reading::Beginning;
+use crate::judge::judged::Judged;
+
+/// The transactions if registers started as the unwritten values that were read, and one of those.
+pub(super) struct Seeded {
+    pub(super) database: Database,
+    key: Value,
+    value: Value,
+}
+
+impl Seeded {
+    /// Lists are left alone, since tests that seed them are rare.
+    pub(super) fn of(file: &HistoryFile, judged: &Judged) -> Option<Self> {
+        let original = file.database.as_ref()?;
+        judged.judgement.verdict.counterexample()?;
+        let levels = judged.detail.levels.as_ref();
+        let may_have_seeds =
+            levels.is_none_or(|levels| levels.anomalies.iter().any(|name| name == "garbage-read"));
+        if file.beginning != Beginning::Unstated || !may_have_seeds {
+            return None;
+        }
+        let mut database = original.clone();
+        let seeded = &mut database.transactions;
+        let first_values = seeded.assume_first_values();
+        let lists = (0..seeded.keys().len()).filter(|&key| seeded.keys()[key].is_list);
+        let lists: HashSet<_> = lists.map(|key| seeded.name(key)).collect();
+        if first_values.iter().any(|(key, _)| lists.contains(key)) {
+            return None;
+        }
+        let (key, value) = read_before_written(&original.transactions, &first_values)?.clone();
+        Some(Seeded {
+            database,
+            key,
+            value,
+        })
+    }
+}
+
+/// The keys may have started with values that no transaction wrote.
+pub(super) fn unwritten(subject: &Doubted<'_>) -> Option<Alternative> {
+    let Seeded {
+        database,
+        key,
+        value,
+    } = Seeded::of(subject.file, subject.judged?)?;
+    let change = Change::to(move |file| {
+        let mut other = file.with_history(&file.history.expand());
+        other.database = Some(database.clone());
+        other.beginning = Beginning::Known;
+        Some(other)
+    });
+    let advice = Advice::undecided(format!(
+        "no violation was found if each key started with a value of its own, as key {key} with \
+         {value}: `--initial unknown` (if they started empty: `--initial null`)"
+    ));
+    Some(Alternative::new(Concern::Violation, change, advice))
+}
+
+/// An unknown start may hold a value that is written again later. No level can judge that, since
+/// each read must name its writer.
+pub(super) fn written_again(subject: &Doubted<'_>) -> Option<Alternative> {
+    if subject.file.database.is_none() || subject.file.beginning != Beginning::Any {
+        return None;
+    }
+    let mut first_reads = HashMap::new();
+    for operation in subject.found?.operations.operations() {
+        let steps = match &operation.outcome {
+            Outcome::Completed(answer) if answer.value.is_some() => &answer.value,
+            _ => &operation.input.value,
+        };
+        for Micro {
+            verb, key, value, ..
+        } in steps.iter().filter_map(Micro::decode).flatten()
+        {
+            if verb.reads() {
+                for part in parts(&value).iter().filter(|part| **part != Value::Null) {
+                    first_reads
+                        .entry((key.clone(), part.clone()))
+                        .or_insert(operation);
+                }
+            } else if let Some(reader) = first_reads.get(&(key.clone(), value.clone()))
+                && (reader.call == operation.call
+                    || reader.returned.is_some_and(|end| end < operation.called))
+            {
+                let advice = Advice::undecided(format!(
+                    "key {key} may have started with {value}, which is read before it is written. \
+                     Write only values that the keys never had (if they started empty: `--initial \
+                     null`)"
+                ));
+                return Some(Alternative::new(
+                    Concern::Violation,
+                    Change::Unknown,
+                    advice,
+                ));
+            }
+        }
+    }
+    None
+}
+
+/// A first value that is read before any write of its key has returned. Values that turn up only
+/// after their keys were overwritten are no plausible seeds.
+fn read_before_written<'a>(
+    history: &Transactions,
+    first_values: &'a [(Value, Value)],
+) -> Option<&'a (Value, Value)> {
+    let seeds: HashSet<&(Value, Value)> = first_values.iter().collect();
+    let mut written = vec![NEVER; history.keys().len()];
+    for number in history
+        .numbers()
+        .filter(|&number| history.fate(number).happened())
+    {
+        let span = &history.spans()[number as usize];
+        for &step in history.steps(number) {
+            if !step.reads() {
+                written[step.key()] = written[step.key()].min(span.returned);
+            } else if span.called < written[step.key()] {
+                let read = history.micro(step);
+                if let Some(seed) = seeds.get(&(read.key, read.value)) {
+                    return Some(seed);
+                }
+            }
+        }
+    }
+    None
+}
