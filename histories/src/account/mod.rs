@@ -40,6 +40,8 @@ pub struct Account {
     pub restarts: Vec<u32>,
     /// The nanoseconds that were taken off every time.
     pub zero: u64,
+    /// Whether the file leaves open what its objects started as.
+    pub lacks_initial: bool,
 }
 
 impl Account {

@@ -144,6 +144,7 @@ impl Raw<'_> {
             }
             settled.tells_initial |= settled.recording.header.starts_by_key();
         }
+        settled.account.lacks_initial = !settled.tells_initial;
         Ok(settled)
     }
 

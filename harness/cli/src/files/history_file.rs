@@ -178,7 +178,7 @@ impl HistoryFile {
             zero: 0,
             model_program: reading.model_program.clone(),
             initial: initial(&read.header, reading)?.filter(|it| !is_absent(it)),
-            beginning: Beginning::of(reading, intake.tells_initial),
+            beginning: Beginning::of(reading, &read.header, intake.tells_initial),
             typed: Vec::new(),
             compares_text: reading.as_text,
             is_by_clocks: intake.is_by_clocks,

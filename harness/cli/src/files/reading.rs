@@ -235,13 +235,51 @@ pub(crate) enum Beginning {
 /// What is typed for [`Beginning::Any`].
 const UNKNOWN: &str = "unknown";
 
+/// The key of the header under which `convert` keeps doubts: a list of pairs of a word and a
+/// sentence.
+pub(crate) const DOUBTS: &str = "doubts";
+
+pub(crate) fn doubts_in(header: &Header) -> &[Value] {
+    match header.get(DOUBTS) {
+        Some(Value::List(entries)) => entries,
+        _ => &[],
+    }
+}
+
 impl Beginning {
-    /// What was typed, or else whether the format tells it.
-    pub(crate) fn of(reading: &Reading, is_told: bool) -> Self {
+    /// What was typed, or else what the format or the original of a converted file tells.
+    pub(crate) fn of(reading: &Reading, header: &Header, is_told: bool) -> Self {
         match reading.initial.as_deref() {
             Some(UNKNOWN) => Beginning::Any,
-            None if !is_told && reading.initial_by_key.is_none() => Beginning::Unstated,
-            Some(_) | None => Beginning::Known,
+            Some(_) => Beginning::Known,
+            None if reading.initial_by_key.is_some() => Beginning::Known,
+            None if !is_told => Beginning::Unstated,
+            None if header.initial.is_some() => Beginning::Known,
+            None => {
+                let kept = doubts_in(header).iter().find_map(Beginning::of_doubt);
+                kept.unwrap_or(Beginning::Known)
+            }
+        }
+    }
+
+    /// The doubt that keeps it in a converted file.
+    pub(crate) fn as_doubt(self) -> Option<Value> {
+        let pair = match self {
+            Beginning::Known => return None,
+            Beginning::Unstated => ["unstated-start", "the original states no initial value"],
+            Beginning::Any => ["unknown-start", "converted with --initial unknown"],
+        };
+        Some(Value::list(pair.map(Value::str)))
+    }
+
+    pub(crate) fn of_doubt(doubt: &Value) -> Option<Self> {
+        let Value::List(pair) = doubt else {
+            return None;
+        };
+        match pair.first()? {
+            Value::Str(word) if &**word == "unstated-start" => Some(Beginning::Unstated),
+            Value::Str(word) if &**word == "unknown-start" => Some(Beginning::Any),
+            _ => None,
         }
     }
 }

@@ -457,3 +457,27 @@ fn an_unknown_start_may_hold_what_a_transaction_writes_later() {
         );
     }
 }
+
+#[test]
+fn a_converted_file_knows_no_more_of_its_start_than_the_original() {
+    let folder = tempfile::tempdir().unwrap();
+    let at = folder.path();
+    file(
+        at,
+        "filled",
+        events(&["0 read 4", "0 write 5"], |at| at.to_string()),
+    );
+    file(at, "stale", events(&STALE, |at| at.to_string()));
+    for (original, code) in [
+        ("filled", 3),
+        ("filled --initial unknown", 0),
+        ("copy.edn", 0),
+        ("copy.edn --initial null", 1),
+        ("stale --initial unknown", 1),
+        ("stale", 1),
+    ] {
+        typed(at, &format!("convert {original} copy.jsonl")).exits_with(0);
+        typed(at, "convert copy.jsonl copy.edn").exits_with(0);
+        typed(at, "check copy.edn").exits_with(code);
+    }
+}

@@ -88,6 +88,7 @@ pub(crate) fn scan(source: &mut (dyn Read + Send), options: &CompactOptions) -> 
     let account = (!is_ours).then(|| Account {
         records: pairing.events.into(),
         doubts: pairing.orders.doubts().collect(),
+        lacks_initial: true,
         ..Account::default()
     });
     let (transactions, recording) = pairing.finish(header, model_from)?;

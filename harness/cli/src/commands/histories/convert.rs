@@ -15,7 +15,7 @@ use crate::files::compression;
 use crate::files::disk::write_to;
 use crate::files::history_file::{Unpaired, refuse_idle};
 use crate::files::reading::options::Reading;
-use crate::files::reading::{format_named, initial};
+use crate::files::reading::{Beginning, doubts_in, format_named, initial};
 use crate::judge::ambiguity::converted;
 use crate::shell::console;
 use crate::shell::failure::Failure;
@@ -58,6 +58,12 @@ pub(crate) fn run(arguments: &ConvertArguments) -> Result<RunOutcome, Failure> {
             ConvertOutput::Csv => "A table cannot keep this doubt, so check the original",
         };
         console::tell(&format!("warning: {name}: {doubt}. {fate}"));
+    }
+    let mut kept = doubts_in(&recording.header).iter().map(Beginning::of_doubt);
+    if matches!(output, ConvertOutput::Csv) && kept.any(|start| start == Some(Beginning::Any)) {
+        console::tell(&format!(
+            "warning: {name}: a table cannot keep --initial unknown, so give it to `check` too"
+        ));
     }
     complete_header(&mut recording, &reading)?;
     let mut fields = ConvertJson {

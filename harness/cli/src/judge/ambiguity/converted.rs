@@ -10,13 +10,11 @@ use testimony_history::{Header, Value};
 use super::alternative::{Advice, Alternative, Change, Doubted};
 use super::readings::{self, can_combine};
 use super::trial::Trial;
-use super::{AsRead, advice, extent, is_decided};
+use super::{AsRead, advice, extent, is_decided, values};
 use crate::files::history_file::Unpaired;
 use crate::files::reading::options::Reading;
+use crate::files::reading::{Beginning, DOUBTS, doubts_in};
 use crate::shell::limits::Limits;
-
-/// The key of the header. It holds a list of pairs: a word of [`CONCERNS`], and a sentence.
-const KEY: &str = "doubts";
 
 const CONCERNS: [(Concern, &str); 5] = [
     (Concern::Pass, "pass"),
@@ -30,17 +28,24 @@ const CONCERNS: [(Concern, &str); 5] = [
 /// verdict that `check` gives with the same options.
 pub(crate) fn keep(original: &mut Unpaired, reading: &Reading, limits: &Limits) -> Vec<String> {
     let doubts = &original.account.doubts;
+    let is_told = !original.account.lacks_initial;
+    let beginning = Beginning::of(reading, &original.recording.header, is_told);
     // The other doubts are about promises that only a later check will name.
-    let can_be_tried = !original.account.restarts.is_empty()
+    let can_be_tried = beginning == Beginning::Unstated
+        || !original.account.restarts.is_empty()
         || doubts.iter().any(|doubt| can_combine(doubt.concern));
     let is_judged = can_be_tried && reading.model_program.is_none();
     let mut file = is_judged.then(|| original.paired(reading).ok()).flatten();
     let first = file.as_mut().and_then(|file| AsRead::of(file, limits).ok());
     let judged = file.as_ref().zip(first.as_ref());
-    let subject = judged
-        .map(|(file, first)| first.subject(file, limits))
-        .filter(is_decided);
-    let mut kept = entries(&original.recording.header).to_vec();
+    let as_read = judged.map(|(file, first)| first.subject(file, limits));
+    let subject = as_read.filter(is_decided);
+    let mut kept = doubts_in(&original.recording.header).to_vec();
+    kept.retain(|doubt| Beginning::of_doubt(doubt).is_none());
+    let passes = subject.is_some_and(|subject| subject.standing == Standing::Holds);
+    if beginning == Beginning::Any || !passes {
+        kept.extend(beginning.as_doubt());
+    }
     let mut words = Vec::new();
     let mut decisive = Vec::new();
     let mut note = |concern: Concern, sentence: String, decides: bool| {
@@ -67,6 +72,19 @@ pub(crate) fn keep(original: &mut Unpaired, reading: &Reading, limits: &Limits) 
             note(subject.either(), why.reason.to_string(), true);
         }
     }
+    if subject.is_none()
+        && let Some(question) = extent::question_of_runs(&original.account)
+    {
+        note(Concern::Pass, question.clone(), false);
+        note(Concern::Violation, question, false);
+    }
+    // The copy has the argument that the reader made up, and no sign of that.
+    if let Some(subject) = &as_read
+        && let Some(changed) = Trial::default().run(subject, values::unrecorded_arguments(subject))
+        && let Ok(why) = advice::reason(subject, changed)
+    {
+        note(Concern::Violation, format!("calls: {}", why.reason), true);
+    }
     for doubt in doubts {
         let is_tried = subject.is_some_and(|subject| {
             subject.standing == Standing::Holds || subject.is_concerned(doubt.concern)
@@ -76,36 +94,29 @@ pub(crate) fn keep(original: &mut Unpaired, reading: &Reading, limits: &Limits) 
             note(doubt.concern, sentence, doubt.concern == Concern::Untested);
         }
     }
-    if !kept.is_empty() {
-        original.recording.header.set(KEY, Value::list(kept));
+    if !kept.is_empty() || has_doubts(&original.recording.header) {
+        original.recording.header.set(DOUBTS, Value::list(kept));
     }
     decisive
 }
 
-fn entries(header: &Header) -> &[Value] {
-    match header.get(KEY) {
-        Some(Value::List(entries)) => entries,
-        _ => &[],
-    }
-}
-
 pub(crate) fn has_doubts(header: &Header) -> bool {
-    !entries(header).is_empty()
+    !doubts_in(header).is_empty()
 }
 
 /// The doubts in the header.
 pub(super) fn kept(subject: &Doubted<'_>) -> Vec<Alternative> {
     let alternative = |entry: &Value| {
-        let [Value::Str(word), Value::Str(sentence)] = super::values::parts(entry) else {
+        let [Value::Str(word), Value::Str(sentence)] = values::parts(entry) else {
             return None;
         };
         let (concern, _) = CONCERNS.iter().find(|(_, listed)| **listed == **word)?;
         let advice = Advice::Undecided(Exhausted::because(Reason::NotUnderstood(format!(
             "this file was converted from one that left a doubt at its {sentence}. Convert the \
-             original again with that, or remove {KEY:?} from the header"
+             original again with that, or remove {DOUBTS:?} from the header"
         ))));
         Some(Alternative::new(*concern, Change::Unknown, advice))
     };
-    let entries = entries(&subject.file.recording.header);
+    let entries = doubts_in(&subject.file.recording.header);
     entries.iter().filter_map(alternative).collect()
 }

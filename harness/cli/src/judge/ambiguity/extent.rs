@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use testimony_checker::{Exhausted, Reason};
-use testimony_history::account::Concern;
+use testimony_history::account::{Account, Concern};
 use testimony_history::{
     Answer, Call, Function, Micro, Model, Operation, Outcome, RecordedHistory, Value, Warning,
 };
@@ -21,11 +21,7 @@ fn undecided(change: Change, why: String) -> Alternative {
 
 /// Runs may have been appended to one log, each with objects of its own.
 pub(super) fn several_runs(subject: &Doubted<'_>) -> Option<Alternative> {
-    let line = subject.file.account.restarts.first()?;
-    let why = format!(
-        "line {line}: the times begin anew. If another run begins there, give each run a file of \
-         its own; if not, sort the lines by time"
-    );
+    let why = question_of_runs(&subject.file.account)?;
     if subject.file.database.is_some() {
         return Some(undecided(Change::Unknown, why));
     }
@@ -33,6 +29,14 @@ pub(super) fn several_runs(subject: &Doubted<'_>) -> Option<Alternative> {
         shown_as: Some("each run's number before its keys".to_owned()),
         ..undecided(Change::to(with_runs_apart), why)
     })
+}
+
+pub(super) fn question_of_runs(account: &Account) -> Option<String> {
+    let line = account.restarts.first()?;
+    Some(format!(
+        "line {line}: the times begin anew. If another run begins there, give each run a file of \
+         its own; if not, sort the lines by time"
+    ))
 }
 
 fn with_runs_apart(file: &HistoryFile) -> Option<HistoryFile> {
