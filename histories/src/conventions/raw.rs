@@ -54,6 +54,8 @@ pub(crate) struct Raw<'a> {
     pub(crate) packed: Packed,
     /// Whether the records say which client called.
     pub(crate) has_clients: bool,
+    /// Whether updates have numbers in a field for answers.
+    pub(crate) answers_updates: bool,
     /// The members beside the operations that are not read.
     pub(crate) members: Vec<Arc<str>>,
     pub(super) glance: Glance,
@@ -102,6 +104,7 @@ impl<'a> Raw<'a> {
             ledger: Ledger::new(told),
             packed: Packed::default(),
             has_clients: true,
+            answers_updates: false,
             members: Vec::new(),
             glance: Glance::default(),
             extras,

@@ -19,12 +19,13 @@ use std::sync::Arc;
 use rustc_hash::FxHashSet;
 
 use crate::account::ledger::Ledger;
+use crate::account::{Concern, Doubt};
 use crate::events::event::{Kind, Process};
 use crate::models::function::Function;
 use crate::models::row::Contents;
 use crate::models::table::Model;
 use crate::packed::{Packed, Pair};
-use crate::reading::definition::Entry;
+use crate::reading::definition::{Clause, Entry};
 use crate::reading::errors::ReadError;
 use crate::reading::options::{FailedCas, Keyed};
 use crate::value::Value;
@@ -176,6 +177,23 @@ impl Rules {
         }
         self.answers = Some(told);
         Ok(unlearnt)
+    }
+
+    /// Additions whose field of answers only repeats their amounts may echo them. But they may
+    /// also each have found 0, as they do if every update is lost.
+    pub(super) fn doubt_echoes(&mut self, field: Arc<str>, ledger: &mut Ledger) {
+        let Some(answers) = &mut self.answers else {
+            return;
+        };
+        answers.balances |= ledger.told.clause_of(&field) == Some(Clause::Answer);
+        if let Some(line) = answers.first_number
+            && !answers.balances
+        {
+            let question = format!("{field:?} may repeat the amount, or be the new total");
+            let entry = |fields| Entry::Updates(Clause::Answer, fields);
+            let doubt = Doubt::new(Concern::Pass, line, question, entry(vec![field]));
+            ledger.doubt(doubt.confirmed_by(entry(Vec::new())));
+        }
     }
 
     /// Finds what may have met a key after the time to live that these fields give it.

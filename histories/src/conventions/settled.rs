@@ -373,6 +373,9 @@ impl Raw<'_> {
             true => rules.infer_operations(model, &functions, packed)?,
             false => Vec::new(),
         };
+        if self.shape == RecordShape::Operations || self.answers_updates {
+            rules.doubt_echoes(self.extras.answer(), &mut self.ledger);
+        }
         if self.shape != RecordShape::Settled {
             // A file in which reads return null has its way to say "no such key".
             let shapes = &self.glance.shapes[usize::from(is_keyed)];

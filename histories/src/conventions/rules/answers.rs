@@ -16,7 +16,9 @@ use crate::value::Value;
 pub(super) struct AnswerFacts {
     /// The new balance of an addition: any is answered with another number than the one added.
     /// Then all are, for one that is equal may well be so by chance.
-    balances: bool,
+    pub(super) balances: bool,
+    /// The first line on which an addition completes with a number.
+    pub(super) first_number: Option<u32>,
     /// Something of an `acquire` that got the lock, so that nothing means that it did not: Redis
     /// answers `OK` or nil.
     locks: bool,
@@ -51,6 +53,9 @@ impl AnswerFacts {
                 matches!(end.value, Some(Value::Int(0 | 1))) && end.value != call.value;
         } else if call.f != Function::Acquire {
             self.balances |= matches!(end.value, Some(Value::Int(told)) if differs(told, call));
+            if matches!(end.value, Some(Value::Int(_))) && end.result.is_none() {
+                self.first_number.get_or_insert(placed.line);
+            }
         } else if end.value != call.value {
             self.locks |= !matches!(end.value, None | Some(Value::Null | Value::Bool(false)));
             match end.value {
