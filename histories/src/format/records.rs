@@ -342,6 +342,7 @@ impl<'a, 'r> RecordCollector<'a, 'r> {
         for cell in &record.cells {
             let name = &self.layout.fields[cell.field as usize].name;
             match (&*words(name).concat(), &cell.value) {
+                _ if self.raw.ledger.told.ignores(name) => {}
                 ("model", Value::Str(word)) if let Some(model) = Model::from_name(word) => {
                     header.model = Some(model);
                 }
@@ -353,6 +354,22 @@ impl<'a, 'r> RecordCollector<'a, 'r> {
                 }
                 ("initial" | "initialvalue", value) if is_one_value(value) => {
                     header.initial = Some(value.clone());
+                    let question = format!(
+                        "{name:?} may mean something else than the initial value of every key, \
+                         which --initial states"
+                    );
+                    let otherwise = Entry::Ignore(vec![Arc::clone(name)]);
+                    let doubt = Doubt::new(Concern::Violation, record.line, question, otherwise);
+                    if !self
+                        .raw
+                        .ledger
+                        .account
+                        .doubts
+                        .iter()
+                        .any(|known| known.otherwise == doubt.otherwise)
+                    {
+                        self.raw.ledger.doubt(doubt);
+                    }
                 }
                 _ if self.raw.members.len() < MEMBERS_MAX && !self.raw.members.contains(name) => {
                     self.raw.members.push(Arc::clone(name));
@@ -440,11 +457,12 @@ fn shape_of(record: &Record) -> Result<Option<RecordShape>, ReadError> {
 }
 
 /// Whether a stated beginning is the value of each object. A map may give each key a value of its
-/// own, and a word such as `empty` describes the value.
+/// own, and `[]`, `""` or a word such as `empty` may describe a store without keys.
 fn is_one_value(initial: &Value) -> bool {
     match initial {
         Value::Map(_) => false,
-        Value::Str(word) => !lists(NO_VALUE, &word.to_lowercase()),
+        Value::List(items) => !items.is_empty(),
+        Value::Str(word) => !word.is_empty() && !lists(NO_VALUE, &word.to_lowercase()),
         _ => true,
     }
 }

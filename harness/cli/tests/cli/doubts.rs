@@ -483,3 +483,13 @@ fn a_converted_file_knows_no_more_of_its_start_than_the_original() {
         typed(at, "check copy.edn").exits_with(code);
     }
 }
+
+#[test]
+fn no_member_beside_the_operations_accuses_a_store_that_started_empty() {
+    let read = records(&[r#""op":"get","value":null,"ok":true"#]);
+    let with = |initial| format!(r#"{{"initial":{initial},"ops":[{read}]}}"#);
+    for (initial, code) in [("[]", 0), ("\"\"", 0), ("\"fresh\"", 3), ("[[\"b\",1]]", 3)] {
+        check(&with(initial), "", code, &["initial"]);
+    }
+    check(&with("4"), "--initial 4", 1, &[]);
+}
