@@ -26,13 +26,14 @@ use rustc_hash::FxHashSet;
 use crate::account::ledger::Why;
 use crate::account::words::NO_VALUE;
 use crate::account::{Concern, Doubt, DraftReading};
-use crate::conventions::{Raw, RecordShape};
+use crate::conventions::{Raw, RecordShape, is_known, known, names_fault, of_store};
 use crate::events::place::Place;
 use crate::events::recording::{Counted, Order, Warning};
+use crate::models::function::Function;
 use crate::models::table::Model;
 use crate::reading::definition::Entry;
 use crate::reading::errors::{ReadError, ReadProblem};
-use crate::reading::fields::{Part, Unit, words};
+use crate::reading::fields::{Named, Part, Unit, words};
 use crate::reading::options::Format;
 use crate::reading::outcomes::lists;
 use crate::reading::window::Window;
@@ -299,7 +300,7 @@ impl<'a, 'r> RecordCollector<'a, 'r> {
             };
             let Some(shape) = shape else {
                 self.skipped.get_or_insert((record.line, 0)).1 += 1;
-                self.leave_out(record);
+                self.leave_out(record)?;
                 let listed = self.raw.members.len();
                 self.tell(record);
                 // The whole record has been counted as left out.
@@ -316,17 +317,50 @@ impl<'a, 'r> RecordCollector<'a, 'r> {
         self.read(record)
     }
 
-    fn leave_out(&mut self, record: &Record) {
+    /// Counts a record that is no operation, and refuses one that may hold some.
+    fn leave_out(&mut self, record: &Record) -> Result<(), ReadError> {
+        let told = &self.raw.ledger.told;
+        let f = record.f.as_ref().map(Function::name);
+        let is_skipped = f.is_some_and(|f| told.function(f) == Some(None));
+        // A header has the settings of its run, and a fault its nodes.
+        let may_have_data = self.first.is_none()
+            || f.is_some_and(names_fault)
+            || record.value(Part::Process).is_some();
+        for cell in &record.cells {
+            let name = &self.layout.fields[cell.field as usize].name;
+            let is_data = match &cell.value {
+                Value::List(items) => !items.is_empty(),
+                Value::Map(members) => !members.is_empty(),
+                // An operation under other names has more parts than a phase that is called `read`.
+                Value::Str(text) => {
+                    text.contains('{') || (record.cells.len() > 3 && names_operation(text))
+                }
+                _ => false,
+            };
+            let is_suspect = (is_data && !may_have_data) || holds_operation(&cell.value);
+            if is_suspect && !is_skipped && !told.ignores(name) {
+                let why = format!(
+                    "this record is no operation, but {name:?} may hold some; convert the file as \
+                     `testimony manual recording` shows. If it holds none, a reading says so with \
+                     `ignore = [{name:?}]`"
+                );
+                let problem = ReadProblem::CannotObey(why.into());
+                return Err(ReadError {
+                    place: record.start(),
+                    problem,
+                });
+            }
+        }
         let ledger = &mut self.raw.ledger;
         ledger.account.records += 1;
         ledger.count(Counted::LeftOut, Why::NoOperation, record.line);
+        Ok(())
     }
 
     /// Reads an event or an operation that has its parts.
     fn read(&mut self, record: &mut Record) -> Result<(), ReadError> {
         if self.has_operations && self.is_marker(record) {
-            self.leave_out(record);
-            return Ok(());
+            return self.leave_out(record);
         }
         self.layout.note_read(record);
         match self.raw.shape {
@@ -454,6 +488,28 @@ fn shape_of(record: &Record) -> Result<Option<RecordShape>, ReadError> {
         _ => (Part::Start, "start"),
     };
     Err(record.error(missing.0, ReadProblem::MissingPart(missing.1)))
+}
+
+fn names_operation(word: &str) -> bool {
+    let word = word.to_lowercase();
+    is_known(None, &Function::from_name(&word)) || known(&word).or(of_store(&word)).is_some()
+}
+
+/// Whether a map in a value names a known operation, with its client or its time.
+fn holds_operation(value: &Value) -> bool {
+    match value {
+        Value::List(items) => items.iter().any(holds_operation),
+        Value::Map(members) => {
+            let mut names = members.iter().filter_map(|(name, _)| Named::of(name));
+            let is_placed =
+                names.any(|named| matches!(named.part, Part::Process | Part::Start | Part::Time));
+            members.iter().any(|(_, member)| match member {
+                Value::Str(word) => is_placed && names_operation(word),
+                inner => holds_operation(inner),
+            })
+        }
+        _ => false,
+    }
 }
 
 /// Whether a stated beginning is the value of each object. A map may give each key a value of its

@@ -493,3 +493,30 @@ fn no_member_beside_the_operations_accuses_a_store_that_started_empty() {
     }
     check(&with("4"), "--initial 4", 1, &[]);
 }
+
+#[test]
+fn a_line_that_may_hold_operations_is_not_left_out() {
+    let writes = events(&STALE[..2], |at| at.to_string());
+    let batch = r#"{"batch":[{"client":1,"op":"get","value":1,"start":8,"end":9}]}"#;
+    check(
+        &format!("{batch}\n{writes}"),
+        "",
+        2,
+        &[r#"ignore = ["batch"]"#],
+    );
+    for line in [
+        batch,
+        r#"{"rows":[[1,"get",1,8,9]]}"#,
+        r#"{"aa":1,"bb":"get","cc":1,"dd":8}"#,
+    ] {
+        check(&format!("{writes}{line}\n"), "", 2, &["line 5", "ignore ="]);
+    }
+    let header = r#"{"mix":[{"op":"get","weight":3}]}"#;
+    let fault = r#"{"op":"partition","sides":[["n1"],["n2"]]}"#;
+    check(
+        &format!("{header}\n{writes}{fault}\n"),
+        "",
+        0,
+        &["2 left out"],
+    );
+}
