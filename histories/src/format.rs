@@ -210,8 +210,13 @@ fn read_foreign(
         Format::PorcupineLog => Some(porcupine::read_log(bytes, options)?),
         _ => Some(sessions::read(format, bytes)?),
     };
+    let mut is_as_stated = !rereads(options, conventions) && conventions.clock_error == 0;
+    if format == Format::PorcupineLog {
+        raw.ledger.account.restarts = jepsen::restarts(encoding::utf8(bytes)?);
+        is_as_stated &= raw.ledger.account.restarts.is_empty();
+    }
     match stated {
-        Some(recording) if !rereads(options, conventions) && conventions.clock_error == 0 => {
+        Some(recording) if is_as_stated => {
             return Ok(ParsedFile::Stated(recording.into()));
         }
         Some(recording) => raw.take_settled(recording)?,

@@ -36,7 +36,7 @@ pub struct Account {
     pub examples: Vec<Example>,
     /// The entries that a person gave, and that apply to no record.
     pub idle: Vec<Entry>,
-    /// The lines on which the times of the same clients begin anew, as those of another run do.
+    /// The lines on which another run may begin, as where the times of its clients begin anew.
     pub restarts: Vec<u32>,
     /// The nanoseconds that were taken off every time.
     pub zero: u64,

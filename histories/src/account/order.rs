@@ -1,6 +1,7 @@
 //! Finds operations whose times give another order than their lines.
 
 use super::{Concern, Doubt};
+use crate::events::event::Kind;
 use crate::events::recording::Order;
 use crate::reading::definition::Entry;
 
@@ -51,5 +52,60 @@ impl Disagreements {
             let doubt = Doubt::new(concern, line?, question, Entry::Order(Order::Time));
             Some(doubt.confirmed_by(Entry::Order(Order::Lines)))
         })
+    }
+}
+
+/// Finds the lines on which the times or the indices of events begin anew, as those of another run
+/// do. Threads log a little out of order, and the joined files of several clients each begin early,
+/// so it takes a process that goes back itself.
+#[derive(Default)]
+pub(crate) struct Restarts {
+    pub(crate) lines: Vec<u32>,
+    /// The first and the latest number of this run, and the latest of each of its processes.
+    first: Option<i64>,
+    latest: i64,
+    by_process: Vec<Option<i64>>,
+    deepest: Option<Fall>,
+}
+
+/// A step back into the first half of a run.
+struct Fall {
+    depth: u64,
+    line: u32,
+}
+
+impl Restarts {
+    /// Takes the number of the next event, by the code of its process.
+    #[inline]
+    pub(crate) fn see(&mut self, number: u64, process: u32, kind: Kind, line: u32) {
+        let number = number.cast_signed();
+        let process = process as usize;
+        let first = *self.first.get_or_insert_with(|| {
+            self.latest = number;
+            number
+        });
+        if number < self.latest && number <= first.midpoint(self.latest) {
+            let depth = self.latest.abs_diff(number);
+            if self.deepest.as_ref().is_none_or(|fall| fall.depth < depth) {
+                self.deepest = Some(Fall { depth, line });
+            }
+        }
+        self.latest = number;
+        let goes_back = self
+            .by_process
+            .get(process)
+            .is_some_and(|own| Some(number) < *own);
+        if goes_back
+            && kind == Kind::Invoke
+            && let Some(fall) = self.deepest.take()
+        {
+            self.lines.push(fall.line);
+            self.first = Some(number);
+            self.by_process.clear();
+        }
+        if self.by_process.len() <= process {
+            self.by_process.resize(process + 1, None);
+        }
+        self.by_process[process] = Some(number);
     }
 }

@@ -12,6 +12,7 @@ use super::rules::keys::Pairs;
 use super::rules::synonyms::{is_read, known, of_store, removes, writes};
 use super::updates::Updates;
 use crate::account::ledger::{Ledger, Why};
+use crate::account::order::Restarts;
 use crate::account::unread::RecordClass;
 use crate::events::event::{Event, Extra, Kind, Process};
 use crate::events::recording::{Counted, Header, Order, Recording, Warning};
@@ -77,6 +78,8 @@ pub(crate) struct Raw<'a> {
     unsorted: Vec<(Placed, Said)>,
     /// The latest index, and whether each was above the one before.
     pub(super) indices: (Option<u64>, bool),
+    pub(super) restarts_of_times: Restarts,
+    pub(super) restarts_of_indices: Restarts,
     skips: bool,
 }
 
@@ -116,6 +119,8 @@ impl<'a> Raw<'a> {
             spare: Vec::new(),
             unsorted: Vec::new(),
             indices: (None, true),
+            restarts_of_times: Restarts::default(),
+            restarts_of_indices: Restarts::default(),
         })
     }
 
@@ -269,6 +274,13 @@ impl<'a> Raw<'a> {
         };
         self.indices.1 &= self.indices.0.replace(index) < Some(index);
         let code = self.packed.code(&placed.event.process);
+        if self.shape == RecordShape::Jepsen {
+            let Event { time, kind, .. } = placed.event;
+            self.restarts_of_indices.see(index, code, kind, placed.line);
+            if let Some(time) = time {
+                self.restarts_of_times.see(time, code, kind, placed.line);
+            }
+        }
         if self.open.len() <= code as usize {
             self.open.resize_with(code as usize + 1, || None);
         }

@@ -161,8 +161,8 @@ impl Raw<'_> {
                 "times order these records, so their lines cannot",
             ));
         }
+        self.find_restarts();
         if is_whole {
-            self.ledger.account.restarts = self.packed.restarts();
             let locks = [Function::Acquire, Function::Release];
             let has_holders = locks.iter().any(|f| self.glance.functions.contains_key(f));
             let overlap = self
@@ -201,6 +201,20 @@ impl Raw<'_> {
             self.warnings.extend(self.packed.coarseness(clients));
         }
         Ok(())
+    }
+
+    /// Notes where further runs may begin. A stated order says that the file is one history.
+    fn find_restarts(&mut self) {
+        let restarts = &mut self.ledger.account.restarts;
+        if self.ledger.told.order().is_some() {
+            restarts.clear();
+        } else if self.shape == RecordShape::Operations {
+            *restarts = self.packed.restarts();
+        } else if self.restarts_of_indices.lines.is_empty() {
+            restarts.append(&mut self.restarts_of_times.lines);
+        } else {
+            restarts.append(&mut self.restarts_of_indices.lines);
+        }
     }
 
     fn doubt_lines(&mut self) {

@@ -95,6 +95,7 @@ pub(crate) fn read_log(text: &str, raw: &mut Raw<'_>) -> Result<(), ReadError> {
             events.take(words, number, whole)?;
         }
     }
+    events.raw.ledger.account.restarts = restarts(text);
     match lines(text).next() {
         Some((line, found, _)) if events.count == 0 => Err(ReadError {
             place: Place { line, column: 1 },
@@ -102,6 +103,28 @@ pub(crate) fn read_log(text: &str, raw: &mut Raw<'_>) -> Result<(), ReadError> {
         }),
         _ => Ok(()),
     }
+}
+
+/// The first call of each further run in a log. Jepsen logs when a test begins, and when it ends.
+pub(crate) fn restarts(text: &str) -> Vec<u32> {
+    const BOUNDS: [&str; 5] = [
+        "Running test",
+        "Relative time begins now",
+        "Run complete",
+        "Analysis complete",
+        "Everything looks good",
+    ];
+    let mut starts = Vec::new();
+    let mut is_in_run = false;
+    for (number, line, _) in lines(text) {
+        if is_in_run {
+            is_in_run = logged(line).is_some() || !BOUNDS.iter().any(|bound| line.contains(bound));
+        } else if line.contains(":invoke") && logged(line).is_some() {
+            starts.push(number);
+            is_in_run = true;
+        }
+    }
+    starts.into_iter().skip(1).collect()
 }
 
 /// Where the event starts in a line such as `... [jepsen worker 0] jepsen.print: 0 :ok :read 1`.

@@ -369,6 +369,38 @@ fn appended_runs_are_not_accused_of_each_other() {
         &["each run's number"],
     );
     check(&with(["put,b,2", "get,b,2", "get,b,2"]), "", 0, &[]);
+    check(
+        &with(["put,b,2", "get,a,1", "get,b,2"]),
+        "",
+        3,
+        &["another run"],
+    );
+}
+
+#[test]
+fn appended_runs_of_events_are_told_apart() {
+    let run = [
+        "0 :invoke :read nil",
+        "0 :ok :read nil",
+        "0 :invoke :write 1",
+        "0 :ok :write 1",
+    ];
+    for field in ["time", "index"] {
+        let event = |at: usize| edn(&[&format!("{} :{field} {at}", run[at].replace(':', ""))]);
+        check(
+            &String::from_iter((0..4).map(event)).repeat(2),
+            "",
+            3,
+            &["Line 5", "another run"],
+        );
+    }
+    for logger in ["jepsen.util -", "jepsen.print:"] {
+        let events = run
+            .map(|event| format!("INFO  {logger} {event}\n"))
+            .concat();
+        let log = format!("INFO  jepsen.core - Running test\n{events}");
+        check(&log.repeat(2), "", 3, &["Line 7", "another run"]);
+    }
 }
 
 #[test]

@@ -6,7 +6,7 @@ use super::builder::ColumnBuilder;
 use super::lines::{ClientLine, Line, Scanned};
 use super::retrofit;
 use crate::account::Account;
-use crate::account::order::{Called, Disagreements};
+use crate::account::order::{Called, Disagreements, Restarts};
 use crate::compact::transactions::{Span, Transactions};
 use crate::compact::{CompactHistory, Fate, NEVER};
 use crate::conventions::Settled;
@@ -88,6 +88,7 @@ pub(crate) fn scan(source: &mut (dyn Read + Send), options: &CompactOptions) -> 
     let account = (!is_ours).then(|| Account {
         records: pairing.events.into(),
         doubts: pairing.orders.doubts().collect(),
+        restarts: pairing.restarts.lines.clone(),
         lacks_initial: true,
         ..Account::default()
     });
@@ -140,6 +141,7 @@ struct TransactionPairing {
     /// By session: its open call, if that has a time.
     called: Vec<Option<Called>>,
     orders: Disagreements,
+    restarts: Restarts,
     ranks: Ranks,
     warnings: Vec<Warning>,
     nemesis: Vec<(u32, Event)>,
@@ -227,6 +229,9 @@ impl TransactionPairing {
             self.called.push(None);
         }
         self.called[caller.code as usize] = line.time.map(|time| self.orders.call(time, self.line));
+        if let Some(time) = line.time {
+            self.restarts.see(time, caller.code, line.kind, self.line);
+        }
         let (open, asked) = &mut self.open[caller.code as usize];
         if open.replace(operation).is_some() || line.parts.is_empty() {
             return None;
@@ -252,6 +257,9 @@ impl TransactionPairing {
     fn end(&mut self, line: &ClientLine, scanned: &Scanned) -> Option<()> {
         let state = self.processes.state(line.process);
         let (operation, session) = (state.open?, state.code as usize);
+        if let Some(time) = line.time {
+            self.restarts.see(time, state.code, line.kind, self.line);
+        }
         self.builder
             .history
             .origins

@@ -2,7 +2,6 @@
 
 use std::collections::BTreeSet;
 
-use testimony_checker::{Exhausted, Reason};
 use testimony_history::account::{Account, Concern};
 use testimony_history::{
     Answer, Call, Function, Micro, Model, Operation, Outcome, RecordedHistory, Value, Warning,
@@ -14,28 +13,25 @@ use super::values::{parts, values_of};
 use crate::files::history_file::HistoryFile;
 use crate::files::source::Source;
 
-fn undecided(change: Change, why: String) -> Alternative {
-    let advice = Advice::Undecided(Exhausted::because(Reason::Reading(why)));
-    Alternative::new(Concern::Violation, change, advice)
-}
-
-/// Runs may have been appended to one log, each with objects of its own.
+/// Runs may have been appended to one log, each with objects of its own. Taken as one, they may
+/// accuse each other or excuse each other.
 pub(super) fn several_runs(subject: &Doubted<'_>) -> Option<Alternative> {
-    let why = question_of_runs(&subject.file.account)?;
+    let advice = Advice::undecided(question_of_runs(&subject.file.account)?);
     if subject.file.database.is_some() {
-        return Some(undecided(Change::Unknown, why));
+        return Some(Alternative::new(subject.either(), Change::Unknown, advice));
     }
     Some(Alternative {
         shown_as: Some("each run's number before its keys".to_owned()),
-        ..undecided(Change::to(with_runs_apart), why)
+        ..Alternative::new(subject.either(), Change::to(with_runs_apart), advice)
     })
 }
 
 pub(super) fn question_of_runs(account: &Account) -> Option<String> {
     let line = account.restarts.first()?;
     Some(format!(
-        "line {line}: the times begin anew. If another run begins there, give each run a file of \
-         its own; if not, sort the lines by time"
+        "line {line}: the recording begins anew. If another run begins there, give each run a file \
+         of its own; if not, a reading says what orders the file, with `order = \"time\"` or \
+         `order = \"lines\"`"
     ))
 }
 
@@ -125,7 +121,11 @@ pub(super) fn other_files(subject: &Doubted<'_>) -> Option<Alternative> {
                  and in the order of their times. If not, check this file alone",
                 update.call.line, other.name
             );
-            return Some(undecided(Change::Unknown, why));
+            return Some(Alternative::new(
+                Concern::Violation,
+                Change::Unknown,
+                Advice::undecided(why),
+            ));
         }
     }
     None
