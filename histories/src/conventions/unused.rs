@@ -38,6 +38,7 @@ impl Raw<'_> {
             packed: &events.packed,
             ledger: &mut self.ledger,
             clock_error: self.conventions.clock_error,
+            starts_filled: self.outcomes.starts_filled,
             clauses: Clauses {
                 compares,
                 model,

@@ -306,6 +306,11 @@ fn no_answer_of_an_update_is_dropped() {
             "put,1,OK putIfAbsent,2,1 get,,1",
             3,
         ),
+        ("cas-register", "result", "put,p, putIfAbsent,p,p", 3),
+        ("cas-register", "result", "put,1, putIfAbsent,1,1", 3),
+        ("cas-register", "result", "putIfAbsent,q,p get,,p", 3),
+        ("cas-register --initial 7", "result", "putIfAbsent,8,7", 3),
+        ("cas-register --initial 1", "result", "putIfAbsent,8,1", 3),
         ("cas-register", "result", "setnx,1,1 setnx,2,1", 1),
     ] {
         check(

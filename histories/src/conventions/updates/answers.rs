@@ -96,35 +96,37 @@ impl ClauseInference<'_> {
                 .get(&(update.call.key.clone(), update.value.clone()))
                 == Some(&true)
         };
-        let Some(found) = updates
+        // A revision is a written number by chance, so only a text puts a pass in doubt.
+        let is_text = |update: &&Sampled| matches!(update.value, Value::Str(_));
+        let of_others = updates
             .iter()
             .filter(is_written)
-            .find(|update| !echoes(update))
-        else {
-            return;
+            .filter(is_text)
+            .find(|update| !echoes(update));
+        // What was found may also be the initial value, or the same as the argument. But 1 is yes,
+        // unless something else shows that a key may have held it.
+        let may_be_found = |update: &&Sampled| {
+            if !self.clauses.are_bits {
+                return if is_text(update) {
+                    written.has_texts
+                } else {
+                    written.has_others
+                };
+            }
+            let has_other_writer = self.updates.completed > 0 || !updates.iter().any(echoes);
+            update.value == Value::Int(1)
+                && (self.starts_filled
+                    || written.reads_one
+                    || (is_written(update) && has_other_writer))
         };
-        if self.clauses.are_bits && (updates.iter().any(echoes) || replies.has_bits == [true; 2]) {
-            return;
+        let any = updates.iter().find(may_be_found);
+        for (concern, update) in [(Concern::Pass, of_others), (Concern::Violation, any)] {
+            if let Some(Sampled { value, line, .. }) = update {
+                let question =
+                    format!("the answer {value} may be the value that this update found");
+                self.doubt(concern, (Clause::Previous, &name), *line, question);
+            }
         }
-        let question = format!(
-            "the answer {} may be the value that this update found",
-            found.value
-        );
-        // A revision is a written number by chance.
-        if matches!(found.value, Value::Str(_)) {
-            self.doubt(
-                Concern::Pass,
-                (Clause::Previous, &name),
-                found.line,
-                question.clone(),
-            );
-        }
-        self.doubt(
-            Concern::Violation,
-            (Clause::Previous, &name),
-            found.line,
-            question,
-        );
     }
 }
 

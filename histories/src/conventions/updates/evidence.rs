@@ -27,6 +27,8 @@ pub(super) struct Written {
     pub(super) values: FxHashMap<(Option<Value>, Value), bool>,
     pub(super) has_texts: bool,
     pub(super) has_others: bool,
+    /// Whether a read returns 1, which is then more than a word for yes.
+    pub(super) reads_one: bool,
     /// How many writes may have replaced nothing: one for each key, and one for each `remove`.
     pub(super) firsts: u64,
 }

@@ -18,7 +18,9 @@ use crate::conventions::extras::Extras;
 use crate::conventions::rules::Rules;
 use crate::conventions::rules::clauses::Clauses;
 use crate::conventions::rules::roles::{Role, Usage, previous_within};
-use crate::conventions::rules::synonyms::{GET_AND_SET, PUT_IF_ABSENT, adds, removes, writes};
+use crate::conventions::rules::synonyms::{
+    GET_AND_SET, PUT_IF_ABSENT, adds, is_read, removes, writes,
+};
 use crate::events::event::Kind;
 use crate::models::function::Function;
 use crate::models::table::Model;
@@ -37,6 +39,7 @@ pub(in crate::conventions) struct ClauseInference<'a> {
     pub(in crate::conventions) ledger: &'a mut Ledger,
     pub(in crate::conventions) clauses: Clauses,
     pub(in crate::conventions) clock_error: u64,
+    pub(in crate::conventions) starts_filled: bool,
 }
 
 impl ClauseInference<'_> {
@@ -153,9 +156,11 @@ impl ClauseInference<'_> {
         }
         let mut keys = FxHashSet::default();
         self.rules.look(self.packed, &mut |_, pair| {
-            let Some((call, _)) = pair.of_client() else {
+            let Some((call, end)) = pair.of_client() else {
                 return;
             };
+            written.reads_one |=
+                is_read(&call.f) && end.is_some_and(|end| end.value == Some(Value::Int(1)));
             written.firsts +=
                 u64::from(removes(&call.f) || (writes(&call.f) && keys.insert(call.key.clone())));
             let value = match (&call.f, &call.value) {
