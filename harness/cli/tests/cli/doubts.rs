@@ -110,6 +110,8 @@ fn a_name_leaves_no_client_out() {
     check(&with("bob,peek,a,2"), "--not-client bob", 0, &[]);
     check(&with("nemesis,slow,,"), "", 0, &[]);
     check(&with("driver,kill-leader,,"), "", 0, &[]);
+    let two = rows("client,op,value", "1,put,5 1,put,6 01,get,5");
+    check(&two, "--promise sequential", 0, &[]);
     let named = native(r#""model":"register""#, &["\"a\" write 1", "\"b\" read 2"]);
     check(&named, "", 1, &["read 2"]);
 }

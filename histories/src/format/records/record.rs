@@ -362,7 +362,12 @@ pub(super) fn process_named(client: Value) -> Process {
         return Process::Client(number.cast_unsigned());
     }
     let number = client.to_u64().or_else(|| match &client {
-        Value::Str(text) => text.trim().parse().ok(),
+        // `01` and `1` may be two clients.
+        Value::Str(text) => text
+            .trim()
+            .parse()
+            .ok()
+            .filter(|number: &u64| number.to_string() == text.trim()),
         _ => None,
     });
     match (number, client) {
