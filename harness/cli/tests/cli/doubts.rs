@@ -120,6 +120,11 @@ fn a_name_leaves_no_client_out() {
 fn no_digit_of_a_time_is_dropped() {
     let fractions = events(&STALE, |at| format!("3.{at}1"));
     check(&fractions, "", 1, &[]);
+    for start in ["1", "1769860800"] {
+        // One long gap must not make the short ones look like noise.
+        let time = |at| format!("{start}.{}00000000{at}", at / 5);
+        check(&events(&STALE, time), "", 2, &["less than a nanosecond"]);
+    }
     check(&fractions, "--time-unit ns", 2, &["less than a nanosecond"]);
     check(
         &events(&STALE, |at| format!("{at}e-12")),

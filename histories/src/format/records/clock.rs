@@ -138,6 +138,40 @@ pub(super) struct WrittenTime<'a> {
     pub(super) place: Place,
 }
 
+/// A time in nanoseconds, with the fraction that a history cannot keep.
+struct ExactTime {
+    whole: i128,
+    rest: f64,
+    /// The error that floating-point arithmetic may have left in it, as in 0.30000000000000004.
+    noise: f64,
+    place: Place,
+}
+
+impl ExactTime {
+    fn of(time: &WrittenTime<'_>, unit: Unit) -> Option<Self> {
+        let text = word_of(time.value);
+        let (digits, exponent) = text.split_once(['e', 'E']).unwrap_or((&text, "0"));
+        let exponent =
+            i64::from(exponent.parse::<i32>().ok()?) + i64::from(unit.nanoseconds().ilog10());
+        let nanoseconds = format!("{digits}e{exponent}");
+        let fine = billionths(&nanoseconds)?;
+        let rounded: f64 = nanoseconds.parse().ok()?;
+        let significant = digits.trim_matches(['-', '0', '.']).replace('.', "").len();
+        // A floating-point number is printed with at most 17 digits.
+        let error = if significant <= 17 { 1e-14 } else { 0.0 };
+        Some(ExactTime {
+            whole: fine / FINE,
+            rest: if fine == 0 {
+                rounded
+            } else {
+                (fine % FINE) as f64 / 1e9
+            },
+            noise: rounded.abs() * error,
+            place: time.place,
+        })
+    }
+}
+
 /// The range and the unit of a file's times.
 #[derive(Default)]
 pub(super) struct Clock {
@@ -190,7 +224,7 @@ impl Clock {
     }
 
     /// The first records have been seen. Refuses their times if whole nanoseconds cannot tell them
-    /// apart. Digits far below the usual gap are only the noise of floating-point numbers.
+    /// apart.
     pub(super) fn settle(&mut self, times: &[WrittenTime<'_>]) -> Result<(), ReadError> {
         if self.has_fractions && !self.has_usual_span() {
             self.usual = None;
@@ -198,22 +232,19 @@ impl Clock {
         let mut exact = Vec::new();
         for time in times {
             let unit = time.unit.unwrap_or_else(|| self.suggested());
-            if let Ok(Some(cut)) = Moment::of(time.value, Some(unit))
-                && let Ok(number) = word_of(time.value).parse::<f64>()
-            {
-                exact.push((number * unit.nanoseconds() as f64, cut, time.place));
-            }
+            exact.extend(ExactTime::of(time, unit));
         }
-        exact.sort_by(|(one, ..), (other, ..)| one.total_cmp(other));
-        let [(first, ..), .., (last, ..)] = exact[..] else {
-            return Ok(());
-        };
-        let noise = (last - first) / exact.len() as f64 / 1000.0;
+        exact.sort_by(|one, other| {
+            one.whole
+                .cmp(&other.whole)
+                .then(one.rest.total_cmp(&other.rest))
+        });
         for pair in exact.windows(2) {
-            if let [(earlier, cut, _), (later, next, place)] = *pair
-                && cut == next
-                && later - earlier > noise
+            if let [earlier, later] = pair
+                && earlier.whole == later.whole
+                && later.rest - earlier.rest > later.noise.min(earlier.noise)
             {
+                let place = later.place;
                 let why = "this time differs from another by less than a nanosecond, so their \
                            order would be lost; name a larger unit (--time-unit), or multiply \
                            the times";
