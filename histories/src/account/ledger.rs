@@ -81,16 +81,18 @@ pub(crate) struct Ledger {
     unfamiliar: FxHashMap<Arc<str>, Uses>,
     /// The words that a person explained, and that a record has had.
     met: RefCell<Vec<Box<str>>>,
-    pub(crate) operations: MetOperations,
+    pub(crate) operations: MetNames,
+    /// The types of events, which the parser of EDN resolves by itself.
+    pub(crate) types: MetNames,
     /// The fields that a reader of records has met.
     pub(crate) fields: Vec<Arc<str>>,
 }
 
-/// The names of operations that the user explained, and that a record on any thread has had.
+/// The names that the user explained, and that a record on any thread has had.
 #[derive(Clone, Default)]
-pub(crate) struct MetOperations(Arc<Mutex<Vec<Box<str>>>>);
+pub(crate) struct MetNames(Arc<Mutex<Vec<Box<str>>>>);
 
-impl MetOperations {
+impl MetNames {
     pub(crate) fn note(&self, name: &str) {
         if !self.has(name)
             && let Ok(mut names) = self.0.lock()
@@ -118,7 +120,8 @@ impl Ledger {
             groups: FxHashMap::default(),
             unfamiliar: FxHashMap::default(),
             met: RefCell::default(),
-            operations: MetOperations::default(),
+            operations: MetNames::default(),
+            types: MetNames::default(),
             fields: Vec::new(),
         }
     }
@@ -146,7 +149,7 @@ impl Ledger {
 
     /// Whether a record has had a word that a person explained.
     pub(crate) fn has_met(&self, word: &str) -> bool {
-        self.met.borrow().iter().any(|it| is_same_word(it, word))
+        self.types.has(word) || self.met.borrow().iter().any(|it| is_same_word(it, word))
     }
 
     /// The meaning of a status or an error, if the user gave one or the word is familiar.

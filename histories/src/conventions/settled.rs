@@ -298,7 +298,6 @@ impl Raw<'_> {
     /// means anyway is none of them, so that a printed reading fits the next file too.
     fn find_idle_entries(&mut self) {
         let ledger = &self.ledger;
-        let has_words = matches!(self.shape, RecordShape::Events | RecordShape::Operations);
         let has_field = |name: &Arc<str>| self.extras.has(name) || ledger.fields.contains(name);
         let applies = |entry: &Entry| match entry {
             Entry::Outcome(word, _)
@@ -308,9 +307,12 @@ impl Raw<'_> {
             }
             Entry::Outcome(word, meaning) => match word.split_once('=') {
                 Some((field, _)) => familiar_mark(field).is_some() && self.extras.has(field),
-                // EDN's parser resolves the types of events by itself.
                 None => {
-                    (!has_words && self.format == Format::Edn)
+                    let is_type = matches!(
+                        (&**word, meaning),
+                        ("fail", Meaning::Failed) | ("info", Meaning::Unknown)
+                    );
+                    (is_type && self.format == Format::Edn)
                         || Meaning::of_familiar(word) == Some(*meaning)
                 }
             },

@@ -450,6 +450,7 @@ fn an_entry_that_applies_to_nothing_is_an_error() {
         "operations.ping = 'skip'",
         "operations.stor = 'write'",
         "outcomes.'rc=4' = 'failed'",
+        "outcomes.bounced = 'failed'",
         "ignore = ['zone']",
         "unwrap = 'data'",
         "absent = 'MISS'",
@@ -461,6 +462,8 @@ fn an_entry_that_applies_to_nothing_is_an_error() {
                 .complains(&["applies to no record"]);
         }
     }
+    let done = edn(&["0 invoke write 1", "0 stored write 1"]);
+    check(&done, "--outcomes stored=completed", 0, &[]);
     file(at, "r", "updates.previous = 'before.data'");
     typed(at, "check json --reading r").exits_with(1);
     typed(at, "check edn json --reading r").says(&["PASS", "VIOLATION"]);

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use super::syntax::{EdnSyntax, Form, Parsed, SyntaxError, What};
+use crate::account::ledger::{Ledger, MetNames};
 use crate::conventions::{Pairs, is_transaction, unnamed_process};
 use crate::events::event::{Event, Kind, Process};
 use crate::events::place::excerpt;
@@ -86,12 +87,14 @@ pub(crate) struct Keys {
     told: Vec<(Arc<str>, &'static str, bool)>,
     /// The words for outcomes that a person explained.
     outcomes: Reading,
+    met: MetNames,
     pub(super) strings: Strings,
 }
 
 impl Keys {
     /// Fails with a part that events of EDN do not have.
-    pub(crate) fn of(reading: &Reading) -> Result<Self, Part> {
+    pub(crate) fn of(ledger: &Ledger) -> Result<Self, Part> {
+        let reading = &ledger.told;
         let mut told = Vec::new();
         for entry in reading.entries() {
             let Entry::Fields(part, names, _) = entry else {
@@ -111,6 +114,7 @@ impl Keys {
         Ok(Keys {
             told,
             outcomes: reading.clone(),
+            met: ledger.types.clone(),
             strings: Strings::default(),
         })
     }
@@ -120,6 +124,7 @@ impl Keys {
         Keys {
             told: self.told.clone(),
             outcomes: self.outcomes.clone(),
+            met: self.met.clone(),
             strings: Strings::default(),
         }
     }
@@ -201,7 +206,7 @@ impl<'a> EdnParts<'a> {
                 self.process = Some(process(form)?);
                 self.offsets.process = at;
             }
-            "type" => self.kind = Some(kind(form, &keys.outcomes)?),
+            "type" => self.kind = Some(kind(form, keys)?),
             "f" => {
                 self.f = Some(function(form)?);
                 self.offsets.f = at;
@@ -339,11 +344,15 @@ pub(crate) fn error_value(form: Form<'_>) -> Parsed<Value> {
     }
 }
 
-fn kind(form: Form<'_>, told: &Reading) -> Parsed<Kind> {
-    let explained = |word| match told.meaning(word)? {
-        Meaning::Completed => Some(Kind::Ok),
-        Meaning::Failed => Some(Kind::Fail),
-        _ => Some(Kind::Info),
+fn kind(form: Form<'_>, keys: &Keys) -> Parsed<Kind> {
+    let explained = |word| {
+        let meaning = keys.outcomes.meaning(word)?;
+        keys.met.note(word);
+        match meaning {
+            Meaning::Completed => Some(Kind::Ok),
+            Meaning::Failed => Some(Kind::Fail),
+            _ => Some(Kind::Info),
+        }
     };
     let kind = form
         .word()

@@ -34,7 +34,7 @@ pub(crate) fn read(
             raw.shape = RecordShape::Settled;
         }
     }
-    let keys = Keys::of(&raw.ledger.told).map_err(|part| {
+    let keys = Keys::of(&raw.ledger).map_err(|part| {
         let why = format!("events of EDN have no field for the part {:?}", part.name());
         ReadError::of_file(ReadProblem::CannotObey(why.into()))
     })?;

@@ -6,7 +6,7 @@ use rustc_hash::FxHashMap;
 
 use super::record::{self, Cell, Record};
 use crate::account::DraftReading;
-use crate::account::ledger::MetOperations;
+use crate::account::ledger::MetNames;
 use crate::conventions::{Raw, of_store};
 use crate::events::place::index32;
 use crate::models::function::Function;
@@ -35,7 +35,7 @@ pub(super) struct Field {
 
 pub(super) struct Layout {
     told: Reading,
-    operations: MetOperations,
+    operations: MetNames,
     pub(super) fields: Vec<Field>,
     numbers: FxHashMap<Arc<str>, u32>,
     members: FxHashMap<(u32, Arc<str>), u32>,
@@ -116,7 +116,7 @@ impl Layout {
             renames_numbers: ["0", "1"].iter().any(|word| told.function(word).is_some()),
             unit: told.unit(),
             told,
-            operations: MetOperations::default(),
+            operations: MetNames::default(),
             fields: Vec::new(),
             numbers: FxHashMap::default(),
             members: FxHashMap::default(),
