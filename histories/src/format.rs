@@ -214,6 +214,10 @@ fn read_foreign(
     if format == Format::PorcupineLog {
         raw.ledger.account.restarts = jepsen::restarts(encoding::utf8(bytes)?);
         is_as_stated &= raw.ledger.account.restarts.is_empty();
+        // Jepsen logged tests of several keys under the same prefix.
+        let mut events = stated.iter().flat_map(|recording| &recording.events);
+        raw.has_keyed_reads = events.any(porcupine::asks_for_key);
+        is_as_stated &= !raw.has_keyed_reads;
     }
     match stated {
         Some(recording) if is_as_stated => {

@@ -57,6 +57,8 @@ pub(crate) struct Raw<'a> {
     pub(crate) has_clients: bool,
     /// Whether updates have numbers in a field for answers.
     pub(crate) answers_updates: bool,
+    /// Whether reads ask for keys, in a format that states all else.
+    pub(crate) has_keyed_reads: bool,
     /// The members beside the operations that are not read.
     pub(crate) members: Vec<Arc<str>>,
     pub(super) glance: Glance,
@@ -108,6 +110,7 @@ impl<'a> Raw<'a> {
             packed: Packed::default(),
             has_clients: true,
             answers_updates: false,
+            has_keyed_reads: false,
             members: Vec::new(),
             glance: Glance::default(),
             extras,

@@ -367,7 +367,7 @@ impl Raw<'_> {
             self.header.model = self.glance.store(!self.extras.key.is_empty());
         }
         let keyed = match self.options.keyed {
-            Keyed::Detect if !guesses => Keyed::No,
+            Keyed::Detect if !guesses && !self.has_keyed_reads => Keyed::No,
             keyed => keyed,
         };
         let is_keyed = rules.infer_keys(&self.glance.keys, keyed, packed)?;

@@ -60,6 +60,13 @@ pub(crate) fn read_log(bytes: &[u8], options: &ReadOptions) -> Result<Recording,
     gather.finish()
 }
 
+/// Whether an event is the call of a read with `[key nil]`.
+pub(crate) fn asks_for_key(event: &Event) -> bool {
+    let is_pair =
+        matches!(&event.value, Some(Value::List(pair)) if matches!(pair[..], [_, Value::Null]));
+    is_pair && event.is_call() && event.f == Function::Read
+}
+
 fn no_event(text: &str) -> ReadError {
     let place = Place { line: 1, column: 1 };
     let expected = "an event such as INFO  jepsen.util - 3 :invoke :write 2";

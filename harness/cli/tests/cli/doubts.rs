@@ -567,3 +567,17 @@ fn a_line_that_may_hold_operations_is_not_left_out() {
         &["2 left out"],
     );
 }
+
+#[test]
+fn a_log_has_keys_under_any_logger() {
+    let events = [
+        ":invoke :write [\"x\" 1]",
+        ":ok :write [\"x\" 1]",
+        ":invoke :read [\"y\" nil]",
+        ":ok :read [\"y\" nil]",
+    ];
+    for logger in ["jepsen.util -", "jepsen.print:"] {
+        let log = events.map(|event| format!("INFO  {logger} 0 {event}\n"));
+        check(&log.concat(), "", 0, &[]);
+    }
+}

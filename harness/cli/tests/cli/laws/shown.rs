@@ -56,9 +56,6 @@ impl<'a> Setup<'a> {
         if matches!(reader, Reader::Events | Reader::Records | Reader::Table) {
             options.push("--time-unit=ns".to_owned());
         }
-        if reader == Reader::Log {
-            options.push("--keyed=yes".to_owned());
-        }
         let mut chance = trial.chance(&format!("{turn} {}", trial.row.header()));
         if reader != Reader::Log && chance.percent(50) {
             options.push(format!("--clock-error={}ms", 2 * STEP));
@@ -79,7 +76,7 @@ impl<'a> Setup<'a> {
     /// The same options for our own format. A few records are too few to infer another reading.
     fn native(&self) -> Self {
         let mut options = self.options.clone();
-        options.retain(|option| !option.starts_with("--time-unit") && option != "--keyed=yes");
+        options.retain(|option| !option.starts_with("--time-unit"));
         Setup {
             reader: Reader::Native,
             options,
