@@ -13,6 +13,9 @@
 //! Everything is measured from call to return as the recording has it: in nanoseconds where every
 //! event has a time and times never go backwards, in events otherwise (see [`Unit`]).
 
+use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
+
 use testimony_history::{Model as Kind, RecordedHistory, Value};
 
 pub use crate::consistency::examination::{
@@ -55,6 +58,23 @@ pub fn examine_with_clock_error(
     history: &RecordedHistory,
     clock_error: u64,
 ) -> Result<Examination, String> {
+    examine_within(model, initial, history, clock_error, &|search| search(None))
+}
+
+/// The search for the guarantees. It leaves them unknown once its flag is raised.
+pub type GuaranteeSearch<'a> = &'a dyn Fn(Option<Arc<AtomicBool>>) -> Guarantees;
+
+/// The same for a caller with a clock: `within` runs the only part that searches.
+///
+/// # Errors
+/// Those of [`examine`].
+pub fn examine_within(
+    model: Kind,
+    initial: Option<&Value>,
+    history: &RecordedHistory,
+    clock_error: u64,
+    within: &dyn Fn(GuaranteeSearch<'_>) -> Guarantees,
+) -> Result<Examination, String> {
     covers(model, history.operations().len())?;
     if let Some(problem) = malformed(history) {
         return Err(problem);
@@ -64,7 +84,7 @@ pub fn examine_with_clock_error(
     let mut found = Findings::new(history, &spans);
     found.has_clock_error = clock_error > 0;
     let counted = examiner(initial, &mut found)?;
-    let judge = |worst: &[_]| guarantees(model, initial, history, worst);
+    let judge = |worst: &[_]| within(&|stop| guarantees(model, initial, history, worst, stop));
     Ok(found.conclude(unit, counted, &judge))
 }
 

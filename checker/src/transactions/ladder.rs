@@ -116,6 +116,15 @@ impl<'a> Ladder<'a> {
         }
     }
 
+    /// Glances at the levels that have not been tried.
+    pub(super) fn glance_at_others(&mut self, budget: &Budget) {
+        for level in self.levels().into_iter().rev() {
+            if self.result(level).is_none() && !budget.stopped() {
+                self.attempt(level, glance(self.decider.history), budget);
+            }
+        }
+    }
+
     fn attempt(&mut self, level: Level, steps: u64, budget: &Budget) {
         if self.standing(level) != Standing::Undecided {
             return;

@@ -54,7 +54,7 @@ pub fn check_recording(recording: &Recording, budget: &Budget) -> Result<Judgeme
 
 /// Judges the levels that are asked for, and no others.
 pub fn check(history: &Transactions, question: &Question, budget: &Budget) -> Judgement {
-    Survey::new(history, question, question.levels.is_empty(), budget)
+    Survey::of_asked(history, question, budget)
         .conclude(budget)
         .0
 }
@@ -69,6 +69,19 @@ impl<'a> Survey<'a> {
     /// Decides every level. Those that are not asked for get a small part of the budget.
     pub fn of(history: &'a Transactions, question: &'a Question, budget: &Budget) -> Self {
         Survey::new(history, question, true, budget)
+    }
+
+    /// Decides only what the verdict needs: the levels that are asked for, or else all.
+    pub fn of_asked(history: &'a Transactions, question: &'a Question, budget: &Budget) -> Self {
+        Survey::new(history, question, question.levels.is_empty(), budget)
+    }
+
+    /// Adds the other levels, within a budget of their own.
+    pub fn add_other_levels(&mut self, budget: &Budget) {
+        if self.ladder.decider.history.audits().is_none() {
+            self.ladder.glance_at_others(budget);
+        }
+        self.is_whole = true;
     }
 
     fn new(

@@ -4,6 +4,9 @@
 
 mod stretch;
 
+use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
+
 use rustc_hash::FxHashMap;
 use testimony_history::{Model, Promise, RecordedHistory, Value};
 
@@ -37,12 +40,13 @@ pub(crate) fn guarantees(
     initial: Option<&Value>,
     history: &RecordedHistory,
     suspects: &[Recorded],
+    stop: Option<Arc<AtomicBool>>,
 ) -> Guarantees {
     let steps = STEPS_MAX.min(STEPS.0 + STEPS.1 * history.operations().len() as u64);
     let budget = Budget {
         steps,
         bytes: BYTES,
-        stop: None,
+        stop,
         threads: 1,
     };
     let is_whole = history.operations().len() <= OPERATIONS_MAX;

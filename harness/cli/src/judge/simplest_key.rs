@@ -9,7 +9,7 @@ use crate::files::history_file::HistoryFile;
 use crate::files::keys::{KEYS_MAX, listed};
 use crate::judge::judged::Judged;
 
-/// The verdict is known already, so the comparison is bounded, alike on every machine: this many
+/// The verdict is known already, so the comparison is bounded, also without a clock: this many
 /// operations of other keys, and this many steps for each key.
 const OPERATIONS_MAX: usize = 20_000;
 const STEPS_MAX: u64 = 20_000;
@@ -103,7 +103,7 @@ impl Comparison {
         let (mut rivals, mut left) = (Vec::new(), OPERATIONS_MAX);
         let keys = file.history.by_key().into_iter();
         for (_, numbers) in keys.filter(|(key, _)| Some(key) != first.key.as_ref()) {
-            if rivals.len() == KEYS_MAX || numbers.len() > left {
+            if rivals.len() == KEYS_MAX || numbers.len() > left || budget.stopped() {
                 self.unchecked += 1;
                 continue;
             }

@@ -63,7 +63,7 @@ fn history_of(plan: &RunSpec, run: &Simulated) -> Option<HistoryFile> {
 
 /// The kind of harm that the report of this run would name. It takes longer than the verdict.
 pub(crate) fn harm(plan: &RunSpec, run: &Simulated, limits: &Limits) -> Option<HarmKind> {
-    let mut checked = Checked::of_run(history_of(plan, run)?, limits).ok()?;
+    let mut checked = Checked::of_run(history_of(plan, run)?, &limits.for_fixed_bytes()).ok()?;
     checked.file.recall_all().ok()?;
     losses::count(&mut checked, &run.summary, &injections(run));
     checked.report().harm()

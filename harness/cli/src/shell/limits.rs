@@ -112,6 +112,14 @@ impl Limits {
         result
     }
 
+    /// The same for a single search.
+    pub(crate) fn search_after_verdict<T>(&self, search: impl FnOnce(&Budget) -> T) -> T {
+        self.after_verdict(|limits| {
+            let (budget, _deadline) = limits.start();
+            search(&budget)
+        })
+    }
+
     /// The limits for one of many simulated runs, which are the same on every machine.
     pub(crate) fn for_verdict(&self) -> Self {
         Limits {
@@ -121,7 +129,7 @@ impl Limits {
             threads: Some(1),
             test_model: self.test_model,
             verdict_only: true,
-            ..Limits::default()
+            ..Limits::default().for_fixed_bytes()
         }
     }
 
@@ -153,11 +161,6 @@ impl Limits {
     pub(crate) fn judge_again(&self, after: f64, found_after: f64) -> (Budget, Deadline) {
         let left = self.time().saturating_sub(seconds(after));
         self.start_with(left.max(to_judge_again(seconds(found_after))))
-    }
-
-    /// The same for what can be done without, after so many seconds.
-    pub(crate) fn with_what_is_left(&self, after: f64) -> (Budget, Deadline) {
-        self.start_with(self.time().saturating_sub(seconds(after)))
     }
 
     /// The same with another time.
@@ -241,6 +244,8 @@ mod tests {
                 .after_verdict(Limits::time)
                 .is_zero()
         );
+        assert!(limits.search_after_verdict(Budget::stopped));
+        assert!(limits.for_verdict().after_verdict(Limits::time) > FOR_EXTRAS);
         let next = limits.for_next_history();
         assert_eq!(
             next.after_verdict(|extras| extras.time_limit),

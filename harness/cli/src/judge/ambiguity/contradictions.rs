@@ -1,8 +1,9 @@
 //! Counts the wrong answers of a violation, so that it is shown under the reading with the fewest.
 
 use std::collections::HashSet;
+use std::sync::Arc;
 
-use testimony_checker::examination::{self, Examination, examine};
+use testimony_checker::examination::{self, Examination, examine_within};
 use testimony_history::compact::{Action, Fate, ValueId};
 use testimony_history::{Contents, Value};
 
@@ -22,8 +23,17 @@ pub(super) fn contradictions(file: &HistoryFile) -> u64 {
     if file.model().contents() == Contents::Holder {
         return double_grants(file);
     }
-    let examined = examination::covers(file.model(), file.history.len())
-        .and_then(|()| examine(file.model(), file.initial.as_ref(), &file.history.expand()));
+    let examined = examination::covers(file.model(), file.history.len()).and_then(|()| {
+        let history = file.history.expand();
+        // Only the counts are wanted, so the search for guarantees stops at once.
+        examine_within(
+            file.model(),
+            file.initial.as_ref(),
+            &history,
+            0,
+            &|search| search(Some(Arc::new(true.into()))),
+        )
+    });
     if let Ok(examination) = examined {
         return wrong_answers(&examination);
     }

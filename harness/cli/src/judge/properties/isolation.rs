@@ -45,7 +45,9 @@ fn survey(database: &Database, limits: &Limits) -> Judged {
     if limits.verdict_only {
         return Judged::new(check(history, question, &budget), watch.seconds());
     }
-    let (survey, seconds) = (Survey::of(history, question, &budget), watch.seconds());
+    let mut survey = Survey::of_asked(history, question, &budget);
+    let seconds = watch.seconds();
+    limits.search_after_verdict(|budget| survey.add_other_levels(budget));
     let (judgement, levels) = survey.conclude(&budget);
     let mut judged = Judged::new(judgement, seconds);
     judged.detail.levels = Some(levels);

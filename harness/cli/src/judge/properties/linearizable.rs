@@ -4,7 +4,7 @@ use std::panic::resume_unwind;
 use std::sync::atomic::Ordering;
 use std::thread;
 
-use testimony_checker::examination::{self, Examination, examine_with_clock_error};
+use testimony_checker::examination::{self, Examination, examine_within};
 use testimony_checker::promises::{Inquiry, check_recording};
 use testimony_checker::{Budget, Judgement, Verdict, decide_compact, decide_recorded};
 use testimony_history::Recording;
@@ -26,16 +26,15 @@ pub(in crate::judge) struct Linearizability(pub(in crate::judge) Scrutiny);
 
 impl Check for Linearizability {
     fn judge(&self, file: &mut HistoryFile, limits: &Limits) -> Judged {
-        let watch = Stopwatch::start();
         let mut judged = each_key(file, limits);
         match &mut judged.judgement.verdict {
             Verdict::Linearizable(_) => across_keys(&mut judged, file, limits),
             Verdict::Illegal(found) if !limits.verdict_only => {
                 if judged.judgement.partitions > 1 && found.key.is_some() {
-                    let (budget, _deadline) = limits.with_what_is_left(watch.seconds());
                     let log = &mut judged.shrinking;
-                    judged.keys =
-                        Comparison::of(found, judged.has_preface, log, file, self.0, &budget);
+                    judged.keys = limits.search_after_verdict(|budget| {
+                        Comparison::of(found, judged.has_preface, log, file, self.0, budget)
+                    });
                 }
                 let denied = Denied::of(found, &file.history, file.initial.as_ref());
                 let updates = denied.iter().flat_map(|denied| &denied.updates);
@@ -77,7 +76,7 @@ fn each_key(file: &HistoryFile, limits: &Limits) -> Judged {
     }
     deadline.restart(limits.for_reasons(seconds, file.history.len()));
     thread::scope(|scope| {
-        let examining = scope.spawn(|| examined(file));
+        let examining = scope.spawn(|| examined(file, limits));
         let mut judged = Judged::conclude(decision, limits.logs_shrinking, seconds);
         let examination = examining.join().unwrap_or_else(|it| resume_unwind(it));
         judged.detail.has_other_answers =
@@ -97,7 +96,7 @@ fn is_other_answer(row: &Row) -> bool {
 }
 
 /// How stale the answers are and which weaker promises hold, or why that is not known.
-fn examined(file: &HistoryFile) -> Result<Examination, String> {
+fn examined(file: &HistoryFile, limits: &Limits) -> Result<Examination, String> {
     // Expanding a history that is too long would take its memory for nothing.
     examination::covers(file.model(), file.history.len())?;
     // "Staleness explains nothing" would be said of a read that its run has just called stale.
@@ -108,7 +107,13 @@ fn examined(file: &HistoryFile) -> Result<Examination, String> {
     }
     let error = file.recording.header.clock_error();
     let history = file.history.expand();
-    examine_with_clock_error(file.model(), file.initial.as_ref(), &history, error)
+    examine_within(
+        file.model(),
+        file.initial.as_ref(),
+        &history,
+        error,
+        &|search| limits.search_after_verdict(|budget| search(budget.stop.clone())),
+    )
 }
 
 /// Where the clock cannot order a client's calls, their order may close a cycle through several

@@ -58,9 +58,8 @@ impl Check for WeakerPromise {
         let mut inquiry = Inquiry::of_columns(initial, &file.history, &budget, error);
         let mut judged = Judged::new(inquiry.judge(self.0), watch.seconds());
         if !limits.verdict_only {
-            judged.detail.other_promises = limits.after_verdict(|limits| {
-                let (budget, _deadline) = limits.start();
-                inquiry.stop_with(&budget);
+            judged.detail.other_promises = limits.search_after_verdict(|budget| {
+                inquiry.stop_with(budget);
                 inquiry.others(self.0)
             });
             drop(inquiry);
