@@ -177,10 +177,12 @@ impl Scene {
             let reasons = it.iter().map(|edge| edge.why);
             reasons.eq([Why::RealTime, Why::WriteOrder])
         };
+        let mut sentences = found.explanation.sentences.clone();
+        sentences.extend(records.threads(&chosen));
         Scene {
             repeats_headline: is_stale(cycle),
             headline: phrase::sentence(&found.explanation.headline),
-            sentences: found.explanation.sentences.clone(),
+            sentences,
             cycle: edges.unwrap_or_default(),
             letter: "",
             unseen,

@@ -581,3 +581,16 @@ fn a_log_has_keys_under_any_logger() {
         check(&log.concat(), "", 0, &[]);
     }
 }
+
+#[test]
+fn a_report_names_the_process_behind_a_thread() {
+    let history = [
+        "0 invoke release nil",
+        "0 info release nil",
+        "1 invoke acquire nil",
+        "1 ok acquire nil",
+        "2 invoke acquire nil",
+        "2 ok acquire nil",
+    ];
+    check(&edn(&history), "", 1, &["p0 stands for the file's p2"]);
+}

@@ -103,6 +103,35 @@ impl<'a> Records<'a> {
         error.map(|error| phrase::shorten(&error, ERROR_MAX))
     }
 
+    /// The file's process, if it is another than the operation's. A lock's holder keeps its name
+    /// when Jepsen gives its thread a new process.
+    fn later_process(&self, operation: &Recorded) -> Option<i64> {
+        match further(self.events.get(&operation.call.index)?, "process_recorded")? {
+            Value::Int(process) => Some(*process),
+            _ => None,
+        }
+    }
+
+    /// Says which of the file's processes the sentences call by the number of their thread.
+    pub(super) fn threads(&self, operations: &[&Recorded]) -> Option<String> {
+        let mut names = Vec::from_iter(operations.iter().filter_map(|operation| {
+            let later = self.later_process(operation)?;
+            Some(format!(
+                "p{} stands for the file's p{later} too",
+                operation.process
+            ))
+        }));
+        if names.is_empty() {
+            return None;
+        }
+        names.sort();
+        names.dedup();
+        Some(format!(
+            "A thread keeps its lock when it goes on as a new process, so {}.",
+            names.join(", and ")
+        ))
+    }
+
     /// The note that accompanies an operation.
     pub(super) fn note(&self, found: &Counterexample, operation: &Recorded) -> Option<String> {
         let index = operation.call.index;
@@ -122,9 +151,7 @@ impl<'a> Records<'a> {
             }
             notes.extend(self.error(recorded));
         }
-        // A lock's holder keeps its name when Jepsen gives its thread a new process.
-        let call = self.events.get(&index);
-        if let Some(Value::Int(process)) = call.and_then(|call| further(call, "process_recorded")) {
+        if let Some(process) = self.later_process(operation) {
             notes.push(format!("recorded as p{process}"));
         }
         (!notes.is_empty()).then(|| notes.join("; "))
