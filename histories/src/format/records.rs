@@ -263,8 +263,11 @@ impl<'a, 'r> RecordCollector<'a, 'r> {
     /// Shows a record of the sample to the clock and to the outcomes.
     fn foresee(&mut self, record: &Record, are_events: bool) {
         let Some(f) = &record.f else { return };
-        self.raw.answers_updates |=
-            !record.reads() && matches!(record.value(Part::Output), Some(Value::Int(_)));
+        self.raw.answers_updates |= !record.reads()
+            && matches!(
+                record.value(Part::Output),
+                Some(Value::Int(_) | Value::Number(_))
+            );
         if !are_events || event::returns(record) {
             self.outcomes.foresee(record, f, &mut self.raw.ledger);
         }

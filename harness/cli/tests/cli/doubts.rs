@@ -284,6 +284,7 @@ fn a_key_in_a_list_and_a_filler_are_no_values() {
 fn no_answer_of_an_update_is_dropped() {
     for (model, field, history, code) in [
         ("counter", "result", "add,1,1 add,1,1", 3),
+        ("counter", "result", "add,1,1.0 add,2,3.0 add,2,3.0", 1),
         ("counter", "result", "add,1,1 get,,1", 0),
         ("set", "result", "add,p,1 add,p,1", 3),
         ("set", "added", "add,p,true add,q,false", 3),

@@ -52,8 +52,10 @@ impl AnswerFacts {
             self.counts_removed |=
                 matches!(end.value, Some(Value::Int(0 | 1))) && end.value != call.value;
         } else if call.f != Function::Acquire {
-            self.balances |= matches!(end.value, Some(Value::Int(told)) if differs(told, call));
-            if matches!(end.value, Some(Value::Int(_))) && end.result.is_none() {
+            let number = end.value.as_ref().and_then(whole_number);
+            self.balances |=
+                end.value != call.value && number.is_some_and(|told| differs(told, call));
+            if number.is_some() && end.result.is_none() {
                 self.first_number.get_or_insert(placed.line);
             }
         } else if end.value != call.value {
@@ -139,10 +141,27 @@ pub(super) fn tell(event: &mut Event, call: &Event, model: Option<Model>, told: 
                 event.value = Some(Value::Int(number));
             }
         }
-        (_, Some(value)) if event.result.is_none() && is_answer(&f, value, call, told.balances) => {
+        (Function::Add | Function::Increment | Function::Decrement, Some(value))
+            if told.balances
+                && event.result.is_none()
+                && let Some(total) = whole_number(value) =>
+        {
+            event.result = Some(Value::Int(total));
+            event.value = None;
+        }
+        (_, Some(value)) if event.result.is_none() && is_answer(&f, value, call) => {
             event.result = event.value.take();
         }
         _ => {}
+    }
+}
+
+/// A total may be written as `7.0`, or as text.
+fn whole_number(value: &Value) -> Option<i64> {
+    match value.canonical() {
+        Value::Int(number) => Some(number),
+        Value::Str(text) => text.parse().ok(),
+        _ => None,
     }
 }
 
@@ -156,13 +175,12 @@ fn token(parts: &[(Arc<str>, Value)]) -> Option<Value> {
 }
 
 /// Whether a value tells what an update came to, and does not repeat what it was called with.
-fn is_answer(f: &Function, value: &Value, call: &Event, balances: bool) -> bool {
+fn is_answer(f: &Function, value: &Value, call: &Event) -> bool {
     let repeats = call.value.as_ref() == Some(value);
     match (f, value) {
         (Function::Acquire | Function::Contains | Function::Remove, Value::Bool(_)) => !repeats,
         (Function::Add, Value::Bool(_)) => !repeats,
         (Function::Acquire, Value::Int(_) | Value::Number(_)) => !repeats,
-        (Function::Add | Function::Increment | Function::Decrement, Value::Int(_)) => balances,
         _ => false,
     }
 }
