@@ -27,13 +27,13 @@ struct IdiomLimit {
 const LIMITS: [IdiomLimit; 5] = [
     IdiomLimit {
         idiom: Idiom::ArgumentCalledIt,
-        count: 3_205,
+        count: 3_201,
         name: "closure arguments called `it`",
         advice: "name the argument for what it is",
     },
     IdiomLimit {
         idiom: Idiom::PackedAssignment,
-        count: 1_768,
+        count: 1_767,
         name: "assignments packed into tuples",
         advice: "write one `let` for each value",
     },
