@@ -133,6 +133,7 @@ const APPENDIX: &[(&str, &[Page])] = &[
             "findings/omnipaxos-delta-snapshot",
             "findings/omnipaxos-withdrawn-promise",
             "findings/omnipaxos-repeated-delta",
+            "findings/raft-io-stale-read",
             "findings/postgres-commit-race",
             "findings/pysyncobj-snapshot-commit",
             "findings/pysyncobj-journal-cleared",

@@ -1,5 +1,6 @@
 //! Lets a test bring a state machine, a generator of its operations and a model.
 
+mod forgetful;
 mod recorded_model;
 
 use std::marker::PhantomData;
@@ -12,6 +13,7 @@ use testimony_engine::workload::Draw;
 use testimony_history::Value;
 use testimony_sim::{Completed, Operation, OwnOperations, Simulator};
 
+use super::watchdog::{self, OwnCall};
 use crate::shell::limits::TestModel;
 
 /// A state machine of your own, with what its clients do and what they may be told.
@@ -39,6 +41,9 @@ pub trait Testable: StateMachine {
 
     #[doc(hidden)]
     fn simulator<R: Replica<Machine = Self>>() -> Simulator;
+
+    #[doc(hidden)]
+    fn can_show_losses() -> bool;
 }
 
 impl Testable for Store {
@@ -47,6 +52,10 @@ impl Testable for Store {
     fn simulator<R: Replica<Machine = Self>>() -> Simulator {
         Simulator::of::<R>()
     }
+
+    fn can_show_losses() -> bool {
+        true
+    }
 }
 
 impl<M: Operations> Testable for M {
@@ -54,6 +63,10 @@ impl<M: Operations> Testable for M {
 
     fn simulator<R: Replica<Machine = Self>>() -> Simulator {
         Simulator::with_operations::<R, Simulated<M>>()
+    }
+
+    fn can_show_losses() -> bool {
+        watchdog::during(OwnCall::Forgetful, forgetful::is_exposed::<M>)
     }
 }
 
@@ -67,7 +80,9 @@ impl<M: Operations> OwnOperations for Simulated<M> {
         draw: &mut Draw<'_>,
         last: Option<Completed<M>>,
     ) -> Operation<M::Command, M::Query> {
-        M::generate(draw, last)
+        watchdog::during(OwnCall::Generator { key: draw.key }, || {
+            M::generate(draw, last)
+        })
     }
 
     fn key(operation: &Operation<M::Command, M::Query>) -> Option<Value> {

@@ -26,6 +26,9 @@ const UNSEEDED_TOKIO: &str = ". First put `build.rustflags = [\"--cfg\", \"tokio
     .cargo/config.toml, without which `tokio::select!` and `watch` channels choose at random";
 const UNSEEDED_FUTURES: &str =
     ". `futures::select!` chooses at random too, unlike `select_biased!`";
+/// The search knows no shortcuts for a test's own model. At the usual limit, operations without
+/// keys would take minutes for each undecided run.
+const MODEL_STEPS_MAX: u64 = 10_000_000;
 /// The start of an async node may wait for so many saves in a row before it shows its role.
 const STARTING_SAVES_MAX: u32 = 10;
 
@@ -36,6 +39,7 @@ pub(super) struct Protocol {
     /// Present if the protocol has operations of its own.
     model: Option<TestModel>,
     is_async: bool,
+    pub(super) can_show_losses: fn() -> bool,
     first_role: fn(&Setup) -> Option<Role>,
     pub(super) watchdog: &'static Watchdog,
 }
@@ -47,6 +51,7 @@ impl Protocol {
             simulator: R::Machine::simulator::<R>().watched_by(watchdog),
             model: R::Machine::MODEL,
             is_async: R::IS_ASYNC,
+            can_show_losses: R::Machine::can_show_losses,
             watchdog,
             first_role: first_role::<R>,
         }
@@ -55,6 +60,7 @@ impl Protocol {
     pub(super) fn limits(self) -> Limits {
         Limits {
             test_model: self.model,
+            step_limit: self.model.and(Some(MODEL_STEPS_MAX)),
             ..Limits::default()
         }
     }

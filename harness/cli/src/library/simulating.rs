@@ -164,6 +164,13 @@ fn test(protocol: Protocol, method: Method, options: &Options) -> Result<Report,
     if !protocol.repeats(trial.as_ref().unwrap_or(&setup.usual))? {
         return Err(Failure::usage(anyhow!(protocol.not_deterministic())));
     }
+    if !(protocol.can_show_losses)() {
+        return Err(Failure::usage(anyhow!(
+            "this test would pass a state machine that forgets every command. Let `generate` make \
+             several operations for each key, with responses that depend on the earlier ones, and \
+             let the model reject wrong responses"
+        )));
+    }
     search(protocol, &mut setup)
 }
 

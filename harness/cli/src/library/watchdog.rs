@@ -7,6 +7,7 @@ mod overflow;
 mod pulse;
 mod thread_time;
 
+use std::cell::RefCell;
 use std::panic::resume_unwind;
 use std::path::Path;
 use std::sync::atomic::AtomicBool;
@@ -23,6 +24,7 @@ use super::tracing::stack_bytes;
 use crate::shell::console;
 use crate::shell::failure::Failure;
 use overflow::FaultGuard;
+pub(super) use pulse::OwnCall;
 use pulse::{Halt, Pulse};
 use thread_time::Sample;
 
@@ -45,12 +47,27 @@ pub(super) struct Watchdog {
     has_given_up: AtomicBool,
 }
 
-/// What a run holds while it is followed.
-struct RunHandle {
+thread_local! {
+    /// The last run that has begun on this thread.
+    static FOLLOWED: RefCell<Option<FollowedRun>> = const { RefCell::new(None) };
+}
+
+struct FollowedRun {
+    reporter: PanicReporter,
+    _fault_guard: FaultGuard,
+}
+
+/// Tells the watchdog of its run if a panic drops it.
+#[derive(Clone)]
+struct PanicReporter {
     pulse: Arc<Pulse>,
     panicked: Arc<OnceLock<Arc<Pulse>>>,
+}
+
+/// What the simulator holds during a run.
+struct RunHandle {
+    reporter: PanicReporter,
     is_traced: bool,
-    _fault_guard: FaultGuard,
 }
 
 /// A run, as it was at the last look.
@@ -118,6 +135,22 @@ pub(super) fn guard<T: Send + 'static>(
     worker.join().unwrap_or_else(|panic| resume_unwind(panic))
 }
 
+/// Calls the test's generator or model, for the last run of this thread.
+pub(super) fn during<T>(call: OwnCall, work: impl FnOnce() -> T) -> T {
+    let reporter = FOLLOWED.with_borrow(|run| run.as_ref().map(|run| run.reporter.clone()));
+    let Some(PanicReporter { pulse, .. }) = &reporter else {
+        return work();
+    };
+    // During a run, this count is the number of an activity of the nodes.
+    if !pulse.is_simulating.load(Relaxed) {
+        pulse.activities.fetch_add(1, Relaxed);
+    }
+    *pulse.own_call() = Some(call);
+    let result = work();
+    *pulse.own_call() = None;
+    result
+}
+
 impl Watchdog {
     /// Follows a run on this thread, as [`RunWatcher::watch`] does.
     pub(super) fn follow(&self, plan: Option<&RunSpec>) -> Observer {
@@ -132,10 +165,18 @@ impl Watchdog {
             sample: None,
             stuck_for: Duration::ZERO,
         });
-        let handle = RunHandle {
-            _fault_guard: FaultGuard::new(Arc::clone(&pulse.fault)),
+        // A thread has one guard at a time.
+        FOLLOWED.take();
+        let reporter = PanicReporter {
             pulse,
             panicked: Arc::clone(&self.panicked),
+        };
+        FOLLOWED.set(Some(FollowedRun {
+            _fault_guard: FaultGuard::new(Arc::clone(&reporter.pulse.fault)),
+            reporter: reporter.clone(),
+        }));
+        let handle = RunHandle {
+            reporter,
             is_traced: self.traces_next_run.swap(false, Relaxed),
         };
         Box::new(move |activity| handle.note(activity))
@@ -176,7 +217,7 @@ impl WatchedRun {
         let pulse = self.pulse.upgrade()?;
         let calls = pulse.activities.load(Relaxed);
         let sample = pulse.thread.sample();
-        if calls == self.calls {
+        if calls == self.calls && pulse.may_get_stuck() {
             self.stuck_for += thread_time::used(self.sample, sample, INTERVAL);
         } else {
             self.stuck_for = Duration::ZERO;
@@ -194,8 +235,11 @@ impl WatchedRun {
 
 impl RunHandle {
     fn note(&self, activity: &NodeActivity<'_>) {
-        self.pulse.last_node.store(activity.node.0, Relaxed);
-        self.pulse.activities.fetch_add(1, Relaxed);
+        self.reporter
+            .pulse
+            .last_node
+            .store(activity.node.0, Relaxed);
+        self.reporter.pulse.activities.fetch_add(1, Relaxed);
         if self.is_traced && activity.kind != Activity::Routine {
             console::tell(&activity.to_string());
         }
@@ -203,6 +247,12 @@ impl RunHandle {
 }
 
 impl Drop for RunHandle {
+    fn drop(&mut self) {
+        self.reporter.pulse.is_simulating.store(false, Relaxed);
+    }
+}
+
+impl Drop for PanicReporter {
     fn drop(&mut self) {
         if thread::panicking() {
             self.panicked.get_or_init(|| Arc::clone(&self.pulse));

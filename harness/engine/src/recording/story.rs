@@ -137,8 +137,12 @@ pub enum Happening {
         to: String,
         /// When it was sent.
         sent: Nanos,
-        /// What has happened since, in words: `n1 restarted`.
-        crossed: String,
+        /// The one of the two that has changed.
+        node: String,
+        /// The term that it has entered; absent if it has restarted.
+        term: Option<u64>,
+        /// The kind of message.
+        kind: String,
         /// The beginning of the message.
         contents: String,
     },

@@ -166,7 +166,10 @@ pub(super) fn accuse_recurrence(
         }
         _ => {
             let text = "The simulation used up its events, as it does in a loop of messages.";
-            stall(text.to_owned()).showing(Symptom::MessageLoop)
+            let mut finding = stall(text.to_owned()).showing(Symptom::MessageLoop);
+            // The simulator names the busiest links and kinds of messages there.
+            finding.lines = evidence.remarks.to_vec();
+            finding
         }
     };
     finding.severity = Severity::Violation;

@@ -6,6 +6,7 @@
 
 mod cast;
 mod focus;
+mod late_messages;
 mod stops;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -230,20 +231,9 @@ fn turn(moment: &Moment, cast: &Cast, focus: &Focus, stops: &Stops<'_>) -> Optio
             };
             format!("{node} {says}")
         }
-        Happening::Late {
-            from,
-            to,
-            sent,
-            crossed,
-            contents,
-        } => {
-            weight = if focus.is_recent_late_message(time) {
-                Weight::Cause
-            } else {
-                Weight::Remark
-            };
-            let sent = Instants::telling_apart([]).say(sent.0);
-            format!("{to} gets what {from} sent at {sent} s, before {crossed}: {contents}")
+        Happening::Late { .. } if focus.tells_late_message(moment) => {
+            weight = Weight::Cause;
+            late_messages::in_words(moment)?
         }
         Happening::Injected { injection, action } => {
             format!("injection {injection}: {}", links::command(action))

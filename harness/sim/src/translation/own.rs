@@ -7,6 +7,7 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 use serde_json::{Value as Json, json};
 use testimony_consensus::machine::StateMachine;
+use testimony_consensus::replica::Description;
 use testimony_engine::json::{from_value, to_value};
 use testimony_engine::workload::{CallSource, Draw, LastCall};
 use testimony_history::{Answer, Call, Function, Value};
@@ -39,6 +40,20 @@ pub struct Completed<M: StateMachine> {
     pub operation: Operation<M::Command, M::Query>,
     /// What it was told.
     pub response: M::Response,
+}
+
+impl<M: StateMachine> Completed<M> {
+    /// Executes an operation on a machine.
+    pub fn on(machine: &mut M, operation: OperationOf<M>) -> Self {
+        let response = match &operation {
+            Operation::Command(command) => machine.apply(command),
+            Operation::Query(query) => machine.query(query),
+        };
+        Completed {
+            operation,
+            response,
+        }
+    }
 }
 
 /// What the simulator needs of `testimony::protocol::Operations`, which also names a model.
@@ -113,23 +128,25 @@ fn encode_call<M: StateMachine>(operation: &OperationOf<M>) -> Call {
         Operation::Command(command) => call_of(COMMAND, &written(command)),
         Operation::Query(query) => call_of(QUERY, &written(query)),
     };
-    let mut forms = by_variant(&whole).into_iter().chain([whole]);
+    let debug_name = match operation {
+        Operation::Command(command) => Description::of(command).kind,
+        Operation::Query(query) => Description::of(query).kind,
+    };
+    let mut forms = by_variant(&whole, debug_name).into_iter().chain([whole]);
     let exact = forms.find(|call| decode_call::<M>(call).as_ref() == Some(operation));
     exact.unwrap_or_else(|| panic!("the operation {operation:?} {NOT_JSON}"))
 }
 
-/// The call under the name of its variant, if serde has written it as one.
-fn by_variant(whole: &Call) -> Option<Call> {
+/// The call under the name of its variant, if serde has written it as one. Only the name that
+/// `Debug` writes tells a variant from a text, and from a struct with one field.
+fn by_variant(whole: &Call, debug_name: &str) -> Option<Call> {
     let call = match whole.value.as_ref()? {
         Value::Str(name) => call_of(name, &Value::Null),
         Value::Map(fields) if let [(name, argument)] = &fields[..] => call_of(name, argument),
         _ => return None,
     };
-    let name = call.f.name();
-    let is_word = name
-        .chars()
-        .all(|letter| letter.is_alphabetic() || "-_".contains(letter));
-    (is_word && !name.is_empty()).then_some(call)
+    let name = call.f.name().replace(['-', '_'], "");
+    name.eq_ignore_ascii_case(debug_name).then_some(call)
 }
 
 fn call_of(function: &str, argument: &Value) -> Call {

@@ -33,11 +33,9 @@ impl World<'_> {
             return;
         }
         let ends = [&self.nodes[from], &self.nodes[to]];
-        let crossed = if let Some(node) = ends.iter().find(|node| node.started_at > sent) {
-            format!("{} restarted", node.name)
-        } else if let Some(node) = ends.iter().find(|node| node.term_since > sent) {
-            format!("{} entered term {}", node.name, node.term)
-        } else {
+        let restarted = ends.iter().find(|node| node.started_at > sent);
+        let in_later_term = ends.iter().find(|node| node.term_since > sent);
+        let Some(changed) = restarted.or(in_later_term) else {
             return;
         };
         let mut contents = format!("{:?}", message.contents());
@@ -48,7 +46,9 @@ impl World<'_> {
             from: self.names[from].to_string(),
             to: self.names[to].to_string(),
             sent,
-            crossed,
+            node: changed.name.to_string(),
+            term: restarted.is_none().then_some(changed.term),
+            kind: message.describe().kind.to_owned(),
             contents,
         });
     }

@@ -1,18 +1,19 @@
 //! Applies a test's typed model to the calls and answers of a recorded history.
 
 use std::collections::HashMap;
-use std::panic::{AssertUnwindSafe, catch_unwind};
 
 use testimony_checker::{Budget, Decision, Model};
 use testimony_engine::story::call_in_words;
 use testimony_history::{Answer, Call, Outcome, RecordedHistory, Value};
-use testimony_sim::{decode_call, decode_response};
+use testimony_sim::{Operation, decode_call, decode_response};
 
 use super::Operations;
+use crate::library::watchdog::{self, OwnCall};
 
 /// A model with the decoded calls and answers of one history.
 struct RecordedModel<M: Model> {
     model: M,
+    is_query: fn(&M::Input) -> bool,
     inputs: HashMap<Call, M::Input>,
     outputs: HashMap<Answer, M::Output>,
 }
@@ -23,8 +24,9 @@ pub(super) fn decide<M: Operations>(
     budget: &Budget,
     take: &mut dyn FnMut(Decision<'_>),
 ) -> Result<(), String> {
-    let mut recorded = RecordedModel {
+    let mut recorded = RecordedModel::<M::Model> {
         model: M::Model::default(),
+        is_query: |input| matches!(input, Operation::Query(_)),
         inputs: HashMap::new(),
         outputs: HashMap::new(),
     };
@@ -42,7 +44,8 @@ pub(super) fn decide<M: Operations>(
             );
         }
     }
-    recorded.decide(history, budget, take)
+    recorded.decide(history, budget, take);
+    Ok(())
 }
 
 impl<M: Model> RecordedModel<M> {
@@ -51,11 +54,13 @@ impl<M: Model> RecordedModel<M> {
         history: &RecordedHistory,
         budget: &Budget,
         take: &mut dyn FnMut(Decision<'_>),
-    ) -> Result<(), String> {
-        let decided = catch_unwind(AssertUnwindSafe(|| {
-            take(testimony_checker::decide(self, history, budget));
-        }));
-        decided.map_err(|_| "it has panicked, as the test's output shows".to_owned())
+    ) {
+        // The watchdog follows only this thread.
+        let budget = Budget {
+            threads: 1,
+            ..budget.clone()
+        };
+        take(testimony_checker::decide(self, history, &budget));
     }
 
     fn output(&self, seen: Option<&Answer>) -> Option<&M::Output> {
@@ -73,17 +78,22 @@ impl<M: Model> Model for RecordedModel<M> {
     }
 
     fn step(&self, state: &M::State, call: &Call, seen: Option<&Answer>) -> Option<M::State> {
-        self.model
-            .step(state, &self.inputs[call], self.output(seen))
+        watchdog::during(OwnCall::Model(call.clone()), || {
+            self.model
+                .step(state, &self.inputs[call], self.output(seen))
+        })
     }
 
     fn advance(&self, state: &mut M::State, call: &Call, seen: Option<&Answer>) -> bool {
-        self.model
-            .advance(state, &self.inputs[call], self.output(seen))
+        watchdog::during(OwnCall::Model(call.clone()), || {
+            self.model
+                .advance(state, &self.inputs[call], self.output(seen))
+        })
     }
 
     fn is_pure(&self, call: &Call, seen: Option<&Answer>) -> bool {
-        self.model.is_pure(&self.inputs[call], self.output(seen))
+        (self.is_query)(&self.inputs[call])
+            || self.model.is_pure(&self.inputs[call], self.output(seen))
     }
 
     fn overwrites(&self, call: &Call, seen: Option<&Answer>) -> bool {

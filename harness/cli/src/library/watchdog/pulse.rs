@@ -1,14 +1,16 @@
 //! What a run shows the watchdog of itself, and the words for a run that cannot go on.
 
 use std::path::Path;
-use std::sync::Arc;
-use std::sync::atomic::AtomicU64;
 use std::sync::atomic::Ordering::Relaxed;
+use std::sync::atomic::{AtomicBool, AtomicU64};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use anyhow::anyhow;
 use testimony_consensus::NodeId;
+use testimony_engine::story::call_in_words;
 use testimony_engine::{RunSpec, quoted, span};
+use testimony_history::Call;
 use testimony_sim::Simulator;
 
 use super::overflow::MemoryFault;
@@ -18,7 +20,7 @@ use crate::judge::judged_run::REPLAY;
 use crate::library::tracing;
 use crate::shell::failure::Failure;
 
-/// It lives as long as its run, or until the run's panic is reported.
+/// It lives until its thread begins another run, because that thread also checks the history.
 #[derive(Debug)]
 pub(super) struct Pulse {
     /// Absent for the start of a node that precedes all plans.
@@ -26,7 +28,20 @@ pub(super) struct Pulse {
     pub(super) thread: ObservedThread,
     pub(super) activities: AtomicU64,
     pub(super) last_node: AtomicU64,
+    pub(super) is_simulating: AtomicBool,
+    own_call: Mutex<Option<OwnCall>>,
     pub(super) fault: Arc<MemoryFault>,
+}
+
+/// A call of the test's code that belongs to no node.
+#[derive(Debug)]
+pub(in crate::library) enum OwnCall {
+    Generator {
+        key: u64,
+    },
+    Model(Call),
+    /// The trial of both on a machine that keeps nothing.
+    Forgetful,
 }
 
 /// Why a run cannot go on. Each is worse than those before it.
@@ -46,8 +61,19 @@ impl Pulse {
             thread: ObservedThread::current(),
             activities: AtomicU64::new(0),
             last_node: AtomicU64::new(1),
+            is_simulating: AtomicBool::new(true),
+            own_call: Mutex::default(),
             fault: Arc::default(),
         }
+    }
+
+    pub(super) fn own_call(&self) -> MutexGuard<'_, Option<OwnCall>> {
+        self.own_call.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Whether its thread may be in the test's code.
+    pub(super) fn may_get_stuck(&self) -> bool {
+        self.is_simulating.load(Relaxed) || self.own_call().is_some()
     }
 
     pub(super) fn describe(&self, halt: Halt) -> String {
@@ -57,11 +83,16 @@ impl Pulse {
             Halt::Panic => "has panicked".to_owned(),
             Halt::Overflow => "has overflowed its stack or used bad memory".to_owned(),
         };
+        let place = match &*self.own_call() {
+            Some(OwnCall::Generator { key }) => format!("in `generate`, for the key {key}"),
+            Some(OwnCall::Model(call)) => format!("in the model, at {}", call_in_words(call)),
+            Some(OwnCall::Forgetful) => {
+                "while `generate` and the model were tried on new machines".to_owned()
+            }
+            None => format!("since its last call of {node}"),
+        };
         match &self.plan {
-            Some(plan) => format!(
-                "the run of seed {} {what} since its last call of {node}",
-                plan.seed
-            ),
+            Some(plan) => format!("the run of seed {} {what} {place}", plan.seed),
             None => format!("the first start of {node} {what}"),
         }
     }
@@ -78,9 +109,8 @@ impl Pulse {
             return Failure::Broken(anyhow!(text));
         };
         let number = self.activities.load(Relaxed);
-        if number > 0
-            && let Some(words) = tracing::activity_numbered(simulator, plan, number)
-        {
+        let is_of_a_node = number > 0 && self.own_call().is_none();
+        if is_of_a_node && let Some(words) = tracing::activity_numbered(simulator, plan, number) {
             text += &format!("\nthat call: {words}");
         }
         // The seed alone does not repeat a regression or a try of the shrinker.

@@ -101,5 +101,27 @@ fn each_call_gets_the_whole_patience_and_a_run_that_has_ended_is_not_stuck() {
         assert_eq!(watchdog.look().unwrap().halt, Halt::Stuck(Duration::ZERO));
     }
     drop(before_call);
-    assert!(watchdog.look().is_none());
+    watchdog.runs()[0].stuck_for = PATIENCE;
+    assert_eq!(watchdog.look().unwrap().halt, Halt::Stuck(Duration::ZERO));
+}
+
+#[test]
+fn a_panic_of_the_model_after_a_run_names_the_seed_and_the_operation() {
+    let out = tempfile::tempdir().unwrap();
+    let failed = guard::<()>(PATIENCE, Simulator::BUNDLED, out.path(), |watchdog| {
+        let options = Options::new("bank").scenario("seed = 77\nlab = 'sim'");
+        let (draft, target) = Protocol::of::<Stuck>(watchdog).target(&options)?;
+        drop(watchdog.follow(Some(&RunSpec::of(&Plan::resolve(draft, &target)?))));
+        let call = testimony_history::Call {
+            f: "pay".into(),
+            key: None,
+            value: None,
+        };
+        during(OwnCall::Model(call), || panic!("a broken model"))
+    });
+    let text = failed.unwrap_err().to_string();
+    assert!(
+        text.contains("seed 77 has panicked in the model, at pay"),
+        "{text}"
+    );
 }

@@ -99,9 +99,17 @@ impl<'a> Setup<'a> {
             file(self.trial.at, name, self.text(history));
         }
         let words = Vec::from_iter(names.iter().chain(&self.options).map(String::as_str));
+        let stdout = self.trial.answer(&words).stdout;
+        // Files that each have one client may be parts of one history, which puts them in doubt.
+        if histories.len() > 1 && stdout.contains("UNDECIDED") {
+            return histories
+                .chunks(1)
+                .flat_map(|alone| self.reports(alone))
+                .collect();
+        }
         let mut reports = vec![String::new(); histories.len()];
         let mut current = 0;
-        for line in self.trial.answer(&words).stdout.split_inclusive('\n') {
+        for line in stdout.split_inclusive('\n') {
             current = names
                 .iter()
                 .position(|name| line.contains(name))

@@ -83,7 +83,7 @@ impl AsyncNode for Proxy {
 }
 
 fn simulated(keys: &str) -> Result<Report, Error> {
-    let out = tempfile::tempdir().unwrap();
+    let out = tempfile::tempdir().expect("a folder");
     let scenario = format!("nodes = 3\nrate = 60\ntime = '5s'\n{keys}");
     simulate::<Async<Proxy>>(
         &Options::new("proxy")

@@ -15,6 +15,9 @@ enum Command {
     Acquire(u64),
 }
 
+/// With so many tickets, the clients go to another desk each time.
+const LONELY: u64 = 7;
+
 /// Each desk gives out tickets in order, and begins again after so many.
 #[derive(Debug, Default, PartialEq)]
 struct Desks<const TICKETS: u64> {
@@ -37,12 +40,12 @@ impl<const TICKETS: u64> StateMachine for Desks<TICKETS> {
     }
 
     fn snapshot(&self) -> Vec<u8> {
-        serde_json::to_vec(&self.last).unwrap()
+        serde_json::to_vec(&self.last).expect("numbers")
     }
 
     fn restore(bytes: &[u8]) -> Result<Self, MalformedSnapshot> {
         Ok(Desks {
-            last: serde_json::from_slice(bytes).unwrap(),
+            last: serde_json::from_slice(bytes).expect("a snapshot"),
         })
     }
 }
@@ -51,6 +54,9 @@ impl<const TICKETS: u64> Operations for Desks<TICKETS> {
     type Model = Desk;
 
     fn generate(draw: &mut Draw<'_>, _: Option<Completed<Self>>) -> Operation<Command, u64> {
+        if TICKETS == LONELY {
+            draw.key = draw.unique;
+        }
         if draw.below(2) == 0 {
             Operation::Query(draw.key)
         } else {
@@ -109,4 +115,11 @@ fn a_wrong_response_is_shrunk_and_explained_in_the_words_of_the_model() {
         Some(Outcome::Violation),
         &["to 3 operations", "calls acquire", "the state is Some(2)"],
     );
+}
+
+#[test]
+fn operations_that_cannot_show_a_lost_command_are_refused() {
+    let out = tempfile::tempdir().unwrap();
+    let refused = hunt::<Single<Desks<LONELY>>>(&options(out.path()));
+    super::fails(refused, None, &["forgets every command"]);
 }

@@ -340,7 +340,7 @@ impl fmt::Display for Shortcoming {
             Shortcoming::FewCompleted { completed, needed } => write!(
                 f,
                 "only {} completed before the final reads, at least {needed} are needed: give the \
-                 run more --time or --clients, or check the nodes' output for errors",
+                 run more `time` or `clients`, or check the nodes' output for errors",
                 were(*completed, "operation")
             ),
             Shortcoming::FewListedCompleted {
@@ -445,7 +445,7 @@ fn few_listed(listed: u64, completed: u64, needed: u64) -> String {
 fn few_committed(shape: &str, committed: u64, needed: u64) -> String {
     format!(
         "only {committed} of the {shape} calls committed, at least {needed} are needed to test \
-         isolation: check their errors, or use more keys or a longer --time"
+         isolation: check their errors, or use more keys or a longer `time`"
     )
 }
 

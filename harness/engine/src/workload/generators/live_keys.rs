@@ -46,6 +46,10 @@ impl LiveKeys {
         self.in_use[place].number
     }
 
+    pub(super) fn retire(&mut self, number: u64) {
+        self.in_use.retain(|key| key.number != number);
+    }
+
     /// An update of the key with such a number has an unknown outcome.
     pub(super) fn count_unknown(&mut self, is_meant: impl Fn(u64) -> bool) {
         for key in &mut self.in_use {

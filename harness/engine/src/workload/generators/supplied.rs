@@ -18,6 +18,8 @@ const SAMPLED_MIN: u32 = 10;
 /// So many calls are drawn aside for each new key, to find the queries of its final read.
 const KEY_SAMPLES: u64 = 24;
 const FINAL_QUERIES_MAX: usize = 4;
+/// One fault may leave all open updates of a key unknown, and the search tries all their orders.
+const OPEN_UPDATES_MAX: u32 = 6;
 
 /// What a generator may use to make the next operation of a client.
 #[derive(Debug)]
@@ -33,7 +35,18 @@ pub struct Draw<'a> {
     chance: &'a mut Chance,
 }
 
-impl Draw<'_> {
+impl<'a> Draw<'a> {
+    /// The draw with this number among some that belong to no run.
+    #[doc(hidden)]
+    pub fn sample(key: u64, number: u64, chance: &'a mut Chance) -> Self {
+        Draw {
+            key,
+            client: number,
+            unique: number,
+            chance,
+        }
+    }
+
     /// A random number from 0 up to, but without, `bound`. It follows from the run's seed.
     pub fn below(&mut self, bound: u64) -> u64 {
         self.chance.below(bound)
@@ -69,15 +82,8 @@ impl CallSource {
 
     fn sample(self, key: u64, count: u64) -> impl Iterator<Item = Call> {
         let mut chance = Chance::new(key, "samples");
-        (1..=count).map(move |unique| {
-            let mut draw = Draw {
-                key,
-                client: unique,
-                unique,
-                chance: &mut chance,
-            };
-            (self.draw)(&mut draw, None)
-        })
+        (1..=count)
+            .map(move |number| (self.draw)(&mut Draw::sample(key, number, &mut chance), None))
     }
 }
 
@@ -99,6 +105,8 @@ struct CalledKey {
     /// The [`Draw::key`] of its first call.
     number: u64,
     queries: Vec<Call>,
+    /// Its updates that are under way, or whose outcome is unknown.
+    open_updates: u32,
 }
 
 impl SuppliedOperations {
@@ -112,6 +120,13 @@ impl SuppliedOperations {
             called: BTreeMap::new(),
             readable: Vec::new(),
         }
+    }
+
+    fn updated_key(&mut self, call: &Call) -> Option<&mut CalledKey> {
+        if (self.source.is_query)(call) {
+            return None;
+        }
+        self.called.get_mut(&call.key.as_ref()?.to_string())
     }
 
     fn note_key(&mut self, key: &Value, number: u64) {
@@ -129,7 +144,14 @@ impl SuppliedOperations {
         if !queries.is_empty() {
             self.readable.push(key.clone());
         }
-        self.called.insert(name, CalledKey { number, queries });
+        self.called.insert(
+            name,
+            CalledKey {
+                number,
+                queries,
+                open_updates: 0,
+            },
+        );
     }
 }
 
@@ -147,6 +169,13 @@ impl Generator for SuppliedOperations {
         if let Some(key) = &call.key {
             self.note_key(key, number);
         }
+        if let Some(key) = self.updated_key(&call) {
+            key.open_updates += 1;
+            if key.open_updates >= OPEN_UPDATES_MAX {
+                let crowded = key.number;
+                self.keys.retire(crowded);
+            }
+        }
         call
     }
 
@@ -156,22 +185,21 @@ impl Generator for SuppliedOperations {
     }
 
     fn observe(&mut self, process: ProcessId, call: &Call, ending: &Ending) {
-        match ending {
-            Ending::Ok(answer) => {
-                let last = LastCall {
-                    call: call.clone(),
-                    answer: answer.clone(),
-                };
-                self.last_calls.insert(process, last);
-            }
-            Ending::Info(_) => {
-                if let Some(key) = &call.key
-                    && let Some(called) = self.called.get(&key.to_string())
-                {
-                    self.keys.count_unknown(|number| number == called.number);
-                }
-            }
-            Ending::Fail(_) => {}
+        if let Ending::Ok(answer) = ending {
+            let last = LastCall {
+                call: call.clone(),
+                answer: answer.clone(),
+            };
+            self.last_calls.insert(process, last);
+        }
+        let Some(key) = self.updated_key(call) else {
+            return;
+        };
+        if let Ending::Info(_) = ending {
+            let updated = key.number;
+            self.keys.count_unknown(|number| number == updated);
+        } else {
+            key.open_updates = key.open_updates.saturating_sub(1);
         }
     }
 
@@ -192,5 +220,31 @@ impl Generator for SuppliedOperations {
         let most = self.called.values().map(|key| key.queries.len()).max()?;
         let next = shown + 1;
         (next < most.min(FINAL_QUERIES_MAX) as u64).then_some(next)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::workload::WorkloadKind;
+    use crate::workload::generator::keyed;
+
+    #[test]
+    fn many_clients_that_wait_leave_few_updates_open_on_each_key() {
+        let source = CallSource {
+            draw: |draw, _| keyed("pay".into(), &Value::Int(draw.key.cast_signed()), None),
+            is_query: |_| false,
+        };
+        let params = WorkloadParams {
+            keys: 1,
+            ..WorkloadParams::of(WorkloadKind::Own)
+        };
+        let mut generator = SuppliedOperations::new(1, &params, source);
+        for _ in 0..20 {
+            let call = generator.next(ProcessId(0), Nanos::ZERO);
+            generator.observe(ProcessId(0), &call, &Ending::Ok(Answer::default()));
+        }
+        let keys = (0..24).map(|client| generator.next(ProcessId(client), Nanos::ZERO).key);
+        assert_eq!(keys.filter(|key| *key == Some(Value::Int(1))).count(), 6);
     }
 }

@@ -5,13 +5,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use testimony_engine::finding::without_numbers;
 use testimony_engine::{Happening, Moment};
 
-use super::Cast;
+use super::{Cast, late_messages};
 use crate::findings::report::Report;
 
 /// Remarks that are told at most.
 const REMARKS_MAX: usize = 12;
-/// So many of the last late messages are told even in a long story.
-const LATE_MESSAGES_MAX: usize = 4;
 /// A remark is the tested system's own text, such as a line of etcd's log. Nothing but this word
 /// shows that it is about the members.
 const MEMBER: &str = "member";
@@ -25,8 +23,8 @@ pub(crate) struct Focus {
     remarks: BTreeSet<(u64, String, String)>,
     /// The operations of the counterexample.
     proof: Cast,
-    /// When the last late messages before the violation arrived.
-    late_messages: Vec<u64>,
+    /// The late messages that may explain the violation.
+    late_messages: Vec<Moment>,
 }
 
 impl Focus {
@@ -48,15 +46,8 @@ impl Focus {
         let remarks = report.signature().map(|_| telling(story, &named, end));
         let remarks = remarks.unwrap_or_default();
         let proof = Cast::of_counterexample(report, story);
-        let late = story
-            .iter()
-            .rev()
-            .filter(|moment| moment.time.0 <= end && matches!(moment.what, Happening::Late { .. }));
         Focus {
-            late_messages: late
-                .take(LATE_MESSAGES_MAX)
-                .map(|moment| moment.time.0)
-                .collect(),
+            late_messages: late_messages::telling(story, end),
             times,
             remarks,
             proof,
@@ -85,8 +76,8 @@ impl Focus {
             .saturating_sub(time)
     }
 
-    pub(super) fn is_recent_late_message(&self, time: u64) -> bool {
-        self.late_messages.contains(&time)
+    pub(super) fn tells_late_message(&self, moment: &Moment) -> bool {
+        self.late_messages.contains(moment)
     }
 
     pub(crate) fn is_telling(&self, time: u64, node: &str, says: &str) -> bool {
