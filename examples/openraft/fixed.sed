@@ -5,3 +5,5 @@ s/SnapshotOf<C>/SnapshotOf<C, Store>/g
 /^impl Raft\(SnapshotBuilder\|StateMachine\|NetworkV2\)</a\    type SnapshotData = Store;
 /fn begin_receiving_snapshot/,+2d
 /fn transfer_leader/,+2{s/Rpc<()>/Rpc<TransferLeaderResponse<C>>/;s/Ok(())/Ok(Ok(()))/}
+# The README describes the finding that this avoids.
+/\.\.Config::default/i\            enable_leader_restore: Some(false),

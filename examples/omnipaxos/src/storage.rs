@@ -83,7 +83,9 @@ impl Storage<Call> for PaxosStorage {
     fn get_promise(&self) -> Result<Option<Ballot>> { self.0.read(|disk| Ok(disk.promise)) }
     fn get_stopsign(&self) -> Result<Option<StopSign>> { Ok(None) }
     fn get_compacted_idx(&self) -> Result<usize> { self.0.read(|disk| Ok(disk.compacted)) }
-    fn get_snapshot(&self) -> Result<Option<Calls>> { self.0.read(|disk| Ok(disk.snapshot.clone())) }
+    fn get_snapshot(&self) -> Result<Option<Calls>> {
+        self.0.read(|disk| Ok(disk.snapshot.clone()))
+    }
 }
 
 impl PaxosStorage {

@@ -13,7 +13,10 @@ use openraft::{ReadPolicy::*, async_runtime::WatchReceiver, raft::*};
 use storage::{Saved, Storage};
 use testimony::protocol::{store::Response, *};
 
-openraft::declare_raft_types!(pub C: R = Response, Node = EmptyNode, SnapshotData = Store);
+type Seeded = openraft_rt::deterministic_rng::DeterministicRng<openraft_rt_tokio::TokioRuntime>;
+openraft::declare_raft_types!(
+    pub C: R = Response, Node = EmptyNode, AsyncRuntime = Seeded, SnapshotData = Store
+);
 
 #[derive(Clone, Debug)]
 pub enum Message {
@@ -38,11 +41,7 @@ impl AsyncNode for Node {
     type Disk = Saved;
 
     async fn start(setup: Setup, host: Host<Self>) -> StartResult<Self> {
-        // openraft draws from this range without a seed, so the range has one value.
-        let election_timeout_min = 200 + (setup.seed % 200 + setup.id.0 * 37) % 200;
         let config = Config {
-            election_timeout_min,
-            election_timeout_max: election_timeout_min + 1,
             snapshot_policy: SnapshotPolicy::LogsSinceLast(setup.number("snapshot-every", 100)?),
             max_in_snapshot_log_to_keep: setup.number("entries-kept", 0)?,
             ..Config::default()
@@ -50,7 +49,7 @@ impl AsyncNode for Node {
         let storage = Storage::new(host.clone());
         let link = Link { host, to: setup.id };
         let raft = Raft::new(setup.id.0, config.into(), link, storage.clone(), storage.clone());
-        let raft = raft.await?;
+        let raft = Seeded::scope(setup.seed ^ (setup.id.0 << 32), raft).await?;
         // A node that has run before refuses this.
         _ = raft.initialize(BTreeSet::from_iter(setup.nodes.iter().map(|id| id.0))).await;
         let reads = if setup.truth("leases")? { LeaseRead } else { ReadIndex };
