@@ -559,7 +559,7 @@ fn network(plan: &RunSpec) -> SimNetwork {
     if let Some(delays) = &plan.site_delays {
         network.spread(delays);
     }
-    if plan.keys().sim.links == Some(LinkOrder::Ordered) {
+    if plan.keys().sim.links == LinkOrder::Ordered {
         network.keep_order();
     }
     network

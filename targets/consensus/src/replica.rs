@@ -5,8 +5,8 @@
 //! carries the outputs out, on a simulated network and disk or on real ones.
 //!
 //! To bring a protocol of your own, implement [`Replica`] for its node: five types, and
-//! three functions. What must hold across all nodes goes into an [`Audit`]. `examples/own-protocol` does
-//! it.
+//! three functions. What must hold across all nodes goes into an [`Audit`].
+//! `examples/own-protocol` does it.
 
 // Users import this module with `*`, so a new public name in it could collide with one of theirs.
 pub(crate) mod digest;

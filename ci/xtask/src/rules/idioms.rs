@@ -27,13 +27,13 @@ struct IdiomLimit {
 const LIMITS: [IdiomLimit; 5] = [
     IdiomLimit {
         idiom: Idiom::ArgumentCalledIt,
-        count: 3_201,
+        count: 3_192,
         name: "closure arguments called `it`",
         advice: "name the argument for what it is",
     },
     IdiomLimit {
         idiom: Idiom::PackedAssignment,
-        count: 1_767,
+        count: 1_764,
         name: "assignments packed into tuples",
         advice: "write one `let` for each value",
     },
@@ -45,13 +45,13 @@ const LIMITS: [IdiomLimit; 5] = [
     },
     IdiomLimit {
         idiom: Idiom::MatchOnBool,
-        count: 346,
+        count: 344,
         name: "matches on a bool",
         advice: "write an `if`",
     },
     IdiomLimit {
         idiom: Idiom::PackedParameter,
-        count: 122,
+        count: 121,
         name: "parameters packed into tuples",
         advice: "pass the values one by one, or in a struct",
     },

@@ -50,7 +50,6 @@ const GUIDE: &[(&str, &[Page])] = &[
             "guides/your-test",
             "guides/ci",
             "guides/your-protocol",
-            "guides/async-protocol",
             "guides/maelstrom"
         ],
     ),
@@ -98,6 +97,7 @@ const APPENDIX: &[(&str, &[Page])] = &[
             "reference/virtual-rules",
             "reference/compose-rules",
             "guides/simulation",
+            "guides/async-protocol",
             "reference/history-format",
             "reference/promises",
             "reference/transactions",

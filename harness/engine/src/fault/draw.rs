@@ -26,9 +26,9 @@ pub(super) const AMBUSH_ROOM: Duration = PROVOKED.saturating_mul(10);
 #[derive(Clone, Copy)]
 pub(crate) enum Recipe {
     /// One injection of the usual duration.
-    One(fn(&mut Draw<'_>) -> Fault),
+    One(fn(&mut FaultDraw<'_>) -> Fault),
     /// Several injections in a row, which need at least this much time.
-    Series(Duration, fn(&mut Draw<'_>) -> Vec<Drawn>),
+    Series(Duration, fn(&mut FaultDraw<'_>) -> Vec<Drawn>),
 }
 
 /// One drawn injection.
@@ -40,7 +40,7 @@ pub(crate) struct Drawn {
 }
 
 /// The inputs for drawing a fault.
-pub(crate) struct Draw<'a> {
+pub(crate) struct FaultDraw<'a> {
     pub(crate) seed: u64,
     pub(crate) nodes: u32,
     /// How long faults of this kind usually last.
@@ -61,7 +61,7 @@ impl Drawn {
     }
 }
 
-impl Draw<'_> {
+impl FaultDraw<'_> {
     pub(crate) fn steps(&mut self, recipe: Recipe) -> Vec<Drawn> {
         let fault = match recipe {
             Recipe::Series(_, series) => return series(self),

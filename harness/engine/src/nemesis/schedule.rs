@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use super::{NemesisParams, power};
 use crate::chance::Chance;
-use crate::fault::draw::{Draw, Recipe};
+use crate::fault::draw::{FaultDraw, Recipe};
 use crate::fault::{FaultKind, Lane, PlannedInjection};
 use crate::units::span::SpanRange;
 
@@ -154,7 +154,7 @@ impl<'a> Drawing<'a> {
 
     /// Draws the faults of a kind from `at` on, and says when they are over.
     fn episode(&mut self, kind: FaultKind, at: Duration) -> Duration {
-        let mut draw = Draw {
+        let mut draw = FaultDraw {
             seed: self.seed,
             nodes: self.nodes,
             span: self.span_of(kind),

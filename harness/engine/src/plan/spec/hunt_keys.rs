@@ -51,9 +51,9 @@ pub struct SimKeys {
     /// Whether a late fault postpones the rest of the schedule, as it does on real servers.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub stretch: bool,
-    /// What the links between nodes promise; unordered if absent.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub links: Option<LinkOrder>,
+    /// What the links between nodes promise.
+    #[serde(skip_serializing_if = "LinkOrder::is_unordered")]
+    pub links: LinkOrder,
 }
 
 /// What a simulated link promises about its messages. Any link may lose some.
@@ -67,6 +67,12 @@ pub enum LinkOrder {
     Ordered,
 }
 
+impl LinkOrder {
+    fn is_unordered(&self) -> bool {
+        *self == LinkOrder::Unordered
+    }
+}
+
 impl Default for SimKeys {
     fn default() -> Self {
         SimKeys {
@@ -74,7 +80,7 @@ impl Default for SimKeys {
             events: None,
             shuffle_after_pause: false,
             stretch: false,
-            links: None,
+            links: LinkOrder::Unordered,
         }
     }
 }

@@ -159,7 +159,7 @@ fn cause_card(cause: &CauseEntry) -> Markup {
             }
             dl {
                 dt { "runs" }
-                dd { @if let Some(rate) = &cause.rate { (rate) } @else { (phrase::count(cause.count)) } }
+                dd { (cause.rate.clone().unwrap_or_else(|| phrase::count(cause.count))) }
                 @if let Some(history) = &cause.history { dt { "history" } dd { (history) } }
                 @if let Some(entry) = &cause.known_as { dt { "known as" } dd { code { (entry) } } }
                 @if let Some(link) = cause.issue_link() {
