@@ -2,12 +2,13 @@
 
 mod storage;
 
-use std::{rc::Rc, time::Duration};
+use std::{cell::RefCell, collections::BTreeMap, rc::Rc, time::Duration};
 
 use omnipaxos::storage::{Entry, Snapshot};
 use omnipaxos::{OmniPaxos, OmniPaxosConfig, messages::Message, util::LogEntry};
-use storage::{PaxosStorage, Record, Saved};
-use testimony::protocol::*;
+use storage::{Buffered, Record, Saved};
+use testimony::consensus::machine::{StateMachine, store::Store};
+use testimony::consensus::{NodeId, replica::*};
 
 /// A request, behind the node that has to answer it and its ticket.
 #[derive(Clone, Debug)]
@@ -29,15 +30,19 @@ impl Snapshot<Call> for Calls {
 }
 
 pub struct Node {
-    paxos: OmniPaxos<Call, PaxosStorage>,
-    disk: BufferedDisk<Saved>,
+    paxos: OmniPaxos<Call, Buffered>,
+    unsaved: Rc<RefCell<Vec<Record>>>,
     store: Store,
     applied: usize,
+    life: u64,
+    /// By peer: the number of the last message to it, and the life and number of the last from it.
+    links: BTreeMap<u64, (u64, (u64, u64))>,
 }
 
 impl Replica for Node {
     type Machine = Store;
-    type Message = Message<Call>;
+    /// With the sender's life and the message's number, and the life of the receiver.
+    type Message = (Message<Call>, (u64, u64), u64);
     type Record = Record;
     type Disk = Saved;
     type Audit = NoAudit;
@@ -49,16 +54,27 @@ impl Replica for Node {
         cluster.nodes = setup.nodes.iter().map(|it| it.0).collect();
         (cluster.configuration_id, server.pid, server.buffer_size) = (1, setup.id.0, 64);
         (server.election_tick_timeout, server.resend_message_tick_timeout) = (10, 20);
-        let disk = BufferedDisk::new(disk);
-        let paxos = config.build(PaxosStorage(disk.clone()));
+        let (unsaved, life) = (Rc::new(RefCell::new(vec![None])), disk.starts + 1);
+        let paxos = config.build(Buffered(disk.clone(), Rc::clone(&unsaved)));
         let paxos = paxos.map_err(|error| setup.refuse(error.to_string()))?;
-        Ok(Node { paxos, disk, store: Store::default(), applied: 0 })
+        let (store, links) = Default::default();
+        Ok(Node { paxos, unsaved, store, applied: 0, life, links })
     }
 
     fn step(&mut self, _: Duration, input: Input<Self>, outputs: &mut Vec<Output<Self>>) {
         match input {
             Input::Tick => self.paxos.tick(),
-            Input::Message { message, .. } => self.paxos.handle_incoming(message),
+            // OmniPaxos assumes connections: they keep the order, and a loss is a reconnection.
+            Input::Message { from, message: (message, stamp, life) } => {
+                let last = &mut self.links.entry(from.0).or_default().1;
+                if stamp > *last && life == self.life {
+                    if stamp != (last.0, last.1 + 1) {
+                        self.paxos.reconnected(from.0);
+                    }
+                    self.paxos.handle_incoming(message);
+                }
+                *last = (*last).max(if life == self.life { stamp } else { (stamp.0, 0) });
+            }
             Input::Request { ticket, request: Request::Snapshot } => {
                 let refusal = self.paxos.snapshot(None, true).err();
                 let reply = refusal.map_or(Reply::Done, |it| Reply::Refused(it.to_string()));
@@ -73,12 +89,14 @@ impl Replica for Node {
                 outputs.push(Output::Reply { ticket, reply });
             }
         }
-        self.disk.flush(outputs);
+        outputs.extend(self.unsaved.take().into_iter().map(Output::Save));
         let mut messages = Vec::new();
         self.paxos.take_outgoing_messages(&mut messages);
         for message in messages {
             let to = NodeId(message.get_receiver());
-            outputs.push(Output::Send { to, message });
+            let (sent, (life, _)) = self.links.entry(to.0).or_default();
+            *sent += 1;
+            outputs.push(Output::Send { to, message: (message, (self.life, *sent), *life) });
         }
         for entry in self.paxos.read_decided_suffix(self.applied).unwrap_or_default() {
             if let LogEntry::Decided(Call(node, ticket, request)) = entry {
@@ -90,11 +108,6 @@ impl Replica for Node {
                 it.snapshot.0.iter().for_each(|call| drop(execute(&mut self.store, &call.2)));
             }
         }
-    }
-
-    /// OmniPaxos assumes connections, so the test asks for ordered links.
-    fn reconnected(&mut self, peer: NodeId) {
-        self.paxos.reconnected(peer.0);
     }
 
     fn view(&self) -> View {
@@ -113,7 +126,7 @@ impl Replica for Node {
         Some((self.applied as u64, &self.store))
     }
 
-    fn describe(message: &Self::Message) -> Description {
+    fn describe((message, ..): &Self::Message) -> Description {
         use omnipaxos::messages::sequence_paxos::PaxosMsg::*;
         let (kind, bytes) = match message {
             Message::BLE(_) => ("heartbeat", 40),

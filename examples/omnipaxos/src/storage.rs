@@ -1,18 +1,19 @@
 //! OmniPaxos writes to its storage within a step. The simulated disk gets the same writes after it.
 
-use std::rc::Rc;
+use std::{cell::RefCell, rc::Rc};
 
 use omnipaxos::ballot_leader_election::Ballot;
 use omnipaxos::storage::{StopSign, Storage, StorageOp, StorageOp::*, StorageResult as Result};
-use testimony::protocol::{BufferedDisk, Disk};
+use testimony::consensus::replica::Disk;
 
 use crate::{Call, Calls};
 
-/// One atomic write.
-pub type Record = Rc<[StorageOp<Call>]>;
+/// One atomic write, or `None` for a start of the node.
+pub type Record = Option<Rc<[StorageOp<Call>]>>;
 
 #[derive(Clone, Default)]
 pub struct Saved {
+    pub starts: u64,
     log: Vec<Call>,
     trimmed: usize,
     compacted: usize,
@@ -26,7 +27,8 @@ impl Disk for Saved {
     type Record = Record;
 
     fn save(&mut self, record: &Record) {
-        for operation in record.iter() {
+        self.starts += u64::from(record.is_none());
+        for operation in record.as_deref().unwrap_or_default() {
             match operation {
                 AppendEntry(call) => self.log.push(call.clone()),
                 AppendEntries(calls) => self.log.extend_from_slice(calls),
@@ -49,21 +51,22 @@ impl Disk for Saved {
     }
 }
 
-pub struct PaxosStorage(pub BufferedDisk<Saved>);
+/// The state in memory, and the writes that the disk has yet to get.
+pub struct Buffered(pub Saved, pub Rc<RefCell<Vec<Record>>>);
 
 #[rustfmt::skip]
-impl Storage<Call> for PaxosStorage {
+impl Storage<Call> for Buffered {
     fn write_atomically(&mut self, operations: Vec<StorageOp<Call>>) -> Result<()> {
-        self.0.write(operations.into());
+        let record = Some(operations.into());
+        self.0.save(&record);
+        self.1.borrow_mut().push(record);
         Ok(())
     }
     fn get_entries(&self, from: usize, to: usize) -> Result<Vec<Call>> {
-        self.0.read(|disk| {
-            Ok(disk.log.get(from - disk.trimmed..to - disk.trimmed).unwrap_or_default().to_vec())
-        })
+        Ok(self.0.log.get(from - self.0.trimmed..to - self.0.trimmed).unwrap_or_default().to_vec())
     }
     fn get_suffix(&self, from: usize) -> Result<Vec<Call>> {
-        self.get_entries(from, self.0.read(|disk| disk.trimmed + disk.log.len()))
+        self.get_entries(from, self.0.trimmed + self.0.log.len())
     }
     fn append_on_prefix(&mut self, from: usize, it: Vec<Call>) -> Result<()> {
         self.write(AppendOnPrefix(from, it))
@@ -77,18 +80,16 @@ impl Storage<Call> for PaxosStorage {
     fn set_compacted_idx(&mut self, it: usize) -> Result<()> { self.write(SetCompactedIdx(it)) }
     fn set_snapshot(&mut self, it: Option<Calls>) -> Result<()> { self.write(SetSnapshot(it)) }
     fn trim(&mut self, it: usize) -> Result<()> { self.write(Trim(it)) }
-    fn get_decided_idx(&self) -> Result<usize> { self.0.read(|disk| Ok(disk.decided)) }
-    fn get_accepted_round(&self) -> Result<Option<Ballot>> { self.0.read(|disk| Ok(disk.accepted)) }
-    fn get_log_len(&self) -> Result<usize> { self.0.read(|disk| Ok(disk.log.len())) }
-    fn get_promise(&self) -> Result<Option<Ballot>> { self.0.read(|disk| Ok(disk.promise)) }
+    fn get_decided_idx(&self) -> Result<usize> { Ok(self.0.decided) }
+    fn get_accepted_round(&self) -> Result<Option<Ballot>> { Ok(self.0.accepted) }
+    fn get_log_len(&self) -> Result<usize> { Ok(self.0.log.len()) }
+    fn get_promise(&self) -> Result<Option<Ballot>> { Ok(self.0.promise) }
     fn get_stopsign(&self) -> Result<Option<StopSign>> { Ok(None) }
-    fn get_compacted_idx(&self) -> Result<usize> { self.0.read(|disk| Ok(disk.compacted)) }
-    fn get_snapshot(&self) -> Result<Option<Calls>> {
-        self.0.read(|disk| Ok(disk.snapshot.clone()))
-    }
+    fn get_compacted_idx(&self) -> Result<usize> { Ok(self.0.compacted) }
+    fn get_snapshot(&self) -> Result<Option<Calls>> { Ok(self.0.snapshot.clone()) }
 }
 
-impl PaxosStorage {
+impl Buffered {
     fn write(&mut self, operation: StorageOp<Call>) -> Result<()> {
         self.write_atomically(vec![operation])
     }

@@ -5,8 +5,7 @@ use testimony::Options;
 
 #[test]
 fn omnipaxos_survives_a_hunt() -> Result<(), Box<dyn std::error::Error>> {
-    let mut options =
-        Options::new("omnipaxos").faults("snapshot-now").scenario("sim.links = 'ordered'");
+    let mut options = Options::new("omnipaxos").faults("snapshot-now");
     if let Ok(seeds) = std::env::var("SEEDS") {
         let (first, end) = seeds.split_once("..").ok_or("SEEDS has the form A..B")?;
         options = options.seeds(first.parse()?..end.parse()?);
