@@ -54,7 +54,8 @@ impl Replica for Node {
         cluster.nodes = setup.nodes.iter().map(|it| it.0).collect();
         (cluster.configuration_id, server.pid, server.buffer_size) = (1, setup.id.0, 64);
         (server.election_tick_timeout, server.resend_message_tick_timeout) = (10, 20);
-        let (unsaved, life) = (Rc::new(RefCell::new(vec![None])), disk.starts + 1);
+        let unsaved = Rc::new(RefCell::new(vec![None]));
+        let life = disk.starts + 1;
         let paxos = config.build(Buffered(disk.clone(), Rc::clone(&unsaved)));
         let paxos = paxos.map_err(|error| setup.refuse(error.to_string()))?;
         let (store, links) = Default::default();
@@ -126,8 +127,9 @@ impl Replica for Node {
         Some((self.applied as u64, &self.store))
     }
 
-    fn describe((message, ..): &Self::Message) -> Description {
+    fn describe(numbered: &Self::Message) -> Description {
         use omnipaxos::messages::sequence_paxos::PaxosMsg::*;
+        let (message, ..) = numbered;
         let (kind, bytes) = match message {
             Message::BLE(_) => ("heartbeat", 40),
             Message::SequencePaxos(it) => match it.msg {
