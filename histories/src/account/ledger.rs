@@ -149,7 +149,8 @@ impl Ledger {
 
     /// Whether a record has had a word that a person explained.
     pub(crate) fn has_met(&self, word: &str) -> bool {
-        self.types.has(word) || self.met.borrow().iter().any(|it| is_same_word(it, word))
+        let met = self.met.borrow();
+        self.types.has(word) || met.iter().any(|known| is_same_word(known, word))
     }
 
     /// The meaning of a status or an error, if the user gave one or the word is familiar.

@@ -27,7 +27,7 @@ struct IdiomLimit {
 const LIMITS: [IdiomLimit; 5] = [
     IdiomLimit {
         idiom: Idiom::ArgumentCalledIt,
-        count: 3_192,
+        count: 3_191,
         name: "closure arguments called `it`",
         advice: "name the argument for what it is",
     },

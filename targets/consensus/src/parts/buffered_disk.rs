@@ -19,7 +19,9 @@ impl<T: Clone> Disk for Records<T> {
 /// durable after a [`flush`](Self::flush). All clones are the same storage, so the protocol can own
 /// one while its adapter flushes another.
 #[derive(Clone)]
-pub struct BufferedDisk<D: Disk>(Arc<Mutex<Buffered<D>>>);
+pub struct BufferedDisk<D: Disk> {
+    shared: Arc<Mutex<Buffered<D>>>,
+}
 
 struct Buffered<D: Disk> {
     contents: D,
@@ -29,10 +31,13 @@ struct Buffered<D: Disk> {
 impl<D: Disk> BufferedDisk<D> {
     /// The storage of a node that starts with this disk.
     pub fn new(disk: &D) -> Self {
-        BufferedDisk(Arc::new(Mutex::new(Buffered {
+        let buffered = Buffered {
             contents: disk.clone(),
             unsaved: Vec::new(),
-        })))
+        };
+        BufferedDisk {
+            shared: Arc::new(Mutex::new(buffered)),
+        }
     }
 
     /// Adds a record.
@@ -53,6 +58,6 @@ impl<D: Disk> BufferedDisk<D> {
     }
 
     fn lock(&self) -> MutexGuard<'_, Buffered<D>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.shared.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
