@@ -24,7 +24,7 @@ use crate::campaign::schedule::{RunId, Seeds};
 use crate::campaign::subject::{Method, Subject};
 use crate::campaign::sweep::{Jobs, Place, StopRule, Sweep};
 use crate::campaign::views::files::ResultFiles;
-use crate::campaign::workers::{self, Urge, Workers};
+use crate::campaign::workers::{self, StopRequest, Workers};
 use crate::files::disk;
 use crate::files::run_folder::RunFolder;
 use crate::files::runs::Runs;
@@ -108,9 +108,9 @@ impl Repetition<'_> {
         let workers = Workers::apart(runner, self.earlier.clone(), jobs);
         let watch = sweep.watch;
         let end = self.duration.map(|time| time.saturating_add(self.grace));
-        let urge = || Urge::at(watch, end, self.plan.lab_kind());
+        let stop_request = || StopRequest::at(watch, end, self.plan.lab_kind());
         let make = |id: RunId| {
-            let mut run = workers.perform_until(id, varied(self.plan, id.seed)?, &urge)?;
+            let mut run = workers.perform_until(id, varied(self.plan, id.seed)?, &stop_request)?;
             run.settlement = self.settlement(&run);
             run.is_unfinished = run.is_interrupted && !run.is_judged();
             Ok(run)

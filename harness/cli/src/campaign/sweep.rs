@@ -13,9 +13,9 @@ use crate::campaign::run_result::RunResult;
 use crate::campaign::schedule::{RunId, Schedule, Seeds};
 use crate::campaign::subject::Subject;
 use crate::campaign::views::files::ResultFiles;
-use crate::shell::console::{Bar, TOLD_EVERY};
+use crate::shell::console::{Bar, PROGRESS_SECONDS};
 use crate::shell::failure::Failure;
-use crate::shell::interrupts::{self, Second};
+use crate::shell::interrupts::{self, OnSecondInterrupt};
 use crate::shell::processor::Processor;
 use crate::shell::stopwatch::Stopwatch;
 use crate::shell::{console, pool};
@@ -154,9 +154,9 @@ impl Sweep {
     /// From now on a Ctrl-C lets the runs in progress end. A single run sees to that itself.
     pub(crate) fn listen_for_interrupts(&self) {
         match self.jobs.place {
-            Place::Memory => interrupts::listen(Second::Exits),
+            Place::Memory => interrupts::listen(OnSecondInterrupt::Exit),
             Place::Here if self.seeds().planned() == Some(1) => {}
-            Place::Here | Place::Workers => interrupts::listen(Second::IsCounted),
+            Place::Here | Place::Workers => interrupts::listen(OnSecondInterrupt::Count),
         }
     }
 
@@ -192,14 +192,18 @@ impl Sweep {
                 Bar::of(BAR_STEPS.into())
             },
             begun_at: now,
-            line_due: if is_alone { f64::MAX } else { now + TOLD_EVERY },
+            line_due: if is_alone {
+                f64::MAX
+            } else {
+                now + PROGRESS_SECONDS
+            },
             file_due: 0.0,
         });
         lock(&shared).tick();
         if is_alone {
             work(&shared, make);
         } else {
-            pool::side_by_side(jobs, &|| work(&shared, make), &mut || lock(&shared).tick());
+            pool::run_on_threads(jobs, &|| work(&shared, make), &mut || lock(&shared).tick());
         }
         shared
             .into_inner()
@@ -214,7 +218,7 @@ impl Sweep {
         }
         let written = self.files.write(&Review::of(&self.results));
         if !self.has_complained {
-            self.has_complained = !console::survive(written);
+            self.has_complained = !console::warn_on_error(written);
         }
     }
 }
@@ -306,7 +310,7 @@ impl Shared<'_, '_> {
             )]
             bar.show((share * f64::from(BAR_STEPS)) as u64, words);
         } else if now >= self.line_due {
-            self.line_due = now + TOLD_EVERY;
+            self.line_due = now + PROGRESS_SECONDS;
             console::progress(&format!("{now:.0} s: {}", self.progress(now).1));
         }
         if now >= self.file_due {

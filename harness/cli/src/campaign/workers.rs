@@ -52,12 +52,12 @@ pub(crate) struct Workers<'a> {
 
 /// What becomes of a run in a process of its own, now that its command's time is up or is not.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Urge {
-    GoOn,
+pub(crate) enum StopRequest {
+    None,
     /// It heals its faults, and is judged as far as it goes.
     End,
     /// It is killed and lost.
-    Stop,
+    Kill,
 }
 
 /// So long after `--for`, a run in progress is told to heal and end.
@@ -65,16 +65,16 @@ pub(crate) const GRACE: Duration = Duration::from_secs(60);
 /// So long after that it is killed.
 const ENDING: Duration = Duration::from_secs(30);
 
-impl Urge {
+impl StopRequest {
     /// For a run in this lab that has to end when the `watch` shows `end`.
     pub(crate) fn at(watch: Stopwatch, end: Option<Duration>, lab: LabKind) -> Self {
         let is_past = |more| end.is_some_and(|it| watch.left_of(it.saturating_add(more)).is_zero());
         // A killed run would leave its faults on a cluster that outlives it.
         let may_stop = lab.row().nodes != NodeSource::Running;
         match is_past(Duration::ZERO) {
-            true if may_stop && is_past(ENDING) => Urge::Stop,
-            true => Urge::End,
-            false => Urge::GoOn,
+            true if may_stop && is_past(ENDING) => StopRequest::Kill,
+            true => StopRequest::End,
+            false => StopRequest::None,
         }
     }
 }
@@ -134,7 +134,7 @@ impl<'a> Workers<'a> {
     /// # Errors
     /// If the user has to change something, so that no other run would do better.
     pub(crate) fn perform(&self, id: RunId, plan: RunSpec) -> Result<RunResult, Failure> {
-        self.perform_until(id, plan, &|| Urge::GoOn)
+        self.perform_until(id, plan, &|| StopRequest::None)
     }
 
     /// The same, but a run in a process of its own is ended as the `urge` says.
@@ -142,14 +142,14 @@ impl<'a> Workers<'a> {
         &self,
         id: RunId,
         plan: RunSpec,
-        urge: &dyn Fn() -> Urge,
+        stop_request: &dyn Fn() -> StopRequest,
     ) -> Result<RunResult, Failure> {
         let result = match self.are_apart {
             false => perform_here(&mut self.runner(), id, &plan, self.earlier.as_ref()),
             true => {
                 let idle = || self.idle.lock().unwrap_or_else(PoisonError::into_inner);
                 let job = idle().pop().unwrap_or_default();
-                let result = self.delegate(id, &plan, job, urge);
+                let result = self.delegate(id, &plan, job, stop_request);
                 idle().push(job);
                 result
             }
@@ -177,7 +177,7 @@ impl<'a> Workers<'a> {
         id: RunId,
         plan: &RunSpec,
         job: usize,
-        urge: &dyn Fn() -> Urge,
+        stop_request: &dyn Fn() -> StopRequest,
     ) -> Result<RunResult, Failure> {
         let mut spec = plan.clone();
         let secrets = secrets::settle(&mut spec)?;
@@ -200,7 +200,9 @@ impl<'a> Workers<'a> {
         command.arg(folder.path()).envs(secrets.values());
         command.stderr(File::create(folder.path().join(STDERR))?);
         let mut warnings = Warnings::in_file(folder.path().join(STDERR));
-        let status = wait_for(command.spawn()?, urge, &mut || self.tell(&mut warnings))?;
+        let status = wait_for(command.spawn()?, stop_request, &mut || {
+            self.tell(&mut warnings);
+        })?;
         let read = |name| fs::read(folder.path().join(name)).unwrap_or_default();
         if let Some(failure) = StoredFailure::take(&failure_file) {
             return Err(failure.into());
@@ -313,7 +315,7 @@ pub(crate) fn bound_to_this_thread() -> Result<Command, Failure> {
 /// Passes on every interrupt meanwhile, and has the worker's warnings told.
 fn wait_for(
     mut child: Child,
-    urge: &dyn Fn() -> Urge,
+    stop_request: &dyn Fn() -> StopRequest,
     tell: &mut dyn FnMut(),
 ) -> Result<ExitStatus, Failure> {
     let mut passed_on = 0;
@@ -323,10 +325,10 @@ fn wait_for(
         if let Some(status) = ended {
             return Ok(status);
         }
-        let urge = urge();
-        if urge == Urge::Stop {
+        let stop_request = stop_request();
+        if stop_request == StopRequest::Kill {
             child.kill()?;
-        } else if passed_on < interrupts::count().max((urge == Urge::End).into()) {
+        } else if passed_on < interrupts::count().max((stop_request == StopRequest::End).into()) {
             passed_on += 1;
             // It may have ended meanwhile, which is seen next.
             let _ = kill_process(Pid::from_child(&child), Signal::INT);

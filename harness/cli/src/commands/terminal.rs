@@ -135,7 +135,7 @@ pub(crate) fn verbatim(
 
 /// Writes a verdict to stdout. If that is a file on a full disk, the exit code still tells it.
 pub(crate) fn verdict(text: &str) {
-    console::survive(answer(text));
+    console::warn_on_error(answer(text));
 }
 
 /// Writes the text or the object, as was typed, and returns the outcome.

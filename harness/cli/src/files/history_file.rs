@@ -221,7 +221,7 @@ impl HistoryFile {
         self.recording
             .events
             .iter()
-            .find(|event| self.reading.passes_over(event))
+            .find(|event| self.reading.is_named_call(event))
     }
 
     /// Prints the reader's warnings to stderr.

@@ -69,7 +69,8 @@ pub(crate) fn archive(run: &Path, files: &[PathBuf], out: &mut dyn Write) -> io:
     for (count, path) in (1..).zip(files) {
         let file = File::open(run.join(path))?;
         let (about, mut header) = (file.metadata()?, Header::new_gnu());
-        let summary = (path == Path::new(SUMMARY)).then(|| RunEnd::for_others(&run.join(path)));
+        let summary = (path == Path::new(SUMMARY))
+            .then(|| RunEnd::without_working_directory(&run.join(path)));
         let (size, content): (u64, Box<dyn Read>) = match summary.flatten() {
             Some(summary) => (summary.len() as u64, Box::new(io::Cursor::new(summary))),
             None => (about.len(), Box::new(file.take(about.len()))),

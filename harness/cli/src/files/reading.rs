@@ -42,7 +42,7 @@ impl ReadSettings {
 
 impl Reading {
     /// Whether an event is the call of a process with a name, which may be meant as a client.
-    pub(crate) fn passes_over(&self, event: &Event) -> bool {
+    pub(crate) fn is_named_call(&self, event: &Event) -> bool {
         let (Process::Named(name), Kind::Invoke) = (&event.process, event.kind) else {
             return false;
         };

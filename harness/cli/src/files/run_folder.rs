@@ -59,7 +59,8 @@ pub(crate) struct RunEnd {
     #[serde(skip)]
     pub(crate) findings: Vec<Finding>,
     /// What else makes the run worthless. Runs before 0.1.2 have their crashes here.
-    pub(crate) deaths: Vec<String>,
+    #[serde(rename = "deaths")]
+    pub(crate) untested_reasons: Vec<String>,
     /// The kind of reason that `deaths` gives, if it is known.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) broke_off: Option<BreakOff>,
@@ -112,7 +113,7 @@ impl RunEnd {
     }
 
     /// The text of such a file without the folder of its user; `None` if it names none.
-    pub(crate) fn for_others(file: &Path) -> Option<Vec<u8>> {
+    pub(crate) fn without_working_directory(file: &Path) -> Option<Vec<u8>> {
         let mut end: RunEnd = serde_json::from_slice(&fs::read(file).ok()?).ok()?;
         end.called_in.take()?;
         serde_json::to_vec_pretty(&end).ok()

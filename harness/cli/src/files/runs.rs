@@ -258,7 +258,7 @@ fn size(folders: &[PathBuf]) -> u64 {
 fn remove(folders: &[PathBuf]) -> u64 {
     let before = size(folders);
     for folder in folders {
-        console::survive(disk::remove(folder));
+        console::warn_on_error(disk::remove(folder));
     }
     before.saturating_sub(size(folders))
 }

@@ -328,7 +328,7 @@ impl JudgedRun {
         messages.extend(it.exits.iter().flat_map(DeclaredExit::moments));
         it.story = story::of_recording(events, &it.injections, &it.status, messages);
         it.plan = plan;
-        console::survive(
+        console::warn_on_error(
             self.folder
                 .write("story.jsonl", &Moment::to_lines(&it.story)),
         );
@@ -416,15 +416,15 @@ impl JudgedRun {
     /// Evidence, verdict, page, in this order: a full disk or a crash costs the least of them.
     pub(crate) fn write(&mut self) {
         let (report, folder) = (self.report(), &self.folder);
-        console::survive(self.checked.write_evidence(folder.path()));
+        console::warn_on_error(self.checked.write_evidence(folder.path()));
         let path = if has_fixed_bytes(self.plan()) {
             Path::new(".")
         } else {
             folder.path()
         };
         let verdict = self.json_for(path).to_json() + "\n";
-        console::survive(folder.write("verdict.json", verdict.as_bytes()));
-        self.has_page = console::survive(folder.write(PAGE, report.to_html().as_bytes()));
+        console::warn_on_error(folder.write("verdict.json", verdict.as_bytes()));
+        self.has_page = console::warn_on_error(folder.write(PAGE, report.to_html().as_bytes()));
     }
 }
 

@@ -88,7 +88,7 @@ impl Live {
         while let Some(event) = self.next_event(bytes)? {
             let initial = self.reader.header().and_then(|it| it.initial.as_ref());
             self.shows_an_update = self.shows_an_update || shows_an_update(&event.event, initial);
-            self.has_named_calls |= self.reading.passes_over(&event.event);
+            self.has_named_calls |= self.reading.is_named_call(&event.event);
             let judge = self.judge()?;
             let pushed = judge.pairing.push(event, &mut judge.paired);
             self.tell(pushed)?;

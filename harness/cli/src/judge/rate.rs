@@ -108,7 +108,7 @@ impl Rate {
     }
 
     /// How many runs show the finding in 19 of 20 cases, if its rate is as measured.
-    pub(crate) fn runs_to_see_it(self) -> Option<u64> {
+    pub(crate) fn runs_to_reproduce(self) -> Option<u64> {
         (self.hits > 0).then(|| runs_to_see(self.hits as f64 / self.runs as f64, 0.05))
     }
 

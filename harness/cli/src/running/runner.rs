@@ -104,7 +104,7 @@ impl<'a> Runner<'a> {
     }
 
     fn judge(&self, folder: &RunFolder, run_end: RunEnd) -> Result<JudgedRun, Failure> {
-        console::survive(folder.close(&run_end));
+        console::warn_on_error(folder.close(&run_end));
         let artifacts = folder.artifacts_with(Some(run_end))?;
         JudgedRun::of_artifacts(folder.clone(), artifacts, self.limits)
     }

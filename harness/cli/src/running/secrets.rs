@@ -56,14 +56,14 @@ pub(crate) fn settle(plan: &mut RunSpec) -> Result<Secrets, Failure> {
 pub(crate) fn remove_from(folder: &Path, secrets: &Secrets) {
     let removed = testimony_lab::remove_secrets(folder, secrets);
     let removed = removed.context("a secret may be left in the run's folder");
-    console::survive(removed.map_err(Failure::Broken));
+    console::warn_on_error(removed.map_err(Failure::Broken));
 }
 
 /// Removes the secrets from what the lab says at the end of a run.
 pub(crate) fn redact(ended: Result<RunEnd, Failure>, secrets: &Secrets) -> Result<RunEnd, Failure> {
     match ended {
         Ok(mut run_end) => {
-            for death in &mut run_end.deaths {
+            for death in &mut run_end.untested_reasons {
                 *death = secrets.redact(death).into_owned();
             }
             Ok(run_end)

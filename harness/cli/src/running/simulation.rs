@@ -37,16 +37,16 @@ pub(crate) fn perform(
     })?;
     let ended = &run.simulated;
     folder.write("history.jsonl", &ended.history)?;
-    console::survive(folder.write(EndRecord::FILE, run.ending.to_json().as_bytes()));
+    console::warn_on_error(folder.write(EndRecord::FILE, run.ending.to_json().as_bytes()));
     if let Some(strikes) = &run.strikes {
-        console::survive(folder.write(StrikeLog::FILE, strikes.to_json().as_bytes()));
+        console::warn_on_error(folder.write(StrikeLog::FILE, strikes.to_json().as_bytes()));
     }
     if !run.findings.is_empty() {
-        console::survive(folder.write(Finding::FILE, &Finding::to_lines(&run.findings)));
+        console::warn_on_error(folder.write(Finding::FILE, &Finding::to_lines(&run.findings)));
     }
-    console::survive(folder.write("injections.jsonl", &ended.injections));
-    console::survive(folder.write("status.jsonl", &ended.status));
-    console::survive(folder.write("story.jsonl", &ended.story));
+    console::warn_on_error(folder.write("injections.jsonl", &ended.injections));
+    console::warn_on_error(folder.write("status.jsonl", &ended.status));
+    console::warn_on_error(folder.write("story.jsonl", &ended.story));
     Ok(run_end(run))
 }
 
@@ -65,7 +65,7 @@ fn run_end(run: SimRun) -> RunEnd {
         silence_is_excused: has_silence && run.findings.is_empty(),
         summary: ended.summary,
         findings: run.findings,
-        deaths: ended.deaths,
+        untested_reasons: ended.deaths,
         broke_off: run.broke_off,
         ending: Some(run.ending),
         breach: ended.breach,

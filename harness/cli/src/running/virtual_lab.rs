@@ -103,7 +103,7 @@ impl VirtualRun {
             if repeats_findings {
                 fingerprint.repeated = self.repeats(folder, &fingerprint);
             }
-            console::survive(self.carry(&fingerprint, folder));
+            console::warn_on_error(self.carry(&fingerprint, folder));
         }
         judged.complete(self.write_plan(folder, &fingerprint))?;
         Ok(judged)
@@ -178,7 +178,7 @@ impl VirtualRun {
                 is_equal && account.preempted.is_empty() && history(folder) == history(&second)
             });
         if is_same != Some(false) {
-            console::survive(disk::remove(second.path()));
+            console::warn_on_error(disk::remove(second.path()));
         }
         is_same
     }
@@ -189,7 +189,7 @@ impl VirtualRun {
             .clone()
             .without_secrets()
             .with_virtual_lab(|virtual_lab| virtual_lab.ran = Some(fingerprint.clone()));
-        console::survive(folder.replace("plan.toml", plan.to_toml().as_bytes()));
+        console::warn_on_error(folder.replace("plan.toml", plan.to_toml().as_bytes()));
         plan
     }
 
@@ -295,9 +295,9 @@ fn run_end(
     let why = match &account.ending {
         Ending::Exited(0) => return folder.run_end().map_err(Failure::Broken),
         Ending::Stalled(why) if has_events => {
-            let deaths = vec![why.clone()];
+            let untested_reasons = vec![why.clone()];
             return Ok(RunEnd {
-                deaths,
+                untested_reasons,
                 broke_off: Some(BreakOff::VirtualLab),
                 ..RunEnd::default()
             });
@@ -309,9 +309,9 @@ fn run_end(
                  without a pause. If it is meant to, raise `findings.patience`"
             );
             if has_events {
-                let (deaths, spinning) = (vec![why], Some(node));
+                let (untested_reasons, spinning) = (vec![why], Some(node));
                 return Ok(RunEnd {
-                    deaths,
+                    untested_reasons,
                     broke_off: Some(BreakOff::VirtualLab),
                     spinning,
                     ..RunEnd::default()
@@ -322,7 +322,7 @@ fn run_end(
         Ending::Interrupted if has_events => {
             let mut end = RunEnd::default();
             end.summary.interrupted = true;
-            end.deaths.push(CUT_OFF.to_owned());
+            end.untested_reasons.push(CUT_OFF.to_owned());
             return Ok(end);
         }
         Ending::Interrupted => "the run was interrupted before its first call".to_owned(),

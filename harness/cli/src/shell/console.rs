@@ -13,7 +13,7 @@ use crate::shell::escaping::{Destination, escaped};
 use crate::shell::failure::Failure;
 
 /// Where no bar can be shown, a line tells the progress after so many seconds.
-pub(crate) const TOLD_EVERY: f64 = 15.0;
+pub(crate) const PROGRESS_SECONDS: f64 = 15.0;
 
 static CONSOLE: OnceLock<&dyn Console> = OnceLock::new();
 
@@ -113,7 +113,7 @@ pub(crate) fn detail(line: &str) {
 
 /// Complains of a failure that is to cost neither a verdict nor its exit code. Whether all went
 /// well.
-pub(crate) fn survive(done: Result<(), Failure>) -> bool {
+pub(crate) fn warn_on_error(done: Result<(), Failure>) -> bool {
     done.inspect_err(|failure| tell(&failure.to_string()))
         .is_ok()
 }

@@ -11,16 +11,16 @@ static COUNT: AtomicU32 = AtomicU32::new(0);
 
 /// The effect of the second interrupt.
 #[derive(Clone, Copy, PartialEq)]
-pub(crate) enum Second {
+pub(crate) enum OnSecondInterrupt {
     /// It ends this process, which has nothing to clean up.
-    Exits,
-    IsCounted,
+    Exit,
+    Count,
 }
 
 /// From now on an interrupt is counted, and does not end the binary.
-pub(crate) fn listen(second: Second) {
+pub(crate) fn listen(second: OnSecondInterrupt) {
     #[cfg(feature = "cli")]
-    signals::count_in(&COUNT, second == Second::Exits);
+    signals::count_in(&COUNT, second == OnSecondInterrupt::Exit);
 }
 
 /// How many interrupts have come.

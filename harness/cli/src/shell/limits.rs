@@ -149,7 +149,7 @@ impl Limits {
 
     /// How long the reasons of a violation may take that was found after so many seconds, among so
     /// many operations. What they leave is judged once more.
-    pub(crate) fn for_reasons(&self, found_after: f64, operations: usize) -> Duration {
+    pub(crate) fn time_to_explain(&self, found_after: f64, operations: usize) -> Duration {
         let found_after = seconds(found_after);
         let left = self.time().saturating_sub(found_after);
         let allowed = left - to_judge_again(found_after).min(left / 2);
@@ -257,9 +257,9 @@ mod tests {
     fn reasons_leave_time_to_judge_once_more() {
         let limits = Limits::default();
         for (found_after, reasons) in [(0.0, 59.5), (1.0, 56.5), (40.0, 10.0), (70.0, 0.0)] {
-            let allowed = limits.for_reasons(found_after, 100).as_secs_f64();
+            let allowed = limits.time_to_explain(found_after, 100).as_secs_f64();
             assert!((allowed - reasons).abs() < 0.01, "{found_after}: {allowed}");
         }
-        assert_eq!(limits.for_reasons(70.0, 1_050_000).as_secs(), 10);
+        assert_eq!(limits.time_to_explain(70.0, 1_050_000).as_secs(), 10);
     }
 }

@@ -8,7 +8,7 @@ use std::time::Duration;
 const TICK: Duration = Duration::from_millis(500);
 
 /// Returns when `work` has returned on each of so many threads. A panic of one is passed on.
-pub(crate) fn side_by_side(jobs: usize, work: &(dyn Fn() + Sync), tick: &mut dyn FnMut()) {
+pub(crate) fn run_on_threads(jobs: usize, work: &(dyn Fn() + Sync), tick: &mut dyn FnMut()) {
     let (alive, ended) = channel::<()>();
     thread::scope(|scope| {
         for _ in 0..jobs {

@@ -30,7 +30,7 @@ pub(crate) struct Attempt {
     pub(crate) results: Option<Results>,
     pub(crate) end: Option<ShardEnd>,
     /// The last line for people.
-    pub(crate) last_words: String,
+    pub(crate) last_line: String,
 }
 
 /// The attempts at one shard, by their numbers from 1. Those whose logs are gone are absent.
@@ -77,8 +77,8 @@ impl Attempt {
             ) => Some(error.clone()),
             (Some(_), _) => None,
             (None, Some(_)) => Some("it was killed".to_owned()),
-            (None, None) if self.last_words.is_empty() => Some("it left no output".to_owned()),
-            (None, None) => Some(format!("it ended with: {}", self.last_words)),
+            (None, None) if self.last_line.is_empty() => Some("it left no output".to_owned()),
+            (None, None) => Some(format!("it ended with: {}", self.last_line)),
         }
     }
 }

@@ -60,7 +60,7 @@ pub(crate) fn call(words: &[String], input: &str) -> Result<Vec<u8>> {
 }
 
 /// The same for a submission, whose warnings may be the only sign that no task will ever start.
-pub(crate) fn call_aloud(words: &[String], input: &str) -> Result<Vec<u8>> {
+pub(crate) fn call_with_warnings(words: &[String], input: &str) -> Result<Vec<u8>> {
     let output = output_of(words, input)?;
     let warnings = String::from_utf8_lossy(&output.stderr);
     warnings.lines().for_each(console::tell);

@@ -105,7 +105,7 @@ impl CampaignFolder {
                     attempts.0.entry(number).or_default(),
                 );
                 let read = read.with_context(|| path.display().to_string());
-                console::survive(read.map_err(Failure::Broken));
+                console::warn_on_error(read.map_err(Failure::Broken));
             }
         }
     }
@@ -124,13 +124,14 @@ impl CampaignFolder {
                 Some(Frame::Run(run)) => {
                     let unpacked = pack::extract(&mut &run[..], &runs);
                     let described = || format!("a run cannot be unpacked in {}", runs.display());
-                    console::survive(unpacked.with_context(described).map_err(Failure::Broken));
+                    console::warn_on_error(
+                        unpacked.with_context(described).map_err(Failure::Broken),
+                    );
                 }
                 Some(Frame::End(end)) => attempt.end = Some(end),
                 None => {
-                    attempt.last_words = log::text_of(&text)
-                        .unwrap_or(&attempt.last_words)
-                        .to_owned();
+                    attempt.last_line =
+                        log::text_of(&text).unwrap_or(&attempt.last_line).to_owned();
                 }
             }
             line.clear();

@@ -9,7 +9,7 @@ use anyhow::{Context, Result, ensure};
 use serde_json::Value;
 
 use crate::campaign::cluster::attempts::ShardState;
-use crate::campaign::cluster::engine::{Engine, Logs, call, call_aloud};
+use crate::campaign::cluster::engine::{Engine, Logs, call, call_with_warnings};
 use crate::campaign::cluster::folder::CampaignFolder;
 use crate::campaign::cluster::job::{Job, KubernetesOptions, Retry};
 use crate::shell::stopwatch::Stopwatch;
@@ -106,11 +106,11 @@ impl<'a> Kubernetes<'a> {
     fn due<'p>(&self, pods: &'p [Pod]) -> Vec<&'p Pod> {
         let now = self.watch.seconds();
         let open = || pods.iter().filter(|it| !self.fetches_of(it).is_over);
-        let staying = |state| open().filter(move |it| !it.is_going && it.state == state);
+        let staying = |state| open().filter(move |it| !it.is_being_deleted && it.state == state);
         let mut running = Vec::from_iter(staying(ShardState::Running));
         running.retain(|it| self.fetches_of(it).due <= now);
         running.sort_by(|a, b| self.fetches_of(a).due.total_cmp(&self.fetches_of(b).due));
-        let going = open().filter(|it| it.is_going);
+        let going = open().filter(|it| it.is_being_deleted);
         let ended = staying(ShardState::Ended).take(ENDED_AT_A_LOOK);
         Vec::from_iter(
             going
@@ -206,7 +206,7 @@ impl Engine for Kubernetes<'_> {
     }
 
     fn submit(&self, retry: Option<Retry>) -> Result<()> {
-        call_aloud(&self.submitter(), &self.text(retry)).map(drop)
+        call_with_warnings(&self.submitter(), &self.text(retry)).map(drop)
     }
 
     fn look(&mut self, folder: &CampaignFolder) -> Result<BTreeMap<u64, ShardState>> {

@@ -9,7 +9,7 @@ use anyhow::{Result, anyhow};
 use testimony_engine::quoted;
 
 use crate::campaign::cluster::attempts::ShardState;
-use crate::campaign::cluster::engine::{Engine, call, call_aloud};
+use crate::campaign::cluster::engine::{Engine, call, call_with_warnings};
 use crate::campaign::cluster::folder::CampaignFolder;
 use crate::campaign::cluster::job::{ATTEMPTS, Job, Retry};
 
@@ -102,15 +102,17 @@ exit 4
     }
 
     fn submit(&self, retry: Option<Retry>) -> Result<()> {
-        let said = call_aloud(&self.submitter(), &self.text(retry)).map_err(|error| match error
-            .to_string()
-            .contains("Invalid job array specification")
-        {
-            true => anyhow!(
-                "{error}\nhint: --shards may be at most MaxArraySize, usually 1001; `scontrol \
+        let said = call_with_warnings(&self.submitter(), &self.text(retry)).map_err(|error| {
+            match error
+                .to_string()
+                .contains("Invalid job array specification")
+            {
+                true => anyhow!(
+                    "{error}\nhint: --shards may be at most MaxArraySize, usually 1001; `scontrol \
                      show config` has it"
-            ),
-            false => error,
+                ),
+                false => error,
+            }
         })?;
         // It prints the id, and after a semicolon perhaps the name of the cluster.
         let said = String::from_utf8_lossy(&said);

@@ -13,7 +13,7 @@ use crate::campaign::cluster::job::{Job, Retry};
 use crate::campaign::merging::Merger;
 use crate::campaign::merging::files::run_by_name;
 use crate::campaign::results::Results;
-use crate::shell::console::{Bar, TOLD_EVERY};
+use crate::shell::console::{Bar, PROGRESS_SECONDS};
 use crate::shell::failure::Failure;
 use crate::shell::stopwatch::Stopwatch;
 use crate::shell::{console, interrupts};
@@ -54,7 +54,7 @@ impl<'a> Watch<'a> {
     /// Watches until the campaign is over or the user interrupts. Returns whether it is over.
     pub(crate) fn follow(&mut self, engine: &mut dyn Engine) -> Result<bool, Failure> {
         let bar = Bar::of(self.job.shards);
-        let (mut answered_at, mut line_due) = (None, TOLD_EVERY);
+        let (mut answered_at, mut line_due) = (None, PROGRESS_SECONDS);
         loop {
             let (looked, now) = (self.look(engine), self.clock.seconds());
             match looked {
@@ -176,7 +176,7 @@ impl<'a> Watch<'a> {
         if let Some(bar) = bar {
             bar.show(settled, words);
         } else if now >= *line_due {
-            *line_due = now + (now / 10.0).max(TOLD_EVERY);
+            *line_due = now + (now / 10.0).max(PROGRESS_SECONDS);
             console::progress(&format!("{now:.0} s: {words}"));
         }
     }

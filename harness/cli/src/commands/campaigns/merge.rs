@@ -62,7 +62,7 @@ pub(crate) fn run(arguments: &MergeArguments) -> Result<RunOutcome, Failure> {
 pub(super) fn present(results: &Results, out: &Path, json: bool) -> RunOutcome {
     let review = Review::of(results);
     let files = ResultFiles::of_whole(out);
-    console::survive(files.write(&review));
+    console::warn_on_error(files.write(&review));
     output::summarise_step(&review);
     let answer = if json {
         review.to_json(Lists::OfRuns, &files)

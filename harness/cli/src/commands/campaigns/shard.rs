@@ -24,7 +24,7 @@ use crate::commands::args::ShardArguments;
 use crate::commands::terminal;
 use crate::shell::failure::Failure;
 use crate::shell::failure::stored::{self, StoredFailure};
-use crate::shell::interrupts::{self, Second};
+use crate::shell::interrupts::{self, OnSecondInterrupt};
 use crate::shell::stopwatch::Stopwatch;
 
 /// A kubelet rotates a log at 10 MiB by default, and `kubectl logs` has only the newest part. So
@@ -66,7 +66,7 @@ struct Relay<'a> {
 
 /// Returns the exit code that tells the engine whether to run the shard again: 4 asks for that.
 pub(crate) fn run(arguments: &ShardArguments) -> Result<u8, Failure> {
-    interrupts::listen(Second::IsCounted);
+    interrupts::listen(OnSecondInterrupt::Count);
     let scratch = tempfile::Builder::new().prefix("testimony-").tempdir()?;
     let output = scratch.path().join("output");
     let child = start(arguments, scratch.path(), File::create(&output)?)?;

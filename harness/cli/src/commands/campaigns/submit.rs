@@ -21,7 +21,7 @@ use crate::commands::campaigns::merge;
 use crate::commands::terminal;
 use crate::shell::console;
 use crate::shell::failure::Failure;
-use crate::shell::interrupts::{self, Second};
+use crate::shell::interrupts::{self, OnSecondInterrupt};
 
 /// How often `--cancel` looks again after a look has failed, and after how long.
 const LOOKS_REPEATED: u32 = 2;
@@ -33,7 +33,7 @@ pub(crate) fn run(arguments: &CampaignArguments) -> Result<RunOutcome, Failure> 
     }
     if let Some(path) = &arguments.attach {
         let (mut folder, job) = CampaignFolder::open(path)?;
-        interrupts::listen(Second::Exits);
+        interrupts::listen(OnSecondInterrupt::Exit);
         return attach(&job, &mut folder, arguments.json);
     }
     let (job, path) = request::job(arguments)?;
@@ -45,7 +45,7 @@ pub(crate) fn run(arguments: &CampaignArguments) -> Result<RunOutcome, Failure> 
         return Ok(RunOutcome::Pass);
     }
     let mut folder = CampaignFolder::make(path, &job)?;
-    interrupts::listen(Second::Exits);
+    interrupts::listen(OnSecondInterrupt::Exit);
     if let Err(error) = engine.submit(None) {
         // Ctrl-C ends the engine's client too, perhaps after it has submitted the job.
         match interrupts::count() {
@@ -123,7 +123,7 @@ fn cancel(path: &Path, json: bool) -> Result<RunOutcome, Failure> {
         console::progress("the process that is attached to it merges the results");
         return Ok(RunOutcome::Broken);
     }
-    interrupts::listen(Second::Exits);
+    interrupts::listen(OnSecondInterrupt::Exit);
     watch.follow(&mut *engine)?;
     conclude(&watch, path, json)
 }

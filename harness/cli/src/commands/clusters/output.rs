@@ -58,7 +58,7 @@ impl Output {
         if !folder
             .is_some_and(|folder| !folder.exists() && arguments.storage.out.starts_with(folder))
         {
-            console::survive(tried);
+            console::warn_on_error(tried);
         }
         output
     }
@@ -144,7 +144,7 @@ impl Output {
 
     /// Writes what had to wait for the last run.
     pub(crate) fn close(&mut self) {
-        console::survive(self.write_junit(&self.cases));
+        console::warn_on_error(self.write_junit(&self.cases));
         if let Some(step) = &mut self.step {
             command(&step.annotations.rest());
         }

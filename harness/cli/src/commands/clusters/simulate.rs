@@ -73,7 +73,7 @@ pub(crate) fn run(arguments: &SimulateArguments) -> Result<RunOutcome, Failure> 
         }
         true
     })?;
-    console::survive(keep(arguments, out, &plan, &others, &mut sweep.results));
+    console::warn_on_error(keep(arguments, out, &plan, &others, &mut sweep.results));
     sweep.save();
     let results = &sweep.results;
     terminal::verdict(&match arguments.json {

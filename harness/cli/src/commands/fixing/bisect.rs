@@ -19,7 +19,7 @@ use crate::judge::rate::Rate;
 use crate::running::planning;
 use crate::shell::console;
 use crate::shell::failure::Failure;
-use crate::shell::interrupts::{self, Second};
+use crate::shell::interrupts::{self, OnSecondInterrupt};
 use work_tree::WorkTree;
 
 /// What a commit turned out to be.
@@ -52,7 +52,7 @@ struct BisectJson<'a> {
 pub(crate) fn run(arguments: &BisectArguments) -> Result<RunOutcome, Failure> {
     let red = RedRun::open(&arguments.run, &arguments.repeating.limits)?;
     // The work tree has to be removed after a Ctrl-C, too.
-    interrupts::listen(Second::IsCounted);
+    interrupts::listen(OnSecondInterrupt::Count);
     let plan = planning::overridden(red.plan.clone(), &arguments.repeating.overrides)?;
     let rate = red.rate_to_beat(&plan)?;
     let bisection = Bisection {

@@ -40,7 +40,7 @@ pub(crate) fn run(arguments: &KeepArguments) -> Result<RunOutcome, Failure> {
         false => FEW_RUNS,
     };
     let rate = red.measured(&red.plan).rate;
-    let runs = rate.runs_to_see_it().map_or(FEW_RUNS, |it| it.min(most));
+    let runs = rate.runs_to_reproduce().map_or(FEW_RUNS, |it| it.min(most));
     let (path, text) = regressions::file_of(plan, &red.what, runs);
     fs::create_dir_all(regressions::FOLDER)?;
     write_to(&path, |out| out.write_all(text.as_bytes()))?;

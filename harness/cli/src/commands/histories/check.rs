@@ -202,7 +202,7 @@ impl Answers {
             terminal::verdict(&one_or_all(&self.objects));
         }
         if let Some(path) = &arguments.junit {
-            console::survive(write_to(path, |out| {
+            console::warn_on_error(write_to(path, |out| {
                 junit::write("testimony check", &self.cases, out)
             }));
         }
@@ -250,13 +250,13 @@ fn leave_evidence(checked: &Checked, report: &Report<'_>, arguments: &CheckArgum
         } else {
             folder.clone()
         };
-        if console::survive(write_folder(checked, report, &folder)) {
+        if console::warn_on_error(write_folder(checked, report, &folder)) {
             console::progress(&format!("  evidence   {}", folder.display()));
         }
     }
     if let Some(path) = &arguments.html {
         let (path, page) = (numbered(path, checked, many), report.to_html());
-        if console::survive(write_to(&path, |out| out.write_all(page.as_bytes()))) {
+        if console::warn_on_error(write_to(&path, |out| out.write_all(page.as_bytes()))) {
             console::progress(&format!("  report     {}", path.display()));
             if arguments.open {
                 browser::open(&path);

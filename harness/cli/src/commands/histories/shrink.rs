@@ -58,7 +58,7 @@ pub(crate) fn run(arguments: &ShrinkArguments) -> Result<RunOutcome, Failure> {
     ));
     fields.operations = Some(operations as u64);
     let mut next = None;
-    if console::survive(written)
+    if console::warn_on_error(written)
         && let Some(path) = &arguments.output
     {
         fields.path = Some(path.display().to_string());

@@ -74,7 +74,7 @@ fn each_key(file: &HistoryFile, limits: &Limits) -> Judged {
     if limits.verdict_only || limits.skips_examination || !decision.is_illegal() {
         return Judged::conclude(decision, false, seconds);
     }
-    deadline.restart(limits.for_reasons(seconds, file.history.len()));
+    deadline.restart(limits.time_to_explain(seconds, file.history.len()));
     thread::scope(|scope| {
         let examining = scope.spawn(|| examined(file, limits));
         let mut judged = Judged::conclude(decision, limits.logs_shrinking, seconds);

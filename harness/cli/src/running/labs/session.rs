@@ -93,9 +93,9 @@ pub(crate) fn run(
     let stopped_early = watcher.and_then(StopOnViolation::end);
     if let Err(error @ LabError::Client(_)) = &ended {
         let noted = std::fs::write(folder.join(run_folder::DISTRUST), format!("{error}\n"));
-        console::survive(noted.map_err(Failure::from));
+        console::warn_on_error(noted.map_err(Failure::from));
     }
-    let (summary, deaths) = match ended {
+    let (summary, untested_reasons) = match ended {
         // The disk became full after the violation was recorded, which stands.
         Err(error @ LabError::Write { .. }) if stopped_early.is_some() => {
             (RunSummary::default(), vec![error.to_string()])
@@ -107,7 +107,7 @@ pub(crate) fn run(
         (plan.system.is_some() || plan.program.is_some()) && !plan.lab_kind().row().repeatable;
     Ok(RunEnd {
         summary,
-        deaths,
+        untested_reasons,
         stopped_early,
         called_in: run_folder::here().filter(|_| has_commands),
         ..RunEnd::default()

@@ -33,7 +33,7 @@ impl VirtualRun {
             && let Some(lines) = self.backtrace(death, account)
         {
             crash.lines.extend(lines);
-            console::survive(folder.replace(Finding::FILE, &Finding::to_lines(&findings)));
+            console::warn_on_error(folder.replace(Finding::FILE, &Finding::to_lines(&findings)));
         }
     }
 
@@ -86,7 +86,7 @@ impl VirtualRun {
         };
         let (reader, writer) = io::pipe()?;
         let output = thread::Builder::new().spawn(|| io::read_to_string(reader))?;
-        let gdb = debugger::aimed(GDB, process.process, process.thread);
+        let gdb = debugger::attached_to(GDB, process.process, process.thread);
         debugger::run(&gdb, writer.into(), LIMIT)?;
         let output = output.join().ok().transpose()?.unwrap_or_default();
         // The files of a run are the same in every replay, and the numbers of processes are not.

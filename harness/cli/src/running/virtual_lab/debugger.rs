@@ -15,9 +15,9 @@ const SEPARATORS: [char; 4] = [';', '|', '&', '\n'];
 const LOOK_EVERY: Duration = Duration::from_millis(10);
 
 /// Gives a shell command that begins with gdb or py-spy the options that attach it to the process.
-pub(crate) fn aimed(command: &str, process: i32, thread: i32) -> String {
+pub(crate) fn attached_to(command: &str, process: i32, thread: i32) -> String {
     let (program, rest) = first_word(command);
-    let aimed = match program.rsplit('/').next() {
+    let attached_to = match program.rsplit('/').next() {
         Some("gdb" | "rust-gdb") => format!("{program} {}{rest}", gdb_options(process, thread)),
         Some("py-spy") => {
             let (action, rest) = first_word(rest);
@@ -35,7 +35,7 @@ pub(crate) fn aimed(command: &str, process: i32, thread: i32) -> String {
         }
         _ => command.to_owned(),
     };
-    aimed.replace("{pid}", &process.to_string())
+    attached_to.replace("{pid}", &process.to_string())
 }
 
 /// The program and its libraries have the paths of the box, whose mounts gdb enters only as root.
@@ -111,7 +111,7 @@ mod tests {
             ),
             ("gdbus {pid} '{x}'", "gdbus 7 '{x}'"),
         ] {
-            assert_eq!(aimed(typed, 7, 8), run);
+            assert_eq!(attached_to(typed, 7, 8), run);
         }
     }
 }

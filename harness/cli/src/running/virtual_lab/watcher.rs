@@ -10,8 +10,8 @@ use testimony_engine::scenario::secrets::Secrets;
 use crate::running::labs::session;
 use crate::running::warnings::Warnings;
 use crate::shell::console;
-use crate::shell::console::{Bar, TOLD_EVERY};
-use crate::shell::interrupts::{self, Second};
+use crate::shell::console::{Bar, PROGRESS_SECONDS};
+use crate::shell::interrupts::{self, OnSecondInterrupt};
 use crate::shell::stopwatch::Stopwatch;
 
 pub(super) struct Watcher<'a> {
@@ -28,7 +28,7 @@ pub(super) struct Watcher<'a> {
 
 impl<'a> Watcher<'a> {
     pub(super) fn of(plan: &RunSpec, folder: &'a Path, secrets: &'a Secrets) -> Self {
-        interrupts::listen(Second::IsCounted);
+        interrupts::listen(OnSecondInterrupt::Count);
         let length = (plan.warm_up + plan.time).as_secs();
         Watcher {
             bar: Bar::of(length),
@@ -54,7 +54,7 @@ impl Caller for Watcher<'_> {
         if let Some(bar) = &self.bar {
             let seconds = elapsed.as_secs();
             bar.show(seconds, format!("{seconds} s of virtual time"));
-        } else if self.silence.seconds() >= TOLD_EVERY {
+        } else if self.silence.seconds() >= PROGRESS_SECONDS {
             self.silence = Stopwatch::start();
             console::progress(&format!("{:.1} s of virtual time", elapsed.as_secs_f64()));
         }

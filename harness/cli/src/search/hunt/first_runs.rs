@@ -15,7 +15,7 @@ use super::{Hunted, tell};
 use crate::campaign::account::hunt_facts::NoFailover;
 use crate::campaign::run_result::RunResult;
 use crate::campaign::schedule::{FirstRun, RunId};
-use crate::shell::console::{self, TOLD_EVERY};
+use crate::shell::console::{self, PROGRESS_SECONDS};
 use crate::shell::failure::Failure;
 use crate::shell::pool;
 use crate::shell::stopwatch::Stopwatch;
@@ -140,8 +140,8 @@ impl Hunted {
         let made = OnceLock::new();
         let mut silence = Stopwatch::start();
         let work = || drop(made.set(runs.perform(setup, id, draft)));
-        pool::side_by_side(1, &work, &mut || {
-            if silence.seconds() >= TOLD_EVERY {
+        pool::run_on_threads(1, &work, &mut || {
+            if silence.seconds() >= PROGRESS_SECONDS {
                 silence = Stopwatch::start();
                 let seconds = self.sweep.watch.seconds();
                 console::progress(&format!("{seconds:.0} s: still {what}"));

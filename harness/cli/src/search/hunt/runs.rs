@@ -19,7 +19,7 @@ use super::setup::{HuntOptions, HuntSetup};
 use crate::campaign::run_result::RunResult;
 use crate::campaign::schedule::{FirstRun, RunId};
 use crate::campaign::sweep::Sweep;
-use crate::campaign::workers::{GRACE, Urge, Workers};
+use crate::campaign::workers::{GRACE, StopRequest, Workers};
 use crate::shell::console;
 use crate::shell::failure::Failure;
 use crate::shell::stopwatch::Stopwatch;
@@ -196,11 +196,13 @@ impl<'a, 'b> HuntRuns<'a, 'b> {
         id: RunId,
         mut plan: RunSpec,
     ) -> Result<RunResult, Failure> {
-        let urge = || Urge::at(self.watch, self.end(), setup.lab);
+        let stop_request = || StopRequest::at(self.watch, self.end(), setup.lab);
         let own_size = setup.usual.keys().value_size;
         if plan.keys().value_size != own_size && !self.refuses_large_values.load(Ordering::Relaxed)
         {
-            let run = self.workers.perform_until(id, plan.clone(), &urge)?;
+            let run = self
+                .workers
+                .perform_until(id, plan.clone(), &stop_request)?;
             if !run.refuses_value_size {
                 return Ok(run);
             }
@@ -211,7 +213,7 @@ impl<'a, 'b> HuntRuns<'a, 'b> {
             }
         }
         plan.change_keys(|keys| keys.value_size = own_size);
-        self.workers.perform_until(id, plan, &urge)
+        self.workers.perform_until(id, plan, &stop_request)
     }
 
     fn note_effects(&self, run: &RunResult) {

@@ -65,7 +65,7 @@ pub(super) fn run(options: &ShrinkOptions, earlier: &RunFolder) -> Result<Shrunk
     }
     // Its second run shows whether the smallest plan is repeatable.
     let shrunk = conclude(options, &tries.best_folder()?, tries.best.plan(), text)?;
-    console::survive(disk::remove(tries.best.folder()));
+    console::warn_on_error(disk::remove(tries.best.folder()));
     Ok(shrunk)
 }
 

@@ -21,7 +21,7 @@ use crate::judge::judged_run::JudgedRun;
 use crate::judge::simulated;
 use crate::running::simulation;
 use crate::shell::console;
-use crate::shell::console::TOLD_EVERY;
+use crate::shell::console::PROGRESS_SECONDS;
 use crate::shell::failure::Failure;
 use crate::shell::limits::Limits;
 use crate::shell::stopwatch::Stopwatch;
@@ -153,7 +153,7 @@ impl SimulatedTrials<'_> {
         if !self.allowance.take() {
             return None;
         }
-        if self.silence.seconds() > TOLD_EVERY {
+        if self.silence.seconds() > PROGRESS_SECONDS {
             let (made, size) = (self.allowance.made, &self.size);
             console::progress(&format!("{made} tries: {size}; trying less: {what}"));
             self.silence = Stopwatch::start();

@@ -13,15 +13,15 @@ use super::symptom::Symptom;
 use super::{Allowance, ShrinkOptions};
 use crate::campaign::repetition::interleaved;
 use crate::campaign::schedule::RunId;
-use crate::campaign::workers::{Urge, Workers};
+use crate::campaign::workers::{StopRequest, Workers};
 use crate::files::disk;
 use crate::files::run_folder::RunFolder;
 use crate::files::runs::{Hold, Runs};
 use crate::judge::judged_run::JudgedRun;
 use crate::running::runner::Runner;
-use crate::shell::console::TOLD_EVERY;
+use crate::shell::console::PROGRESS_SECONDS;
 use crate::shell::failure::Failure;
-use crate::shell::interrupts::{self, Second};
+use crate::shell::interrupts::{self, OnSecondInterrupt};
 use crate::shell::stopwatch::Stopwatch;
 use crate::shell::{console, limits, pool};
 
@@ -61,7 +61,7 @@ impl<'a> Tries<'a> {
         best: JudgedRun,
         allowance: Allowance,
     ) -> Result<Self, Failure> {
-        interrupts::listen(Second::IsCounted);
+        interrupts::listen(OnSecondInterrupt::Count);
         fs::create_dir_all(&options.out)?;
         let scratch = tempfile::tempdir_in(&options.out)?;
         let mut runner = Runner::new(Runs::unlimited(scratch.path()), &options.limits);
@@ -168,7 +168,13 @@ impl<'a> Tries<'a> {
             self.allowance.seconds_max - self.reserve,
         );
         let is_late = || watch.seconds() > seconds || interrupts::count() > 0;
-        let urge = || if is_late() { Urge::Stop } else { Urge::GoOn };
+        let stop_request = || {
+            if is_late() {
+                StopRequest::Kill
+            } else {
+                StopRequest::None
+            }
+        };
         let (workers, symptom) = (&self.workers, &self.symptom);
         let state = Mutex::new((plans.enumerate(), &mut self.allowance, Vec::new(), Ok(())));
         let lock = || state.lock().unwrap_or_else(PoisonError::into_inner);
@@ -181,7 +187,7 @@ impl<'a> Tries<'a> {
         };
         let try_one = |place, plan: RunSpec| {
             let watch = Stopwatch::start();
-            let run = workers.perform_until(RunId::default(), plan.clone(), &urge)?;
+            let run = workers.perform_until(RunId::default(), plan.clone(), &stop_request)?;
             let Some(folder) = run.folder().map(Path::new) else {
                 return Ok(());
             };
@@ -207,8 +213,8 @@ impl<'a> Tries<'a> {
             }
         };
         let (silence, best) = (&mut self.silence, size_of(&self.best));
-        pool::side_by_side(self.jobs, &work, &mut || {
-            if silence.seconds() > TOLD_EVERY {
+        pool::run_on_threads(self.jobs, &work, &mut || {
+            if silence.seconds() > PROGRESS_SECONDS {
                 let (made, now) = (lock().1.made, watch.seconds());
                 console::progress(&format!(
                     "{now:.0} s: {made} tries; the smallest so far has {best}"

@@ -4,7 +4,7 @@ use std::sync::mpsc::{RecvTimeoutError, channel};
 use std::thread;
 use std::time::Duration;
 
-use super::{Bar, TOLD_EVERY, progress};
+use super::{Bar, PROGRESS_SECONDS, progress};
 
 /// Runs `work`. From its first second on, a bar shows how much of `limit` has passed. Where no bar
 /// can be shown, a line says now and then that the program is still doing `what`.
@@ -17,7 +17,7 @@ pub(crate) fn during<T>(what: &str, limit: Duration, work: impl FnOnce() -> T) -
         }
         if let Some(bar) = &bar {
             bar.show(seconds.into(), words);
-        } else if f64::from(seconds) % TOLD_EVERY < 1.0 {
+        } else if f64::from(seconds) % PROGRESS_SECONDS < 1.0 {
             progress(&words);
         }
     };

@@ -19,7 +19,7 @@ pub(super) struct Pod {
     /// It waits, runs or has ended.
     pub(super) state: ShardState,
     /// Whether it is being deleted, and its log with it.
-    pub(super) is_going: bool,
+    pub(super) is_being_deleted: bool,
     /// The exit code of the shard, if an injected sidecar keeps its pod running. The job then
     /// never learns of that end.
     unnoticed_exit: Option<u64>,
@@ -112,7 +112,7 @@ fn pod(pod: &Value) -> Option<Pod> {
             Some("Running") => ShardState::Running,
             _ => ShardState::Waiting(obstacle(status)),
         },
-        is_going: !metadata["deletionTimestamp"].is_null(),
+        is_being_deleted: !metadata["deletionTimestamp"].is_null(),
     })
 }
 

@@ -51,15 +51,15 @@ fn describe(run: &StoppedRun, node: &NodeName) -> String {
     let mut text = String::new();
     for (_, it) in run.processes().filter(|it| it.0 == *node) {
         text += &format!("  process  {}  {}\n", it.process, it.command.trim_end());
-        let aimed = |command| debugger::aimed(command, it.process, it.thread);
-        text += &format!("  attach   {}\n", aimed("gdb"));
+        let attached_to = |command| debugger::attached_to(command, it.process, it.thread);
+        text += &format!("  attach   {}\n", attached_to("gdb"));
         if it
             .command
             .split(' ')
             .next()
             .is_some_and(|it| it.contains("python"))
         {
-            text += &format!("           {}\n", aimed("py-spy dump"));
+            text += &format!("           {}\n", attached_to("py-spy dump"));
         }
     }
     let state = if text.is_empty() { " is down" } else { "" };
@@ -77,7 +77,7 @@ fn execute(command: &str, run: &StoppedRun, nodes: &[NodeName]) -> Result<(), Fa
             continue;
         };
         // These values are numbers and names of our own, so they need no quotes.
-        let command = debugger::aimed(command, process.process, process.thread)
+        let command = debugger::attached_to(command, process.process, process.thread)
             .replace("{node}", node.as_str())
             .replace("{data}", &run.data(node).to_string_lossy());
         terminal::answer(&format!("\n--- {node}\n"))?;
