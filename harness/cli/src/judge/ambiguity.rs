@@ -48,16 +48,17 @@ pub(crate) fn judge(file: &mut HistoryFile, limits: &Limits) -> Result<Judged, F
     let subject = first.subject(file, limits);
     let mut alternatives = trial::all(&subject);
     if let Verdict::Undecided(why) = &first.judged.judgement.verdict {
-        // Times in the wrong unit leave no quiet time.
+        // An undecided verdict is doubted only if nothing was tested: timestamps that are read in
+        // the wrong unit can hide the quiet time.
         let lacks_reads = matches!(why.reason, Reason::Untested(_));
         alternatives.retain(|other| lacks_reads && other.concern == Concern::Durations);
     }
-    let counts = subject.standing == Standing::Broken
+    let finds_closest = subject.standing == Standing::Broken
         && alternatives.iter().any(|other| other.shown_as.is_some())
         && contradictions_of(&first.judged, file) > 1;
     let mut trial = Trial {
         combines: true,
-        counts,
+        finds_closest,
         closest: None,
     };
     if let Some(changed) = trial.run(&subject, alternatives) {
@@ -129,8 +130,9 @@ impl AsRead {
         }
     }
 
-    /// Judges the key that is illegal whatever it started as, from the value that explains most.
-    /// Otherwise the proof would blame what may have been there at first.
+    /// Returns the judgement to report. If the initial values are unknown, it judges the key that
+    /// is illegal from every initial value, starting from the value that explains most. Otherwise
+    /// the counterexample might blame a read of the initial value.
     fn into_proof(self, file: &mut HistoryFile, limits: &Limits) -> Judged {
         let AsRead { judged, from_any } = self;
         if let Some(seeded) = Seeded::of(file, &judged) {
@@ -150,8 +152,8 @@ impl AsRead {
         file.history = keys::only(&file.history, found.key.as_ref());
         file.initial = beginning.map(|(_, value)| value.clone());
         let mut again = properties::judge_by(&Linearizability(certainty), file, limits);
-        if let Verdict::Illegal(told) = &mut again.judgement.verdict {
-            judged.keys.name_others(told);
+        if let Verdict::Illegal(shown) = &mut again.judgement.verdict {
+            judged.keys.name_others(shown);
         }
         let whole = &judged.judgement;
         again.judgement.operations = whole.operations;
@@ -214,7 +216,7 @@ pub(crate) fn decisive(file: &mut HistoryFile, limits: &Limits) -> Option<Vec<Do
     Some(doubts.flatten().collect())
 }
 
-/// Tries the alternatives on one key of several, before a report tells or names it.
+/// Tries the alternatives on one of several illegal keys, before a report shows or names that key.
 fn certainty(file: &HistoryFile, found: &Counterexample, budget: &Budget) -> Certainty {
     let limits = &Limits {
         step_limit: Some(budget.steps),

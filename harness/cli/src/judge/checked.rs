@@ -29,7 +29,7 @@ pub(crate) struct Checked {
     /// The share of the operations that has to complete, in millionths, if one was typed.
     pub(crate) least_completed: Option<u32>,
     tally: Option<Tally>,
-    /// The limits within which it was judged, as they are typed.
+    /// The limits of the check, as command-line options.
     pub(super) limits: Vec<String>,
 }
 
@@ -47,7 +47,9 @@ impl Checked {
             ..reading.clone()
         };
         let mut file = HistoryFile::load(path, reading)?;
-        if let Some(key) = key.filter(|_| !file.is_too_large) {
+        if let Some(key) = key
+            && !file.is_too_large
+        {
             file.keep_key(key)?;
         }
         Checked::of(file, limits)
@@ -80,11 +82,14 @@ impl Checked {
         Ok(checked)
     }
 
-    /// The quotation is about the file as it was written, and not under other options.
+    /// Restores the explanation that a counterexample's file quotes from its original history. It
+    /// does not apply if options change how the file is read.
     fn explain_as_quoted(&mut self) -> Result<(), Failure> {
         let Checked { file, judged, .. } = self;
         let is_as_written = file.typed.is_empty() && file.key.is_none() && file.database.is_none();
-        if let (Verdict::Illegal(found), true) = (&mut judged.judgement.verdict, is_as_written) {
+        if let Verdict::Illegal(found) = &mut judged.judgement.verdict
+            && is_as_written
+        {
             file.recall_all()?;
             let operations = file.history.expand();
             quotation::restore(found, &mut judged.detail, &mut file.recording, operations);
@@ -110,7 +115,7 @@ impl Checked {
         }
     }
 
-    /// Shows every event to `note`, and recalls those that the report of a run needs.
+    /// Passes every event to `note`, and keeps in memory only those that the report of a run needs.
     pub(super) fn abridge(&mut self, note: &mut dyn FnMut(&Event)) -> Result<(), Failure> {
         let mut abridger = Abridger::new(&self.report());
         // The events of an earlier pass would otherwise be held twice.
@@ -123,14 +128,14 @@ impl Checked {
         Ok(())
     }
 
-    /// Recalls the events on the key of the counterexample too, which only a page shows.
+    /// Also loads the other events on the counterexample's key, which only the HTML report shows.
     pub(crate) fn recall_key_history(&mut self) {
         let Checked { file, judged, .. } = self;
         let Some(found) = judged.judgement.verdict.counterexample() else {
             return;
         };
         let mut operations = key_history(found, &file.history);
-        // The file of a counterexample is recalled whole already.
+        // All events of a counterexample's file are loaded already.
         if operations.is_empty() || evidence::is_counterexample(&file.recording.header) {
             return;
         }
@@ -141,12 +146,13 @@ impl Checked {
     }
 
     pub(super) fn count_losses(&mut self, has_final_reads: bool) {
-        // A census has counted them by the rules of its promise.
+        // A one-pass check has already counted the losses by the rules of its promise.
         if self.file.promise().is_some_and(one_pass::covers) {
             return;
         }
         let mut setting = Setting::default();
-        (setting.initial, setting.promise) = (self.file.initial.as_ref(), self.file.promise());
+        setting.initial = self.file.initial.as_ref();
+        setting.promise = self.file.promise();
         setting.has_final_reads = has_final_reads;
         self.judged.detail.losses = losses(&self.file.history, setting);
     }
@@ -158,9 +164,12 @@ impl Checked {
             Some(key) => format!("key {key} of {}", file.name),
             None => file.name.clone(),
         };
-        (report.initial, report.detail) = (file.initial.as_ref(), Cow::Borrowed(&judged.detail));
-        (report.completed, report.least_completed) = (file.completed, self.least_completed);
-        (report.tally, report.command) = (self.tally, command(file, &self.limits));
+        report.initial = file.initial.as_ref();
+        report.detail = Cow::Borrowed(&judged.detail);
+        report.completed = file.completed;
+        report.least_completed = self.least_completed;
+        report.tally = self.tally;
+        report.command = command(file, &self.limits);
         report.is_initial_unknown = file.beginning == Beginning::Any;
         report.timings = Some(Timings {
             parse: file.seconds,
@@ -173,10 +182,12 @@ impl Checked {
     /// Writes `witness.jsonl` or `counterexample.jsonl` for a simpler program to check, and
     /// `breaks-LEVEL.jsonl` for each other contradiction of transactions.
     pub(crate) fn write_evidence(&self, folder: &Path) -> Result<(), Failure> {
-        let (file, detail) = (&self.file, &self.judged.detail);
-        let (verdict, levels) = (&self.judged.judgement.verdict, detail.levels.as_ref());
+        let file = &self.file;
+        let detail = &self.judged.detail;
+        let verdict = &self.judged.judgement.verdict;
+        let levels = detail.levels.as_ref();
         let witness_file = folder.join("witness.jsonl");
-        match (verdict, levels.and_then(|it| it.witnessed)) {
+        match (verdict, levels.and_then(|levels| levels.witnessed)) {
             (Verdict::Linearizable(witness), Some(level)) => {
                 write_to(&witness_file, |out| {
                     evidence::write_commits(witness, level, out)
@@ -187,15 +198,16 @@ impl Checked {
             }
             (Verdict::Illegal(found), _) => {
                 write_to(&folder.join("counterexample.jsonl"), |out| {
-                    match levels.is_some_and(|it| !it.contradictions.is_empty()) {
-                        true => properties::write_counterexample(found, detail, file, out),
-                        false => self.report().write_counterexample(out),
+                    if levels.is_some_and(|levels| !levels.contradictions.is_empty()) {
+                        properties::write_counterexample(found, detail, file, out)
+                    } else {
+                        self.report().write_counterexample(out)
                     }
                 })?;
             }
             _ => {}
         }
-        let others = levels.iter().flat_map(|it| &it.contradictions);
+        let others = levels.iter().flat_map(|levels| &levels.contradictions);
         for found in others.skip(verdict.counterexample().is_some().into()) {
             let lines = evidence::contradiction_lines(found, &file.recording);
             let path = folder.join(format!("breaks-{}.jsonl", found.levels[0]));
@@ -243,7 +255,10 @@ fn command(file: &HistoryFile, limits: &[String]) -> String {
         words.push(format!("--level {level}"));
     }
     // With its model named, a broadcast would be judged as a linearizable set.
-    let is_typed = file.typed.iter().any(|it| it.starts_with("--promise"));
+    let is_typed = file
+        .typed
+        .iter()
+        .any(|option| option.starts_with("--promise"));
     if file.promise() == Some(Promise::Eventual(None)) && !is_typed {
         words.push("--promise eventual".to_owned());
     }

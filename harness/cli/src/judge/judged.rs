@@ -1,4 +1,4 @@
-//! What judging a history gives, whatever its property.
+//! The result of judging a history, for any property.
 
 use testimony_checker::transactions::Assessment;
 use testimony_checker::{Decision, Exhausted, Judgement, Reason, ShrinkLog, Verdict};
@@ -6,18 +6,18 @@ use testimony_report::Detail;
 
 use crate::judge::simplest_key::Comparison;
 
-/// A judgement, what was found out besides, and how long it took.
+/// A judgement, with further details for the report and the time that it took.
 pub(crate) struct Judged {
     pub(crate) judgement: Judgement,
     pub(crate) detail: Detail,
     /// How the counterexample was shrunk, if the user asked.
     pub(crate) shrinking: Option<ShrinkLog>,
-    /// Whether the counterexample's headline begins with another operation.
+    /// Whether the counterexample's headline begins with an earlier operation ("after ...").
     pub(super) has_preface: bool,
     pub(super) keys: Comparison,
-    /// From the parsed history to the verdict.
+    /// The time from the parsed history to the verdict.
     pub(super) check_seconds: f64,
-    /// Shrinking, explaining and examining.
+    /// The time for shrinking, explaining and examining a violation.
     pub(super) explain_seconds: f64,
 }
 

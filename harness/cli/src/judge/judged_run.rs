@@ -34,7 +34,8 @@ use crate::shell::failure::Failure;
 use crate::shell::limits::Limits;
 use restarts::Restarts;
 
-/// The variable that has a user's test repeat one run of its protocol, which no command can.
+/// The environment variable that makes a user's Rust test replay one run. No command can replay
+/// such a run, because the protocol is part of the test.
 pub(crate) const REPLAY: &str = "TESTIMONY_REPLAY";
 
 /// A run that has been judged. Its recording has only the events that its report needs, unless
@@ -49,7 +50,7 @@ pub(crate) struct JudgedRun {
     artifacts: RunArtifacts,
     has_page: bool,
     recap: Vec<recap::Step>,
-    /// Older runs lack these files, and their reports do without.
+    /// The nodes' log files. Older runs lack the files behind this and the following fields.
     logs: Vec<LogFile>,
     linked_files: Vec<&'static str>,
     stretch: Option<Stretch>,
@@ -69,7 +70,7 @@ pub(crate) struct RunJson<'a> {
 
 /// Why a run does not pass although its history does.
 pub(crate) struct Objection {
-    /// It has the run's whole report as its text.
+    /// The JUnit case, with the run's whole report as its text.
     pub(crate) case: Case,
     /// The run's report for the terminal.
     pub(crate) text: String,
@@ -84,7 +85,7 @@ impl JudgedRun {
         JudgedRun::of_artifacts(folder, artifacts, limits)
     }
 
-    /// The same, where all but the history has been read.
+    /// Judges a run whose files, except for the history, have been read already.
     pub(crate) fn of_artifacts(
         folder: RunFolder,
         artifacts: RunArtifacts,
@@ -104,14 +105,15 @@ impl JudgedRun {
         JudgedRun::of_checked(folder, artifacts, checked?)
     }
 
-    /// The same, where the history has been judged.
+    /// Decides a run whose history has been judged already.
     pub(crate) fn of_checked(
         folder: RunFolder,
         mut artifacts: RunArtifacts,
         mut checked: Checked,
     ) -> Result<Self, Failure> {
         let end = &mut artifacts.run_end;
-        // A harness that was killed wrote no summary. The box knows only whether a person did that.
+        // A harness that was killed wrote no summary. Only `interrupted` may have been set, by the
+        // box, so the rest is counted from the history.
         let interrupted = end.summary.interrupted;
         let unwritten = RunSummary {
             interrupted,
@@ -123,7 +125,8 @@ impl JudgedRun {
             end.summary = RunSummary::recounted(&artifacts.plan, events, &artifacts.injections);
             end.summary.interrupted = interrupted;
         }
-        let (plan, faults) = (&artifacts.plan, &artifacts.injections);
+        let plan = &artifacts.plan;
+        let faults = &artifacts.injections;
         let coverage = OwnCoverage::of(plan, faults, json_in(&folder, Assertions::FILE));
         let mut figures = Figures::default();
         let mut served = Served::default();
@@ -134,10 +137,8 @@ impl JudgedRun {
             restarts.add(event);
         })?;
         let Checked { file, judged, .. } = &mut checked;
-        if let Some(stopped) = end
-            .stopped_early
-            .as_ref()
-            .filter(|_| file.promise().is_none())
+        if let Some(stopped) = end.stopped_early.as_ref()
+            && file.promise().is_none()
         {
             judged.compare_with_online(&stopped.to_string());
         }
@@ -170,14 +171,13 @@ impl JudgedRun {
             artifacts,
         };
         let report = run.report_here();
-        let log =
-            |node: &str, from, to| node_logs::lines(run.folder(), &run.logs, node, (from, to));
+        let log = |node: &str, from, to| node_logs::lines(run.folder(), &run.logs, node, from, to);
         run.recap = recap::story(&report, &log);
         Ok(run)
     }
 
-    /// The history in a run's folder may pass although the run tested nothing or found something
-    /// else. Then this is the run's result.
+    /// Returns the result of the run at `path` if it is worse than that of its history. A history
+    /// may pass although its run tested nothing or had another finding.
     pub(crate) fn objection(path: &Path, checked: Checked) -> Option<Objection> {
         let of_history = checked.report().outcome();
         let is_wrong = of_history == RunOutcome::Violation;
@@ -214,7 +214,7 @@ impl JudgedRun {
         (case.outcome > of_history).then_some(Objection { case, text, json })
     }
 
-    /// Gives the recording of its report every event.
+    /// Loads every event of the history, and not only those that the report shows.
     pub(crate) fn recall_all(&mut self) -> Result<(), Failure> {
         self.checked.file.recall_all()
     }
@@ -223,23 +223,27 @@ impl JudgedRun {
         self.decision.outcome
     }
 
-    /// The report for the run's files. That of a run in virtual time is the same wherever it lies.
+    /// The report for the run's files. For a run in virtual time, it does not depend on the
+    /// folder's path.
     pub(crate) fn report(&self) -> Report<'_> {
-        let (mut report, plan) = (self.report_here(), &self.artifacts.plan);
+        let mut report = self.report_here();
+        let plan = &self.artifacts.plan;
         if !plan.lab_kind().row().repeatable {
             return report;
         }
-        report.command = match is_simulated(plan) {
-            true if plan.target == Simulator::OWN_TARGET => self.replay("FOLDER", self.outcome()),
-            true => "testimony run plan.toml   # in this folder: the same bytes again".to_owned(),
-            false => self.replay(".", report.outcome()),
+        report.command = if !is_simulated(plan) {
+            self.replay(".", report.outcome())
+        } else if plan.target == Simulator::OWN_TARGET {
+            self.replay("FOLDER", self.outcome())
+        } else {
+            "testimony run plan.toml   # in this folder: the same bytes again".to_owned()
         };
         report.replay = self.exact_replay(".");
         report.name = format!("{}-{}", plan.target, plan.seed);
         report
     }
 
-    /// The next command, if the run is red.
+    /// The command to run next, if the run found a violation.
     pub(crate) fn next(&self) -> Option<NextStep> {
         self.next_for(self.folder())
     }
@@ -266,25 +270,32 @@ impl JudgedRun {
 
     /// The report with the folder as it is called on this machine.
     pub(crate) fn report_here(&self) -> Report<'_> {
-        let (it, mut report) = (&self.artifacts, self.checked.report());
-        let mut run = run_facts::of(&it.plan, &it.run_end, &self.decision);
-        (run.injections, run.status, run.story) = (&it.injections, &it.status, &it.story);
-        (run.recap, run.logs, run.stretch) = (&self.recap, &self.logs, self.stretch.as_ref());
+        let artifacts = &self.artifacts;
+        let mut report = self.checked.report();
+        let mut run = run_facts::of(&artifacts.plan, &artifacts.run_end, &self.decision);
+        run.injections = &artifacts.injections;
+        run.status = &artifacts.status;
+        run.story = &artifacts.story;
+        run.recap = &self.recap;
+        run.logs = &self.logs;
+        run.stretch = self.stretch.as_ref();
         #[cfg(feature = "cli")]
         if let Some(traffic) = &self.traffic {
-            run.costs = Some(traffic.per_operation(it.run_end.summary.invoked()));
+            run.costs = Some(traffic.per_operation(artifacts.run_end.summary.invoked()));
         }
         run.untried_faults = self.coverage.untried.iter().cloned().collect();
         run.assertions = Some(&self.coverage.assertions);
         run.files = &self.linked_files;
-        run.exits = &it.exits;
+        run.exits = &artifacts.exits;
         run.strikes = self.strike_log.as_ref();
-        run.outages = &it.outages;
-        run.rule_effects = it.rule_effects.as_deref();
+        run.outages = &artifacts.outages;
+        run.rule_effects = artifacts.rule_effects.as_deref();
         report.run = Some(run);
         report.figures = Some(&self.figures);
         // No file of a run in virtual time depends on a clock.
-        report.timings = report.timings.filter(|_| !has_fixed_bytes(&it.plan));
+        if has_fixed_bytes(&artifacts.plan) {
+            report.timings = None;
+        }
         report.name = self.folder().display().to_string();
         report.command = self.replay(&quoted(self.folder()), report.outcome());
         report.replay = self.exact_replay(&quoted(self.folder()));
@@ -302,13 +313,13 @@ impl JudgedRun {
             run.page = self.page();
             #[cfg(feature = "cli")]
             {
-                run.search = self.search();
+                run.search = self.search_command();
             }
         }
         report.to_text(layout)
     }
 
-    /// The numbered story, as much of it as a terminal shows beside so many other lines.
+    /// As many lines of the numbered story as fit in the terminal beside `other_lines`.
     pub(crate) fn story_beside(&self, other_lines: usize) -> Vec<String> {
         match console::installed().layout().room_beside(other_lines) {
             Some(room) => self.report().story_within(room),
@@ -316,21 +327,23 @@ impl JudgedRun {
         }
     }
 
-    /// Completes a run of the virtual lab by its plan with the fingerprint, and by its story around
-    /// the messages that the links have noted and the rare lines of the nodes.
+    /// Completes a run of the virtual lab. Takes the `plan` that has the run's fingerprint, and
+    /// writes the story from the history, the recorded messages and the nodes' rare log lines.
     pub(crate) fn complete(&mut self, plan: RunSpec) -> Result<(), Failure> {
         self.recall_all()?;
-        let (it, events) = (&mut self.artifacts, &self.checked.file.recording.events);
-        let mut messages = std::mem::take(&mut it.story);
+        let artifacts = &mut self.artifacts;
+        let events = &self.checked.file.recording.events;
+        let mut messages = std::mem::take(&mut artifacts.story);
         if self.decision.outcome == RunOutcome::Violation {
             messages.extend(node_logs::remarks(self.folder.path(), &self.logs, &plan));
         }
-        messages.extend(it.exits.iter().flat_map(DeclaredExit::moments));
-        it.story = story::of_recording(events, &it.injections, &it.status, messages);
-        it.plan = plan;
+        messages.extend(artifacts.exits.iter().flat_map(DeclaredExit::moments));
+        artifacts.story =
+            story::of_recording(events, &artifacts.injections, &artifacts.status, messages);
+        artifacts.plan = plan;
         console::warn_on_error(
             self.folder
-                .write("story.jsonl", &Moment::to_lines(&it.story)),
+                .write("story.jsonl", &Moment::to_lines(&artifacts.story)),
         );
         self.linked_files = linked_files(&self.folder);
         Ok(())
@@ -346,7 +359,7 @@ impl JudgedRun {
             .then(|| self.folder.file(PAGE).display().to_string())
     }
 
-    /// Whether a person ended it, and not its first violation.
+    /// Whether the user interrupted the run. Stopping at the first violation does not count.
     pub(crate) fn is_interrupted(&self) -> bool {
         let run_end = &self.artifacts.run_end;
         run_end.summary.interrupted && run_end.stopped_early.is_none()
@@ -357,7 +370,7 @@ impl JudgedRun {
         self.folder.path()
     }
 
-    /// What a person types to see it again. On real processes one more run need not be red.
+    /// The command that repeats the run. On real processes, a violation may take several tries.
     fn replay(&self, folder: &str, outcome: RunOutcome) -> String {
         let plan = &self.artifacts.plan;
         if plan.target == Simulator::OWN_TARGET {
@@ -383,25 +396,30 @@ impl JudgedRun {
 
     /// How many injections took effect that the plan does not list.
     pub(crate) fn strikes(&self) -> usize {
-        let is_listed = |id| self.plan().injections.iter().any(|it| it.id == id);
+        let is_listed = |id| {
+            self.plan()
+                .injections
+                .iter()
+                .any(|planned| planned.id == id)
+        };
         let all = self.artifacts.injections.iter();
-        all.filter(|it| it.verified && !is_listed(it.injection))
+        all.filter(|record| record.verified && !is_listed(record.injection))
             .count()
     }
 
-    /// The command that looks for this violation in the virtual lab, if it can be there.
+    /// The command that looks for this violation in the virtual lab, if the target can run there.
     #[cfg(feature = "cli")]
-    fn search(&self) -> Option<String> {
+    fn search_command(&self) -> Option<String> {
         let plan = &self.artifacts.plan;
-        let has_it = |info: &testimony_engine::TargetInfo| {
+        let is_virtual_target = |info: &testimony_engine::TargetInfo| {
             let mut labs = info.labs.iter().map(|lab| LabKind::of(lab).row());
             info.name == plan.target && labs.any(|lab| lab.has_interleavings)
         };
         let lab = plan.lab_kind().row();
         let fits =
             !lab.has_interleavings && (lab.nodes == NodeSource::Started || plan.system.is_none());
-        let can = self.outcome() == RunOutcome::Violation && fits;
-        (can && testimony_systems::targets().iter().any(has_it)).then(|| {
+        let can_search = self.outcome() == RunOutcome::Violation && fits;
+        (can_search && testimony_systems::targets().iter().any(is_virtual_target)).then(|| {
             self.with_limits(format!(
                 "testimony replay {} --interleavings 0..200",
                 quoted(self.folder())
@@ -413,9 +431,11 @@ impl JudgedRun {
         [&[command], &self.checked.limits[..]].concat().join(" ")
     }
 
-    /// Evidence, verdict, page, in this order: a full disk or a crash costs the least of them.
+    /// Writes the evidence, the verdict and the HTML report. The most important comes first, in
+    /// case of a full disk or a crash.
     pub(crate) fn write(&mut self) {
-        let (report, folder) = (self.report(), &self.folder);
+        let report = self.report();
+        let folder = &self.folder;
         console::warn_on_error(self.checked.write_evidence(folder.path()));
         let path = if has_fixed_bytes(self.plan()) {
             Path::new(".")
@@ -428,7 +448,7 @@ impl JudgedRun {
     }
 }
 
-/// A recording says itself what it is; the plan says it where the header was lost.
+/// The options for reading a run's history. They come from the plan, in case the header was lost.
 pub(crate) fn as_recorded(plan: &Plan) -> Reading {
     Reading {
         model: Some(plan.model().name().to_owned()),
@@ -460,6 +480,7 @@ fn is_simulated(plan: &RunSpec) -> bool {
     plan.lab_kind().is_simulated()
 }
 
+/// Whether every run of this plan writes exactly the same files.
 fn has_fixed_bytes(plan: &RunSpec) -> bool {
     plan.lab_kind().row().repeatable
 }

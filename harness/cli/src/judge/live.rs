@@ -18,16 +18,16 @@ use crate::shell::failure::Failure;
 
 /// A history in JSON lines, as far as it has been written.
 pub(crate) struct Live {
-    /// As a person knows it.
+    /// The history's name in messages.
     name: String,
     reading: Reading,
     reader: EventReader,
-    /// What there is from the header on.
+    /// The online check. `None` until the header has been read.
     judge: Option<Judge>,
     /// Operations that completed.
     completed: u64,
     shows_an_update: bool,
-    /// Whether a process with a name has called, which only the full check weighs.
+    /// Whether a named process has made a call. Only the full check takes such calls into account.
     pub(crate) has_named_calls: bool,
 }
 
@@ -40,12 +40,12 @@ struct Judge {
 }
 
 enum OnlineCheck {
-    /// With the operations that are open or have just ended.
+    /// The check of objects, and the tickets of the operations that are open or have just ended.
     Objects(Stream, Tickets),
     Transactions(Box<Follower>),
 }
 
-/// What became of it.
+/// The result of the online check at the end of the history.
 pub(crate) struct LiveEnd {
     pub(crate) verdict: StreamVerdict,
     pub(crate) model: Model,
@@ -58,7 +58,7 @@ pub(crate) struct LiveEnd {
 }
 
 impl Live {
-    /// Nothing yet of the history with this name.
+    /// Starts following a history of which nothing has been read yet.
     pub(crate) fn new(name: String, reading: &Reading) -> Self {
         Live {
             name,
@@ -76,7 +76,7 @@ impl Live {
         self.reader.header()
     }
 
-    /// Takes the next bytes.
+    /// Parses the next bytes of the history, and passes their events to the check.
     pub(crate) fn feed(&mut self, bytes: &[u8]) -> Result<(), Failure> {
         if self.reader.header().is_none() && compression::is_packed(bytes) {
             return Err(Failure::usage(anyhow!(
@@ -86,18 +86,21 @@ impl Live {
         }
         self.reader.feed(bytes);
         while let Some(event) = self.next_event(bytes)? {
-            let initial = self.reader.header().and_then(|it| it.initial.as_ref());
+            let initial = self
+                .reader
+                .header()
+                .and_then(|header| header.initial.as_ref());
             self.shows_an_update = self.shows_an_update || shows_an_update(&event.event, initial);
             self.has_named_calls |= self.reading.is_named_call(&event.event);
             let judge = self.judge()?;
             let pushed = judge.pairing.push(event, &mut judge.paired);
-            self.tell(pushed)?;
+            self.forward_paired(pushed)?;
         }
         Ok(())
     }
 
-    /// The next event. `bytes` were fed last: if not even the header can be read, what they look
-    /// like says more than the place.
+    /// The next event. If not even the header can be read, the error names the format that `bytes`,
+    /// the last input, appear to have.
     fn next_event(&mut self, bytes: &[u8]) -> Result<Option<PlacedEvent>, Failure> {
         self.reader.next_event().map_err(|error| {
             match (self.reader.header(), Format::detect(bytes)) {
@@ -107,7 +110,8 @@ impl Live {
         })
     }
 
-    /// Decides what was read so far. `quiet` if nothing more of the same time is expected.
+    /// Decides what was read so far. `quiet` says that no more events with the latest timestamp are
+    /// expected.
     pub(crate) fn catch_up(&mut self, quiet: bool) -> Result<(), Failure> {
         if self.reader.header().is_none() {
             return Ok(());
@@ -115,7 +119,7 @@ impl Live {
         let judge = self.judge()?;
         if quiet {
             let flushed = judge.pairing.flush(&mut judge.paired);
-            self.tell(flushed)?;
+            self.forward_paired(flushed)?;
         }
         match &mut self.judge()?.check {
             OnlineCheck::Objects(stream, _) => stream.catch_up(),
@@ -138,10 +142,10 @@ impl Live {
         if found.is_none() {
             let (last, warning) = self.reader.finish().map_err(|error| self.in_file(error))?;
             let judge = self.judge()?;
-            let pushed = last.map_or(Ok(()), |it| judge.pairing.push(it, &mut judge.paired));
+            let pushed = last.map_or(Ok(()), |event| judge.pairing.push(event, &mut judge.paired));
             let flushed = pushed.and_then(|()| judge.pairing.flush(&mut judge.paired));
-            self.tell(flushed)?;
-            warning.inspect(|it| console::tell(&format!("warning: {}: {it}", self.name)));
+            self.forward_paired(flushed)?;
+            warning.inspect(|warning| console::tell(&format!("warning: {}: {warning}", self.name)));
         }
         let judge = self.judge.ok_or_else(|| no_model(&self.name))?;
         let (keys, verdict) = match (found, judge.check) {
@@ -160,8 +164,12 @@ impl Live {
         })
     }
 
-    /// Tells the stream what was paired, also what came before an error.
-    fn tell(&mut self, paired: Result<(), testimony_history::HistoryError>) -> Result<(), Failure> {
+    /// Passes the paired operations to the check, and only then returns the pairing's error, if
+    /// any.
+    fn forward_paired(
+        &mut self,
+        paired: Result<(), testimony_history::HistoryError>,
+    ) -> Result<(), Failure> {
         if let Some(judge) = &mut self.judge {
             self.completed += match &mut judge.check {
                 OnlineCheck::Objects(stream, tickets) => tickets.tell(stream, &mut judge.paired),
@@ -204,10 +212,12 @@ impl Judge {
             ))
         };
         let promise = reading.weaker_promise(header, model);
-        if let Some(promise) = promise.map_err(|it| Failure::usage(anyhow!("{name}: {it}")))? {
+        if let Some(promise) =
+            promise.map_err(|problem| Failure::usage(anyhow!("{name}: {problem}")))?
+        {
             return Err(refuse(&format!("the promise `{promise}`")));
         }
-        if header.clock_error() > 0 || reading.clock_error.is_some_and(|it| !it.is_zero()) {
+        if header.clock_error() > 0 || reading.clock_error.is_some_and(|error| !error.is_zero()) {
             return Err(refuse("a history with a clock error"));
         }
         if reading.excerpt {
@@ -240,7 +250,8 @@ fn follower(
     let levels = reading.promise(&mut header)?;
     Question::new(&header, &levels)?;
     let mut follower = Follower::new(header.level()?.unwrap_or(Level::StrictSerializable));
-    let starts_filled = initial.is_some_and(|it| *it != Value::Null) || header.starts_by_key();
+    let starts_filled =
+        initial.is_some_and(|value| *value != Value::Null) || header.starts_by_key();
     if !header.has_real_time() || reading.as_text || starts_filled {
         follower.give_up();
     }

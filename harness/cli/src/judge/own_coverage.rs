@@ -12,9 +12,9 @@ use testimony_report::own_fault_name;
 #[serde(default)]
 pub(crate) struct OwnCoverage {
     pub(crate) assertions: Assertions,
-    /// Whether a hunt has to meet them all.
+    /// Whether a hunt passes only if it meets every assertion.
     requires_assertions: bool,
-    /// Whether an SDK has written anything.
+    /// Whether the system has reported anything through an SDK for assertions.
     pub(crate) has_sdk: bool,
     /// The declared faults that were never tried.
     pub(crate) untried: BTreeSet<String>,
@@ -28,15 +28,16 @@ impl OwnCoverage {
         injections: &[InjectionRecord],
         assertions: Option<Assertions>,
     ) -> Self {
-        let (declared, mut faults) = (plan.declared_faults(), BTreeMap::new());
+        let declared = plan.declared_faults();
+        let mut faults = BTreeMap::new();
         for record in injections {
             if let Some(name) = own_fault_name(plan, &record.action) {
                 *faults.entry(name).or_default() += u64::from(record.verified);
             }
         }
-        let names = declared.iter().map(|it| it.0.clone());
+        let names = declared.iter().map(|(name, _)| name.clone());
         OwnCoverage {
-            untried: names.filter(|it| !faults.contains_key(it)).collect(),
+            untried: names.filter(|name| !faults.contains_key(name)).collect(),
             has_sdk: assertions.is_some(),
             assertions: assertions.unwrap_or_default(),
             requires_assertions: plan.keys().findings.require_assertions,
@@ -57,18 +58,21 @@ impl OwnCoverage {
         }
         self.has_sdk |= other.has_sdk;
         self.untried.extend(other.untried.iter().cloned());
-        self.untried.retain(|it| !self.faults.contains_key(it));
+        self.untried.retain(|name| !self.faults.contains_key(name));
     }
 
-    fn futile_faults(&self) -> impl Iterator<Item = &String> {
-        self.faults.iter().filter(|it| *it.1 == 0).map(|it| it.0)
+    fn faults_without_effect(&self) -> impl Iterator<Item = &String> {
+        self.faults
+            .iter()
+            .filter(|(_, count)| **count == 0)
+            .map(|(name, _)| name)
     }
 
     /// Why a whole hunt with this coverage is no pass.
     pub(crate) fn gaps(&self) -> Vec<String> {
         let mut gaps = Vec::from_iter(
-            self.futile_faults()
-                .map(|it| format!("the fault `{it}` never took effect")),
+            self.faults_without_effect()
+                .map(|name| format!("the fault `{name}` never took effect")),
         );
         let assertions = &self.assertions;
         if self.requires_assertions && (assertions.is_empty() || !assertions.unmet().is_empty()) {

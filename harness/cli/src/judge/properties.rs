@@ -24,7 +24,7 @@ use crate::shell::stopwatch::Stopwatch;
 
 /// How a property is judged.
 pub(super) trait Check {
-    /// Judges a history, and recalls the events that its evidence needs.
+    /// Judges a history, and loads the events that its evidence needs.
     fn judge(&self, file: &mut HistoryFile, limits: &Limits) -> Judged;
 
     /// Judges a counterexample that was read back; `None` if it is found illegal again.
@@ -57,14 +57,17 @@ pub(super) fn judge(
     check.failure().map_or(Ok(judged), Err)
 }
 
-/// The same with the check at hand.
+/// Judges a history with `check`. A counterexample that fails its recheck makes the verdict
+/// undecided.
 pub(super) fn judge_by(check: &dyn Check, file: &mut HistoryFile, limits: &Limits) -> Judged {
     let watch = Stopwatch::start();
     let mut judged = check.judge(file, limits);
     let found = judged.judgement.verdict.counterexample();
-    if let Some(found) = found.filter(|_| !limits.verdict_only) {
+    if let Some(found) = found
+        && !limits.verdict_only
+    {
         let (budget, _deadline) = limits.judge_again(watch.seconds(), judged.check_seconds);
-        if let Err(reason) = recheck(check, (found, &judged.detail), file, &budget) {
+        if let Err(reason) = recheck(check, found, &judged.detail, file, &budget) {
             judged.withdraw(Exhausted {
                 key: found.key.clone(),
                 steps: judged.judgement.steps,
@@ -78,20 +81,19 @@ pub(super) fn judge_by(check: &dyn Check, file: &mut HistoryFile, limits: &Limit
 
 fn recheck(
     check: &dyn Check,
-    (found, detail): (&Counterexample, &Detail),
+    found: &Counterexample,
+    detail: &Detail,
     file: &HistoryFile,
     budget: &Budget,
 ) -> Result<(), Reason> {
     let judge_again = || -> Result<Option<Judgement>, String> {
         let mut lines = Vec::new();
-        write_counterexample(found, detail, file, &mut lines).map_err(|it| it.to_string())?;
-        let written = read(&lines, &ReadOptions::default()).map_err(|it| it.to_string())?;
+        write_counterexample(found, detail, file, &mut lines).map_err(|error| error.to_string())?;
+        let written = read(&lines, &ReadOptions::default()).map_err(|error| error.to_string())?;
         check.recheck(&written, budget)
     };
-    match judge_again()
-        .map_err(Reason::EvidenceFailed)?
-        .map(|it| it.verdict)
-    {
+    let judgement = judge_again().map_err(Reason::EvidenceFailed)?;
+    match judgement.map(|judgement| judgement.verdict) {
         None | Some(Verdict::Illegal(_)) => Ok(()),
         Some(Verdict::Undecided(why)) => Err(why.reason),
         Some(Verdict::Linearizable(_)) => Err(Reason::EvidenceFailed(
@@ -107,11 +109,12 @@ pub(super) fn write_counterexample(
     file: &HistoryFile,
     out: &mut impl Write,
 ) -> io::Result<()> {
-    let (recording, initial) = (&file.recording, file.initial.as_ref());
+    let recording = &file.recording;
+    let initial = file.initial.as_ref();
     match detail
         .levels
         .as_ref()
-        .and_then(|it| it.contradictions.first())
+        .and_then(|levels| levels.contradictions.first())
     {
         Some(first) => out.write_all(evidence::contradiction_lines(first, recording).as_bytes()),
         None => evidence::write_counterexample(found, recording, file.model(), initial, out),
@@ -123,5 +126,7 @@ fn as_recorded(found: &Counterexample, file: &HistoryFile) -> Vec<Operation<Call
     let operations = found.operations.operations().iter();
     let calls: Vec<u64> = operations.map(|operation| operation.call.index).collect();
     let numbers = file.history.called_at(&calls).into_iter();
-    numbers.map(|it| file.history.operation(it)).collect()
+    numbers
+        .map(|number| file.history.operation(number))
+        .collect()
 }

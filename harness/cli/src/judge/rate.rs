@@ -4,20 +4,21 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
-/// With so many hits, the lower end of the interval is about half of the rate.
+/// The number of hits at which a rate counts as measured. The lower end of its confidence interval
+/// is then about half of the rate.
 const HITS_ENOUGH: u64 = 10;
 /// The chance that the true rate lies beyond one given end of the interval.
 const TAIL: f64 = 0.025;
 /// The chance that a finding which is still there is called fixed.
-const DOUBT: f64 = 0.01;
-/// Runs that test nothing can raise the passes that a fix needs to this many times as many...
+const FALSE_FIX_CHANCE: f64 = 0.01;
+/// The largest factor by which runs that test nothing can raise the passes that prove a fix.
 const STRETCH_MAX: u64 = 5;
-/// ...or to this number, if that is more.
+/// The passes that prove a fix may always rise to this number, even beyond [`STRETCH_MAX`].
 const STRETCHED_PASSES: u64 = 50;
-/// No machine makes more runs, and the statistics of a larger count would take long.
+/// The cap on a count of runs. No machine makes more, and larger counts make the statistics slow.
 pub(crate) const RUNS_MAX: u64 = 100_000_000;
 
-/// So many runs of a plan were judged, and so many of them showed the finding.
+/// How many runs of a plan were judged, and how many of them showed the finding.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Rate {
     /// How many of the runs had it.
@@ -46,8 +47,8 @@ impl Rate {
         self.hits as f64 / self.runs.max(1) as f64
     }
 
-    /// The chance of at least so many hits among these runs, if the hits of both rates had fallen
-    /// on their runs at random. This is Fisher's exact test, with one side.
+    /// The chance that these runs would have at least `self.hits`, if the hits of both rates were
+    /// spread over all runs at random. This is Fisher's exact test, with one side.
     pub(crate) fn chance_of_lead_over(self, other: Rate) -> f64 {
         let all_hits = self.hits + other.hits;
         let all_ways = ln_ways(self.runs + other.runs, all_hits);
@@ -63,7 +64,7 @@ impl Rate {
         sum
     }
 
-    /// Whether more runs would gain little.
+    /// Whether there are enough hits that more runs would improve the estimate only a little.
     pub(crate) fn is_known(self) -> bool {
         self.hits >= HITS_ENOUGH
     }
@@ -80,29 +81,36 @@ impl Rate {
     /// How many passes in a row show with 99 % confidence that the rate has fallen below its
     /// interval. `None` if the finding never showed.
     pub(crate) fn passes_needed(self) -> Option<u64> {
-        (self.hits > 0).then(|| runs_to_see(self.interval()[0], DOUBT))
+        (self.hits > 0).then(|| runs_to_see(self.interval()[0], FALSE_FIX_CHANCE))
     }
 
-    /// The passes that are needed beside so many runs that tested nothing. Each of those may have
-    /// hidden the finding, so all of them count as hits. `None` if they alone could hold the rate.
+    /// How many passes prove a fix if `dropped` further runs tested nothing. Each of those may have
+    /// hidden the finding, so all of them count as hits. `None` if too many runs were dropped for a
+    /// proof.
     pub(crate) fn passes_needed_beside(self, dropped: u64) -> Option<u64> {
-        let (least, rate) = (self.passes_needed()?, self.interval()[0]);
+        let least = self.passes_needed()?;
+        let rate = self.interval()[0];
         if dropped == 0 {
             return Some(least);
         }
         let is_enough = |passes| disproves(rate, passes, dropped);
         let most = least.saturating_mul(STRETCH_MAX).max(STRETCHED_PASSES);
-        let (mut few, mut enough) = (least, most);
-        while few + 1 < enough {
-            match few.midpoint(enough) {
-                passes if is_enough(passes) => enough = passes,
-                passes => few = passes,
+        // Search by bisection for the fewest passes that are enough.
+        let mut too_few = least;
+        let mut enough = most;
+        while too_few + 1 < enough {
+            let passes = too_few.midpoint(enough);
+            if is_enough(passes) {
+                enough = passes;
+            } else {
+                too_few = passes;
             }
         }
         is_enough(enough).then_some(enough)
     }
 
-    /// Whether so many passes, beside so many runs that tested nothing, show that it has fallen.
+    /// Whether `passes` passes, beside `dropped` runs that tested nothing, show that the rate has
+    /// fallen.
     pub(crate) fn has_fallen_after(self, passes: u64, dropped: u64) -> bool {
         self.hits > 0 && disproves(lower_end(self.hits, self.runs), passes, dropped)
     }
@@ -115,7 +123,7 @@ impl Rate {
     /// The counts and the interval, in words.
     pub(crate) fn in_full(self) -> String {
         let [low, high] = self.interval().map(|end| 100.0 * end);
-        let (hits, runs) = (self.hits, self.runs);
+        let Rate { hits, runs } = self;
         format!("{hits} of {runs} runs showed it; the 95 % interval is {low:.2} % to {high:.2} %")
     }
 }
@@ -129,15 +137,15 @@ impl fmt::Display for Rate {
     }
 }
 
-/// Whether a finding of this rate would hardly have spared the passes, even if every dropped run
-/// had it.
+/// Whether `passes` passes would be too unlikely for a finding of this rate, even if every dropped
+/// run had the finding.
 fn disproves(rate: f64, passes: u64, dropped: u64) -> bool {
-    // Every further dropped run brings a further chance to be lucky, so each gets less doubt.
-    let doubt = DOUBT / (10.0 * (dropped as f64).powi(2)).max(1.0);
-    passes > 0 && chance_of_fewer(dropped + 1, passes + dropped, rate) <= doubt
+    // The test is repeated after each dropped run, so each repeat gets a stricter threshold.
+    let threshold = FALSE_FIX_CHANCE / (10.0 * (dropped as f64).powi(2)).max(1.0);
+    passes > 0 && chance_of_fewer(dropped + 1, passes + dropped, rate) <= threshold
 }
 
-/// After how many runs a finding of this rate has stayed hidden with at most this chance.
+/// The number of runs that miss a finding of this rate with a probability of at most `chance`.
 #[expect(
     clippy::cast_possible_truncation,
     clippy::cast_sign_loss,
@@ -147,21 +155,24 @@ fn runs_to_see(rate: f64, chance: f64) -> u64 {
     ((chance.ln() / (-rate).ln_1p()).ceil() as u64).max(1)
 }
 
-/// The rate at which so many hits or more have the chance [`TAIL`].
+/// The lower end of the confidence interval: the rate at which `hits` or more hits have the chance
+/// [`TAIL`].
 fn lower_end(hits: u64, runs: u64) -> f64 {
-    let (mut low, mut high) = (0.0, 1.0);
+    let mut low = 0.0;
+    let mut high = 1.0;
     for _ in 0..f64::MANTISSA_DIGITS {
         let middle = f64::midpoint(low, high);
-        match 1.0 - chance_of_fewer(hits, runs, middle) < TAIL {
-            true => low = middle,
-            false => high = middle,
+        if 1.0 - chance_of_fewer(hits, runs, middle) < TAIL {
+            low = middle;
+        } else {
+            high = middle;
         }
     }
     low
 }
 
-/// The binomial chance of fewer than so many hits. Its terms are too small for anything but their
-/// logarithms.
+/// The binomial probability of fewer than `hits` hits in `runs` runs. The terms are computed as
+/// logarithms, to avoid underflow.
 #[expect(
     clippy::cast_possible_truncation,
     clippy::cast_sign_loss,
@@ -184,12 +195,13 @@ fn chance_of_fewer(hits: u64, runs: u64, rate: f64) -> f64 {
     sum
 }
 
-/// The logarithm of the number of ways to choose so many of all.
+/// The logarithm of the binomial coefficient "`all` choose `chosen`".
 fn ln_ways(all: u64, chosen: u64) -> f64 {
     ln_factorial(all) - ln_factorial(chosen) - ln_factorial(all - chosen)
 }
 
-/// From 21 on this is Stirling's series, which is then right to nine places.
+/// The logarithm of `number!`. From 21 on it uses Stirling's series, which is then right to nine
+/// places.
 fn ln_factorial(number: u64) -> f64 {
     if number <= 20 {
         return ((1..=number).product::<u64>() as f64).ln();
@@ -203,7 +215,8 @@ fn ln_factorial(number: u64) -> f64 {
 mod tests {
     use super::*;
 
-    /// The chance of a number of hits that `counts`, over every sequence of hits and misses.
+    /// The chance that `counts` accepts the number of hits, summed over every sequence of hits and
+    /// misses.
     fn chance(runs: u64, rate: f64, counts: impl Fn(u64) -> bool) -> f64 {
         let hits = (0..1_u32 << runs).map(|sequence| u64::from(sequence.count_ones()));
         let of = |hits| rate.powf(hits as f64) * (1.0 - rate).powf((runs - hits) as f64);
@@ -217,11 +230,12 @@ mod tests {
             let is_tail = |chance: f64| (chance - TAIL).abs() < 1e-9;
             match hits {
                 0 => assert_eq!(low, 0.0),
-                _ => assert!(is_tail(chance(runs, low, |it| it >= hits))),
+                _ => assert!(is_tail(chance(runs, low, |count| count >= hits))),
             }
-            match hits == runs {
-                true => assert_eq!(high, 1.0),
-                false => assert!(is_tail(chance(runs, high, |it| it <= hits))),
+            if hits == runs {
+                assert_eq!(high, 1.0);
+            } else {
+                assert!(is_tail(chance(runs, high, |count| count <= hits)));
             }
         }
     }
@@ -232,21 +246,24 @@ mod tests {
             let rate = Rate { hits, runs };
             let passes = rate.passes_needed().unwrap() as f64;
             let luck = |passes| (1.0 - rate.interval()[0]).powf(passes);
-            assert!(luck(passes) <= DOUBT && luck(passes - 1.0) > DOUBT);
+            assert!(luck(passes) <= FALSE_FIX_CHANCE && luck(passes - 1.0) > FALSE_FIX_CHANCE);
         }
         assert_eq!(Rate { hits: 0, runs: 9 }.passes_needed(), None);
     }
 
     /// The chance of `FIXED` if the rate is at its lower end, and every hit breaks its run.
     fn chance_of_a_false_fix(was: Rate) -> f64 {
-        let (rate, mut fixed) = (was.interval()[0], 0.0);
+        let rate = was.interval()[0];
+        let mut fixed = 0.0;
         // The chances of reaching each number of passes with so many dropped runs.
         let mut reached = vec![1.0];
         for needed in (0..).map_while(|dropped| was.passes_needed_beside(dropped)) {
             reached.resize(usize::try_from(needed).unwrap(), 0.0);
             let mut passed = 0.0;
             for chance in &mut reached {
-                (*chance, passed) = ((*chance + passed) * rate, (*chance + passed) * (1.0 - rate));
+                let arriving = *chance + passed;
+                *chance = arriving * rate;
+                passed = arriving * (1.0 - rate);
             }
             fixed += passed;
         }
@@ -257,7 +274,10 @@ mod tests {
     fn a_finding_that_now_breaks_its_runs_is_hardly_ever_called_fixed() {
         for (hits, runs) in [(10, 10), (40, 40), (10, 20), (10, 60), (10, 500)] {
             let chance = chance_of_a_false_fix(Rate { hits, runs });
-            assert!(0.0 < chance && chance < 1.1 * DOUBT, "{runs}: {chance}");
+            assert!(
+                0.0 < chance && chance < 1.1 * FALSE_FIX_CHANCE,
+                "{runs}: {chance}"
+            );
         }
     }
 
@@ -306,7 +326,7 @@ mod tests {
     #[test]
     fn a_rare_finding_is_one_in_so_many() {
         let words = [(10, 487), (10, 12), (0, 87)].map(|(hits, runs)| Rate { hits, runs });
-        let words = words.map(|it| it.to_string());
+        let words = words.map(|rate| rate.to_string());
         assert_eq!(words, ["1 in 49", "10 in 12", "0 in 87"]);
     }
 }

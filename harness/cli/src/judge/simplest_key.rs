@@ -9,19 +9,21 @@ use crate::files::history_file::HistoryFile;
 use crate::files::keys::{KEYS_MAX, listed};
 use crate::judge::judged::Judged;
 
-/// The verdict is known already, so the comparison is bounded, also without a clock: this many
-/// operations of other keys, and this many steps for each key.
+/// The most operations of other keys that are checked. The verdict is known already, so the
+/// comparison is bounded even without a time limit.
 const OPERATIONS_MAX: usize = 20_000;
+/// The most search steps for each of the other keys.
 const STEPS_MAX: u64 = 20_000;
 
 /// Whether a key is illegal however the file is read.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Certainty {
-    /// It is, and its counterexample shows why.
+    /// The key is illegal, and its counterexample shows why.
     Certain,
-    /// It is, but its counterexample assumes an initial value that the file does not state.
+    /// The key is illegal, but its counterexample assumes an initial value that the file does not
+    /// state.
     FromAnotherBeginning,
-    /// Another reading may explain it, so the report must not accuse it.
+    /// Another reading may explain the key, so the report must not call it illegal.
     Doubted,
 }
 
@@ -67,21 +69,21 @@ impl Comparison {
         if rivals.is_empty() {
             return comparison;
         }
-        let mut stands = |it: &Counterexample| {
-            let certainty = scrutiny(file, it, &budget);
+        let mut stands = |candidate: &Counterexample| {
+            let certainty = scrutiny(file, candidate, &budget);
             if certainty != Certainty::Doubted {
-                comparison.illegal.extend(it.key.clone());
+                comparison.illegal.extend(candidate.key.clone());
             }
             certainty == Certainty::Certain
         };
         let mut is_certain = stands(found);
         let mut least = difficulty(found, has_preface);
         for rival in rivals {
-            let its_difficulty = difficulty(&rival.found, rival.has_preface);
-            if stands(&rival.found) && (!is_certain || its_difficulty < least) {
+            let rival_difficulty = difficulty(&rival.found, rival.has_preface);
+            if stands(&rival.found) && (!is_certain || rival_difficulty < least) {
                 *found = rival.found;
                 *log = rival.log;
-                least = its_difficulty;
+                least = rival_difficulty;
                 is_certain = true;
             }
         }
@@ -100,7 +102,8 @@ impl Comparison {
         budget: &Budget,
         logs: bool,
     ) -> Vec<Rival> {
-        let (mut rivals, mut left) = (Vec::new(), OPERATIONS_MAX);
+        let mut rivals = Vec::new();
+        let mut left = OPERATIONS_MAX;
         let keys = file.history.by_key().into_iter();
         for (_, numbers) in keys.filter(|(key, _)| Some(key) != first.key.as_ref()) {
             if rivals.len() == KEYS_MAX || numbers.len() > left || budget.stopped() {
@@ -124,10 +127,10 @@ impl Comparison {
         rivals
     }
 
-    /// Names the other illegal keys in the explanation of the one that is told.
-    pub(crate) fn name_others(&self, told: &mut Counterexample) {
+    /// Names the other illegal keys in the explanation of the counterexample that is shown.
+    pub(crate) fn name_others(&self, shown: &mut Counterexample) {
         let mut others = self.illegal.clone();
-        others.retain(|key| Some(key) != told.key.as_ref());
+        others.retain(|key| Some(key) != shown.key.as_ref());
         if others.is_empty() {
             return;
         }
@@ -135,18 +138,25 @@ impl Comparison {
             0 => String::new(),
             keys => format!("; {} not checked", counted(keys as u64, "more key")),
         };
-        told.explanation.sentences.push(format!(
+        shown.explanation.sentences.push(format!(
             "Also not linearizable: {} (`testimony check --key` shows one{unchecked}).",
             listed(&others)
         ));
     }
 }
 
-fn difficulty(found: &Counterexample, has_preface: bool) -> (bool, usize) {
+/// How hard a counterexample is to understand. The fields are compared in order.
+#[derive(PartialEq, PartialOrd)]
+struct Difficulty {
+    lacks_plain_explanation: bool,
+    size: usize,
+}
+
+fn difficulty(found: &Counterexample, has_preface: bool) -> Difficulty {
     // A headline that begins after another operation asks the reader to follow that one too.
     let preface = usize::from(has_preface);
-    (
-        !found.explanation.is_plain(),
-        found.operations.operations().len() + 2 * preface,
-    )
+    Difficulty {
+        lacks_plain_explanation: !found.explanation.is_plain(),
+        size: found.operations.operations().len() + 2 * preface,
+    }
 }

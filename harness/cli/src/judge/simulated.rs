@@ -20,7 +20,7 @@ use crate::judge::{losses, run_facts};
 use crate::shell::failure::Failure;
 use crate::shell::limits::Limits;
 
-/// What a list of many runs keeps of a report.
+/// The parts of a run's report that a campaign keeps.
 pub(crate) struct Assessed {
     pub(crate) outcome: RunOutcome,
     /// See [`testimony_report::Report::cause`].
@@ -75,7 +75,7 @@ pub(crate) fn injections(run: &Simulated) -> Vec<InjectionRecord> {
     records.map_while(Result::ok).collect()
 }
 
-/// The result is the same on every machine, because no clock limits it.
+/// Judges a simulated run. No time limit applies, so the result is the same on every machine.
 pub(crate) fn judge(
     plan: &RunSpec,
     history: Vec<u8>,
@@ -83,7 +83,8 @@ pub(crate) fn judge(
     injections: &[InjectionRecord],
     limits: &Limits,
 ) -> Assessed {
-    let (name, source) = (format!("seed {}", plan.seed), Source::of_bytes(history));
+    let name = format!("seed {}", plan.seed);
+    let source = Source::of_bytes(history);
     let file = HistoryFile::of_lines(name, source, &as_recorded(plan));
     let checked = match file.and_then(|file| check(file, limits)) {
         Ok(checked) => checked,

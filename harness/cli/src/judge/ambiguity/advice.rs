@@ -18,7 +18,7 @@ pub(super) fn in_words(standing: Standing) -> &'static str {
     }
 }
 
-/// Why the verdict is withheld, or else why the file is refused.
+/// Returns why the verdict is undecided, or an error if the file has to be refused.
 pub(super) fn reason(subject: &Doubted<'_>, changed: Changed) -> Result<Exhausted, Failure> {
     let other = in_words(changed.standing);
     Ok(Exhausted::because(match changed.advice {
@@ -32,6 +32,7 @@ pub(super) fn reason(subject: &Doubted<'_>, changed: Changed) -> Result<Exhauste
         Advice::PassesIf(how) => Reason::Reading(format!("linearizable if {how}")),
         Advice::Compared { before, after } => Reason::NotUnderstood(before + other + after),
         Advice::Entries(doubts) => {
+            // If a narrower form of the doubt changes the verdict too, name that one.
             if let [doubt] = &doubts[..] {
                 let alone = |narrower: &Doubt| readings::of_doubts(subject, vec![narrower.clone()]);
                 let narrower = doubt.narrower.iter().map(alone).collect();
@@ -44,6 +45,7 @@ pub(super) fn reason(subject: &Doubted<'_>, changed: Changed) -> Result<Exhauste
     }))
 }
 
+/// Explains how `doubts` change the verdict. `other` is the changed verdict, in words.
 fn about_doubts(subject: &Doubted<'_>, doubts: &[Doubt], other: &str) -> String {
     let now = in_words(subject.standing);
     let question = |doubt: &Doubt| format!("line {}: {}", doubt.line, doubt.question);
@@ -55,7 +57,7 @@ fn about_doubts(subject: &Doubted<'_>, doubts: &[Doubt], other: &str) -> String 
     let otherwise = &doubt.otherwise;
     let mut consequence = format!("As it was read, {now}; with `{otherwise}`, {other}");
     match (doubt.concern, otherwise, subject.file.model()) {
-        (Concern::Untested, ..) => return told(doubt, "So this is no pass"),
+        (Concern::Untested, ..) => return describe_doubt(doubt, "So this is no pass"),
         (Concern::Sessions, ..) => {
             let field = subject.file.account.unread.first().cloned();
             let entry = Entry::Fields(Part::Process, vec![field.unwrap_or("FIELD".into())], None);
@@ -70,11 +72,11 @@ fn about_doubts(subject: &Doubted<'_>, doubts: &[Doubt], other: &str) -> String 
         }
         _ => {}
     }
-    told(doubt, &consequence)
+    describe_doubt(doubt, &consequence)
 }
 
-/// The line, what is open there, what follows from it, and the entries that settle it.
-pub(super) fn told(doubt: &Doubt, consequence: &str) -> String {
+/// Describes a doubt: its line, its question, its consequence, and the entries that settle it.
+pub(super) fn describe_doubt(doubt: &Doubt, consequence: &str) -> String {
     let entries = [&doubt.otherwise]
         .into_iter()
         .chain(&doubt.further)
@@ -95,7 +97,8 @@ pub(super) fn told(doubt: &Doubt, consequence: &str) -> String {
     )
 }
 
-/// An entry as it is offered: with its option, and with a warning if it checks less.
+/// Formats an entry of a reading as a suggestion: with its command-line option, and with a warning
+/// if it checks less.
 fn offered(entry: &Entry) -> String {
     let weaker = match entry {
         Entry::Outcome(_, Meaning::Unknown) => ", which checks less: any effect is then allowed",

@@ -16,29 +16,30 @@ use crate::shell::limits::Limits;
 /// Another plausible reading of a file.
 #[derive(Clone)]
 pub(super) struct Alternative {
-    /// The verdicts to which it applies.
+    /// The verdicts that this alternative may change.
     pub(super) concern: Concern,
     pub(super) change: Change,
     pub(super) advice: Advice,
-    /// Its name in a report, if a violation may be shown under it.
+    /// The alternative's name in a report, if a violation may be shown under it.
     pub(super) shown_as: Option<String>,
 }
 
-/// Returns `None` if the file makes no history under an alternative, which is then not plausible.
+/// Rewrites a file under an alternative. Returns `None` if that gives no valid history, which makes
+/// the alternative implausible.
 type Rewrite = dyn Fn(&HistoryFile) -> Option<HistoryFile>;
 
-/// What the history is under an alternative.
+/// How an alternative changes the history.
 #[derive(Clone)]
 pub(super) enum Change {
     To(Rc<Rewrite>),
-    /// There is no single history to judge, so the alternative withholds the verdict as it is.
+    /// The alternative gives no single history to judge, so it always makes the verdict undecided.
     Unknown,
 }
 
-/// What settles an alternative that changes the verdict.
+/// The advice that the user gets if an alternative changes the verdict.
 #[derive(Clone)]
 pub(super) enum Advice {
-    /// The entries of a reading that a reader offers.
+    /// The reader's doubts, each with the entries of a reading that would settle it.
     Entries(Vec<Doubt>),
     /// A condition under which the history passes, and its option.
     PassesIf(String),
@@ -75,8 +76,8 @@ impl Change {
     }
 
     /// The file is read again with other options.
-    pub(super) fn options(say: impl Fn(&mut Reading) + 'static) -> Self {
-        Change::to(move |file| file.read_otherwise(&say).ok())
+    pub(super) fn options(adjust: impl Fn(&mut Reading) + 'static) -> Self {
+        Change::to(move |file| file.read_otherwise(&adjust).ok())
     }
 }
 

@@ -21,7 +21,7 @@ pub(super) fn search(file: &HistoryFile, limits: &Limits) -> Option<AnyBeginning
     Some(check(file.model(), &file.history.expand(), &budget))
 }
 
-/// The objects may not have started empty.
+/// The alternatives in which the objects did not start empty.
 pub(super) fn filled(subject: &Doubted<'_>) -> Vec<Alternative> {
     let unknown = |advice| {
         vec![Alternative::new(
@@ -33,17 +33,17 @@ pub(super) fn filled(subject: &Doubted<'_>) -> Vec<Alternative> {
     if let Some(any) = subject.from_any {
         return match &any.judgement.verdict {
             Verdict::Linearizable(_) => {
-                // The option gives its value to every key, also to one that started empty.
+                // `--initial` gives its value to every key, also to one that started empty.
                 let fits_all = |value: &&Value| {
                     any.beginnings.len() == any.judgement.partitions
                         || linearizability(subject.file, Some(value), subject.limits)
                             == Standing::Holds
                 };
-                let each = "each key started as another value: `--initial unknown`";
+                let per_key = "each key started as another value: `--initial unknown`";
                 let how = any
                     .common()
                     .filter(fits_all)
-                    .map_or(each.to_owned(), started_as);
+                    .map_or(per_key.to_owned(), started_as);
                 unknown(Advice::PassesIf(how))
             }
             Verdict::Undecided(why) => unknown(Advice::Undecided(why.clone())),
@@ -60,7 +60,7 @@ pub(super) fn filled(subject: &Doubted<'_>) -> Vec<Alternative> {
     } else {
         let any = check_from_plausible(file.model(), &found.operations, &budget);
         match any.judgement.verdict {
-            // Keys that are each linearizable from nothing contradict each other anyway.
+            // If no key needs an initial value, the keys contradict each other from any start.
             Verdict::Linearizable(_) => !any.beginnings.is_empty(),
             Verdict::Undecided(_) => true,
             Verdict::Illegal(_) => false,
@@ -69,7 +69,8 @@ pub(super) fn filled(subject: &Doubted<'_>) -> Vec<Alternative> {
     if !may_be_filled {
         return Vec::new();
     }
-    // The value is named only if the promise is kept from it. Otherwise the option would accuse.
+    // Suggest a value only if the promise is kept from it. Otherwise the suggested `--initial`
+    // would lead to a violation that may be false.
     let mut all = Vec::from_iter(likely_value(file, found, &budget).map(|value| {
         let advice = Advice::PassesIf(started_as(&value));
         let change = Change::to(move |file| {
@@ -86,8 +87,9 @@ pub(super) fn filled(subject: &Doubted<'_>) -> Vec<Alternative> {
     all
 }
 
-/// The order across keys is searched from the empty start only. No other start helps a read that
-/// found nothing.
+/// Doubts a violation across keys if the initial values are unknown, since that order is searched
+/// only from an empty start. The violation stands if all of its answers are empty, because no other
+/// start would explain them.
 pub(super) fn across_keys(subject: &Doubted<'_>) -> Option<Alternative> {
     if subject.file.beginning != Beginning::Any || !subject.judged?.keys.is_across_keys {
         return None;
@@ -126,7 +128,7 @@ fn started_as(value: &Value) -> String {
     format!("it started as {value}: `--initial {typed}`")
 }
 
-/// The verdict from an initial value, without the evidence that no report would show.
+/// Decides whether the history is linearizable from `initial`, without producing evidence.
 pub(super) fn linearizability(
     file: &HistoryFile,
     initial: Option<&Value>,

@@ -6,13 +6,14 @@ use testimony_checker::examination::{Answer, Examination};
 use crate::files::history_file::HistoryFile;
 use crate::shell::limits::Limits;
 
-/// Clocks that are further apart than an hour are no excuse.
-const MOST: u64 = 3_600_000_000_000;
+/// The largest clock error that may explain a violation: one hour, in nanoseconds.
+const CLOCK_ERROR_MAX: u64 = 3_600_000_000_000;
 
 /// Longer histories would take too long to be judged a dozen times.
-const OPERATIONS_MOST: usize = 100_000;
+const OPERATIONS_MAX: usize = 100_000;
 
-/// Whether clocks may be to blame: not where one client contradicts itself, for it has one clock.
+/// Whether clock error may explain a violation. It cannot if sequential consistency is violated
+/// too, which does not depend on clocks.
 pub(super) fn may_excuse(examined: Option<&Result<Examination, String>>) -> bool {
     let Some(Ok(examination)) = examined else {
         return true;
@@ -23,7 +24,7 @@ pub(super) fn may_excuse(examined: Option<&Result<Examination, String>>) -> bool
 
 /// How far clocks would have to be apart to explain the history, if they can explain it.
 pub(super) fn explain(file: &HistoryFile, limits: &Limits) -> Option<String> {
-    if !file.is_by_clocks || file.history.len() > OPERATIONS_MOST {
+    if !file.is_by_clocks || file.history.len() > OPERATIONS_MAX {
         return None;
     }
     let error = limits.after_verdict(|limits| least_error(file, limits))?;
@@ -35,30 +36,31 @@ pub(super) fn explain(file: &HistoryFile, limits: &Limits) -> Option<String> {
     ))
 }
 
-/// The least error of 1, 2, 5, 10, 20, ... nanoseconds that was shown in time to explain the
-/// history.
+/// Finds by binary search the smallest clock error of 1, 2, 5, 10, 20, ... nanoseconds under which
+/// the history passes. When the time runs out, returns the smallest found so far. nanoseconds that
+/// was shown in time to explain the history.
 fn least_error(file: &HistoryFile, limits: &Limits) -> Option<u64> {
     let mut with_error = file.with_clock_errors()?;
     let errors: Vec<u64> = (0..13)
         .flat_map(|power| [1, 2, 5].map(|digit| digit * 10_u64.pow(power)))
-        .map(|error| error.min(MOST))
+        .map(|error| error.min(CLOCK_ERROR_MAX))
         .collect();
-    let mut open = &errors[..];
+    let mut candidates = &errors[..];
     let mut least = None;
-    while !open.is_empty() && !limits.time().is_zero() {
-        let middle = open.len() / 2;
-        let history = with_error(open[middle])?;
+    while !candidates.is_empty() && !limits.time().is_zero() {
+        let middle = candidates.len() / 2;
+        let history = with_error(candidates[middle])?;
         let (budget, _deadline) = limits.start_with(limits.time() / 2);
         let decision = decide_recorded(file.model(), file.initial.as_ref(), &history, &budget);
         if decision.is_illegal() {
-            open = &open[middle + 1..];
+            candidates = &candidates[middle + 1..];
             continue;
         }
         if !decision.is_undecided() {
-            least = Some(open[middle]);
+            least = Some(candidates[middle]);
         }
         // A larger error lets more calls overlap, so only a smaller one can be easier to judge.
-        open = &open[..middle];
+        candidates = &candidates[..middle];
     }
     least
 }

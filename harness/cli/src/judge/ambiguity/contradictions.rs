@@ -10,7 +10,8 @@ use testimony_history::{Contents, Value};
 use crate::files::history_file::HistoryFile;
 use crate::judge::judged::Judged;
 
-/// The same as [`contradictions`] for a file that may have been examined already.
+/// Counts the wrong answers like [`contradictions`], but reuses the file's examination if it has
+/// one.
 pub(super) fn contradictions_of(judged: &Judged, file: &HistoryFile) -> u64 {
     match &judged.detail.examination {
         Some(Ok(examination)) => wrong_answers(examination),
@@ -18,7 +19,7 @@ pub(super) fn contradictions_of(judged: &Judged, file: &HistoryFile) -> u64 {
     }
 }
 
-/// How many answers are stale, or have a value that nothing made.
+/// Counts the answers that are stale, or have a value that no operation wrote.
 pub(super) fn contradictions(file: &HistoryFile) -> u64 {
     if file.model().contents() == Contents::Holder {
         return double_grants(file);
@@ -37,6 +38,7 @@ pub(super) fn contradictions(file: &HistoryFile) -> u64 {
     if let Ok(examination) = examined {
         return wrong_answers(&examination);
     }
+    // Without an examination, count only the reads of values that were never written.
     let rows = file.history.rows();
     let written = rows
         .iter()
@@ -57,7 +59,8 @@ fn wrong_answers(examination: &Examination) -> u64 {
 /// How often a lock is granted twice without a release between, in the order of calls.
 fn double_grants(file: &HistoryFile) -> u64 {
     let refused = file.history.values().find(&Value::Bool(false));
-    let (mut held, mut count) = (HashSet::new(), 0);
+    let mut held = HashSet::new();
+    let mut count = 0;
     for row in file.history.rows() {
         if row.action == Action::Release {
             held.remove(&row.key);

@@ -28,14 +28,18 @@ const CONCERNS: [(Concern, &str); 5] = [
 /// verdict that `check` gives with the same options.
 pub(crate) fn keep(original: &mut Unpaired, reading: &Reading, limits: &Limits) -> Vec<String> {
     let doubts = &original.account.doubts;
-    let is_told = !original.account.lacks_initial;
-    let beginning = Beginning::of(reading, &original.recording.header, is_told);
+    let states_initial = !original.account.lacks_initial;
+    let beginning = Beginning::of(reading, &original.recording.header, states_initial);
     // The other doubts are about promises that only a later check will name.
     let can_be_tried = beginning == Beginning::Unstated
         || !original.account.restarts.is_empty()
         || doubts.iter().any(|doubt| can_combine(doubt.concern));
     let is_judged = can_be_tried && reading.model_program.is_none();
-    let mut file = is_judged.then(|| original.paired(reading).ok()).flatten();
+    let mut file = if is_judged {
+        original.paired(reading).ok()
+    } else {
+        None
+    };
     let first = file.as_mut().and_then(|file| AsRead::of(file, limits).ok());
     let judged = file.as_ref().zip(first.as_ref());
     let as_read = judged.map(|(file, first)| first.subject(file, limits));
@@ -78,7 +82,7 @@ pub(crate) fn keep(original: &mut Unpaired, reading: &Reading, limits: &Limits) 
         note(Concern::Pass, question.clone(), false);
         note(Concern::Violation, question, false);
     }
-    // The copy has the argument that the reader made up, and no sign of that.
+    // The converted file would not show that the reader made up a missing argument.
     if let Some(subject) = &as_read
         && let Some(changed) = Trial::default().run(subject, values::unrecorded_arguments(subject))
         && let Ok(why) = advice::reason(subject, changed)
@@ -90,7 +94,7 @@ pub(crate) fn keep(original: &mut Unpaired, reading: &Reading, limits: &Limits) 
             subject.standing == Standing::Holds || subject.is_concerned(doubt.concern)
         });
         if !is_tried || !can_combine(doubt.concern) {
-            let sentence = advice::told(doubt, "The verdict may depend on that");
+            let sentence = advice::describe_doubt(doubt, "The verdict may depend on that");
             note(doubt.concern, sentence, doubt.concern == Concern::Untested);
         }
     }
@@ -104,7 +108,7 @@ pub(crate) fn has_doubts(header: &Header) -> bool {
     !doubts_in(header).is_empty()
 }
 
-/// The doubts in the header.
+/// An alternative for each doubt that `convert` has written into the header.
 pub(super) fn kept(subject: &Doubted<'_>) -> Vec<Alternative> {
     let alternative = |entry: &Value| {
         let [Value::Str(word), Value::Str(sentence)] = values::parts(entry) else {

@@ -13,8 +13,8 @@ use super::values::{parts, values_of};
 use crate::files::history_file::HistoryFile;
 use crate::files::source::Source;
 
-/// Runs may have been appended to one log, each with objects of its own. Taken as one, they may
-/// accuse each other or excuse each other.
+/// Runs may have been appended to one log, each with objects of its own. Judging them as one
+/// history may cause a false violation or hide a real one.
 pub(super) fn several_runs(subject: &Doubted<'_>) -> Option<Alternative> {
     let advice = Advice::undecided(question_of_runs(&subject.file.account)?);
     if subject.file.database.is_some() {
@@ -35,6 +35,7 @@ pub(super) fn question_of_runs(account: &Account) -> Option<String> {
     ))
 }
 
+/// Prefixes each key with the number of its run. `None` if the blocks of the file are not runs.
 fn with_runs_apart(file: &HistoryFile) -> Option<HistoryFile> {
     let restarts = &file.account.restarts;
     let mut operations = file.history.expand().into_operations();
@@ -56,7 +57,9 @@ fn with_runs_apart(file: &HistoryFile) -> Option<HistoryFile> {
     are_runs.then(|| file.with_history(&RecordedHistory::from_operations(operations)))
 }
 
-/// The other files of the command may hold the other clients of the same run.
+/// Doubts a violation if another file on the command line may hold other clients of the same run.
+/// That file must have an update, from the same period and on the same key, that may explain the
+/// counterexample.
 pub(super) fn other_files(subject: &Doubted<'_>) -> Option<Alternative> {
     let file = subject.file;
     let accused = subject
@@ -68,8 +71,9 @@ pub(super) fn other_files(subject: &Doubted<'_>) -> Option<Alternative> {
         .operations();
     accused.first()?.call.time?;
     // Files that share a client are separate runs, and their first lines usually show that.
-    let head = |name: &str, source| Timed::of(name, Source::Start(Box::new(source), HEAD), file);
-    let whole = |name: &str| Timed::of(name, Source::File(name.into()), file);
+    let head =
+        |name: &str, source| TimedFile::of(name, Source::Start(Box::new(source), HEAD_LINES), file);
+    let whole = |name: &str| TimedFile::of(name, Source::File(name.into()), file);
     let other = file.others().next()?;
     if let Some(own) = head(&file.name, file.source())
         && let Some(other) = head(other, Source::File(other.into()))
@@ -77,7 +81,7 @@ pub(super) fn other_files(subject: &Doubted<'_>) -> Option<Alternative> {
     {
         return None;
     }
-    let own = Timed::of(&file.name, file.source(), file)?;
+    let own = TimedFile::of(&file.name, file.source(), file)?;
     let times = own
         .operations
         .iter()
@@ -87,7 +91,8 @@ pub(super) fn other_files(subject: &Doubted<'_>) -> Option<Alternative> {
     let steps = Vec::from_iter(seen.iter().filter_map(Micro::of));
     seen.extend(steps.iter().flat_map(|step| parts(&step.value)).cloned());
     if own.clients.is_empty() {
-        // Then only a value that this file never wrote tells a part from another run.
+        // Without client names, only a value that this file never wrote suggests that the run has
+        // more files.
         let calls = own
             .operations
             .iter()
@@ -108,10 +113,10 @@ pub(super) fn other_files(subject: &Doubted<'_>) -> Option<Alternative> {
             return None;
         }
         let earliest = times.first()?.saturating_sub(HEAD_START);
-        let then = earliest..=*times.last()?;
+        let period = earliest..=*times.last()?;
         let update = other.operations.iter().find(|operation| {
             operation.outcome != Outcome::Failed
-                && other.span(operation).any(|time| then.contains(&time))
+                && other.span(operation).any(|time| period.contains(&time))
                 && updates(&operation.input).iter().any(explains)
         });
         if let Some(update) = update {
@@ -131,22 +136,23 @@ pub(super) fn other_files(subject: &Doubted<'_>) -> Option<Alternative> {
     None
 }
 
-/// So many lines show the clients of a long file.
-const HEAD: u64 = 1_000;
+/// The number of lines that are read to find the clients of a long file.
+const HEAD_LINES: u64 = 1_000;
 
-/// One client of a run may begin so many nanoseconds before another.
+/// How much earlier than another a client of the same run may begin, in nanoseconds.
 const HEAD_START: u64 = 60_000_000_000;
 
-/// The operations of a file, with the times and the clients by which it compares with others.
-struct Timed {
+/// The operations of a file, with the times and clients needed to compare it with other files.
+struct TimedFile {
     name: String,
     operations: Vec<Operation<Call, Answer>>,
+    /// The absolute time from which the times of the operations count.
     zero: u64,
-    /// Empty if no field names them.
+    /// The names of the clients. Empty if no field of the file names them.
     clients: BTreeSet<String>,
 }
 
-impl Timed {
+impl TimedFile {
     fn of(name: &str, source: Source, like: &HistoryFile) -> Option<Self> {
         let read = like.read_alike(name, source)?;
         // One client need not call every function, so its file may suggest a smaller model.
@@ -170,7 +176,7 @@ impl Timed {
         {
             clients.clear();
         }
-        Some(Timed {
+        Some(TimedFile {
             name: read.name,
             operations: history.into_operations(),
             zero: read.account.zero,
@@ -178,6 +184,7 @@ impl Timed {
         })
     }
 
+    /// The absolute times of an operation's call and end, where they were recorded.
     fn span(&self, operation: &Operation<Call, Answer>) -> impl Iterator<Item = u64> {
         let ends = [Some(operation.call), operation.end].into_iter();
         ends.filter_map(|end| Some(end?.time?.wrapping_add(self.zero)))

@@ -12,7 +12,8 @@ use crate::files::history_file::{Database, HistoryFile};
 use crate::files::reading::Beginning;
 use crate::judge::judged::Judged;
 
-/// The transactions if registers started as the unwritten values that were read, and one of those.
+/// A history of transactions in which values that were read but never written count as initial
+/// values. `key` and `value` are one example, for the message.
 pub(super) struct Seeded {
     pub(super) database: Database,
     key: Value,
@@ -20,7 +21,8 @@ pub(super) struct Seeded {
 }
 
 impl Seeded {
-    /// Lists are left alone, since tests that seed them are rare.
+    /// Assumes initial values for a violation that they may explain. `None` if a list would need
+    /// one, since tests rarely start with filled lists.
     pub(super) fn of(file: &HistoryFile, judged: &Judged) -> Option<Self> {
         let original = file.database.as_ref()?;
         judged.judgement.verdict.counterexample()?;
@@ -67,8 +69,8 @@ pub(super) fn unwritten(subject: &Doubted<'_>) -> Option<Alternative> {
     Some(Alternative::new(Concern::Violation, change, advice))
 }
 
-/// An unknown start may hold a value that is written again later. No level can judge that, since
-/// each read must name its writer.
+/// Doubts a violation in which a value is read before it is written: the key may have started with
+/// that value. No level can judge that, since each read must name its writer.
 pub(super) fn written_again(subject: &Doubted<'_>) -> Option<Alternative> {
     if subject.file.database.is_none() || subject.file.beginning != Beginning::Any {
         return None;

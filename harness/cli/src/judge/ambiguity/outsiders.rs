@@ -1,4 +1,4 @@
-//! Processes with names whose calls are not judged, though they change what others see.
+//! Doubts about named processes, whose calls are not judged but may change what clients see.
 
 use std::collections::BTreeSet;
 
@@ -9,7 +9,8 @@ use super::alternative::{Advice, Alternative, Change, Doubted};
 use super::values::{parts, values_of};
 use crate::files::reading::options::Reading;
 
-/// In our own formats only numbered processes are clients. One with a name may be meant as one.
+/// In our own formats only numbered processes are clients. This alternative takes the named
+/// processes for clients too.
 pub(super) fn named_clients(subject: &Doubted<'_>) -> Option<Alternative> {
     let call = subject.file.named_call()?;
     let name = call.process.to_string();
@@ -30,7 +31,7 @@ pub(super) fn named_clients(subject: &Doubted<'_>) -> Option<Alternative> {
     Some(Alternative::new(subject.either(), change, advice))
 }
 
-/// A violation may rest on what a process with a name has done.
+/// Refuses the file if an update by a named process may explain its violation.
 pub(super) fn named_update(subject: &Doubted<'_>) -> Option<Alternative> {
     let file = subject.file;
     let found = subject.found?;
@@ -61,7 +62,7 @@ pub(super) fn named_update(subject: &Doubted<'_>) -> Option<Alternative> {
     ))
 }
 
-/// Whether the values that others have seen may come from a call.
+/// Whether a call of `f` with `value` may have produced any of the `seen` values.
 pub(super) fn matters(
     model: Model,
     f: &Function,

@@ -13,12 +13,12 @@ use crate::files::history_file::{HistoryFile, misspelt};
 use crate::files::reading::Beginning;
 use crate::files::reading::options::{self, YesOrNo};
 
-/// So many fields may come to form a key, one after the other.
+/// The most fields that combined doubts may join into one key.
 const KEY_FIELDS_MAX: usize = 3;
 
-/// Each doubt of the reader by itself.
+/// One alternative for each open doubt of the reader.
 pub(super) fn of_reader(subject: &Doubted<'_>) -> Vec<Alternative> {
-    let mut doubts = open(subject, subject.file);
+    let mut doubts = open_doubts(subject, subject.file);
     doubts.sort_by_key(|doubt| can_combine(doubt.concern));
     doubts
         .into_iter()
@@ -31,7 +31,7 @@ pub(super) fn can_combine(concern: Concern) -> bool {
 }
 
 /// The doubts of a reading that may change the verdict, and that the user's options leave open.
-fn open(subject: &Doubted<'_>, read: &HistoryFile) -> Vec<Doubt> {
+fn open_doubts(subject: &Doubted<'_>, read: &HistoryFile) -> Vec<Doubt> {
     let file = subject.file;
     let mut doubts = read.account.doubts.clone();
     doubts.retain(|doubt| match &doubt.otherwise {
@@ -76,9 +76,14 @@ pub(super) fn of_doubts(subject: &Doubted<'_>, doubts: Vec<Doubt>) -> Alternativ
 fn reread(file: &HistoryFile, entries: &[Entry]) -> Option<HistoryFile> {
     let other = file.read_otherwise(|reading| reading.entries.extend_from_slice(entries));
     let mut other = other.ok()?;
-    // Any further part of a key explains a stale read, if its key may start as that value.
-    let first_key =
-        |file: &HistoryFile| (!file.history.is_empty()).then(|| file.history.call(0).key)?;
+    // With longer keys, any stale read could be excused as the initial value of its new key. So
+    // initial values are not doubted as well.
+    let first_key = |file: &HistoryFile| {
+        if file.history.is_empty() {
+            return None;
+        }
+        file.history.call(0).key
+    };
     let has_longer_keys = first_key(file).is_some() && first_key(file) != first_key(&other);
     if has_longer_keys && other.beginning == Beginning::Unstated {
         other.beginning = Beginning::Known;
@@ -86,7 +91,7 @@ fn reread(file: &HistoryFile, entries: &[Entry]) -> Option<HistoryFile> {
     Some(other)
 }
 
-/// Tells a combination from others, in whatever order it has its entries and its key.
+/// Identifies a combination of doubts, regardless of the order of its entries and key fields.
 pub(super) fn signature(doubts: &[Doubt]) -> BTreeSet<String> {
     let lines = entries(doubts).into_iter().flat_map(|entry| match entry {
         Entry::Fields(Part::Key, names, _) => {
@@ -106,13 +111,13 @@ pub(super) fn extensions(
 ) -> Vec<Alternative> {
     let mut all = chosen.to_vec();
     let mut extended = Vec::new();
-    for doubt in open(subject, read) {
+    for doubt in open_doubts(subject, read) {
         if !can_combine(doubt.concern) || !can_combine(chosen[0].concern) {
             continue;
         }
-        if is_one_way(&doubt) && fits(&all, &doubt) {
+        if is_one_way(&doubt) && is_compatible(&all, &doubt) {
             all.push(doubt);
-        } else if !is_one_way(&doubt) && fits(chosen, &doubt) {
+        } else if !is_one_way(&doubt) && is_compatible(chosen, &doubt) {
             extended.push([chosen, &[doubt]].concat());
         }
     }
@@ -128,6 +133,7 @@ pub(super) fn extensions(
         .collect()
 }
 
+/// Whether the doubt can move a verdict in only one direction.
 fn is_one_way(doubt: &Doubt) -> bool {
     use Meaning::{Absent, Failed, Refused, Unknown};
     matches!(
@@ -139,9 +145,9 @@ fn is_one_way(doubt: &Doubt) -> bool {
     )
 }
 
-/// Whether an alternative can hold beside others.
-fn fits(chosen: &[Doubt], doubt: &Doubt) -> bool {
-    // Only one value of a flag marks trouble.
+/// Whether `doubt` can be right together with all of the `chosen` doubts.
+fn is_compatible(chosen: &[Doubt], doubt: &Doubt) -> bool {
+    // Only one of the two values of a boolean field can mean that a call went wrong.
     let flag = |word: &str| {
         let (field, value) = word.rsplit_once('=')?;
         matches!(value, "true" | "false" | "0" | "1").then(|| field.to_owned())
@@ -152,17 +158,18 @@ fn fits(chosen: &[Doubt], doubt: &Doubt) -> bool {
             (Entry::Fields(Part::Key, some, _), Entry::Fields(Part::Key, more, _)) => {
                 (some.len() + 1..=KEY_FIELDS_MAX).contains(&more.len())
             }
-            (Entry::Outcome(one, _), Entry::Outcome(two, _))
-                if flag(one).is_some() && flag(one) == flag(two) =>
+            (Entry::Outcome(earlier, _), Entry::Outcome(added, _))
+                if flag(earlier).is_some() && flag(earlier) == flag(added) =>
             {
                 false
             }
-            (one, two) => !Reading::from_iter([one.clone()]).settles(two),
+            (earlier, added) => !Reading::from_iter([earlier.clone()]).settles(added),
         })
 }
 
+/// The message for a file with more combinations of doubts than could be tried.
 pub(super) fn too_many(subject: &Doubted<'_>, tried: usize) -> String {
-    let doubts = open(subject, subject.file);
+    let doubts = open_doubts(subject, subject.file);
     let example = |doubt: &Doubt| format!(", such as on line {}: {}", doubt.line, doubt.question);
     format!(
         "the file leaves {} doubts{}. None changes the verdict alone, but only {tried} of their \
@@ -172,7 +179,7 @@ pub(super) fn too_many(subject: &Doubted<'_>, tried: usize) -> String {
     )
 }
 
-/// A key of the header that means nothing may be a known one with a slip.
+/// An alternative for each unknown key of the header that may be a misspelling of a known one.
 pub(super) fn misspelt_keys(subject: &Doubted<'_>) -> Vec<Alternative> {
     let mut all = Vec::new();
     for (found, known) in misspelt::keys(&subject.file.recording.header) {
@@ -195,8 +202,8 @@ pub(super) fn misspelt_keys(subject: &Doubted<'_>) -> Vec<Alternative> {
     all
 }
 
-/// elle-cli's `set-full` knows no keys, and takes `[0 7]` for an element. Pairs that all begin
-/// alike may be meant so.
+/// elle-cli's `set-full` knows no keys, and takes `[0 7]` for an element. If all pairs have the
+/// same first item, they may be meant as elements.
 pub(super) fn pairs_as_elements(subject: &Doubted<'_>) -> Option<Alternative> {
     let rows = subject.file.history.rows();
     let key = rows.first()?.key;

@@ -19,10 +19,11 @@ use crate::judge::simplest_key::Certainty;
 use crate::shell::limits::Limits;
 use crate::shell::stopwatch::Stopwatch;
 
-/// So many combinations of the reader's doubts are tried.
+/// The most combinations of the reader's doubts that are tried.
 const COMBINATIONS_MAX: usize = 64;
 
-/// The alternatives to a violation that the operations leave. They are tried under every reading.
+/// The alternatives to a violation that arise from the operations, and not from the file's format.
+/// They are tried under every reading.
 pub(super) fn of_operations(subject: &Doubted<'_>) -> Vec<Alternative> {
     // A model program gives values its own meaning, and transactions have no operations on objects.
     let has_objects = matches!(
@@ -74,12 +75,13 @@ pub(super) struct Closest {
     pub(super) contradictions: u64,
 }
 
+/// The settings and the state of a search for an alternative that changes the verdict.
 #[derive(Default)]
 pub(super) struct Trial {
     /// Whether the reader's doubts are also tried together.
     pub(super) combines: bool,
     /// Whether [`Trial::closest`] is wanted.
-    pub(super) counts: bool,
+    pub(super) finds_closest: bool,
     pub(super) closest: Option<Closest>,
 }
 
@@ -108,6 +110,7 @@ impl Trial {
                         return Some(withheld(Advice::Undecided(Exhausted::because(why))));
                     }
                 }
+                // The time limit applies only to the combinations, which come last in the queue.
                 _ => watch = Stopwatch::start(),
             }
             if let Some(changed) = self.try_one(subject, alternative, &mut queue) {
@@ -117,6 +120,8 @@ impl Trial {
         None
     }
 
+    /// Judges the file under one alternative. If the verdict stays, adds the combinations that
+    /// extend this alternative to `queue`.
     fn try_one(
         &mut self,
         subject: &Doubted<'_>,
@@ -155,12 +160,13 @@ impl Trial {
         if let (Some(any), Beginning::Any) = (&from_any, file.beginning) {
             standing = any.judgement.verdict.standing();
         }
-        // A refusal says that the file is at fault, which only a verdict can show.
+        // A refusal blames the file, and an undecided result is not enough for that.
         let is_refusal = matches!(advice, Advice::Refusal(_));
         if standing != subject.standing {
             return (!is_refusal || standing != Standing::Undecided)
                 .then_some(Changed { advice, standing });
         }
+        // The verdict is the same, but the rewritten operations may have alternatives of their own.
         let other = Doubted {
             file: &file,
             judged: judged.as_ref(),
@@ -171,13 +177,13 @@ impl Trial {
             ..*subject
         };
         let mut further = Trial {
-            counts: self.counts && shown_as.is_some(),
+            finds_closest: self.finds_closest && shown_as.is_some(),
             ..Trial::default()
         };
         if !is_refusal && let Some(changed) = further.run(&other, of_operations(&other)) {
             return Some(withheld(match (advice, changed.advice) {
-                (Advice::PassesIf(one), Advice::PassesIf(two)) => {
-                    Advice::PassesIf(format!("{two}, and {one}"))
+                (Advice::PassesIf(outer), Advice::PassesIf(inner)) => {
+                    Advice::PassesIf(format!("{inner}, and {outer}"))
                 }
                 (advice, _) => advice,
             }));
@@ -187,7 +193,7 @@ impl Trial {
         {
             queue.extend(readings::extensions(subject, doubts, &file));
         }
-        if self.counts
+        if self.finds_closest
             && let Some(name) = shown_as
         {
             let together = further.closest.map(|closest| Closest {

@@ -14,7 +14,7 @@ use super::alternative::{Advice, Alternative, Change, Doubted};
 use crate::files::history_file::HistoryFile;
 use crate::files::reading::Beginning;
 
-/// More values than these are not tried as an argument that was never recorded.
+/// The most values that are tried in place of an argument that was never recorded.
 const ARGUMENTS_MAX: usize = 64;
 
 /// Whether other values may explain the violation. A census says so without expanding the history.
@@ -24,13 +24,13 @@ fn may_be_misread(subject: &Doubted<'_>) -> bool {
         .is_none_or(|census| census.number("never sent") > 0)
 }
 
-/// 523 and `"523"` may be the same.
+/// The alternatives in which a number and its text, such as 523 and `"523"`, are the same value.
 pub(super) fn as_text(subject: &Doubted<'_>) -> Vec<Alternative> {
     let file = subject.file;
     if file.compares_text || !may_be_misread(subject) || !file.history.values().spells_alike() {
         return Vec::new();
     }
-    // Jepsen's checkers of these promises tell them apart, and EDN holds what they were given.
+    // Jepsen's checkers for these promises tell numbers from strings, and EDN keeps the types.
     if subject.census().is_some() && file.is_edn() {
         return Vec::new();
     }
@@ -44,7 +44,7 @@ pub(super) fn as_text(subject: &Doubted<'_>) -> Vec<Alternative> {
         shown_as: (file.account.records > 0).then(|| "`--as-text`".to_owned()),
         ..Alternative::new(Concern::Violation, change, advice("`--as-text`"))
     }];
-    // The option does not reach the messages of a poll or the events of a watch.
+    // `--as-text` does not apply to the messages of a poll or the events of a watch.
     if subject.census().is_some() {
         all.push(Alternative::new(
             Concern::Violation,
@@ -71,7 +71,8 @@ pub(super) fn earlier_balances(subject: &Doubted<'_>) -> Option<Alternative> {
     let initial = file.initial.as_ref().unwrap_or(&Value::Int(0));
     let initial = file.history.values().find(initial);
     let shows_initial = initial.is_some_and(|initial| answers.contains(&initial));
-    // A lost addition also makes later answers too low, so the convention needs a further sign.
+    // A lost addition also makes later answers too low, so more evidence is needed that the answers
+    // are earlier balances.
     if answers.len() < 2 || !(shows_initial || (are_all_answered && subject.census().is_none())) {
         return None;
     }

@@ -9,11 +9,18 @@ use testimony_engine::finding::without_numbers;
 use testimony_engine::{Happening, Moment, Nanos, OutputSizes, Plan};
 use testimony_report::{LogFile, LogLine};
 
-/// The most that is read of what a node wrote between two measurements.
+/// The most bytes that are read of a node's output between two samples of its size.
 const CHUNK_MAX: u64 = 64 * 1024;
-/// A rare line has at most so many of its kind, and a story has so many such lines of a node.
+/// A log line is rare if it occurs at most this often, ignoring its numbers.
 const RARE: usize = 20;
+/// The most rare lines of one node that a story includes.
 const REMARKS_MAX: usize = 2_000;
+
+/// The size of an output file at one time of the run.
+struct SizeSample {
+    time: u64,
+    size: u64,
+}
 
 /// The output files that hold anything.
 pub(crate) fn files(folder: &Path, plan: &Plan) -> Vec<LogFile> {
@@ -24,7 +31,7 @@ pub(crate) fn files(folder: &Path, plan: &Plan) -> Vec<LogFile> {
     let is_output = |file: &LogFile| {
         let path = folder.join(&file.path);
         let mut parts = path.ancestors().take(3);
-        !parts.any(Path::is_symlink) && fs::metadata(&path).is_ok_and(|it| it.len() > 0)
+        !parts.any(Path::is_symlink) && fs::metadata(&path).is_ok_and(|metadata| metadata.len() > 0)
     };
     all.filter(is_output).collect()
 }
@@ -34,28 +41,34 @@ pub(super) fn lines(
     folder: &Path,
     files: &[LogFile],
     node: &str,
-    (from, to): (u64, u64),
+    from: u64,
+    to: u64,
 ) -> Vec<LogLine> {
     let index = fs::read_to_string(folder.join(OutputSizes::FILE)).unwrap_or_default();
-    let index = index.lines().map_while(|it| serde_json::from_str(it).ok());
-    let is_wanted = |it: &OutputSizes| it.node.as_str() == node && it.time.0 <= to;
+    let index = index
+        .lines()
+        .map_while(|line| serde_json::from_str(line).ok());
+    let is_wanted = |sizes: &OutputSizes| sizes.node.as_str() == node && sizes.time.0 <= to;
     let index: Vec<OutputSizes> = index.filter(is_wanted).collect();
     let mut lines = Vec::new();
     for (number, stream) in OutputSizes::STREAMS.into_iter().enumerate() {
         let path = LogFile::new(node, stream).path;
         if files.iter().any(|file| file.path == path) {
-            let sizes = index.iter().map(|it| (it.time.0, it.bytes[number]));
+            let sizes = index.iter().map(|sizes| SizeSample {
+                time: sizes.time.0,
+                size: sizes.bytes[number],
+            });
             lines.extend(lines_since(&folder.join(path), sizes, from).unwrap_or_default());
         }
     }
     lines
 }
 
-/// The lines of each node that have few of their kind, for a story.
+/// The rare log lines of each node, as moments of the run's story.
 pub(super) fn remarks(folder: &Path, files: &[LogFile], plan: &Plan) -> Vec<Moment> {
     let mut remarks = Vec::new();
     for node in plan.node_names() {
-        let all = lines(folder, files, node.as_str(), (0, u64::MAX));
+        let all = lines(folder, files, node.as_str(), 0, u64::MAX);
         let mut counts: BTreeMap<String, usize> = BTreeMap::new();
         for line in &all {
             *counts.entry(without_numbers(&line.text)).or_default() += 1;
@@ -63,7 +76,7 @@ pub(super) fn remarks(folder: &Path, files: &[LogFile], plan: &Plan) -> Vec<Mome
         counts.retain(|kind, count| !kind.is_empty() && *count <= RARE);
         let is_rare = |line: &LogLine| counts.contains_key(&without_numbers(&line.text));
         let mut rare = Vec::from_iter(all.into_iter().filter(is_rare));
-        rare.sort_by_key(|it| it.time_ns);
+        rare.sort_by_key(|line| line.time_ns);
         let remark = |line: LogLine| Moment {
             time: Nanos(line.time_ns),
             what: Happening::Says {
@@ -76,19 +89,23 @@ pub(super) fn remarks(folder: &Path, files: &[LogFile], plan: &Plan) -> Vec<Mome
     remarks
 }
 
-/// A line belongs to the time at which it was first seen complete.
+/// Reads the lines written from the time `from` on. Each line gets the time of the first sample
+/// that includes its end.
 fn lines_since(
     path: &Path,
-    sizes: impl Iterator<Item = (u64, u64)>,
+    sizes: impl Iterator<Item = SizeSample>,
     from: u64,
 ) -> io::Result<Vec<LogLine>> {
-    let (mut file, mut lines, mut before) = (File::open(path)?, Vec::new(), 0);
-    for (time, size) in sizes {
+    let mut file = File::open(path)?;
+    let mut lines = Vec::new();
+    let mut before = 0;
+    for SizeSample { time, size } in sizes {
         let known = std::mem::replace(&mut before, size);
         if time < from || size <= known {
             continue;
         }
-        let (start, mut bytes) = (size.saturating_sub(CHUNK_MAX), Vec::new());
+        let start = size.saturating_sub(CHUNK_MAX);
+        let mut bytes = Vec::new();
         file.seek(SeekFrom::Start(start))?;
         (&file).take(size - start).read_to_end(&mut bytes)?;
         let mut end = start;
@@ -111,9 +128,10 @@ mod tests {
     fn a_line_that_is_written_in_parts_is_quoted_whole_and_once() {
         let file = tempfile::NamedTempFile::new().unwrap();
         fs::write(&file, "old\n\u{1b}[1mhalf\u{1b}[0m done\nlate\n").unwrap();
-        let sizes = [(1, 8), (2, 22), (3, 24), (4, 900)];
+        let sizes =
+            [(1, 8), (2, 22), (3, 24), (4, 900)].map(|(time, size)| SizeSample { time, size });
         let lines = lines_since(file.path(), sizes.into_iter(), 2).unwrap();
-        let said = Vec::from_iter(lines.iter().map(|it| (it.time_ns, it.text.as_str())));
+        let said = Vec::from_iter(lines.iter().map(|line| (line.time_ns, line.text.as_str())));
         assert_eq!(said, [(2, "half done"), (4, "late")]);
     }
 }

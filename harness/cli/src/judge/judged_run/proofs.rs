@@ -12,7 +12,8 @@ pub(crate) struct Proofs {
     /// See [`Decision::missed`].
     #[serde(default)]
     pub(crate) missed: BTreeSet<Proof>,
-    /// `None` if the run had no symptom, and so is at worst thin.
+    /// The first open proof. `None` if the run had no symptom, so that at worst it tested too
+    /// little.
     pub(crate) open: Option<OpenProof>,
 }
 
@@ -39,7 +40,7 @@ impl Proofs {
         }
     }
 
-    /// Those of a run that broke off before there was anything to judge.
+    /// The proofs of a run that broke off before there was anything to judge.
     pub(crate) fn of_lost_run() -> Self {
         let open = OpenProof {
             proof: Proof::Recording,

@@ -10,7 +10,7 @@ use testimony_history::{Event, Kind, Process};
 
 /// Takes the events of a run in order, and corrects the ends of its faults.
 pub(super) struct Restarts<'a> {
-    /// Those that may not be over yet, in the order of their kills.
+    /// The faults whose nodes may still be down, in the order of their kills.
     faults: VecDeque<&'a mut InjectionRecord>,
     /// When each process made the call that it waits for.
     calls: HashMap<Process, Nanos>,
@@ -43,7 +43,8 @@ impl<'a> Restarts<'a> {
         while self.faults.front().is_some_and(|fault| is_over(fault)) {
             self.faults.pop_front();
         }
-        // An answer to a call from before the kill may be one of the node's earlier life.
+        // A call from before the kill may have been answered before the kill, so it proves no
+        // restart.
         let faults = self.faults.iter_mut();
         for fault in faults.take_while(|fault| fault.started_at < called) {
             if !is_over(fault)

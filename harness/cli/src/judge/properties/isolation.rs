@@ -14,7 +14,7 @@ use crate::shell::stopwatch::Stopwatch;
 pub(in crate::judge) struct Isolation;
 
 impl Check for Isolation {
-    /// Afterwards the header names the level that the verdict is about.
+    /// Judges the transactions, and sets the header's level to the one that the verdict is about.
     fn judge(&self, file: &mut HistoryFile, limits: &Limits) -> Judged {
         let database = file.database.as_mut();
         let database = database.expect("a file of the model txn has its transactions");
@@ -23,12 +23,12 @@ impl Check for Isolation {
         }
         let judged = survey(database, limits);
         if let Some(levels) = &judged.detail.levels {
-            levels
-                .asked
-                .inspect(|&it| file.recording.header.set_level(it));
+            if let Some(level) = levels.asked {
+                file.recording.header.set_level(level);
+            }
             let all = levels.contradictions.iter();
             if !levels.contradictions.is_empty() {
-                file.recall(all.flat_map(|it| it.evidence.operations.operations()));
+                file.recall(all.flat_map(|found| found.evidence.operations.operations()));
             }
         }
         judged
@@ -40,8 +40,10 @@ impl Check for Isolation {
 }
 
 fn survey(database: &Database, limits: &Limits) -> Judged {
-    let (history, question) = (&database.transactions, &database.question);
-    let (watch, (budget, _deadline)) = (Stopwatch::start(), limits.start());
+    let history = &database.transactions;
+    let question = &database.question;
+    let watch = Stopwatch::start();
+    let (budget, _deadline) = limits.start();
     if limits.verdict_only {
         return Judged::new(check(history, question, &budget), watch.seconds());
     }

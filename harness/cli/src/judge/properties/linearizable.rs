@@ -53,7 +53,7 @@ impl Check for Linearizability {
 
     fn recheck(&self, written: &Recording, budget: &Budget) -> Result<Option<Judgement>, String> {
         let model = written.header.model.ok_or("the header names no model")?;
-        let (history, _) = written.history(model).map_err(|it| it.to_string())?;
+        let (history, _) = written.history(model).map_err(|error| error.to_string())?;
         if decide_recorded(model, written.header.initial.as_ref(), &history, budget).is_illegal() {
             return Ok(None);
         }
@@ -62,9 +62,11 @@ impl Check for Linearizability {
     }
 }
 
-/// Examining an illegal history takes as long as shrinking it, so both run at once.
+/// Judges each key by itself. Examining an illegal history takes as long as shrinking it, so both
+/// run at once.
 fn each_key(file: &HistoryFile, limits: &Limits) -> Judged {
-    let (watch, (budget, deadline)) = (Stopwatch::start(), limits.start());
+    let watch = Stopwatch::start();
+    let (budget, deadline) = limits.start();
     let decision = decide_compact(file.initial.as_ref(), &file.history, &budget);
     let seconds = watch.seconds();
     if limits.verdict_only {
@@ -78,7 +80,9 @@ fn each_key(file: &HistoryFile, limits: &Limits) -> Judged {
     thread::scope(|scope| {
         let examining = scope.spawn(|| examined(file, limits));
         let mut judged = Judged::conclude(decision, limits.logs_shrinking, seconds);
-        let examination = examining.join().unwrap_or_else(|it| resume_unwind(it));
+        let examination = examining
+            .join()
+            .unwrap_or_else(|panic| resume_unwind(panic));
         judged.detail.has_other_answers =
             examination.is_ok() && file.history.rows().iter().any(is_other_answer);
         judged.detail.examination = Some(examination);
@@ -99,7 +103,7 @@ fn is_other_answer(row: &Row) -> bool {
 fn examined(file: &HistoryFile, limits: &Limits) -> Result<Examination, String> {
     // Expanding a history that is too long would take its memory for nothing.
     examination::covers(file.model(), file.history.len())?;
-    // "Staleness explains nothing" would be said of a read that its run has just called stale.
+    // Examining a counterexample alone could contradict its run's report, which calls a read stale.
     if evidence::is_counterexample(&file.recording.header) {
         let why = "a counterexample leaves out ends and answers that tell how stale a read was; \
                    the whole recording has them";
@@ -116,11 +120,15 @@ fn examined(file: &HistoryFile, limits: &Limits) -> Result<Examination, String> 
     )
 }
 
-/// Where the clock cannot order a client's calls, their order may close a cycle through several
-/// keys that are each linearizable.
+/// Checks the order across keys. Where the clock cannot order a client's calls, their order may
+/// close a cycle through several keys that are each linearizable.
 fn across_keys(judged: &mut Judged, file: &mut HistoryFile, limits: &Limits) {
     let key = |op: u32| file.history.rows()[op as usize].key;
-    if file.history.links().iter().all(|it| key(it.0) == key(it.1)) {
+    let links = file.history.links();
+    if links
+        .iter()
+        .all(|&(earlier, later)| key(earlier) == key(later))
+    {
         return;
     }
     let (budget, _deadline) = limits.start();
@@ -131,8 +139,12 @@ fn across_keys(judged: &mut Judged, file: &mut HistoryFile, limits: &Limits) {
     match across {
         Some(across) if across.verdict.counterexample().is_some() => {
             promise::recall(&across, file);
-            (judged.judgement, judged.keys.is_across_keys) = (across, true);
+            judged.judgement = across;
+            judged.keys.is_across_keys = true;
         }
-        across => judged.detail.is_open_across_keys = !across.is_some_and(|it| it.verdict.holds()),
+        across => {
+            judged.detail.is_open_across_keys =
+                !across.is_some_and(|across| across.verdict.holds());
+        }
     }
 }

@@ -42,16 +42,20 @@ impl CustomModel {
             Box::new(program),
             file.initial.get_or_insert(greeting.initial),
         );
-        let model = greeting.reads.iter().fold(model, |it, f| it.with_read(f));
+        let model = greeting
+            .reads
+            .iter()
+            .fold(model, |model, f| model.with_read(f));
         let overwrites = greeting.overwrites.iter();
-        let model = overwrites.fold(model, |it, f| it.with_overwrite(f));
+        let model = overwrites.fold(model, |model, f| model.with_overwrite(f));
         Ok(CustomModel { command, model })
     }
 }
 
 impl Check for CustomModel {
     fn judge(&self, file: &mut HistoryFile, limits: &Limits) -> Judged {
-        let (watch, (budget, _deadline)) = (Stopwatch::start(), limits.start());
+        let watch = Stopwatch::start();
+        let (budget, _deadline) = limits.start();
         let history = file.history.expand();
         let decision = self.model.decide(&history, &budget);
         let judged = Judged::conclude(decision, limits.logs_shrinking, watch.seconds());
@@ -62,7 +66,9 @@ impl Check for CustomModel {
     }
 
     fn recheck(&self, written: &Recording, budget: &Budget) -> Result<Option<Judgement>, String> {
-        let (history, _) = written.history(Model::Own).map_err(|it| it.to_string())?;
+        let (history, _) = written
+            .history(Model::Own)
+            .map_err(|error| error.to_string())?;
         let decision = self.model.decide(&history, budget);
         Ok((!decision.is_illegal()).then(|| decision.conclude()))
     }

@@ -12,31 +12,34 @@ use crate::judge::judged::Judged;
 use crate::shell::limits::Limits;
 use crate::shell::stopwatch::Stopwatch;
 
-/// So many of the last reads are looked at for a mark.
+/// How many of the last reads are searched for a field that marks them as final.
 const MARKED_MAX: usize = 10_000;
 
 pub(super) struct OnePass(pub(super) Promise);
 
 impl Check for OnePass {
-    /// Afterwards the header says where the final reads begin, which a counterexample cannot show.
+    /// Judges the history, and notes in the header where the final reads begin, since a
+    /// counterexample alone cannot show that.
     fn judge(&self, file: &mut HistoryFile, limits: &Limits) -> Judged {
-        let (watch, (budget, _deadline)) = (Stopwatch::start(), limits.start());
-        let by = |file: &HistoryFile, marked: &[u64]| {
+        let watch = Stopwatch::start();
+        let (budget, _deadline) = limits.start();
+        let judge_with = |file: &HistoryFile, marked: &[u64]| {
             let mut circumstances = Circumstances::of(&file.recording.header);
             circumstances.initial = file.initial.as_ref();
             circumstances.healed_at = healed_at(&file.recording);
-            (circumstances.marked, circumstances.budget) = (marked, Some(&budget));
+            circumstances.marked = marked;
+            circumstances.budget = Some(&budget);
             judge(&file.history, self.0, circumstances)
         };
-        let (mut judgement, mut census) = by(file, &[]);
-        let heeds_marks = match self.0 {
+        let (mut judgement, mut census) = judge_with(file, &[]);
+        let uses_marks = match self.0 {
             Promise::Eventual(quiet) => quiet.is_none() || census.final_from.is_none(),
             _ => false,
         };
-        if heeds_marks && !budget.stopped() {
+        if uses_marks && !budget.stopped() {
             let marked = marked_reads(file, census.final_from.unwrap_or(u64::MAX));
             if !marked.is_empty() {
-                (judgement, census) = by(file, &marked);
+                (judgement, census) = judge_with(file, &marked);
             }
         }
         if let Some(index) = census.final_from {
@@ -60,7 +63,7 @@ impl Check for OnePass {
 fn marked_reads(file: &mut HistoryFile, end: u64) -> Vec<u64> {
     let reads = last_reads(&file.history).into_iter().rev();
     let reads = reads
-        .filter(|&it| file.history.index(it) < end)
+        .filter(|&read| file.history.index(read) < end)
         .take(MARKED_MAX);
     // Only the invocation has the mark, and an answer may be long.
     let invocation = |op: usize| Operation {
@@ -75,7 +78,9 @@ fn marked_reads(file: &mut HistoryFile, end: u64) -> Vec<u64> {
     let is_marked = |event: &&Event| {
         let mut extra = event.extra.iter().flatten();
         event.kind == Kind::Invoke
-            && extra.any(|it| matches!(&*it.0, "final" | "final?") && it.1 == Value::Bool(true))
+            && extra.any(|(name, value)| {
+                matches!(&**name, "final" | "final?") && *value == Value::Bool(true)
+            })
     };
     let marked = file.recording.events.iter().filter(is_marked);
     let mut marked = Vec::from_iter(marked.map(|event| event.index));

@@ -12,18 +12,19 @@ use crate::judge::judged::Judged;
 use crate::shell::limits::Limits;
 use crate::shell::stopwatch::Stopwatch;
 
-/// From so many operations on, queues and leases are judged without a copy of each operation. That
-/// does not try linearizability across keys.
+/// The number of operations from which queues and leases are judged without copying each operation.
+/// That does not try linearizability across keys.
 const LARGE: usize = 100_000;
 
-/// What an inquiry keeps for each operation before it searches, as measured on maps.
+/// The memory that an `Inquiry` needs for each operation before it searches, as measured on maps.
 const INQUIRY_BYTES: u64 = 700;
 
 pub(super) struct WeakerPromise(pub(super) Promise);
 
 impl Check for WeakerPromise {
     fn judge(&self, file: &mut HistoryFile, limits: &Limits) -> Judged {
-        let (watch, (budget, _deadline)) = (Stopwatch::start(), limits.start());
+        let watch = Stopwatch::start();
+        let (budget, _deadline) = limits.start();
         let mut circumstances = Circumstances::of(&file.recording.header);
         circumstances.initial = file.initial.as_ref();
         if file.history.len() >= LARGE

@@ -12,20 +12,21 @@ use rustix::process::{Pid, Signal, kill_process_group};
 
 use crate::shell::console;
 
-/// Waits for the end of a pipe that only this program holds, and then kills the group `$0`. After
-/// Ctrl-C or `kill -9` no code of ours runs, and a model in a loop never sees its input end.
+/// A shell script that waits until a pipe held only by this program closes, and then kills the
+/// process group `$0`. After Ctrl-C or `kill -9` no code of ours runs, and a model in a loop never
+/// sees its input end.
 const GUARD: &str = r#"read -r _; kill -s KILL -- "-$0""#;
 
-/// How long the rest of its standard error may take: a daemon that it started may hold the pipe.
-const STDERR_PATIENCE: Duration = Duration::from_secs(2);
-/// A longer line of its standard error is passed on in pieces.
+/// How long to wait for the end of a killed model's standard error, which a daemon may hold open.
+const STDERR_TIMEOUT: Duration = Duration::from_secs(2);
+/// The longest piece in which a line of the model's standard error is passed on.
 const PIECE_BYTES: u64 = 1 << 16;
 
 /// A shell command in a process group of its own.
 pub(super) struct Process {
     shell: Child,
     guard: Option<Child>,
-    /// Is disconnected when all of its standard error has been passed on.
+    /// This channel disconnects when all of the command's standard error has been passed on.
     relayed: Receiver<()>,
 }
 
@@ -66,14 +67,15 @@ impl Process {
 
 impl Drop for Process {
     fn drop(&mut self) {
-        // The guard goes before the shell is reaped, which frees the group's number for others.
+        // Kill the guard before reaping the shell, after which another process may get the group's
+        // id.
         let _ = kill_process_group(Pid::from_child(&self.shell), Signal::KILL);
         if let Some(guard) = &mut self.guard {
             let _ = guard.kill();
             let _ = guard.wait();
         }
         let _ = self.shell.wait();
-        let _ = self.relayed.recv_timeout(STDERR_PATIENCE);
+        let _ = self.relayed.recv_timeout(STDERR_TIMEOUT);
     }
 }
 
@@ -92,7 +94,8 @@ fn relay(stderr: PipeReader) -> io::Result<Receiver<()>> {
     let (running, relayed) = mpsc::channel();
     std::thread::Builder::new().spawn(move || {
         let _running = running;
-        let (mut stderr, mut line) = (BufReader::new(stderr), Vec::new());
+        let mut stderr = BufReader::new(stderr);
+        let mut line = Vec::new();
         while let Ok(1..) = (&mut stderr).take(PIECE_BYTES).read_until(b'\n', &mut line) {
             console::tell(String::from_utf8_lossy(&line).trim_end_matches('\n'));
             line.clear();

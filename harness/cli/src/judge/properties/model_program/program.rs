@@ -10,9 +10,9 @@ use testimony_history::{ReadProblem, Value};
 
 use super::process::Process;
 
-/// How long the first line may take, since `go run` compiles first; and each later one.
-const START_PATIENCE: Duration = Duration::from_secs(120);
-const PATIENCE: Duration = Duration::from_secs(10);
+/// The timeout for the program's first line. It is long, since `go run` compiles first.
+const START_TIMEOUT: Duration = Duration::from_secs(120);
+const LINE_TIMEOUT: Duration = Duration::from_secs(10);
 const LINE_MAX: u64 = 16 << 20;
 
 /// A running program. Its standard streams are a socket, which has timeouts where a pipe has none.
@@ -33,9 +33,9 @@ impl ModelProgram {
     pub(super) fn start(command: &str, folder: Option<&Path>) -> Result<(Self, Greeting), String> {
         let unstarted = |error| format!("it cannot be started: {error}");
         let mut program = ModelProgram::spawn(command, folder).map_err(unstarted)?;
-        let line = program.hear()?;
+        let line = program.read_value()?;
         let greeting = greeting(&line).ok_or_else(|| {
-            unlike(
+            unexpected_line(
                 &line.to_string(),
                 r#"{"initial": STATE, "reads": [NAME], "overwrites": [NAME]}"#,
             )
@@ -43,15 +43,15 @@ impl ModelProgram {
         program
             .socket
             .get_ref()
-            .set_read_timeout(Some(PATIENCE))
+            .set_read_timeout(Some(LINE_TIMEOUT))
             .map_err(unstarted)?;
         Ok((program, greeting))
     }
 
     fn spawn(command: &str, folder: Option<&Path>) -> io::Result<Self> {
         let (ours, theirs) = UnixStream::pair()?;
-        ours.set_read_timeout(Some(START_PATIENCE))?;
-        ours.set_write_timeout(Some(PATIENCE))?;
+        ours.set_read_timeout(Some(START_TIMEOUT))?;
+        ours.set_write_timeout(Some(LINE_TIMEOUT))?;
         Ok(ModelProgram {
             _process: Process::start(command, folder, theirs.into())?,
             socket: BufReader::new(ours),
@@ -59,18 +59,18 @@ impl ModelProgram {
         })
     }
 
-    fn hear(&mut self) -> Result<Value, String> {
+    fn read_value(&mut self) -> Result<Value, String> {
         let mut line = String::new();
-        match (&mut self.socket)
+        let length = (&mut self.socket)
             .take(LINE_MAX)
             .read_line(&mut line)
-            .map_err(|error| silence(error.kind()))? as u64
-        {
-            0 => Err(silence(io::ErrorKind::UnexpectedEof)),
+            .map_err(|error| describe_io_error(error.kind()))?;
+        match length as u64 {
+            0 => Err(describe_io_error(io::ErrorKind::UnexpectedEof)),
             LINE_MAX => Err("its line is longer than 16 MB".to_owned()),
             _ => Value::parse(line.trim()).map_err(|error| match error.problem {
                 ReadProblem::TooDeep => format!("its line has {}; flatten it", error.problem),
-                problem => unlike(
+                problem => unexpected_line(
                     &line,
                     &format!("JSON ({problem}); print logs to standard error"),
                 ),
@@ -87,22 +87,23 @@ impl Program for ModelProgram {
         argument: &Value,
     ) -> Result<Vec<Transition>, String> {
         self.asked += 1;
-        let (id, f) = (self.asked, Value::str(f));
+        let id = self.asked;
+        let f = Value::str(f);
         let question =
             format!("{{\"id\":{id},\"state\":{state},\"f\":{f},\"value\":{argument}}}\n");
         self.socket
             .get_mut()
             .write_all(question.as_bytes())
-            .map_err(|error| silence(error.kind()))?;
-        let line = self.hear()?;
+            .map_err(|error| describe_io_error(error.kind()))?;
+        let line = self.read_value()?;
         // Without the id, one stray line would shift every later answer to another question.
-        let told = outcomes(&line).filter(|_| field(&line, "id") == Some(&Value::Int(id)));
-        told.ok_or_else(|| {
-            unlike(
-                &line.to_string(),
-                &format!(r#"{{"id": {id}, "outcomes": [[ANSWER, STATE]]}}"#),
-            )
-        })
+        if field(&line, "id") == Some(&Value::Int(id))
+            && let Some(transitions) = outcomes(&line)
+        {
+            return Ok(transitions);
+        }
+        let expected = format!(r#"{{"id": {id}, "outcomes": [[ANSWER, STATE]]}}"#);
+        Err(unexpected_line(&line.to_string(), &expected))
     }
 }
 
@@ -138,16 +139,16 @@ fn field<'a>(line: &'a Value, name: &str) -> Option<&'a Value> {
         .find_map(|(key, value)| (**key == *name).then_some(value))
 }
 
-fn unlike(line: &str, expected: &str) -> String {
+fn unexpected_line(line: &str, expected: &str) -> String {
     let line: String = line
         .chars()
-        .filter(|it| !it.is_control())
+        .filter(|character| !character.is_control())
         .take(200)
         .collect();
     format!("it wrote `{line}`, which is not {expected}")
 }
 
-fn silence(kind: io::ErrorKind) -> String {
+fn describe_io_error(kind: io::ErrorKind) -> String {
     match kind {
         io::ErrorKind::WouldBlock | io::ErrorKind::TimedOut => {
             "it is silent; does it flush each line?"
