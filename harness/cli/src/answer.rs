@@ -1,4 +1,4 @@
-//! What a command's answer says beside its own facts: the outcome, and the command to run next.
+//! The parts that every command's answer has: the outcome, and the command to run next.
 
 use std::fmt;
 use std::path::Path;
@@ -8,7 +8,7 @@ use testimony_engine::{NodeSource, RunSpec, quoted};
 use testimony_report::RunOutcome;
 use testimony_sim::Simulator;
 
-/// The command that leads on towards a fix.
+/// The command that the user should run next on the way to a fix.
 #[derive(Clone, Debug)]
 pub(crate) struct NextStep {
     /// The words after `testimony`, quoted for a shell.
@@ -28,7 +28,7 @@ pub(crate) struct Answer<T> {
     rest: WithNext<T>,
 }
 
-/// The same for fields that have their outcome among them.
+/// Adds the next command to JSON fields that already include the outcome.
 #[derive(Serialize)]
 pub(crate) struct WithNext<T> {
     #[serde(flatten)]
@@ -56,7 +56,7 @@ impl NextStep {
         NextStep::new(format!("{command} {}", quoted(&path)))
     }
 
-    /// The same command, once a person has done this.
+    /// Adds a task that the user has to do before running the command.
     pub(crate) fn after(self, task: &'static str) -> Self {
         NextStep {
             before: Some(task),
@@ -64,7 +64,8 @@ impl NextStep {
         }
     }
 
-    /// `None` for a protocol in a user's test, which no command can run.
+    /// The step after a run with a violation: shrinking or confirming it. `None` for a protocol in
+    /// a user's test, which no command can run.
     pub(crate) fn after_red_run(plan: &RunSpec, folder: &Path) -> Option<Self> {
         if plan.target == Simulator::OWN_TARGET {
             return None;
@@ -89,7 +90,7 @@ impl NextStep {
         self.command() + " --json"
     }
 
-    /// The last line of a text, or nothing.
+    /// The `next:` line that ends a text, or an empty string if there is no step.
     pub(crate) fn line_of(step: Option<&NextStep>) -> String {
         step.map_or_else(String::new, |step| format!("{step}\n"))
     }

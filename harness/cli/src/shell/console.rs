@@ -1,5 +1,5 @@
-//! How the library talks while it works. The command line installs a terminal. Without one, lines
-//! go to stderr in the way that `cargo test` captures.
+//! Prints the library's warnings and progress. The command line installs a terminal. Without one,
+//! lines go to stderr in the way that `cargo test` captures.
 
 pub(crate) mod waiting;
 
@@ -12,7 +12,7 @@ use testimony_report::text::Layout;
 use crate::shell::escaping::{Destination, escaped};
 use crate::shell::failure::Failure;
 
-/// Where no bar can be shown, a line tells the progress after so many seconds.
+/// The seconds between two lines of progress, where no bar can be shown.
 pub(crate) const PROGRESS_SECONDS: f64 = 15.0;
 
 static CONSOLE: OnceLock<&dyn Console> = OnceLock::new();
@@ -38,8 +38,8 @@ pub(crate) trait Console: Sync {
         Layout::new(false)
     }
 
-    /// Returns whether a bar is shown now. There is at most one, since those of runs that go on
-    /// side by side would overwrite each other.
+    /// Starts a progress bar, and returns whether it is shown. There is at most one, since those of
+    /// runs that go on side by side would overwrite each other.
     fn begin_bar(&self, _length: u64) -> bool {
         false
     }
@@ -67,7 +67,7 @@ impl Console for TestOutput {
 pub(crate) struct Bar(());
 
 impl Bar {
-    /// `None` unless a person watches and no other bar is shown.
+    /// Starts a bar. `None` if the console shows no bars, or already shows one.
     pub(crate) fn of(length: u64) -> Option<Self> {
         installed().begin_bar(length).then(|| Bar(()))
     }
@@ -91,34 +91,36 @@ pub(crate) fn installed() -> &'static dyn Console {
     CONSOLE.get().copied().unwrap_or(&TestOutput)
 }
 
-/// One line that is always shown.
+/// Prints a line to stderr, even with `--quiet`.
 pub(crate) fn tell(line: &str) {
     installed().say(Importance::Warning, line);
 }
 
-/// One line that `cargo test` shows at once, also of a test that passes or never ends.
+/// Prints a line past the output capture of `cargo test`, so it shows even if the test passes or
+/// never ends.
 pub(crate) fn tell_past_capture(line: &str) {
     let _ = writeln!(io::stderr(), "{}", escaped(line, Destination::here(false)));
 }
 
-/// One line about how it goes, which `--quiet` hides.
+/// Prints a line of progress, which `--quiet` hides.
 pub(crate) fn progress(line: &str) {
     installed().say(Importance::Progress, line);
 }
 
-/// One line that only `--verbose` shows.
+/// Prints a line only with `--verbose`.
 pub(crate) fn detail(line: &str) {
     installed().say(Importance::Detail, line);
 }
 
-/// Complains of a failure that is to cost neither a verdict nor its exit code. Whether all went
-/// well.
+/// Prints an error that must change neither the verdict nor the exit code. Returns whether there
+/// was no error.
 pub(crate) fn warn_on_error(done: Result<(), Failure>) -> bool {
     done.inspect_err(|failure| tell(&failure.to_string()))
         .is_ok()
 }
 
-/// Ends a command that had come to `outcome` until then. No failure hides a violation.
+/// Returns `failure`, unless the command has already found a violation. Then the failure is only
+/// printed, so that the exit code still says "violation".
 pub(crate) fn unless_violation(
     failure: Failure,
     outcome: RunOutcome,

@@ -1,4 +1,4 @@
-//! The one place where checking meets a clock: a flag that rises when time is up.
+//! A stop flag that is set when a time limit passes. It is the checker's only link to a clock.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -9,7 +9,8 @@ use std::time::Duration;
 /// Raises a stop flag after some time, unless it is dropped before.
 pub(crate) struct Deadline {
     flag: Arc<AtomicBool>,
-    /// Takes another time, from then on; closed, it cancels.
+    /// Sends the watcher a new time limit, counted from then. Closing the channel cancels the
+    /// deadline.
     limits: Option<Sender<Duration>>,
     watcher: Option<JoinHandle<()>>,
 }
@@ -28,13 +29,13 @@ impl Deadline {
         }
     }
 
-    /// Lets the flag rise after so much time from now instead, unless it has risen.
+    /// Moves the deadline to `limit` from now, unless it has passed already.
     pub(crate) fn restart(&self, limit: Duration) {
-        // After the flag is raised, its thread listens no more.
+        // Sending fails if the deadline has passed, because the watcher has then ended.
         let _ = self.limits.as_ref().map(|limits| limits.send(limit));
     }
 
-    /// The flag that rises.
+    /// The flag that is set when the deadline passes.
     pub(crate) fn flag(&self) -> Arc<AtomicBool> {
         Arc::clone(&self.flag)
     }

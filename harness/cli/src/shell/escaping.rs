@@ -1,6 +1,6 @@
-//! Keeps text from outside from steering a terminal, or GitHub's runner. Pure.
+//! Escapes text from outside, so that it cannot control a terminal or GitHub's runner.
 //!
-//! A character that would is written as `\u001b`. In a string of JSON or EDN that means the same
+//! A dangerous character is written like `\u001b`. In a string of JSON or EDN that means the same
 //! character, so one rule serves both people and programs.
 
 use std::fmt::Write;
@@ -24,7 +24,7 @@ impl Destination {
     }
 }
 
-/// The text, in which only line ends, tabs and perhaps colours still control anything.
+/// Escapes all control characters except line ends, tabs, and colours where `to` allows them.
 pub(crate) fn escaped(text: &str, to: Destination) -> String {
     let mut safe = String::with_capacity(text.len());
     for (at, letter) in text.char_indices() {
@@ -54,7 +54,8 @@ fn ends_in_indent(text: &str) -> bool {
     rest.is_empty() || rest.ends_with('\n')
 }
 
-/// Whether a sequence follows that only sets weight and colour. Code 8, which hides text, does not.
+/// Whether the text starts with an ANSI sequence that only sets style and colour. Code 8, which
+/// hides text, does not.
 fn starts_with_colour(text: &str) -> bool {
     let Some(rest) = text.strip_prefix("\u{1b}[") else {
         return false;
@@ -103,7 +104,8 @@ mod tests {
     #[test]
     fn random_text_holds_no_command_and_json_keeps_its_meaning() {
         let letters = Vec::from_iter("##[[::: \u{a0}\\\"\n\r\u{1b}\u{85}\u{9b}\u{202e}é".chars());
-        let (mut chance, count) = (Chance::new(1, "letters"), letters.len() as u64);
+        let mut chance = Chance::new(1, "letters");
+        let count = letters.len() as u64;
         for _ in 0..3_000 {
             let mut letter = || letters[usize::try_from(chance.below(count)).unwrap()];
             let text: String = (0..12).map(|_| letter()).collect();

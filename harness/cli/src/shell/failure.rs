@@ -9,7 +9,7 @@ use testimony_engine::PlanError;
 
 use stored::BrokeOff;
 
-/// A line of an error with more bytes than this keeps only so many at each end.
+/// An error's line with more bytes than this is cut down to [`END_BYTES`] at each end.
 const LINE_MAX: usize = 4_000;
 const END_BYTES: usize = 300;
 
@@ -26,7 +26,7 @@ pub(crate) enum Failure {
 }
 
 impl Failure {
-    /// The input cannot be used.
+    /// A failure for arguments or input that cannot be used.
     pub(crate) fn usage(error: impl Into<anyhow::Error>) -> Self {
         Failure::Usage {
             error: error.into(),
@@ -34,7 +34,7 @@ impl Failure {
         }
     }
 
-    /// The input cannot be used, and this is what to do.
+    /// A failure for unusable arguments or input, with a hint on what to do.
     pub(crate) fn usage_with_hint(error: impl Into<anyhow::Error>, hint: Option<&str>) -> Self {
         Failure::Usage {
             error: error.into(),
@@ -49,7 +49,8 @@ impl Failure {
         ))
     }
 
-    /// Why a lab broke its run off, if that is the failure, in this process or in another.
+    /// The details of a run that its lab broke off, in this process or a child. `None` for any
+    /// other failure.
     pub(crate) fn broke_off(&self) -> Option<&BrokeOff> {
         let (Failure::Usage { error, .. } | Failure::Broken(error)) = self;
         error.downcast_ref()
@@ -98,7 +99,8 @@ impl fmt::Display for Failure {
     }
 }
 
-/// A parser's error quotes a whole line of its input, which may fill the screen many times.
+/// Cuts the middle out of a very long line. A parser's error quotes a whole line of its input,
+/// which may fill many screens.
 fn shortened(line: &str) -> String {
     if line.len() <= LINE_MAX {
         return line.to_owned();

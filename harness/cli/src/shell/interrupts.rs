@@ -1,4 +1,4 @@
-//! Hears the signals that ask this program to end, so that it can heal its faults and say what it
+//! Counts the signals that ask this program to end, so that it can heal its faults and say what it
 //! has found: Ctrl-C, the SIGTERM of `timeout` or a cancelled job, and the SIGHUP of a closed
 //! terminal.
 
@@ -12,8 +12,9 @@ static COUNT: AtomicU32 = AtomicU32::new(0);
 /// The effect of the second interrupt.
 #[derive(Clone, Copy, PartialEq)]
 pub(crate) enum OnSecondInterrupt {
-    /// It ends this process, which has nothing to clean up.
+    /// End the process at once. For commands that have nothing to clean up.
     Exit,
+    /// Only count the interrupt, and leave it to the command to end.
     Count,
 }
 

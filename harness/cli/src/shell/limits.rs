@@ -1,4 +1,4 @@
-//! The limits that a person gives, as the budget that the checker keeps.
+//! The user's limits on time, memory and steps, and the checker's budgets that follow from them.
 
 use std::num::NonZero;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -15,20 +15,20 @@ use crate::shell::memory;
 use crate::shell::stopwatch::Stopwatch;
 
 /// The time limit unless the user gives one.
-const USUAL: Duration = Duration::from_secs(60);
+const DEFAULT_TIME_LIMIT: Duration = Duration::from_secs(60);
 
 /// The time for all that a report adds to a verdict and its proof.
-const FOR_EXTRAS: Duration = Duration::from_secs(1);
+const EXTRAS_TIME: Duration = Duration::from_secs(1);
 
-/// The least that is allowed for a second look, so that the whole ends within a second of the
-/// limit where that is all it takes.
+/// The least time for rechecking a counterexample. It is short, so that a check with a quick
+/// recheck ends within a second of its limit.
 const GRACE: Duration = Duration::from_millis(500);
 
 /// The seconds for each operation that shrinking gets even beyond the limit. Reporting a violation
 /// that was not shrunk takes ten times as long.
 const SHRINKING_EACH: f64 = 1e-5;
 
-/// The most that judging one of many simulated runs may cost, unless the user says otherwise.
+/// The default limits on steps and memory for judging one of many simulated runs.
 const SEED_STEPS: u64 = 200_000_000;
 const SEED_BYTES: u64 = 2 << 30;
 
@@ -63,16 +63,16 @@ pub(crate) type TestModel =
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Extras {
     spent_micros: Arc<AtomicU64>,
-    /// Runs during such work, so that all its checks end together.
+    /// The stopwatch of the extra work in progress, which gives all its checks the same deadline.
     running: Option<Stopwatch>,
-    /// Whether only steps bound that work, so that it gives the same on a busy machine.
+    /// Whether only steps limit the extra work, so that a busy machine gives the same result.
     ignores_the_clock: bool,
 }
 
 impl Limits {
     /// How long a check may take that starts now.
     pub(crate) fn time(&self) -> Duration {
-        let limit = self.time_limit.unwrap_or(USUAL);
+        let limit = self.time_limit.unwrap_or(DEFAULT_TIME_LIMIT);
         match self.extras.running {
             Some(watch) => watch.left_of(limit),
             None => limit,
@@ -102,7 +102,7 @@ impl Limits {
         let spent = Duration::from_micros(self.extras.spent_micros.load(Ordering::Relaxed));
         let watch = Stopwatch::start();
         let mut limits = self.clone();
-        limits.time_limit = Some(FOR_EXTRAS.min(self.time()).saturating_sub(spent));
+        limits.time_limit = Some(EXTRAS_TIME.min(self.time()).saturating_sub(spent));
         limits.extras.running = Some(watch);
         let result = work(&limits);
         let micros = u64::try_from(seconds(watch.seconds()).as_micros()).unwrap_or(u64::MAX);
@@ -112,7 +112,7 @@ impl Limits {
         result
     }
 
-    /// The same for a single search.
+    /// Runs one search that cannot change the verdict, with what is left of the [`Extras`].
     pub(crate) fn search_after_verdict<T>(&self, search: impl FnOnce(&Budget) -> T) -> T {
         self.after_verdict(|limits| {
             let (budget, _deadline) = limits.start();
@@ -133,7 +133,8 @@ impl Limits {
         }
     }
 
-    /// The limits for each check with which `convert` tries a doubt. It keeps what it cannot clear.
+    /// The limits for each check with which `convert` tries a doubt. A doubt that is not cleared in
+    /// time stays in the converted file.
     pub(crate) fn for_doubts() -> Self {
         Limits {
             time_limit: Some(Duration::from_secs(10)),
@@ -147,23 +148,23 @@ impl Limits {
         self.start_with(self.time())
     }
 
-    /// How long the reasons of a violation may take that was found after so many seconds, among so
-    /// many operations. What they leave is judged once more.
+    /// The time for shrinking and explaining a violation that was found after `found_after`
+    /// seconds. Part of the limit is held back for rechecking the counterexample.
     pub(crate) fn time_to_explain(&self, found_after: f64, operations: usize) -> Duration {
         let found_after = seconds(found_after);
         let left = self.time().saturating_sub(found_after);
-        let allowed = left - to_judge_again(found_after).min(left / 2);
+        let allowed = left - recheck_time(found_after).min(left / 2);
         allowed.max(seconds(operations as f64 * SHRINKING_EACH))
     }
 
-    /// The same as [`start`](Limits::start) to judge that, after so many seconds: with the time
-    /// that is left, and with enough in any case, for what was found in time is not to be lost.
+    /// Starts the budget for rechecking a counterexample, `after` seconds into the check. It may
+    /// exceed the time limit, so that a violation that was found in time is not lost.
     pub(crate) fn judge_again(&self, after: f64, found_after: f64) -> (Budget, Deadline) {
         let left = self.time().saturating_sub(seconds(after));
-        self.start_with(left.max(to_judge_again(seconds(found_after))))
+        self.start_with(left.max(recheck_time(seconds(found_after))))
     }
 
-    /// The same with another time.
+    /// Starts a budget that has `time` in place of the time limit.
     pub(crate) fn start_with(&self, time: Duration) -> (Budget, Deadline) {
         let deadline = Deadline::after(time);
         let budget = Budget {
@@ -175,11 +176,11 @@ impl Limits {
         (budget, deadline)
     }
 
-    /// What a person types for those limits that may change the answer, if they are not the usual
-    /// ones.
+    /// The command-line options for those limits that can change the verdict and are not the
+    /// defaults.
     pub(crate) fn as_typed(&self) -> Vec<String> {
         let mut words = Vec::new();
-        if self.time() != USUAL {
+        if self.time() != DEFAULT_TIME_LIMIT {
             let limit = humantime::format_duration(self.time()).to_string();
             words.push(format!("--time-limit {}", testimony_engine::quoted(&limit)));
         }
@@ -197,8 +198,8 @@ fn seconds(seconds: f64) -> Duration {
     Duration::try_from_secs_f64(seconds).unwrap_or_default()
 }
 
-/// What it may take to find again what was found after so long, with one thread busy elsewhere.
-fn to_judge_again(found_after: Duration) -> Duration {
+/// The time to allow for rechecking a violation that took `found_after` to find.
+fn recheck_time(found_after: Duration) -> Duration {
     found_after * 2 + GRACE
 }
 
@@ -207,12 +208,12 @@ pub(crate) const CORES_GIVEN: &str = "TESTIMONY_CORES";
 
 /// How many threads this machine runs at once.
 pub(crate) fn cores() -> usize {
-    // Each look reads several files of the kernel.
+    // The answer is cached, because finding it reads several files of the kernel.
     static CORES: LazyLock<usize> = LazyLock::new(|| {
         let given = std::env::var(CORES_GIVEN).ok();
-        let given = given.and_then(|it| it.parse().ok()).map(NonZero::get);
-        let there = available_parallelism().map_or(1, NonZero::get);
-        there.min(given.unwrap_or(there))
+        let given = given.and_then(|text| text.parse().ok()).map(NonZero::get);
+        let available = available_parallelism().map_or(1, NonZero::get);
+        available.min(given.unwrap_or(available))
     });
     *CORES
 }
@@ -223,7 +224,7 @@ mod tests {
 
     #[test]
     fn all_work_after_a_verdict_shares_one_budget() {
-        assert!(Limits::default().after_verdict(Limits::time) <= FOR_EXTRAS);
+        assert!(Limits::default().after_verdict(Limits::time) <= EXTRAS_TIME);
         let limits = Limits {
             time_limit: Some(Duration::from_millis(200)),
             ..Limits::default()
@@ -233,7 +234,8 @@ mod tests {
             while !budget.stopped() {
                 std::thread::yield_now();
             }
-            assert!(extras.start().0.stopped());
+            let (later_budget, _later_deadline) = extras.start();
+            assert!(later_budget.stopped());
             assert!(extras.after_verdict(Limits::time).is_zero());
         });
         assert!(limits.after_verdict(Limits::time).is_zero());
@@ -245,7 +247,7 @@ mod tests {
                 .is_zero()
         );
         assert!(limits.search_after_verdict(Budget::stopped));
-        assert!(limits.for_verdict().after_verdict(Limits::time) > FOR_EXTRAS);
+        assert!(limits.for_verdict().after_verdict(Limits::time) > EXTRAS_TIME);
         let next = limits.for_next_history();
         assert_eq!(
             next.after_verdict(|extras| extras.time_limit),

@@ -2,19 +2,19 @@
 
 use std::fs;
 
-/// Where there is no telling: 4 GB.
-const UNKNOWN: u64 = 4_000_000_000;
+/// The memory limit if the free memory cannot be found out: 4 GB.
+const FALLBACK_BYTES: u64 = 4_000_000_000;
 
 /// Half of the memory that is free, in bytes: of the machine, or of the control group if that has
 /// less.
 pub(crate) fn half_of_free() -> u64 {
     let machine = fs::read_to_string("/proc/meminfo");
     let machine = machine.ok().and_then(|text| available(&text));
-    let free = [machine, group(), address_space()]
+    let free = [machine, free_in_cgroup(), address_space()]
         .into_iter()
         .flatten()
         .min();
-    free.map_or(UNKNOWN, |free| free / 2)
+    free.map_or(FALLBACK_BYTES, |free| free / 2)
 }
 
 /// How many bytes of memory this process has now, where the system tells that.
@@ -27,7 +27,7 @@ fn address_space() -> Option<u64> {
     let limits = fs::read_to_string("/proc/self/limits").ok()?;
     let line = limits
         .lines()
-        .find_map(|it| it.strip_prefix("Max address space"))?;
+        .find_map(|line| line.strip_prefix("Max address space"))?;
     let limit: u64 = line.split_whitespace().next()?.parse().ok()?;
     let size = kilobytes(&fs::read_to_string("/proc/self/status").ok()?, "VmSize:")?;
     Some(limit.saturating_sub(size))
@@ -38,7 +38,7 @@ fn available(meminfo: &str) -> Option<u64> {
     kilobytes(meminfo, "MemAvailable:")
 }
 
-/// The bytes on the line of a file of the kernel that begins with `name`.
+/// Parses the line `NAME N kB` of a file in `/proc`, and returns the size in bytes.
 fn kilobytes(text: &str, name: &str) -> Option<u64> {
     let kilobytes = text.lines().find_map(|line| line.strip_prefix(name))?;
     let number = kilobytes.trim().strip_suffix("kB")?.trim();
@@ -46,7 +46,7 @@ fn kilobytes(text: &str, name: &str) -> Option<u64> {
 }
 
 /// What the control group has left, if it has a limit.
-fn group() -> Option<u64> {
+fn free_in_cgroup() -> Option<u64> {
     let number = |name: &str| {
         let text = fs::read_to_string(format!("/sys/fs/cgroup/{name}")).ok()?;
         text.trim().parse::<u64>().ok()

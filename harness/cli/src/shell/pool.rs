@@ -7,7 +7,8 @@ use std::time::Duration;
 /// How often the progress is looked at.
 const TICK: Duration = Duration::from_millis(500);
 
-/// Returns when `work` has returned on each of so many threads. A panic of one is passed on.
+/// Runs `work` on `jobs` threads, and calls `tick` regularly until all have ended. A thread's panic
+/// is passed on.
 pub(crate) fn run_on_threads(jobs: usize, work: &(dyn Fn() + Sync), tick: &mut dyn FnMut()) {
     let (alive, ended) = channel::<()>();
     thread::scope(|scope| {

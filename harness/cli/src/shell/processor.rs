@@ -2,7 +2,8 @@
 
 use super::stopwatch::Stopwatch;
 
-/// The load is measured over so many seconds, in which a run that has just begun shows its own.
+/// The seconds over which the load is measured: long enough to include the load of a run that has
+/// just begun.
 const WINDOW: f64 = 2.0;
 /// Servers that wait for a core miss their time-outs, so half of the processor stays idle.
 const IDLE_PERCENT_MIN: u64 = 50;
@@ -25,11 +26,12 @@ impl Processor {
         let stat = std::fs::read_to_string("/proc/stat");
         Processor {
             since: Stopwatch::start(),
-            ticks: stat.ok().and_then(|it| Ticks::read(&it)),
+            ticks: stat.ok().and_then(|stat| Ticks::read(&stat)),
         }
     }
 
-    /// It says yes at most once in a window, and never where the load is unknown.
+    /// Whether the processor was idle enough for another run. True at most once in each [`WINDOW`],
+    /// and never if the load is unknown.
     pub(crate) fn has_room(&mut self) -> bool {
         if self.since.seconds() < WINDOW {
             return false;
@@ -43,10 +45,11 @@ impl Processor {
 }
 
 impl Ticks {
-    /// The first line has user, nice, system, idle, iowait, irq, softirq and steal; see proc(5).
+    /// Parses `/proc/stat`, whose first line has user, nice, system, idle, iowait, irq, softirq and
+    /// steal; see proc(5).
     fn read(stat: &str) -> Option<Self> {
         let words = stat.lines().next()?.split_whitespace().skip(1).take(8);
-        let ticks = Vec::from_iter(words.map_while(|it| it.parse::<u64>().ok()));
+        let ticks = Vec::from_iter(words.map_while(|word| word.parse::<u64>().ok()));
         Some(Ticks {
             idle: *ticks.get(3)?,
             all: ticks.iter().sum(),

@@ -11,9 +11,9 @@ static PROGRAM: OnceLock<Invocation> = OnceLock::new();
 /// How the binary was started.
 pub(crate) struct Invocation {
     pub(crate) path: Option<PathBuf>,
-    /// The words behind its name.
+    /// The command-line arguments, without the program's name.
     pub(crate) words: Vec<OsString>,
-    /// Whether it makes a run for another copy, which passes its warnings on.
+    /// Whether this process makes a run for a parent process, which passes its warnings on.
     pub(crate) is_delegate: bool,
 }
 
@@ -21,7 +21,7 @@ pub(crate) fn install(invocation: Invocation) {
     PROGRAM.get_or_init(|| invocation);
 }
 
-/// Whether this process is the binary.
+/// Whether this process is the `testimony` binary, and not a user's test.
 pub(crate) fn is_running() -> bool {
     PROGRAM.get().is_some()
 }
@@ -33,10 +33,13 @@ pub(crate) fn is_delegate() -> bool {
 }
 
 pub(crate) fn path() -> io::Result<PathBuf> {
-    let path = PROGRAM.get().and_then(|it| it.path.clone());
+    let path = PROGRAM.get().and_then(|invocation| invocation.path.clone());
     path.ok_or_else(|| io::Error::other("the testimony executable cannot be found"))
 }
 
 pub(crate) fn words() -> Vec<OsString> {
-    PROGRAM.get().map(|it| it.words.clone()).unwrap_or_default()
+    PROGRAM
+        .get()
+        .map(|invocation| invocation.words.clone())
+        .unwrap_or_default()
 }

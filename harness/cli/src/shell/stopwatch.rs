@@ -2,12 +2,12 @@
 
 use std::time::Instant;
 
-/// Runs from when it is made.
+/// Measures the time since it was started.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Stopwatch(Instant);
 
 impl Stopwatch {
-    /// How much of a time that began with it is left.
+    /// How much of `time` is left, counted from the start of the stopwatch.
     pub(crate) fn left_of(&self, time: std::time::Duration) -> std::time::Duration {
         time.saturating_sub(std::time::Duration::from_secs_f64(self.seconds()))
     }

@@ -1,4 +1,4 @@
-//! Shows that work goes on which cannot tell how far it is.
+//! Shows signs of life during long work that cannot measure its own progress.
 
 use std::sync::mpsc::{RecvTimeoutError, channel};
 use std::thread;

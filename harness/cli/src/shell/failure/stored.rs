@@ -1,4 +1,4 @@
-//! A failure on its way from one copy of this program to the one that started it.
+//! Passes a failure from a child process of this program to its parent, through a file.
 
 use std::path::{Path, PathBuf};
 use std::{fmt, fs, io};
@@ -9,13 +9,13 @@ use testimony_engine::NodeName;
 
 use super::Failure;
 
-/// The name of the file in which a copy leaves its failure.
+/// The name of the file in which a child process leaves its failure.
 pub(crate) const FILE: &str = "failure.json";
 
 /// What is known of a run that its lab broke off. It is the outermost context of that error.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub(crate) struct BrokeOff {
-    /// Absent if the folder is gone when a person reads the error.
+    /// The run's folder. `None` if it is removed before the user sees the error.
     pub(crate) folder: Option<PathBuf>,
     /// Whether the system did not store a value of the plan's `value_size`.
     pub(crate) refuses_value_size: bool,
@@ -32,12 +32,13 @@ impl fmt::Display for BrokeOff {
     }
 }
 
-/// A [`Failure`] as data, whose words can be changed without a loss of what is known about it.
+/// A serializable [`Failure`]. Its message can be edited without losing its kind or its typed
+/// reason.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub(crate) struct StoredFailure {
     is_usage: bool,
     pub(crate) broke_off: Option<BrokeOff>,
-    /// The rest of the error.
+    /// The error's message, without the context that `broke_off` adds.
     pub(crate) why: String,
     pub(crate) hint: Option<String>,
 }

@@ -14,7 +14,7 @@ use crate::shell::program;
 /// The exit code of a program that Ctrl-C has ended.
 const INTERRUPTED: i32 = 130;
 
-/// Counts the signals from now on. The second ends this process if it `exits`.
+/// Counts the signals from now on. If `exits` is set, the second signal ends this process.
 pub(super) fn count_in(count: &'static AtomicU32, exits: bool) {
     static LISTENS: Once = Once::new();
     if program::is_running() {
@@ -23,7 +23,7 @@ pub(super) fn count_in(count: &'static AtomicU32, exits: bool) {
     }
 }
 
-/// The signals, as a runtime receives them.
+/// The listeners for SIGINT, SIGTERM and perhaps SIGHUP in a tokio runtime.
 pub(crate) struct Signals(Vec<Signal>);
 
 impl Signals {
@@ -35,13 +35,14 @@ impl Signals {
         Ok(Signals(signals.collect::<io::Result<_>>()?))
     }
 
-    /// Waits for the next one.
+    /// Waits for the next of these signals.
     pub(crate) async fn next(&mut self) {
         poll_fn(|context| {
             let mut signals = self.0.iter_mut();
-            match signals.any(|it| it.poll_recv(context).is_ready()) {
-                true => Poll::Ready(()),
-                false => Poll::Pending,
+            if signals.any(|signal| signal.poll_recv(context).is_ready()) {
+                Poll::Ready(())
+            } else {
+                Poll::Pending
             }
         })
         .await;
@@ -69,8 +70,8 @@ fn start(count: &'static AtomicU32, exits: bool) -> io::Result<()> {
 /// Whether this process was started by `nohup`, as far as Linux tells. A handler would undo that.
 fn ignores_hangups() -> bool {
     let status = fs::read_to_string("/proc/self/status").unwrap_or_default();
-    let mask = status.lines().find_map(|it| it.strip_prefix("SigIgn:"));
-    let mask = mask.and_then(|it| u64::from_str_radix(it.trim(), 16).ok());
+    let mask = status.lines().find_map(|line| line.strip_prefix("SigIgn:"));
+    let mask = mask.and_then(|mask| u64::from_str_radix(mask.trim(), 16).ok());
     // SIGHUP is signal 1, and so the lowest bit.
-    mask.is_some_and(|it| it & 1 == 1)
+    mask.is_some_and(|mask| mask & 1 == 1)
 }
