@@ -37,8 +37,8 @@ pub(crate) fn open(page: &Path) {
     }
 }
 
-/// Opens a page if `work` has written it. The work itself may be in namespaces, which a browser
-/// would not outlive.
+/// Opens a page if `work` has written it. The work cannot do that itself: it may run in namespaces,
+/// whose end would kill the browser.
 pub(crate) fn after<T>(page: &Path, work: impl FnOnce() -> T) -> T {
     let written_at = || page.metadata().and_then(|about| about.modified()).ok();
     let before = written_at();

@@ -1,7 +1,7 @@
 //! Compressed files: histories are long and say much the same on every line.
 //!
-//! What a file is shows in its first bytes, whatever its name; so every command that reads a
-//! history reads a compressed one as well.
+//! Compression is detected from a file's first bytes and not its name, so every command that reads
+//! a history reads a compressed one too.
 
 use std::io::{self, Read, Write};
 use std::path::Path;
@@ -45,7 +45,7 @@ pub(crate) fn unpacked(mut source: impl Read + Send + 'static) -> io::Result<Box
     }))
 }
 
-/// Whether a file that begins so is packed.
+/// Whether the first bytes of a file are those of zstd or gzip.
 pub(crate) fn is_packed(start: &[u8]) -> bool {
     Packing::of(start.get(..4).unwrap_or(start)).is_some()
 }
@@ -68,7 +68,7 @@ impl Packing {
         }
     }
 
-    /// The command that unpacks as much as can be.
+    /// The shell command that decompresses the readable part of such a file.
     fn command(self) -> &'static str {
         match self {
             Packing::Zstd => "zstd -dc",
@@ -90,11 +90,11 @@ struct Unpacked<R: Read> {
     bytes: u64,
 }
 
-/// No history shrinks so far: even if its lines had neither times nor numbers, it would have to say
-/// the same for hundreds of megabytes. Made-up files that fill the memory shrink a thousandfold.
+/// The highest compression ratio that is accepted. Real histories stay far below it, while
+/// decompression bombs reach a thousand.
 const RATIO_MAX: u64 = 250;
 
-/// Up to here, whatever the ratio.
+/// Up to this many decompressed bytes, any compression ratio is accepted.
 const BYTES_HARMLESS: u64 = 256 << 20;
 
 impl<R: Read> Read for Unpacked<R> {

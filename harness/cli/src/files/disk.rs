@@ -27,13 +27,13 @@ pub(crate) fn write_to(
 /// The bytes of the disk that a file or folder takes, as far as it can be read. Links are not
 /// followed.
 pub(crate) fn size(path: &Path) -> u64 {
-    let Ok(about) = fs::symlink_metadata(path) else {
+    let Ok(metadata) = fs::symlink_metadata(path) else {
         return 0;
     };
-    let inside = about
+    let inside = metadata
         .is_dir()
         .then(|| entries(path).map(|entry| size(&entry)).sum());
-    about.blocks() * 512 + inside.unwrap_or(0)
+    metadata.blocks() * 512 + inside.unwrap_or(0)
 }
 
 /// What is in a folder; nothing if it cannot be read.
@@ -47,10 +47,10 @@ pub(crate) fn entries(folder: &Path) -> impl Iterator<Item = PathBuf> + use<> {
 
 /// Whether this is a folder, and no link to one.
 pub(crate) fn is_folder(path: &Path) -> bool {
-    fs::symlink_metadata(path).is_ok_and(|about| about.is_dir())
+    fs::symlink_metadata(path).is_ok_and(|metadata| metadata.is_dir())
 }
 
-/// The bytes that are free on the disk of a folder, if it tells.
+/// The free bytes on a folder's file system, if it reports them.
 pub(crate) fn free(folder: &Path) -> Option<u64> {
     let disk = rustix::fs::statvfs(folder)
         .ok()

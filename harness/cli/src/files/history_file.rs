@@ -46,13 +46,13 @@ pub(crate) struct HistoryFile {
     pub(crate) initial: Option<Value>,
     /// The command of the model, as typed. A file never names one: reading must run nothing.
     pub(crate) model_program: Option<String>,
-    /// Whether that is known.
+    /// What is known about the initial value.
     pub(crate) beginning: Beginning,
-    /// What else was typed of how to read it.
+    /// The user's other options for reading the file, as command-line arguments.
     pub(crate) typed: Vec<String>,
     /// Whether values that are written alike count as the same.
     pub(crate) compares_text: bool,
-    /// Whether its order is that of clocks, which may be apart.
+    /// Whether the events are ordered by the timestamps of clocks that may disagree.
     pub(crate) is_by_clocks: bool,
     /// How many operations completed.
     pub(crate) completed: u64,
@@ -64,9 +64,9 @@ pub(crate) struct HistoryFile {
     pub(crate) account: Account,
     /// Whether reading was given up at the memory limit. The history is then empty.
     pub(crate) is_too_large: bool,
-    /// What was said about the file, with the entries of a reading's file.
+    /// The options for reading the file, including the entries from `--reading`.
     reading: Reading,
-    /// What is taken off every time.
+    /// The offset that is subtracted from every timestamp.
     zero: u64,
     /// Whether each line is known to hold one event.
     is_by_lines: bool,
@@ -83,23 +83,24 @@ impl HistoryFile {
         let name = path.display().to_string();
         let source = Source::of(&path).with_context(|| format!("{name} cannot be read"));
         let source = source.map_err(Failure::usage)?;
-        let mut told = reading.with_its_file()?;
-        let mut file = HistoryFile::of(name.clone(), source.clone(), &told, &watch);
-        // Maelstrom's folders name the workloads whose functions do not.
-        if let (Err(_), None, None) = (&file, &told.model, &told.model_program)
+        let mut options = reading.with_its_file()?;
+        let mut file = HistoryFile::of(name.clone(), source.clone(), &options, &watch);
+        // If the model cannot be inferred from the functions, the name of a Maelstrom folder may
+        // give it.
+        if let (Err(_), None, None) = (&file, &options.model, &options.model_program)
             && let Some(workload) = reader::workload_of(&path)
         {
-            told.model = Some(workload);
-            file = HistoryFile::of(name, source, &told, &watch).or(file);
+            options.model = Some(workload);
+            file = HistoryFile::of(name, source, &options, &watch).or(file);
         }
         let file = file?;
-        // One reading serves all files of a command.
+        // One reading serves all files of a command, so an entry is unused only if no file uses it.
         let mut idle = file.account.idle.clone();
         let mut others = file.others();
         while !idle.is_empty()
             && let Some(name) = others.next()
         {
-            if let Ok(other) = HistoryFile::of_source(name, &Source::File(name.into()), &told) {
+            if let Ok(other) = HistoryFile::of_source(name, &Source::File(name.into()), &options) {
                 idle.retain(|entry| other.account.idle.contains(entry));
             }
         }
@@ -160,24 +161,29 @@ impl HistoryFile {
         if let Some((key, value)) = &reading.header_key {
             read.header.set(key, value.clone());
         }
-        let alike = reading
-            .as_text
-            .then(|| spelled_alike(&read.history.expand()));
-        let history = match alike.flatten() {
+        let alike = if reading.as_text {
+            spelled_alike(&read.history.expand())
+        } else {
+            None
+        };
+        let history = match alike {
             Some(alike) => CompactHistory::of(read.history.model(), &alike),
             None => read.history,
         };
         let (lines, events) = read.nemesis.into_iter().unzip();
-        // An object that starts as the answer for "nothing" starts empty.
+        // An initial value that the file uses for "absent" means that the object starts empty.
         let is_absent = |value: &Value| {
-            let mut entries = intake.account.iter().flat_map(|it| it.reading.entries());
-            entries.any(|it| matches!(it, Entry::Absent(absent) if absent == value))
+            let mut entries = intake
+                .account
+                .iter()
+                .flat_map(|account| account.reading.entries());
+            entries.any(|entry| matches!(entry, Entry::Absent(absent) if absent == value))
         };
         let mut file = HistoryFile {
             key: None,
             zero: 0,
             model_program: reading.model_program.clone(),
-            initial: initial(&read.header, reading)?.filter(|it| !is_absent(it)),
+            initial: initial(&read.header, reading)?.filter(|value| !is_absent(value)),
             beginning: Beginning::of(reading, &read.header, intake.tells_initial),
             typed: Vec::new(),
             compares_text: reading.as_text,
@@ -207,7 +213,7 @@ impl HistoryFile {
         file.settle_promise(reading, read.model_from)?;
         file.open_database(intake.transactions, reading)?;
         file.note_what_is_untested();
-        // Without any numbered process, a name cannot be meant to leave its process out.
+        // If no numbered process completed anything, the named processes must be the clients.
         if file.completed == 0 && !reading.has_named_clients && file.named_call().is_some() {
             return file.read_otherwise(|reading| reading.has_named_clients = true);
         }
@@ -243,13 +249,17 @@ impl HistoryFile {
         matches!(self.source.format(&self.understood), Ok(Format::Edn))
     }
 
-    /// The same file as it would be if more were said about it. It warns of nothing.
-    pub(crate) fn read_otherwise(&self, say: impl FnOnce(&mut Reading)) -> Result<Self, Failure> {
+    /// Reads the file again with options changed by `adjust`, and prints no warnings.
+    pub(crate) fn read_otherwise(
+        &self,
+        adjust: impl FnOnce(&mut Reading),
+    ) -> Result<Self, Failure> {
         let mut reading = self.reading.clone();
-        say(&mut reading);
-        let (name, source) = (self.name.clone(), self.source.clone());
+        adjust(&mut reading);
+        let name = self.name.clone();
+        let source = self.source.clone();
         let mut file = HistoryFile::of(name, source, &reading, &Stopwatch::start())?;
-        // Under another key, no operation may have the one that was typed.
+        // This reading may form keys differently, so that no operation has the key of `--key`.
         if let Some(key) = &self.key
             && !file.history.on_key(Some(key)).is_empty()
         {
@@ -258,8 +268,8 @@ impl HistoryFile {
         Ok(file)
     }
 
-    /// The other files of the same command. A folder is a whole run, and a pipe cannot be read
-    /// twice.
+    /// The other files of the same command. Folders are left out because each is a whole run, and
+    /// pipes because they cannot be read twice.
     pub(crate) fn others(&self) -> impl Iterator<Item = &str> {
         let paths = self.reading.files.iter();
         let others = paths.filter(|path| path.is_file() && *path != Path::new(&self.name));
@@ -294,8 +304,8 @@ impl HistoryFile {
         }
     }
 
-    /// The history under any error of the clocks, for which the file is read once. `None` if its
-    /// times allow none.
+    /// Reads the file once, and returns a function from a clock error to the history under that
+    /// error. `None` if the file cannot be read with a clock error.
     pub(crate) fn with_clock_errors(&self) -> Option<impl FnMut(u64) -> Option<RecordedHistory>> {
         let mut reading = self.reading.clone();
         reading.clock_error = Some(Duration::from_nanos(1));
@@ -304,8 +314,11 @@ impl HistoryFile {
         Some(move |error| {
             recording.header.set_clock_error(error);
             let (history, _) = recording.history(self.model()).ok()?;
-            let alike = self.compares_text.then(|| spelled_alike(&history));
-            let history = alike.flatten().unwrap_or(history);
+            let history = if self.compares_text {
+                spelled_alike(&history).unwrap_or(history)
+            } else {
+                history
+            };
             Some(match &self.key {
                 None => history,
                 key => {
@@ -315,17 +328,21 @@ impl HistoryFile {
         })
     }
 
-    /// `1952.356834 s` of a monotonic clock tells a person less than `0.002 s`. Our own runs count
-    /// from their start, and their other files do so too.
+    /// Shifts large timestamps to start at zero, since `0.002 s` is easier to read than
+    /// `1952.356834 s`. Our own runs are left alone, because their other files use the same times.
     fn count_time_from_the_first_event(&mut self) {
         if self.recording.header.run.is_some() {
             return;
         }
         let of_nemesis = self.recording.events.iter().filter_map(|event| event.time);
-        let transactions = self.database.as_mut().map(|it| &mut it.transactions);
-        let earliest = transactions
-            .as_ref()
-            .map_or_else(|| self.history.earliest(), |it| it.earliest());
+        let transactions = self
+            .database
+            .as_mut()
+            .map(|database| &mut database.transactions);
+        let earliest = transactions.as_ref().map_or_else(
+            || self.history.earliest(),
+            |transactions| transactions.earliest(),
+        );
         let zero = of_nemesis.fold(earliest, u64::min);
         if zero >= LATE {
             self.zero = zero;
@@ -369,8 +386,8 @@ impl HistoryFile {
     }
 
     /// Reads the events of some operations again, for what columns do not keep: which node was
-    /// asked, what the error was. A report can do without, so that a file which has gone is no
-    /// failure.
+    /// asked, what the error was. A report can do without them, so it is no failure if the file is
+    /// gone.
     pub(crate) fn recall<'a>(
         &mut self,
         operations: impl IntoIterator<Item = &'a Operation<Call, Answer>>,
@@ -378,7 +395,7 @@ impl HistoryFile {
         let operations = operations.into_iter();
         let origins = operations.flat_map(|op| [Some(op.call), op.end]).flatten();
         let origins = origins.map(|mut origin| {
-            origin.time = origin.time.map(|it| it.saturating_add(self.zero));
+            origin.time = origin.time.map(|time| time.saturating_add(self.zero));
             origin
         });
         let Ok(recalled) =
@@ -388,7 +405,7 @@ impl HistoryFile {
             return;
         };
         let Recording { events, lines, .. } = &mut self.recording;
-        // Events of an earlier recall would stand there twice, and no longer pair.
+        // Drop the client events of an earlier recall, since duplicates could not be paired.
         let named = events
             .iter()
             .take_while(|event| matches!(event.process, Process::Named(_)))
@@ -409,7 +426,7 @@ fn count_time_from(zero: u64, events: &mut [Event]) {
     }
 }
 
-/// A file that has been read and not paired.
+/// A file whose events have been read, but not paired into operations.
 pub(crate) struct Unpaired {
     pub(crate) name: String,
     pub(crate) recording: Recording,
@@ -426,19 +443,19 @@ impl Unpaired {
     ) -> Result<Self, Failure> {
         let path = history_in(path);
         let name = path.display().to_string();
-        let told = ReadSettings::of(reading, sort_by_time)?;
+        let settings = ReadSettings::of(reading, sort_by_time)?;
         let source = Source::of(&path).with_context(|| format!("{name} cannot be read"));
-        Unpaired::of(name, source.map_err(Failure::usage)?, &told)
+        Unpaired::of(name, source.map_err(Failure::usage)?, &settings)
     }
 
-    fn of(name: String, source: Source, told: &ReadSettings) -> Result<Self, Failure> {
+    fn of(name: String, source: Source, settings: &ReadSettings) -> Result<Self, Failure> {
         let bytes = source
             .bytes()
             .with_context(|| format!("{name} cannot be read"));
         let bytes = bytes.map_err(Failure::usage)?;
-        let read = read_accounted(&bytes, &told.options, &told.conventions);
+        let read = read_accounted(&bytes, &settings.options, &settings.conventions);
         let (recording, account) =
-            read.map_err(|error| hints::explained(&name, error.into(), &source, told))?;
+            read.map_err(|error| hints::explained(&name, error.into(), &source, settings))?;
         Ok(Unpaired {
             name,
             recording,
@@ -447,13 +464,13 @@ impl Unpaired {
         })
     }
 
-    /// The same file as `check` has it. It warns of nothing.
+    /// Reads the file as `check` does, and prints no warnings.
     pub(crate) fn paired(&self, reading: &Reading) -> Result<HistoryFile, Failure> {
         HistoryFile::of_source(&self.name, &self.source, reading)
     }
 }
 
-/// What a folder calls its history: ours, a Jepsen run's with the most exact first, and dbcop's.
+/// The names of a history in a folder: ours, Jepsen's with the most exact first, and dbcop's.
 const HISTORIES: [&str; 5] = [
     "history.jsonl",
     "history.edn",

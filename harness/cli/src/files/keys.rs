@@ -3,7 +3,7 @@
 use anyhow::{anyhow, bail};
 use testimony_history::{CompactHistory, Value};
 
-/// Keys that are compared, or listed, at most.
+/// The most keys that are compared for the simplest counterexample, or listed in a message.
 pub(crate) const KEYS_MAX: usize = 8;
 
 /// A history with the operations on one key only.

@@ -19,38 +19,40 @@ use crate::shell::failure::Failure;
 
 /// The end of a pack's name.
 pub(crate) const EXTENSION: &str = ".tar.gz";
-/// What a pack may hold once it is unpacked.
+/// The most bytes and files that a pack may hold once it is unpacked.
 const BYTES_MAX: u64 = 4_000_000_000;
 const FILES_MAX: usize = 100_000;
-/// What the archive may take beside the contents of each file, such as its long name.
+/// The bytes that an archive may use on average for the headers of each file.
 const HEADER_BYTES: u64 = 8_192;
-/// What the headers of any one file may take. The crate `tar` reads a long name whole.
+/// The most bytes for the headers of a single file. The crate `tar` reads a long name whole.
 const HEADER_BYTES_MAX: u64 = 65_536;
-/// The bits of a mode that travel; set-user-ID and its like do not.
+/// The permission bits that a pack keeps. Set-user-ID and the like are dropped.
 const MODE: u32 = 0o777;
 
 /// The files of a run, by their paths in its folder.
 #[derive(Default)]
 pub(crate) struct Contents {
     pub(crate) files: Vec<PathBuf>,
-    /// Hidden files and folders may hold secrets, and links may lead to any file.
+    /// The paths that are not packed: hidden ones may hold secrets, and links may lead to any file.
     pub(crate) left_out: Vec<PathBuf>,
 }
 
 impl Contents {
-    /// All but the nodes' data, which no replay needs.
+    /// Lists the files of a run, except for the nodes' data, which no replay needs.
     pub(crate) fn of(run: &Path) -> Self {
-        let (mut contents, mut folders) = (Contents::default(), vec![PathBuf::new()]);
+        let mut contents = Contents::default();
+        let mut folders = vec![PathBuf::new()];
         while let Some(folder) = folders.pop() {
             for entry in disk::entries(&run.join(&folder)) {
                 let name = entry.file_name().unwrap_or_default();
-                let (path, is_hidden) = (folder.join(name), name.as_encoded_bytes()[0] == b'.');
+                let path = folder.join(name);
+                let is_hidden = name.as_encoded_bytes()[0] == b'.';
                 let is_data = name == "data" && folder.parent() == Some(Path::new("nodes"));
                 match fs::symlink_metadata(&entry) {
                     // The hidden files at the top are this program's own marks.
                     _ if is_data || (is_hidden && folder == Path::new("")) => {}
-                    Ok(about) if about.is_dir() && !is_hidden => folders.push(path),
-                    Ok(about) if about.is_file() && !is_hidden => contents.files.push(path),
+                    Ok(metadata) if metadata.is_dir() && !is_hidden => folders.push(path),
+                    Ok(metadata) if metadata.is_file() && !is_hidden => contents.files.push(path),
                     _ => contents.left_out.push(path),
                 }
             }
@@ -64,33 +66,38 @@ impl Contents {
 /// Writes a tar archive with these files of a run, in a folder of the run's name. It names no user
 /// and no time.
 pub(crate) fn archive(run: &Path, files: &[PathBuf], out: &mut dyn Write) -> io::Result<()> {
-    let (mut archive, mut bytes) = (Builder::new(out), 0);
+    let mut archive = Builder::new(out);
+    let mut bytes = 0;
     let name = PathBuf::from(run.canonicalize()?.file_name().unwrap_or_default());
     for (count, path) in (1..).zip(files) {
         let file = File::open(run.join(path))?;
-        let (about, mut header) = (file.metadata()?, Header::new_gnu());
-        let summary = (path == Path::new(SUMMARY))
-            .then(|| RunEnd::without_working_directory(&run.join(path)));
-        let (size, content): (u64, Box<dyn Read>) = match summary.flatten() {
+        let metadata = file.metadata()?;
+        let mut header = Header::new_gnu();
+        let summary = if path == Path::new(SUMMARY) {
+            RunEnd::without_working_directory(&run.join(path))
+        } else {
+            None
+        };
+        let (size, content): (u64, Box<dyn Read>) = match summary {
             Some(summary) => (summary.len() as u64, Box::new(io::Cursor::new(summary))),
-            None => (about.len(), Box::new(file.take(about.len()))),
+            None => (metadata.len(), Box::new(file.take(metadata.len()))),
         };
         bytes += size;
         check_size(count, bytes).map_err(io::Error::other)?;
         header.set_size(size);
-        header.set_mode(about.permissions().mode() & MODE);
+        header.set_mode(metadata.permissions().mode() & MODE);
         header.set_mtime(0);
         archive.append_data(&mut header, name.join(path), content)?;
     }
     archive.finish()
 }
 
-/// Makes the files of a tar archive in `out`. Whatever it says, nothing is written elsewhere: no
-/// path leads up, and no link is made.
+/// Extracts a tar archive into `out`. Nothing is written elsewhere: links, and paths that lead out
+/// of `out`, are refused.
 pub(crate) fn extract(source: &mut dyn Read, out: &Path) -> Result<()> {
     let source = &mut source.take(BYTES_MAX + FILES_MAX as u64 * HEADER_BYTES);
     let left = &Cell::new(HEADER_BYTES_MAX);
-    let mut archive = Archive::new(Rationed { source, left });
+    let mut archive = Archive::new(LimitedReader { source, left });
     let mut bytes = 0_u64;
     for (count, entry) in (1..).zip(archive.entries()?) {
         let mut entry = entry?;
@@ -98,7 +105,7 @@ pub(crate) fn extract(source: &mut dyn Read, out: &Path) -> Result<()> {
         check_size(count, bytes)?;
         left.set(entry.size() + HEADER_BYTES_MAX);
         let name = entry.path()?.into_owned();
-        let is_inside = |it| matches!(it, Component::Normal(_) | Component::CurDir);
+        let is_inside = |part| matches!(part, Component::Normal(_) | Component::CurDir);
         ensure!(
             name.components().all(is_inside),
             "{name:?} is outside of the run's folder"
@@ -109,10 +116,10 @@ pub(crate) fn extract(source: &mut dyn Read, out: &Path) -> Result<()> {
             _ => bail!("{name:?} is no plain file"),
         }
         // Hidden files at the top of a run are this program's own marks, and may name any folder.
-        let mut inside = name.iter().filter(|it| *it != ".").skip(1);
+        let mut inside = name.iter().filter(|part| *part != ".").skip(1);
         if inside
             .next()
-            .is_some_and(|it| it.as_encoded_bytes()[0] == b'.')
+            .is_some_and(|top| top.as_encoded_bytes()[0] == b'.')
         {
             continue;
         }
@@ -127,13 +134,13 @@ pub(crate) fn extract(source: &mut dyn Read, out: &Path) -> Result<()> {
     Ok(())
 }
 
-/// A reader that fails once it has given what is `left`.
-struct Rationed<'a> {
+/// A reader that fails after `left` more bytes.
+struct LimitedReader<'a> {
     source: &'a mut dyn Read,
     left: &'a Cell<u64>,
 }
 
-impl Read for Rationed<'_> {
+impl Read for LimitedReader<'_> {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
         if self.left.get() == 0 {
             let kib = HEADER_BYTES_MAX >> 10;
@@ -166,7 +173,7 @@ pub(crate) fn open(path: &mut PathBuf, out: &Path) -> Result<(), Failure> {
     Ok(())
 }
 
-/// Its name may have been changed on the way, so its first bytes decide.
+/// Whether a file is a pack, judged by its first bytes, since it may have been renamed.
 fn is_pack(path: &Path) -> io::Result<bool> {
     let mut header = Header::new_old();
     GzDecoder::new(File::open(path)?).read_exact(header.as_mut_bytes())?;
@@ -186,7 +193,7 @@ fn unpack(pack: &Path, out: &Path) -> Result<PathBuf> {
     extract(&mut source, fresh.path())?;
     // The checksum of gzip follows the end of the archive.
     io::copy(&mut source.take(HEADER_BYTES * 128), &mut io::sink())?;
-    let runs = disk::entries(fresh.path()).filter(|it| it.join("plan.toml").is_file());
+    let runs = disk::entries(fresh.path()).filter(|folder| folder.join("plan.toml").is_file());
     let [inside] = &Vec::from_iter(runs)[..] else {
         bail!("it does not hold exactly one run; unpack it with tar, and name a run's folder");
     };
@@ -196,7 +203,9 @@ fn unpack(pack: &Path, out: &Path) -> Result<PathBuf> {
 }
 
 fn hash(path: &Path) -> io::Result<u64> {
-    let (mut file, mut hash, mut buffer) = (File::open(path)?, Xxh64::new(0), vec![0; 1 << 16]);
+    let mut file = File::open(path)?;
+    let mut hash = Xxh64::new(0);
+    let mut buffer = vec![0; 1 << 16];
     loop {
         match file.read(&mut buffer)? {
             0 => return Ok(hash.digest()),
@@ -211,7 +220,8 @@ mod tests {
 
     #[test]
     fn a_run_arrives_with_its_modes_and_without_hidden_files_links_and_data() {
-        let (there, here) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
+        let there = tempfile::tempdir().unwrap();
+        let here = tempfile::tempdir().unwrap();
         let run = there.path().join("run");
         let sent = ["nodes/n1/log", "plan.toml", "project/data/server"];
         let kept = ["project/.env", "nodes/n1/data/wal", ".removable"];
@@ -221,7 +231,8 @@ mod tests {
         }
         std::os::unix::fs::symlink(".env", run.join("project/link")).unwrap();
         fs::set_permissions(run.join(sent[2]), fs::Permissions::from_mode(0o4700)).unwrap();
-        let (contents, mut bytes) = (Contents::of(&run), Vec::new());
+        let contents = Contents::of(&run);
+        let mut bytes = Vec::new();
         let left_out = ["project/.env", "project/link"].map(PathBuf::from);
         assert_eq!(contents.left_out, left_out);
         archive(&run, &contents.files, &mut bytes).unwrap();
@@ -236,7 +247,8 @@ mod tests {
 
     #[test]
     fn the_senders_folder_stays_behind() {
-        let (there, here) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
+        let there = tempfile::tempdir().unwrap();
+        let here = tempfile::tempdir().unwrap();
         let end = RunEnd {
             called_in: Some("/home/sender".to_owned()),
             ..RunEnd::default()
@@ -257,7 +269,8 @@ mod tests {
     #[test]
     fn a_mark_is_not_unpacked_and_an_endless_name_is_refused() {
         let unpacked = |name: &str| {
-            let (folder, mut builder) = (tempfile::tempdir().unwrap(), Builder::new(Vec::new()));
+            let folder = tempfile::tempdir().unwrap();
+            let mut builder = Builder::new(Vec::new());
             let mut header = Header::new_gnu();
             header.set_size(1);
             builder.append_data(&mut header, name, &b"/"[..]).unwrap();
@@ -278,7 +291,8 @@ mod tests {
             ("run/link", EntryType::Link, 0, "no plain file"),
             ("run/huge", EntryType::Regular, BYTES_MAX + 1, "at most"),
         ] {
-            let (folder, mut header) = (tempfile::tempdir().unwrap(), Header::new_gnu());
+            let folder = tempfile::tempdir().unwrap();
+            let mut header = Header::new_gnu();
             header.as_old_mut().name[..name.len()].copy_from_slice(name.as_bytes());
             header.set_entry_type(kind);
             header.set_size(size);

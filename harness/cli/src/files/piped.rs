@@ -1,9 +1,8 @@
-//! Standard input while it is judged, and what it said, to be read again.
+//! Reads standard input while it is judged, and keeps a copy that can be read again.
 //!
-//! A violation is explained from the whole history, and what is too hard to follow is checked as a
-//! whole; but a pipe says everything once. So a packed copy goes to the folder for temporary files
-//! (`TMPDIR`), a tenth of the length or less. No other program sees it, and it is gone with this
-//! one, however that ends.
+//! Explaining a violation needs the whole history, and so does checking one that is too hard to
+//! follow. A pipe can be read only once, so a compressed copy, a tenth of the size or less, goes to
+//! `TMPDIR`. That file has no name, and disappears when this process ends.
 
 use std::fs::File;
 use std::io::{self, Read, Write};
@@ -20,7 +19,7 @@ use crate::shell::failure::Failure;
 /// How many chunks are read ahead of the verdict.
 const AHEAD: usize = 16;
 
-/// Packing has to keep up with the program that writes the history.
+/// The level of zstd. It is low, to keep up with the program that writes the history.
 const LEVEL: i32 = 1;
 
 /// Standard input, read by a thread of its own, so that the check never waits for more of it.
@@ -33,7 +32,7 @@ pub(crate) struct Piped {
 impl Piped {
     pub(crate) fn open() -> Self {
         let (sender, chunks) = sync_channel(AHEAD);
-        thread::spawn(move || hand_on(io::stdin().lock(), &sender));
+        thread::spawn(move || send_chunks(io::stdin().lock(), &sender));
         let copy = tempfile::tempfile().and_then(|file| zstd::Encoder::new(file, LEVEL));
         Piped {
             chunks,
@@ -42,19 +41,19 @@ impl Piped {
         }
     }
 
-    /// Hands on some of what there is, until `take` says that it is enough; waits for the first.
-    /// Whether there was anything.
+    /// Passes available chunks to `take` until it returns true, waiting up to `timeout` for the
+    /// first. Returns whether there was any.
     pub(crate) fn read(
         &mut self,
-        mut patience: Duration,
+        mut timeout: Duration,
         mut take: impl FnMut(&[u8]) -> Result<bool, Failure>,
     ) -> Result<bool, Failure> {
         // A writer that never pauses would otherwise keep the caller from seeing Ctrl-C.
         for number in 0..AHEAD {
-            let chunk = match self.chunks.recv_timeout(patience) {
+            let chunk = match self.chunks.recv_timeout(timeout) {
                 Ok(chunk) => chunk.context("standard input cannot be read"),
-                Err(none) => {
-                    self.is_over = none == RecvTimeoutError::Disconnected;
+                Err(error) => {
+                    self.is_over = error == RecvTimeoutError::Disconnected;
                     return Ok(number > 0);
                 }
             };
@@ -63,12 +62,12 @@ impl Piped {
             if take(&chunk)? {
                 break;
             }
-            patience = Duration::ZERO;
+            timeout = Duration::ZERO;
         }
         Ok(true)
     }
 
-    /// Whether there will be no more.
+    /// Whether standard input has ended.
     pub(crate) fn is_over(&self) -> bool {
         self.is_over
     }
@@ -82,7 +81,7 @@ impl Piped {
         }
     }
 
-    /// What was handed on, if there was room for it.
+    /// The copy of all input so far, unless it could not be written.
     pub(crate) fn into_copy(self) -> Option<DiskCopy> {
         let file = self.copy?.finish();
         let file = file.map_err(|error| warn_of_no_copy(&error)).ok()?;
@@ -91,7 +90,7 @@ impl Piped {
 }
 
 /// Reads until the end, or until the receiver is dropped.
-fn hand_on(mut input: impl Read, chunks: &SyncSender<io::Result<Vec<u8>>>) {
+fn send_chunks(mut input: impl Read, chunks: &SyncSender<io::Result<Vec<u8>>>) {
     loop {
         let mut chunk = vec![0; CHUNK];
         let read = match input.read(&mut chunk) {

@@ -14,7 +14,7 @@ use crate::files::reading::options::{FailedCas as FailedCasArgument, Reading, Ye
 use crate::shell::failure::Failure;
 use crate::shell::limits;
 
-/// What was typed, as the reader wants it.
+/// The user's options, converted for the history reader.
 #[derive(Clone, Debug)]
 pub(crate) struct ReadSettings {
     pub(crate) options: ReadOptions,
@@ -29,7 +29,7 @@ impl ReadSettings {
         })
     }
 
-    /// Whether something was said that changes the events of any format.
+    /// Whether an option changes the events, whatever the format.
     pub(crate) fn rereads(&self) -> bool {
         format::rereads(&self.options, &self.conventions)
     }
@@ -60,7 +60,7 @@ impl Reading {
         }
     }
 
-    /// What a person types for all but the model and the initial value.
+    /// These options as command-line arguments, except for the model and the initial value.
     pub(crate) fn as_typed(&self) -> Vec<String> {
         let mut words = Vec::new();
         let mut option = |name: &str, value: &str| {
@@ -132,7 +132,8 @@ fn conventions(reading: &Reading) -> Result<Conventions, Failure> {
     if starts_filled {
         conventions = conventions.starts_filled();
     } else if !reading.as_text && reading.initial_by_key.is_none() && reading.header_key.is_none() {
-        // Other first values and spellings are applied to operations.
+        // Initial values and `--as-text` are applied to operations, so only without them can
+        // transactions be read straight into columns.
         conventions = conventions.transactions_in_columns();
     }
     if reading.has_named_clients {
@@ -157,9 +158,9 @@ fn conventions(reading: &Reading) -> Result<Conventions, Failure> {
         conventions = conventions.memory_limit(bytes);
     }
     let mut entries = Vec::new();
-    let operations = reading.operations.iter().map(|it| ("operations", it));
+    let operations = reading.operations.iter().map(|pair| ("operations", pair));
     for (table, (key, value)) in
-        operations.chain(reading.outcomes.iter().map(|it| ("outcomes", it)))
+        operations.chain(reading.outcomes.iter().map(|pair| ("outcomes", pair)))
     {
         // In `ret=-110=failed`, the word has an equals sign of its own.
         let whole = format!("{key}={value}");
@@ -170,7 +171,7 @@ fn conventions(reading: &Reading) -> Result<Conventions, Failure> {
         reading
             .time_unit
             .iter()
-            .map(|it| Entry::parse(&["unit"], &Value::str(it))),
+            .map(|unit| Entry::parse(&["unit"], &Value::str(unit))),
     );
     entries.extend(
         reading
@@ -185,7 +186,7 @@ fn conventions(reading: &Reading) -> Result<Conventions, Failure> {
 fn options(reading: &Reading, sort_by_time: bool) -> Result<ReadOptions, Failure> {
     let format = match reading.format.as_deref() {
         None => None,
-        // To elle-cli, that is a list of events.
+        // To elle-cli, `json` means a list of events, so the format is detected.
         Some("json") if reading.is_elle_cli || reading.model()? == Some(Model::Txn) => None,
         Some(word) => Some(format_named(word)?),
     };
@@ -224,15 +225,15 @@ pub(crate) fn format_named(word: &str) -> Result<Format, Failure> {
 /// What is known of the value that each object started with.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Beginning {
-    /// It was typed, or the format says what it is.
+    /// The user gave the initial value, or the format states it.
     Known,
-    /// The format has no place for it, and the user did not type it.
+    /// The format cannot state an initial value, and the user gave none.
     Unstated,
-    /// Whatever explains the history.
+    /// Any initial value that explains the history is accepted.
     Any,
 }
 
-/// What is typed for [`Beginning::Any`].
+/// The value of `--initial` that means [`Beginning::Any`].
 const UNKNOWN: &str = "unknown";
 
 /// The key of the header under which `convert` keeps doubts: a list of pairs of a word and a
@@ -247,13 +248,14 @@ pub(crate) fn doubts_in(header: &Header) -> &[Value] {
 }
 
 impl Beginning {
-    /// What was typed, or else what the format or the original of a converted file tells.
-    pub(crate) fn of(reading: &Reading, header: &Header, is_told: bool) -> Self {
+    /// What the options say about the initial value, or else the file, or the doubts that `convert`
+    /// left in its header.
+    pub(crate) fn of(reading: &Reading, header: &Header, states_initial: bool) -> Self {
         match reading.initial.as_deref() {
             Some(UNKNOWN) => Beginning::Any,
             Some(_) => Beginning::Known,
             None if reading.initial_by_key.is_some() => Beginning::Known,
-            None if !is_told => Beginning::Unstated,
+            None if !states_initial => Beginning::Unstated,
             None if header.initial.is_some() => Beginning::Known,
             None => {
                 let kept = doubts_in(header).iter().find_map(Beginning::of_doubt);
@@ -262,7 +264,7 @@ impl Beginning {
         }
     }
 
-    /// The doubt that keeps it in a converted file.
+    /// The header's doubt by which a converted file remembers that its initial value is not known.
     pub(crate) fn as_doubt(self) -> Option<Value> {
         let pair = match self {
             Beginning::Known => return None,
@@ -316,7 +318,7 @@ const PROMISING_MODELS: [(&str, Model, &str); 9] = [
 pub(crate) fn promising_model(word: &str) -> Option<(Model, Result<Promise, String>)> {
     let word = word.to_lowercase().replace('_', "-");
     let (name, rest) = word.split_once([' ', '=']).unwrap_or((&word, ""));
-    let (_, model, promise) = PROMISING_MODELS.iter().find(|it| it.0 == name)?;
+    let (_, model, promise) = PROMISING_MODELS.iter().find(|(known, ..)| *known == name)?;
     Some((*model, format!("{promise} {rest}").trim().parse()))
 }
 

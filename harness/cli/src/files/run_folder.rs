@@ -10,7 +10,7 @@ use std::io::{self, BufRead, BufReader, Write};
 use std::os::unix::ffi::{OsStrExt, OsStringExt};
 use std::path::{Path, PathBuf};
 
-use anyhow::{Context, ensure};
+use anyhow::{Context, bail, ensure};
 use serde::{Deserialize, Serialize};
 use testimony_engine::Recovery;
 use testimony_engine::finding::Finding;
@@ -31,13 +31,13 @@ use crate::shell::failure::{Failure, placed};
 /// The report in a run's folder.
 pub(crate) const PAGE: &str = "report.html";
 
-/// What the harness knew at the end of a run.
+/// The name of the file that holds a [`RunEnd`].
 pub(crate) const SUMMARY: &str = "summary.json";
 
-/// Says why the client program's answers cannot be trusted, if they cannot.
+/// The file that says why the client program's answers cannot be trusted, if they cannot.
 pub(crate) const DISTRUST: &str = "client/distrust.txt";
 
-/// Names the run with the smallest plan of this run's finding, which may be this run itself.
+/// The file that names the run with the smallest plan of this run's finding, which may be this run.
 pub(crate) const SHRUNK: &str = ".shrunk";
 
 /// How the name of a run's folder begins.
@@ -52,28 +52,29 @@ pub(crate) struct RunFolder {
 /// What the harness knows of a run that is over, kept in `summary.json`.
 #[derive(Debug, Default, Serialize, Deserialize)]
 pub(crate) struct RunEnd {
-    /// What it amounted to. That of a run which did not come to its end says so.
+    /// The run's counts, and whether it came to its end.
     pub(crate) summary: RunSummary,
-    /// What it found about its nodes. They have a file of their own, which a real lab writes while
-    /// the run goes on.
+    /// The findings about the run's nodes. They have a file of their own, which a real lab writes
+    /// while the run goes on.
     #[serde(skip)]
     pub(crate) findings: Vec<Finding>,
-    /// What else makes the run worthless. Runs before 0.1.2 have their crashes here.
+    /// Further reasons why the run cannot count as a test. Runs before 0.1.2 have their crashes
+    /// here.
     #[serde(rename = "deaths")]
     pub(crate) untested_reasons: Vec<String>,
-    /// The kind of reason that `deaths` gives, if it is known.
+    /// The kind of reason that `untested_reasons` gives, if it is known.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) broke_off: Option<BreakOff>,
-    /// What the lab saw at the end. That has a file of its own too.
+    /// What the lab saw at the end. It is stored in a file of its own, and not in the summary.
     #[serde(skip)]
     pub(crate) ending: Option<EndRecord>,
-    /// The violation that ended it before its time.
+    /// The violation at which the run was stopped early.
     #[serde(default)]
     pub(crate) stopped_early: Option<StoppedEarly>,
-    /// What must hold across all nodes and did not, where a simulation looked inside.
+    /// The invariant across nodes that a simulation found violated.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) breach: Option<sim::Finding>,
-    /// What it took, where a simulation counted.
+    /// The messages, elections and latencies that a simulation counted.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) costs: Option<Costs>,
     /// Whether a simulation has silent nodes that its monitor did not accuse. Without this mark
@@ -112,7 +113,8 @@ impl RunEnd {
         findings
     }
 
-    /// The text of such a file without the folder of its user; `None` if it names none.
+    /// The content of a `summary.json` without the user's working directory, for a pack. `None` if
+    /// it names no such directory.
     pub(crate) fn without_working_directory(file: &Path) -> Option<Vec<u8>> {
         let mut end: RunEnd = serde_json::from_slice(&fs::read(file).ok()?).ok()?;
         end.called_in.take()?;
@@ -120,7 +122,7 @@ impl RunEnd {
     }
 }
 
-/// What a run left, but for its history.
+/// The contents of a run's folder, except for the history.
 #[derive(Debug)]
 pub(crate) struct RunArtifacts {
     pub(crate) plan: RunSpec,
@@ -128,11 +130,12 @@ pub(crate) struct RunArtifacts {
     pub(crate) injections: Vec<InjectionRecord>,
     pub(crate) exits: Vec<DeclaredExit>,
     pub(crate) status: Vec<StatusSample>,
-    /// What went on inside, where a simulation looked.
+    /// The moments of `story.jsonl`, which tell what happened inside the cluster.
     pub(crate) story: Vec<Moment>,
     pub(crate) outages: Vec<Outage>,
     pub(crate) failed_restarts: Vec<FailedRestart>,
-    /// `None` unless the lab recorded them, which it does at the end of a run on a stricter disk.
+    /// The effects of the disk's stricter rules. `None` unless a run with such rules came to its
+    /// end.
     pub(crate) rule_effects: Option<Vec<RuleEffect>>,
 }
 
@@ -189,7 +192,7 @@ impl RunFolder {
                 path.display()
             )
         };
-        // `latest` moves on with the next run, and a command that names it would mean that one.
+        // Resolve a link such as `latest`, which will point elsewhere after the next run.
         let linked = fs::read_link(path.components().as_path());
         if is_run {
             Ok(RunFolder {
@@ -216,7 +219,7 @@ impl RunFolder {
         }
     }
 
-    /// That run, if it is still there.
+    /// The run to which `shrink` has reduced this one, if it still exists.
     pub(crate) fn shrunk(&self) -> Option<PathBuf> {
         let path = PathBuf::from(OsString::from_vec(fs::read(self.file(SHRUNK)).ok()?));
         let near = path.strip_prefix(std::env::current_dir().ok()?);
@@ -269,7 +272,7 @@ impl RunFolder {
         self.artifacts_with(None)
     }
 
-    /// The same of a run whose summary is at hand, and need not have reached the disk.
+    /// Reads back what the run left, but takes `run_end`, if given, in place of `summary.json`.
     pub(crate) fn artifacts_with(&self, run_end: Option<RunEnd>) -> Result<RunArtifacts, Failure> {
         let read = || -> anyhow::Result<RunArtifacts> {
             let mut run_end = run_end.map_or_else(|| self.run_end(), Ok)?;
@@ -293,8 +296,7 @@ impl RunFolder {
                 outages: self.lines(Outage::FILE, |line| serde_json::from_slice(line))?,
                 failed_restarts: self
                     .lines(FailedRestart::FILE, |line| serde_json::from_slice(line))?,
-                rule_effects: Some(self.lines(RuleEffect::FILE, |it| serde_json::from_slice(it))?)
-                    .filter(|_| self.file(RuleEffect::FILE).exists()),
+                rule_effects: self.rule_effects()?,
             })
         };
         read()
@@ -302,8 +304,8 @@ impl RunFolder {
             .map_err(Failure::usage)
     }
 
-    /// A run of this folder's plan broke off: names the folder that its commands were meant for,
-    /// if this is another.
+    /// Adds a hint to the failure of a replay if the plan was first run in another working
+    /// directory, where its relative paths belong.
     pub(crate) fn excuse(&self, failure: Failure) -> Failure {
         let called_in = self.run_end().ok().and_then(|run_end| run_end.called_in);
         match (failure, called_in) {
@@ -325,6 +327,11 @@ impl RunFolder {
             Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(RunEnd::default()),
             Err(error) => Err(error).context(SUMMARY),
         }
+    }
+
+    fn rule_effects(&self) -> anyhow::Result<Option<Vec<RuleEffect>>> {
+        let effects = self.lines(RuleEffect::FILE, |line| serde_json::from_slice(line))?;
+        Ok(self.file(RuleEffect::FILE).exists().then_some(effects))
     }
 
     fn ending(&self) -> anyhow::Result<Option<EndRecord>> {
@@ -352,7 +359,7 @@ impl RunFolder {
             && plan.external.is_none()
     }
 
-    /// One object a line; a last line that a crash tore is left out.
+    /// Parses a file of JSON lines, and ignores a last line that a crash has torn.
     fn lines<T>(
         &self,
         name: &str,
@@ -376,7 +383,7 @@ impl RunFolder {
         Ok(parsed)
     }
 
-    /// The run goes on without `latest`.
+    /// Points the link `OUT/latest` at this folder, and only warns if that fails.
     pub(crate) fn point_latest_here(&self, out: &Path) {
         let link = out.join("latest");
         if let Err(error) = self.move_link(&link) {
@@ -387,7 +394,7 @@ impl RunFolder {
 
     /// Replaces only a link to a run beside it; anything else of that name is the user's.
     fn move_link(&self, link: &Path) -> anyhow::Result<()> {
-        // Asked first, because another job may make the link at any moment.
+        // Check for absence before reading the link, because another job may create it in between.
         let is_absent = fs::symlink_metadata(link).is_err();
         let is_ours = fs::read_link(link).is_ok_and(|to| {
             to.components().count() == 1 && without_the_time(&to.to_string_lossy()).is_some()
@@ -431,7 +438,7 @@ fn suffixes() -> impl Iterator<Item = String> {
     std::iter::once(String::new()).chain((2..1000).map(|n| format!("-{n}")))
 }
 
-/// Two runs of one second, and of one seed, get folders of their own.
+/// Creates a new folder in `out`, and appends a number to `name` if that is taken.
 fn make_fresh(out: &Path, name: &str) -> anyhow::Result<RunFolder> {
     fs::create_dir_all(out)?;
     for suffix in suffixes() {
@@ -442,10 +449,7 @@ fn make_fresh(out: &Path, name: &str) -> anyhow::Result<RunFolder> {
             Err(error) => return Err(error.into()),
         }
     }
-    ensure!(false, "there are a thousand folders called {name}");
-    Ok(RunFolder {
-        path: out.join(name),
-    })
+    bail!("there are a thousand folders called {name}")
 }
 
 #[expect(

@@ -1,7 +1,7 @@
-//! The folder that holds run folders, and what is kept in it: it never fills a disk.
+//! The folder that holds run folders, which is pruned so that it never fills a disk.
 //!
 //! Only a folder with a [`MARK`] is ever removed, and only while it is as its run left it. No link
-//! is followed. So nothing of a person's own goes, nor a run that was stored when there was no
+//! is followed. So the user's own files are never removed, nor is a run that was stored without a
 //! limit. The mark is locked while its run is in use.
 
 mod contents;
@@ -19,9 +19,9 @@ use crate::shell::console;
 use crate::shell::failure::Failure;
 use contents::MARK;
 
-/// Bytes of all runs, unless a limit is typed.
+/// The default limit on the size of all runs together, in bytes.
 const LIMIT: u64 = 5_000_000_000;
-/// Bytes of the data of one run's nodes.
+/// The most bytes of nodes' data that are kept for one run.
 const DATA_MAX: u64 = 1_000_000_000;
 
 /// Where run folders go, and which of them are kept.
@@ -37,13 +37,13 @@ pub(crate) struct Storage {
 #[derive(Serialize, Deserialize)]
 pub(crate) struct Runs {
     out: PathBuf,
-    /// `None` where every run is to stay.
+    /// The most bytes for all runs together. `None` keeps every run.
     limit: Option<u64>,
     keeps_data: bool,
-    /// Bytes of the marked runs at the last look, and of ours since: a thousand seeds do not look
-    /// at all folders a thousand times.
+    /// The bytes of the marked runs at the last scan, plus those of our runs since. It saves a scan
+    /// of all folders after each run.
     taken: Option<u64>,
-    /// Whether another process, which knows what is `taken`, makes room for these runs.
+    /// Whether this is a worker process, which leaves pruning to its parent.
     is_of_a_worker: bool,
 }
 
@@ -52,7 +52,7 @@ pub(crate) struct Hold {
     _mark: Option<File>,
 }
 
-/// What goes, in this order; of each the oldest first.
+/// The stages of pruning, in order. Each stage removes the oldest first.
 #[derive(Clone, Copy, PartialEq)]
 enum PruneOrder {
     Passes,
@@ -78,7 +78,7 @@ impl Runs {
         }
     }
 
-    /// With the usual limit.
+    /// Stores runs in `out`, under the default size limit.
     pub(crate) fn usual(out: &Path) -> Self {
         Runs {
             limit: Some(LIMIT),
@@ -86,7 +86,7 @@ impl Runs {
         }
     }
 
-    /// For runs of which a person has asked to keep every one.
+    /// Stores runs in `out`, and never removes any.
     pub(crate) fn unlimited(out: &Path) -> Self {
         Runs {
             out: out.to_owned(),
@@ -97,7 +97,7 @@ impl Runs {
         }
     }
 
-    /// The same for a process that makes one run, for which this one then makes room.
+    /// The settings for a worker process, which makes one run and leaves pruning to this process.
     pub(crate) fn for_a_worker(&self) -> Self {
         Runs {
             out: self.out.clone(),
@@ -116,16 +116,16 @@ impl Runs {
         Ok((folder, hold))
     }
 
-    /// A run is over: its nodes' data stay or go, and older runs make room for it.
+    /// Ends a run: removes its nodes' data unless they are needed, and prunes older runs.
     pub(crate) fn end(&mut self, folder: &RunFolder, outcome: RunOutcome) {
         if !self.keeps_data {
-            thin(folder.path(), outcome, DATA_MAX);
+            prune_data(folder.path(), outcome, DATA_MAX);
         }
         if self.limit.is_none() {
             return;
         }
         contents::record(folder);
-        // Without its outcome a run counts as no pass, and only stays longer.
+        // If this write fails, the run does not count as a pass, and is only kept longer.
         let _ = folder.write(MARK, outcome.name().as_bytes());
         if !self.is_of_a_worker {
             self.make_room(folder.path());
@@ -159,8 +159,9 @@ impl Runs {
         marked
     }
 
-    /// Removes runs until a tenth of the limit is free; says how many bytes are left. For `room` on
-    /// a disk that other things fill, no finding's recording is given up.
+    /// Removes old runs until a tenth of the limit is free, and returns the bytes still used.
+    /// `room` is the limit that the disk's free space sets. To meet it, only passes and nodes' data
+    /// are removed.
     fn prune(&self, newest: &Path, limit: u64, room: u64) -> u64 {
         let mut runs = self.marked();
         runs.retain(|run| contents::is_untouched(run));
@@ -180,16 +181,14 @@ impl Runs {
                 if taken <= limit - limit / 10 {
                     break;
                 }
-                let freed = order.take(run);
+                let freed = order.remove_from(run);
                 taken = taken.saturating_sub(freed);
                 count += u64::from(freed > 0);
             }
             if count > 0 {
-                let (out, what, limit) = (
-                    self.out.display(),
-                    order.in_words(count),
-                    disk::in_words(limit),
-                );
+                let out = self.out.display();
+                let what = order.in_words(count);
+                let limit = disk::in_words(limit);
                 console::tell(&format!(
                     "{out}: removed {what}, to stay below {limit} (--out-limit)"
                 ));
@@ -200,8 +199,8 @@ impl Runs {
 }
 
 impl PruneOrder {
-    /// Removes that of a run, unless the run is in use; says how many bytes that freed.
-    fn take(self, run: &Path) -> u64 {
+    /// Removes what this stage removes of a run, unless the run is in use. Returns the bytes freed.
+    fn remove_from(self, run: &Path) -> u64 {
         let mark = run.join(MARK);
         let Some(_locked) = File::open(&mark)
             .ok()
@@ -227,8 +226,8 @@ impl PruneOrder {
     }
 }
 
-/// Removes the nodes' data where they explain nothing, or take more than so many bytes.
-fn thin(run: &Path, outcome: RunOutcome, most: u64) {
+/// Removes the nodes' data if the run passed, or if they take more than `most` bytes.
+fn prune_data(run: &Path, outcome: RunOutcome, most: u64) {
     let data = data(run);
     if outcome == RunOutcome::Pass {
         remove(&data);
@@ -240,7 +239,8 @@ fn thin(run: &Path, outcome: RunOutcome, most: u64) {
     }
 }
 
-/// The folders of the nodes' data. A link on the way may lead to a person's own files.
+/// The folders of the nodes' data. Links are not followed, since they may lead to the user's own
+/// files.
 fn data(run: &Path) -> Vec<PathBuf> {
     let nodes = run.join("nodes");
     disk::entries(&nodes)
@@ -254,7 +254,7 @@ fn size(folders: &[PathBuf]) -> u64 {
     folders.iter().map(|folder| disk::size(folder)).sum()
 }
 
-/// Says how many bytes that freed.
+/// Removes the folders, and returns the bytes freed.
 fn remove(folders: &[PathBuf]) -> u64 {
     let before = size(folders);
     for folder in folders {

@@ -18,19 +18,19 @@ use crate::files::reading::ReadSettings;
 /// How many bytes are read at a time.
 pub(crate) const CHUNK: usize = 1 << 16;
 
-/// The bytes of a history, as often as they are wanted.
+/// The bytes of a history, which can be read any number of times.
 #[derive(Clone, Debug)]
 pub(crate) enum Source {
     File(PathBuf),
-    /// What standard input gave.
+    /// Bytes in memory, such as all of standard input.
     Kept(Kept),
     /// A copy of what standard input gave while it was followed.
     Copied(DiskCopy),
-    /// So many lines of another source, which may be growing.
+    /// The given number of lines from the start of another source, which may be growing.
     Start(Box<Source>, u64),
 }
 
-/// A packed copy without a name. Each clone that was not read from begins at its beginning.
+/// A compressed temporary file. Each clone has its own read position.
 #[derive(Clone, Debug)]
 pub(crate) struct DiskCopy {
     file: Arc<Mutex<File>>,
@@ -56,7 +56,7 @@ impl Read for DiskCopy {
     }
 }
 
-/// So many lines of something longer.
+/// A reader that ends after `left` more lines.
 struct FirstLines<R> {
     whole: R,
     left: u64,
@@ -78,7 +78,7 @@ impl<R: Read> Read for FirstLines<R> {
     }
 }
 
-/// Bytes that several read, without copies: they may be gigabytes.
+/// Bytes that readers share without copying, since they may be gigabytes.
 #[derive(Clone, Debug)]
 pub(crate) struct Kept(Arc<Vec<u8>>);
 
@@ -97,7 +97,7 @@ pub(crate) fn cobra_logs(folder: &Path) -> Vec<PathBuf> {
     };
     let entries = folder.read_dir().into_iter().flatten().flatten();
     let logs: BTreeSet<(u64, PathBuf)> = entries.filter_map(numbered).collect();
-    logs.into_iter().map(|log| log.1).collect()
+    logs.into_iter().map(|(_, path)| path).collect()
 }
 
 /// The files of the clients in the report of one of etcd's robustness tests, by their names in it.
@@ -110,7 +110,7 @@ pub(crate) fn etcd_clients(folder: &Path) -> BTreeSet<String> {
     files.filter(|name| folder.join(name).exists()).collect()
 }
 
-/// Such a report as JSON lines.
+/// Converts the report of one of etcd's robustness tests to JSON lines.
 fn etcd_report(folder: &Path, names: BTreeSet<String>) -> io::Result<Vec<u8>> {
     let with_text = |name: String| match std::fs::read_to_string(folder.join(&name)) {
         Ok(text) => Ok((name, text)),
@@ -120,7 +120,8 @@ fn etcd_report(folder: &Path, names: BTreeSet<String>) -> io::Result<Vec<u8>> {
         .into_iter()
         .map(with_text)
         .collect::<io::Result<_>>()?;
-    let (report, mut lines) = (read_etcd_report(&files), Vec::new());
+    let report = read_etcd_report(&files);
+    let mut lines = Vec::new();
     testimony_history::write(
         &report.map_err(io::Error::other)?,
         Format::JsonLines,
@@ -132,7 +133,9 @@ fn etcd_report(folder: &Path, names: BTreeSet<String>) -> io::Result<Vec<u8>> {
 /// The `history.edn` of a `kafka` run, with the answers that only `history.txt` beside it has.
 fn with_final_polls(path: &Path) -> Option<String> {
     let beside = path.with_file_name("history.txt");
-    (path.file_name()? == "history.edn" && path.is_file()).then_some(())?;
+    if path.file_name()? != "history.edn" || !path.is_file() {
+        return None;
+    }
     let mut start = Vec::new();
     File::open(&beside)
         .ok()?
@@ -152,21 +155,22 @@ impl Source {
             let logs: Vec<Vec<u8>> = logs.iter().map(std::fs::read).collect::<io::Result<_>>()?;
             return Ok(Source::of_bytes(join_cobra_logs(&logs)));
         }
-        if let Some(names) = Some(etcd_clients(path)).filter(|it| !it.is_empty()) {
+        let names = etcd_clients(path);
+        if !names.is_empty() {
             return etcd_report(path, names).map(Source::of_bytes);
         }
         if let Some(history) = with_final_polls(path) {
             return Ok(Source::of_bytes(history.into_bytes()));
         }
         let mut bytes = Vec::new();
-        match path.as_os_str() == "-" {
-            true => io::stdin().lock().read_to_end(&mut bytes)?,
+        if path.as_os_str() == "-" {
+            io::stdin().lock().read_to_end(&mut bytes)?;
+        } else if path.metadata().is_ok_and(|file| file.file_type().is_fifo()) {
             // A pipe gives its bytes once, and another reading of them may have to be tried.
-            false if path.metadata().is_ok_and(|it| it.file_type().is_fifo()) => {
-                File::open(path)?.read_to_end(&mut bytes)?
-            }
-            false => return Ok(Source::File(path.to_path_buf())),
-        };
+            File::open(path)?.read_to_end(&mut bytes)?;
+        } else {
+            return Ok(Source::File(path.to_path_buf()));
+        }
         Ok(Source::of_bytes(bytes))
     }
 
@@ -202,8 +206,8 @@ impl Source {
         Ok(typed.unwrap_or_else(|| Format::detect(&start)))
     }
 
-    /// Reads some events again, each with its line. It parses only those lines in JSON lines, and
-    /// in a file that `is_by_lines`: each is known to hold one event.
+    /// Reads some events again, each with its line. If each line holds one event, as in JSON lines
+    /// or with `is_by_lines`, only the wanted lines are parsed.
     pub(crate) fn events(
         &self,
         mut origins: Vec<Origin>,
@@ -216,7 +220,7 @@ impl Source {
         origins.dedup_by_key(|origin| origin.line);
         let lines: BTreeSet<u32> = origins.iter().map(|origin| origin.line).collect();
         let format = self.format(understood)?;
-        // Lines are told apart by `\n`, which a file in UTF-16 has elsewhere.
+        // Splitting at `\n` goes wrong in UTF-16, so fall back unless every event was found.
         if (format == Format::JsonLines || is_by_lines)
             && !understood.rereads()
             && let Ok(events) = self.lines(&origins, format)
@@ -227,11 +231,12 @@ impl Source {
         let wanted = |event: &Event, line: u32| {
             indices.contains(&event.index) || (event.f.is_drain() && lines.contains(&line))
         };
-        let (options, conventions) = (&understood.options, &understood.conventions);
+        let options = &understood.options;
+        let conventions = &understood.conventions;
         read_events(|| self.open(), options, conventions, &wanted).map_err(io::Error::other)
     }
 
-    /// The events on certain lines, which rise.
+    /// Parses only the lines of `origins`, which must be in ascending order.
     fn lines(&self, origins: &[Origin], format: Format) -> io::Result<Vec<Event>> {
         let mut file = BufReader::with_capacity(1 << 20, self.open()?);
         let mut lines = Vec::new();
@@ -258,10 +263,12 @@ impl Source {
         };
         let mut events = read(&lines, &options).map_err(io::Error::other)?.events;
         for (event, origin) in events.iter_mut().zip(origins) {
-            // Without an index of its own an event is numbered by its place, which was another.
+            // An event without an index was numbered within these lines, so restore its index in
+            // the file.
             event.index = origin.index;
-            // Times below zero were shifted by the first of these lines, and not of the file.
-            event.time = event.time.map(|it| origin.time.unwrap_or(it));
+            // Negative times were shifted to the first of these lines, so restore the time in the
+            // file.
+            event.time = event.time.map(|time| origin.time.unwrap_or(time));
         }
         Ok(events)
     }

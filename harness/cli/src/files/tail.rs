@@ -29,7 +29,7 @@ impl Tail {
         })
     }
 
-    /// Reads what there is, until `take` says that it is enough. Whether there was anything.
+    /// Passes the new bytes to `take` until it returns true. Returns whether there were any.
     pub(crate) fn read(
         &mut self,
         mut take: impl FnMut(&[u8]) -> Result<bool, Failure>,
@@ -43,7 +43,7 @@ impl Tail {
             let read = read.map_err(Failure::usage)?;
             self.at += read as u64;
             if read == 0 {
-                self.is_still_there()?;
+                self.ensure_same_file()?;
                 return Ok(self.at > start);
             }
             if take(&self.chunk[..read])? {
@@ -52,15 +52,15 @@ impl Tail {
         }
     }
 
-    /// What is read, from its beginning.
+    /// The whole file, to be read again from its beginning.
     pub(crate) fn into_source(self) -> Source {
         Source::File(self.path)
     }
 
-    /// A history only grows: one that was cut, removed, or replaced by another file, is another
-    /// one.
-    fn is_still_there(&self) -> Result<(), Failure> {
-        let (name, at) = (self.path.display(), self.at);
+    /// Fails if the file was truncated, removed or replaced, since a history may only grow.
+    fn ensure_same_file(&self) -> Result<(), Failure> {
+        let name = self.path.display();
+        let at = self.at;
         let held = self.file.metadata().map_err(Failure::usage)?;
         if held.len() < at {
             return Err(Failure::usage(anyhow!(

@@ -24,7 +24,8 @@ impl HistoryFile {
         Ok(())
     }
 
-    /// Hands each event to `take`, with its line. A history as a run writes it is never held whole.
+    /// Hands each event to `take`, with its line. A history in the format that runs write is
+    /// streamed, and not held in memory.
     pub(crate) fn for_each_event(&self, take: &mut dyn FnMut(Event, u32)) -> Result<(), Failure> {
         let mut take = |mut event: Event, line| {
             event.time = event.time.map(|time| time.saturating_sub(self.zero));

@@ -1,4 +1,4 @@
-//! Why a file makes no history, and what helps.
+//! The errors for files that cannot be read as a history, with hints on what to do.
 
 use std::io::Read;
 use std::path::Path;
@@ -11,8 +11,8 @@ use crate::files::reading::ReadSettings;
 use crate::files::source::Source;
 use crate::shell::failure::Failure;
 
-/// So many bytes of a file show its fields.
-const DRAFTED: u64 = 1 << 20;
+/// How many bytes of a file are read to find its fields.
+const DRAFT_BYTES: u64 = 1 << 20;
 const CONVERT: &str =
     "convert it with a script of ten lines, as `testimony manual recording` shows";
 const OWN_MODEL: &str = "judge it with a model of your own (--model-program)";
@@ -23,13 +23,13 @@ pub(crate) fn draft(source: &Source, understood: &ReadSettings) -> Option<DraftR
     source
         .open()
         .ok()?
-        .take(DRAFTED)
+        .take(DRAFT_BYTES)
         .read_to_end(&mut start)
         .ok()?;
     format::draft(&start, &understood.options, &understood.conventions)
 }
 
-/// The error of a file, with the advice that its fields allow.
+/// The failure for a file that cannot be read, with a hint based on the file's fields.
 pub(super) fn explained(
     name: &str,
     error: CompactError,
@@ -52,7 +52,7 @@ pub(super) fn explained(
 
 /// Whether it is a file of a Jepsen run without any event.
 fn has_no_operations(name: &str, error: &CompactError) -> bool {
-    let file = Path::new(name).file_name().and_then(|it| it.to_str());
+    let file = Path::new(name).file_name().and_then(|file| file.to_str());
     let CompactError::Read(ReadError { problem, .. }) = error else {
         return false;
     };
@@ -63,7 +63,7 @@ fn has_no_operations(name: &str, error: &CompactError) -> bool {
     }
 }
 
-/// What helps with a table or with JSON, unless the error says that itself.
+/// A hint about the fields of a table or JSON file. `None` if the error needs none.
 fn about_fields(error: &CompactError, draft: &DraftReading) -> Option<String> {
     if draft.needs_json {
         return Some(format!(
@@ -87,7 +87,7 @@ fn about_fields(error: &CompactError, draft: &DraftReading) -> Option<String> {
             ReadProblem::MissingPart(_) | ReadProblem::LacksColumns(_) | ReadProblem::NoRecord
                 if !draft.lacking.is_empty() =>
             {
-                draft.lacking.iter().map(|it| it.name()).collect()
+                draft.lacking.iter().map(|part| part.name()).collect()
             }
             ReadProblem::MissingPart("f") => vec!["operation"],
             ReadProblem::MissingPart("process") => vec!["client"],
@@ -103,23 +103,24 @@ fn about_fields(error: &CompactError, draft: &DraftReading) -> Option<String> {
              (--print-reading), {CONVERT}"
         ));
     }
-    let columns: Vec<String> = lacking.iter().map(|it| format!("{it}=FIELD")).collect();
-    let unread: Vec<&str> = draft.unread.iter().take(12).map(|it| &**it).collect();
-    Some(match unread.is_empty() {
-        true => format!(
+    let columns: Vec<String> = lacking.iter().map(|part| format!("{part}=FIELD")).collect();
+    let unread: Vec<&str> = draft.unread.iter().take(12).map(|field| &**field).collect();
+    Some(if unread.is_empty() {
+        format!(
             "no field is left for --columns {}, so {CONVERT}",
             columns.join(",")
-        ),
-        false => format!(
+        )
+    } else {
+        format!(
             "say --columns {}, where FIELD is one of {}; --print-reading writes a draft. \
              If no field has that, {CONVERT}",
             columns.join(","),
             unread.join(", ")
-        ),
+        )
     })
 }
 
-/// The error of a file, with the advice that the error alone allows.
+/// The failure for a file that cannot be read, with a hint based only on the error.
 pub(crate) fn unread(name: &str, error: CompactError) -> Failure {
     let unknown = |operation: &str| {
         let option = |meant| testimony_engine::quoted(&format!("{operation}={meant}"));
@@ -165,7 +166,8 @@ pub(crate) fn refused(name: &str, error: ReadError) -> Failure {
     Failure::usage_with_hint(anyhow!(error).context(name.to_owned()), hint)
 }
 
-/// An entry that applies to nothing is probably misspelt, and the check would be weaker than meant.
+/// Refuses a reading with an entry that applies to no record. It is probably misspelt, and the
+/// check would be weaker than meant.
 pub(crate) fn refuse_idle(name: &str, idle: &[Entry]) -> Result<(), Failure> {
     let Some(entry) = idle.first() else {
         return Ok(());

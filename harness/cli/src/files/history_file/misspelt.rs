@@ -1,4 +1,4 @@
-//! Keys of our own header that mean nothing, and are close to one that does.
+//! Finds unknown keys in a history's header that look like misspellings of known ones.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -23,7 +23,7 @@ const KNOWN: [&str; 13] = [
     "nodes",
 ];
 
-/// Each such key of a header, and the known one.
+/// Pairs each misspelt key of a header with the known key that it resembles.
 pub(crate) fn keys(header: &Header) -> impl Iterator<Item = (Arc<str>, &'static str)> {
     let names = header.extra.iter().map(|(name, _)| name);
     let unknown = names.filter(|name| name.len() < 64 && !KNOWN.contains(&&***name));
@@ -33,8 +33,8 @@ pub(crate) fn keys(header: &Header) -> impl Iterator<Item = (Arc<str>, &'static 
     })
 }
 
-/// Says in a reading what a key would say if it were spelt as the known one. Returns whether that
-/// is anything new.
+/// Changes `reading` as if the header's key `found` were spelt as `known`. Returns false if that
+/// would add nothing.
 pub(crate) fn correct(
     header: &Header,
     found: &str,
@@ -65,8 +65,9 @@ fn is_close(name: &str, known: &str) -> bool {
         let letters = text.bytes().filter(u8::is_ascii_alphanumeric);
         letters.map(|letter| letter.to_ascii_lowercase()).collect()
     };
-    let (name, known) = (letters(name), letters(known));
-    let more = [
+    let name = letters(name);
+    let known = letters(known);
+    let affixes = [
         "",
         "amount",
         "value",
@@ -81,24 +82,28 @@ fn is_close(name: &str, known: &str) -> bool {
     let rest = name
         .strip_prefix(&known[..])
         .or_else(|| name.strip_suffix(&known[..]));
-    let has_a_word_more = rest.is_some_and(|rest| more.iter().any(|it| it.as_bytes() == rest));
+    let has_a_word_more =
+        rest.is_some_and(|rest| affixes.iter().any(|word| word.as_bytes() == rest));
     let is_cut_short = name.len() >= 4 && known.starts_with(&name);
-    has_a_word_more || is_cut_short || slips(&name, &known, 1 + usize::from(known.len() > 6))
+    has_a_word_more
+        || is_cut_short
+        || is_within_edits(&name, &known, 1 + usize::from(known.len() > 6))
 }
 
-/// Whether at most so many letters are missing, too many, wrong, or swapped with the next.
-fn slips(one: &[u8], other: &[u8], most: usize) -> bool {
-    let same = one.iter().zip(other).take_while(|(a, b)| a == b).count();
-    match (&one[same..], &other[same..]) {
+/// Whether two words differ by at most `most` edits: a letter missing, added, replaced, or swapped
+/// with the next.
+fn is_within_edits(left: &[u8], right: &[u8], most: usize) -> bool {
+    let same = left.iter().zip(right).take_while(|(a, b)| a == b).count();
+    match (&left[same..], &right[same..]) {
         ([], rest) | (rest, []) => rest.len() <= most,
         _ if most == 0 => false,
-        ([a, b, one @ ..], [c, d, other @ ..])
-            if (a, b) == (d, c) && slips(one, other, most - 1) =>
+        ([a, b, left @ ..], [c, d, right @ ..])
+            if (a, b) == (d, c) && is_within_edits(left, right, most - 1) =>
         {
             true
         }
-        (one, other) => [(1, 0), (0, 1), (1, 1)]
+        (left, right) => [(1, 0), (0, 1), (1, 1)]
             .iter()
-            .any(|&(a, b)| slips(&one[a..], &other[b..], most - 1)),
+            .any(|&(a, b)| is_within_edits(&left[a..], &right[b..], most - 1)),
     }
 }

@@ -21,7 +21,7 @@ impl Reading {
         let of_model = self.model.as_deref().and_then(promising_model);
         self.promised
             .map(Ok)
-            .or(of_model.map(|it| it.1))
+            .or(of_model.map(|(_, promise)| promise))
             .transpose()
     }
 
@@ -33,13 +33,14 @@ impl Reading {
     ) -> Result<Option<Promise>, String> {
         let named = self
             .typed_promise()?
-            .map_or_else(|| header.promise(), |it| Ok(Some(it)))?;
+            .map_or_else(|| header.promise(), |promise| Ok(Some(promise)))?;
         let Some(promise) = named.or(Promise::only_for(model)) else {
             return Ok(None);
         };
-        let hint = match model == Model::Kv && promise.fitting(Model::CasRegister).is_ok() {
-            true => "; if each key is a register, pass --model cas-register",
-            false => "",
+        let hint = if model == Model::Kv && promise.fitting(Model::CasRegister).is_ok() {
+            "; if each key is a register, pass --model cas-register"
+        } else {
+            ""
         };
         let promise = promise.fitting(model).map_err(|why| why + hint)?;
         Ok(promise.if_weaker())
@@ -47,7 +48,7 @@ impl Reading {
 }
 
 impl HistoryFile {
-    /// What it is judged by.
+    /// The property by which the history is judged.
     pub(crate) fn property(&self) -> Property {
         Property::of(self.model(), &self.recording.header)
     }
@@ -69,7 +70,8 @@ impl HistoryFile {
         model_from: ModelFrom,
     ) -> Result<(), Failure> {
         let header = &mut self.recording.header;
-        // Only calls of `broadcast` suggest a set, and a broadcast promises no more than this.
+        // A set is inferred only from calls of `broadcast`, which promises only eventual
+        // consistency.
         if (self.history.model(), model_from) == (Model::Set, ModelFrom::Functions)
             && header.get("promise").is_none()
         {
@@ -77,7 +79,7 @@ impl HistoryFile {
         }
         let refuse = |problem: &str| Failure::usage(anyhow!("{}: {problem}", self.name));
         let weaker = reading.weaker_promise(&self.recording.header, self.model());
-        let weaker = weaker.map_err(|it| refuse(&it))?;
+        let weaker = weaker.map_err(|problem| refuse(&problem))?;
         if weaker.is_some() && self.beginning == Beginning::Any {
             return Err(refuse(
                 "a promise needs a known initial value: give it with --initial",

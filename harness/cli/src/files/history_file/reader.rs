@@ -16,10 +16,10 @@ use crate::files::source::Source;
 use crate::shell::failure::Failure;
 use crate::shell::{limits, memory};
 
-/// After so many bytes of a file, the memory of the process is looked at.
-const LOOK_EVERY: usize = 1 << 22;
+/// How many bytes are read between two checks of the process's memory.
+const CHECK_EVERY: usize = 1 << 22;
 
-/// Bytes that end in an error once the process has grown past a limit.
+/// A reader that fails once the process uses more memory than the limit.
 struct Metered {
     bytes: Box<dyn io::Read + Send>,
     unchecked: usize,
@@ -28,7 +28,7 @@ struct Metered {
 
 impl io::Read for Metered {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
-        if self.unchecked >= LOOK_EVERY {
+        if self.unchecked >= CHECK_EVERY {
             self.unchecked = 0;
             if self
                 .limit
@@ -37,7 +37,7 @@ impl io::Read for Metered {
                 return Err(io::ErrorKind::OutOfMemory.into());
             }
         }
-        let most = buffer.len().min(LOOK_EVERY);
+        let most = buffer.len().min(CHECK_EVERY);
         let read = self.bytes.read(&mut buffer[..most])?;
         self.unchecked += read;
         Ok(read)
@@ -57,12 +57,12 @@ pub(super) fn read(
         threads: limits::cores(),
         ..CompactOptions::default()
     };
-    let (unchecked, limit) = (0, reading.memory);
+
     let open = || {
         source.open().map(|bytes| Metered {
             bytes,
-            unchecked,
-            limit,
+            unchecked: 0,
+            limit: reading.memory,
         })
     };
     let mut intake = match read_compact_by(open, &options, &understood.conventions) {
@@ -82,7 +82,7 @@ pub(super) fn read(
     Ok(Some(intake))
 }
 
-/// What stands for a history that could not be read within the memory limit.
+/// An empty placeholder for a history that could not be read within the memory limit.
 pub(super) fn nothing() -> Intake {
     let nothing = RecordedHistory::from_operations(Vec::new());
     Intake::stated(CompactRecording {
@@ -106,10 +106,10 @@ fn is_out_of_memory(error: &CompactError) -> bool {
 
 /// The workload of a history that Maelstrom has stored as `WORKLOAD/TIME/history.edn`.
 pub(super) fn workload_of(path: &Path) -> Option<String> {
-    let path = path
-        .canonicalize()
-        .ok()
-        .filter(|it| it.file_stem().is_some_and(|it| it == "history"))?;
+    let path = path.canonicalize().ok()?;
+    if path.file_stem()? != "history" {
+        return None;
+    }
     let folder = path.parent()?.parent()?.file_name()?.to_str()?;
     promising_model(folder).map(|_| folder.to_owned())
 }

@@ -29,13 +29,15 @@ impl HistoryFile {
     ) -> Result<(), Failure> {
         let name = self.name.clone();
         let wrong = |problem: String| Failure::usage(anyhow!("{name}: {problem}"));
-        let (model, header) = (self.model(), &mut self.recording.header);
+        let model = self.model();
+        let header = &mut self.recording.header;
         if model != Model::Txn {
             return reading.refuse_level(header, model).map_err(wrong);
         }
-        (header.model, header.initial) = (Some(Model::Txn), self.initial.clone());
+        header.model = Some(Model::Txn);
+        header.initial = self.initial.clone();
         let mut levels = reading.promise(header).map_err(wrong)?;
-        if reading.as_text && header.first_values().is_ok_and(|it| !it.is_empty()) {
+        if reading.as_text && header.first_values().is_ok_and(|values| !values.is_empty()) {
             let why = "--as-text does not apply to first values; spell them as the reads do";
             return Err(wrong(why.to_owned()));
         }
@@ -51,9 +53,10 @@ impl HistoryFile {
             && header.get("level").is_none()
             && transactions.audits().is_none()
         {
-            levels.push(match header.has_real_time() {
-                true => Level::StrictSerializable,
-                false => Level::StrongSessionSerializable,
+            levels.push(if header.has_real_time() {
+                Level::StrictSerializable
+            } else {
+                Level::StrongSessionSerializable
             });
         }
         let question = Question::new(header, &levels).map_err(wrong)?;
@@ -71,15 +74,16 @@ impl HistoryFile {
             history = with_deletes(history);
         }
         Transactions::under(&self.recording.header, &history).map_err(|error| {
-            // Only the events know their columns.
+            // Read the file again as events, which know the column at which the error is.
             let recording = self
                 .source
                 .bytes()
                 .ok()
-                .and_then(|it| self.understood.read(&it).ok());
-            let placed = recording.and_then(|it| Transactions::of_recording(&it).err());
+                .and_then(|bytes| self.understood.read(&bytes).ok());
+            let placed =
+                recording.and_then(|recording| Transactions::of_recording(&recording).err());
             placed
-                .filter(|it| it.problem == error.problem)
+                .filter(|placed| placed.problem == error.problem)
                 .unwrap_or(error)
                 .to_string()
         })
@@ -93,13 +97,17 @@ fn with_deletes(history: RecordedHistory) -> RecordedHistory {
         let Some(mut micros) = Micro::decode(&value) else {
             return value;
         };
-        for micro in micros.iter_mut().filter(|it| it.deletes()) {
+        for micro in micros.iter_mut().filter(|micro| micro.deletes()) {
             micro.verb = Verb::Delete;
         }
         Micro::encode(&micros)
     };
     let has_steps = |call: &Call| call.f == Function::Txn;
-    if !history.operations().iter().all(|it| has_steps(&it.input)) {
+    if !history
+        .operations()
+        .iter()
+        .all(|operation| has_steps(&operation.input))
+    {
         return history;
     }
     history.map(
@@ -115,7 +123,8 @@ fn with_deletes(history: RecordedHistory) -> RecordedHistory {
 }
 
 impl Reading {
-    /// Writes into a header what was typed about transactions, and returns the levels among it.
+    /// Writes the user's options for transactions into the header, and returns the isolation levels
+    /// that were asked for.
     pub(crate) fn promise(&self, header: &mut Header) -> Result<Vec<Level>, String> {
         let is_awdit = header.get("source") == Some(&Value::str("awdit"));
         let level = |word: &String| match word.as_str() {
@@ -142,7 +151,7 @@ impl Reading {
         if let Some(json) = &self.initial_by_key {
             let typed = Value::parse(json);
             let typed =
-                typed.map_err(|it| format!("--initial-by-key is not a JSON value: {it}"))?;
+                typed.map_err(|error| format!("--initial-by-key is not a JSON value: {error}"))?;
             let mut first_values = header.first_values()?;
             header.set("initial-by-key", typed);
             first_values.extend(header.first_values()?);
@@ -157,7 +166,8 @@ impl Reading {
         Ok(levels)
     }
 
-    /// What is typed about transactions must not be ignored in silence.
+    /// Refuses options for transactions on a history of another model, where they would have no
+    /// effect.
     pub(crate) fn refuse_level(&self, header: &Header, model: Model) -> Result<(), String> {
         if header.starts_by_key() || self.excerpt || self.initial_by_key.is_some() {
             return Err(format!(

@@ -9,7 +9,11 @@ use super::HistoryFile;
 impl HistoryFile {
     /// Warns if no update completed, and if no order could contradict any answer.
     pub(super) fn note_what_is_untested(&mut self) {
-        let (count, has_updates, tells) = match self.database.as_ref().map(|it| &it.transactions) {
+        let (count, has_updates, tells) = match self
+            .database
+            .as_ref()
+            .map(|database| &database.transactions)
+        {
             Some(all) => (
                 all.spans().len() - all.stand_ins(),
                 has_writes(all),
@@ -32,10 +36,12 @@ impl HistoryFile {
     }
 }
 
-/// A bank's transfers have no steps, and its audits test them anyway.
+/// Whether any committed transaction writes. A bank's history always counts: its transfers have no
+/// steps, but its audits test them.
 fn has_writes(all: &Transactions) -> bool {
-    let mut committed = all.numbers().filter(|&it| all.fate(it).happened());
-    all.audits().is_some() || committed.any(|it| all.steps(it).iter().any(|step| !step.reads()))
+    let mut committed = all.numbers().filter(|&number| all.fate(number).happened());
+    all.audits().is_some()
+        || committed.any(|number| all.steps(number).iter().any(|step| !step.reads()))
 }
 
 fn is_update(row: &Row) -> bool {
@@ -60,7 +66,7 @@ fn shows_no_update(history: &CompactHistory) -> bool {
     history.rows().iter().any(is_update) && answers.all(|answer| Some(answer) == first)
 }
 
-/// Whether any order could contradict an answer. To have got a lock is one.
+/// Whether any order could contradict an answer. Acquiring a lock counts as an answer.
 fn tells_anything(history: &CompactHistory) -> bool {
     history.rows().iter().any(|row| match row.fate {
         Fate::Swapped | Fate::NotSwapped => true,

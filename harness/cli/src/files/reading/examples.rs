@@ -7,9 +7,9 @@ use testimony_history::{Place, Warning};
 
 use crate::files::source::Source;
 
-/// So many bytes of a record are looked at, and so many characters are shown.
-const LOOKED_AT: u64 = 4096;
-const SHOWN: usize = 200;
+/// The most bytes of a record that are read, and the most characters that are shown.
+const READ_BYTES: u64 = 4096;
+const SHOWN_CHARACTERS: usize = 200;
 
 /// One [`Warning::Example`] for each function.
 pub(crate) fn examples(source: &Source, account: &Account) -> Vec<Warning> {
@@ -17,7 +17,7 @@ pub(crate) fn examples(source: &Source, account: &Account) -> Vec<Warning> {
         let written = example
             .places
             .iter()
-            .filter_map(|it| Some((it.line, written(source, *it)?.into())));
+            .filter_map(|place| Some((place.line, written(source, *place)?.into())));
         Warning::Example {
             written: written.collect(),
             understood: example.understood.as_str().into(),
@@ -35,11 +35,14 @@ pub(crate) fn written(source: &Source, place: Place) -> Option<String> {
     let before = u64::from(place.column.saturating_sub(1));
     std::io::copy(&mut file.by_ref().take(before), &mut std::io::sink()).ok()?;
     let mut bytes = Vec::new();
-    file.take(LOOKED_AT).read_to_end(&mut bytes).ok()?;
-    let text = Some(String::from_utf8_lossy(&bytes)).filter(|it| !it.contains('\0'))?;
+    file.take(READ_BYTES).read_to_end(&mut bytes).ok()?;
+    let text = String::from_utf8_lossy(&bytes);
+    if text.contains('\0') {
+        return None;
+    }
     let words: Vec<&str> = text[..end_of_record(&text)].split_whitespace().collect();
     let record = words.join(" ");
-    Some(match record.char_indices().nth(SHOWN) {
+    Some(match record.char_indices().nth(SHOWN_CHARACTERS) {
         Some((end, _)) => format!("{}...", &record[..end]),
         None => record,
     })
@@ -47,7 +50,9 @@ pub(crate) fn written(source: &Source, place: Place) -> Option<String> {
 
 /// A map ends with its closing brace, and any other record with its line.
 fn end_of_record(text: &str) -> usize {
-    let (mut depth, mut is_quoted, mut is_escaped) = (0, false, false);
+    let mut depth = 0;
+    let mut is_quoted = false;
+    let mut is_escaped = false;
     let is_map = text.starts_with(['{', '#']);
     for (at, next) in text.char_indices() {
         match next {

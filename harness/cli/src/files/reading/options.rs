@@ -3,7 +3,8 @@
 use std::path::PathBuf;
 use std::time::Duration;
 
-/// A field without a comment is the option of that name in `testimony check --help`.
+/// The user's options for reading a history. A field without a comment is the option of that name
+/// in `testimony check --help`.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Reading {
     pub(crate) model: Option<String>,
@@ -31,7 +32,7 @@ pub(crate) struct Reading {
     pub(crate) time_unit: Option<String>,
     /// Whether the command was typed as elle-cli's.
     pub(crate) is_elle_cli: bool,
-    /// Whether transactions without a level must keep the strongest.
+    /// Whether transactions are judged by the strongest isolation level if none is given.
     pub(crate) defaults_to_strict: bool,
     /// The entries of the reading's file, and of another reading that is being tried.
     pub(crate) entries: Vec<testimony_history::Entry>,

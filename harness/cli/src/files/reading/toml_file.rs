@@ -10,7 +10,7 @@ use crate::files::reading::options::{FailedCas, Reading, YesOrNo};
 use crate::shell::failure::Failure;
 
 impl Reading {
-    /// The same with what the file of `--reading` says. An option that was typed goes first.
+    /// Adds the options from the file of `--reading`. Options on the command line take precedence.
     pub(crate) fn with_its_file(&self) -> Result<Reading, Failure> {
         let mut reading = self.clone();
         let Some(path) = &self.reading_file else {
@@ -41,11 +41,12 @@ impl Reading {
         Ok(reading)
     }
 
-    fn take(&mut self, key: &str, told: &toml::Value) -> anyhow::Result<()> {
-        let value = value_of(told)?;
+    /// Applies one top-level key of a reading's file.
+    fn take(&mut self, key: &str, setting: &toml::Value) -> anyhow::Result<()> {
+        let value = value_of(setting)?;
         let wrong = |expected: &str| anyhow!("{key} must be {expected}, not {value}");
-        let word = told.as_str().ok_or_else(|| wrong("a text"));
-        let truth = told.as_bool().ok_or_else(|| wrong("true or false"));
+        let word = setting.as_str().ok_or_else(|| wrong("a text"));
+        let truth = setting.as_bool().ok_or_else(|| wrong("true or false"));
         match key {
             "model" => self.model = self.model.take().or(Some(word?.to_owned())),
             "format" => self.format = self.format.take().or(Some(word?.to_owned())),
@@ -72,13 +73,15 @@ impl Reading {
                 self.clock_error = self.clock_error.or(Some(error));
             }
             "not-clients" => {
-                let names = told.as_array().ok_or_else(|| wrong("a list of names"))?;
-                let name =
-                    |it: &toml::Value| it.as_str().map_or_else(|| it.to_string(), str::to_owned);
+                let names = setting.as_array().ok_or_else(|| wrong("a list of names"))?;
+                let name = |name: &toml::Value| {
+                    name.as_str()
+                        .map_or_else(|| name.to_string(), str::to_owned)
+                };
                 self.not_client.extend(names.iter().map(name));
             }
             "fields" | "outcomes" | "operations" | "updates" => {
-                for (name, value) in told.as_table().ok_or_else(|| wrong("a table"))? {
+                for (name, value) in setting.as_table().ok_or_else(|| wrong("a table"))? {
                     let entry = Entry::parse(&[key, name], &value_of(value)?);
                     self.entries.push(entry.map_err(anyhow::Error::msg)?);
                 }
@@ -124,9 +127,15 @@ pub(crate) fn write_draft(
         text += "# EDN is read only as events. Write these maps as JSON first.\n";
     }
     text += "# Complete it, and give it to `testimony check --reading FILE`. The file begins:\n";
-    text.extend(start.iter().map(|it| comment(&format!("  {it}"))));
+    text.extend(start.iter().map(|line| comment(&format!("  {line}"))));
     text += "\n";
-    text.extend(draft.reading.entries().iter().map(|it| format!("{it}\n")));
+    text.extend(
+        draft
+            .reading
+            .entries()
+            .iter()
+            .map(|entry| format!("{entry}\n")),
+    );
     let stub = |part: &Part| format!("# fields.{} = \"FIELD\"\n", part.name());
     if !draft.lacking.is_empty() {
         text += "\n# Name the field of each of these parts.\n";
@@ -141,7 +150,7 @@ pub(crate) fn write_draft(
         text += "# If one of them is one of these parts, name it.\n";
         let has = |part: &Part| {
             let mut entries = draft.reading.entries().iter();
-            entries.any(|it| matches!(it, Entry::Fields(named, ..) if named == part))
+            entries.any(|entry| matches!(entry, Entry::Fields(named, ..) if named == part))
         };
         let usual = [
             Part::Process,
@@ -150,7 +159,7 @@ pub(crate) fn write_draft(
             Part::Output,
             Part::Status,
         ];
-        text.extend(usual.iter().filter(|it| !has(it)).map(stub));
+        text.extend(usual.iter().filter(|part| !has(part)).map(stub));
     }
     text += "\n# Say what your own words for operations and outcomes mean.\n\
              # operations.WORD = \"write\"    # or \"read\", \"cas\", \"skip\", ...\n\
@@ -185,25 +194,29 @@ pub(crate) fn write(name: &str, typed: &Reading, read: Option<Inferred<'_>>) -> 
     let sections: [(&str, Belongs); 4] = [
         (
             "The field that holds each part. Several fields of the key form it together.",
-            |it| matches!(it, Entry::Fields(..)),
+            |entry| matches!(entry, Entry::Fields(..)),
         ),
         (
             "What each outcome means: completed, failed, unknown, absent or refused.",
-            |it| matches!(it, Entry::Outcome(..)),
+            |entry| matches!(entry, Entry::Outcome(..)),
         ),
         (
             "The function that each operation means, or \"skip\" to leave it out.",
-            |it| matches!(it, Entry::Operation(..)),
+            |entry| matches!(entry, Entry::Operation(..)),
         ),
-        ("Units, order, answers and ignored fields.", |it| {
+        ("Units, order, answers and ignored fields.", |entry| {
             !matches!(
-                it,
+                entry,
                 Entry::Fields(..) | Entry::Outcome(..) | Entry::Operation(..)
             )
         }),
     ];
     for (title, belongs) in sections {
-        let entries = account.reading.entries().iter().filter(|it| belongs(it));
+        let entries = account
+            .reading
+            .entries()
+            .iter()
+            .filter(|entry| belongs(entry));
         let lines: Vec<String> = entries.map(ToString::to_string).collect();
         if !lines.is_empty() {
             let _ = writeln!(text, "\n# {title}\n{}", lines.join("\n"));
@@ -222,21 +235,27 @@ pub(crate) fn write(name: &str, typed: &Reading, read: Option<Inferred<'_>>) -> 
     }
     text += &questions(&account.doubts, decisive.as_deref());
     text += &format!("\n# The file has {} records.\n", account.records);
-    text.extend(account.groups.iter().map(|it| comment(&it.to_string())));
+    text.extend(
+        account
+            .groups
+            .iter()
+            .map(|group| comment(&group.to_string())),
+    );
     text
 }
 
 /// Each question once, with all entries that settle it.
 fn questions(all: &[Doubt], decisive: Option<&[Doubt]>) -> String {
-    // While a file makes no history, what a value of a field may mark is the least of its problems.
+    // Without a verdict, leave out doubts about what a field's value says of the outcome: the file
+    // has bigger problems.
     let is_mark =
-        |it: &&Doubt| matches!(&it.otherwise, Entry::Outcome(word, _) if word.contains('='));
+        |doubt: &&Doubt| matches!(&doubt.otherwise, Entry::Outcome(word, _) if word.contains('='));
     let doubts = decisive
         .unwrap_or(all)
         .iter()
-        .filter(|it| decisive.is_some() || !is_mark(it));
-    let doubts = doubts.flat_map(|it| match &it.narrower[..] {
-        [] => std::slice::from_ref(it),
+        .filter(|doubt| decisive.is_some() || !is_mark(doubt));
+    let doubts = doubts.flat_map(|doubt| match &doubt.narrower[..] {
+        [] => std::slice::from_ref(doubt),
         narrower => narrower,
     });
     let mut questions: Vec<(String, Vec<&Entry>)> = Vec::new();
@@ -244,19 +263,20 @@ fn questions(all: &[Doubt], decisive: Option<&[Doubt]>) -> String {
         let question = format!("Line {}: {}. To settle it:", doubt.line, doubt.question);
         let at = questions
             .iter()
-            .position(|it| it.0 == question)
+            .position(|(asked, _)| *asked == question)
             .unwrap_or_else(|| {
                 questions.push((question, Vec::new()));
                 questions.len() - 1
             });
+        let (_, entries) = &mut questions[at];
         for entry in doubt
             .as_read
             .iter()
             .chain([&doubt.otherwise])
             .chain(&doubt.further)
         {
-            if !questions[at].1.contains(&entry) {
-                questions[at].1.push(entry);
+            if !entries.contains(&entry) {
+                entries.push(entry);
             }
         }
     }
@@ -264,16 +284,16 @@ fn questions(all: &[Doubt], decisive: Option<&[Doubt]>) -> String {
     for (question, entries) in questions {
         text += "\n";
         text += &comment(&question);
-        text.extend(entries.iter().map(|it| comment(&it.to_string())));
+        text.extend(entries.iter().map(|entry| comment(&entry.to_string())));
     }
-    if decisive.is_some_and(|it| it.len() < all.len()) {
+    if decisive.is_some_and(|decisive| decisive.len() < all.len()) {
         text +=
             "\n# Further alternatives change no verdict with these options, and are not listed.\n";
     }
     text
 }
 
-/// The options that are no entries of the library's reading.
+/// The TOML lines for the options that are not an [`Entry`], such as the model and the format.
 fn options(typed: &Reading, model: Option<Model>) -> String {
     let quoted = |text: &str| toml::Value::from(text).to_string();
     let mut lines = vec![match model {
@@ -284,18 +304,18 @@ fn options(typed: &Reading, model: Option<Model>) -> String {
         typed
             .format
             .iter()
-            .map(|it| format!("format = {}", quoted(it))),
+            .map(|name| format!("format = {}", quoted(name))),
     );
     lines.extend(
         typed
             .initial
             .iter()
-            .map(|it| format!("initial = {}", quoted(it))),
+            .map(|initial| format!("initial = {}", quoted(initial))),
     );
     lines.extend(
         typed
             .keyed
-            .map(|it| format!("keyed = {}", matches!(it, YesOrNo::Yes))),
+            .map(|keyed| format!("keyed = {}", matches!(keyed, YesOrNo::Yes))),
     );
     lines.extend(typed.as_text.then(|| "as-text = true".to_owned()));
     match typed.failed_cas {
@@ -304,7 +324,7 @@ fn options(typed: &Reading, model: Option<Model>) -> String {
         FailedCas::Mismatch => lines.push("failed-cas = \"mismatch\"".to_owned()),
     }
     let error = typed.clock_error.map(humantime::format_duration);
-    lines.extend(error.map(|it| format!("clock-error = \"{it}\"")));
+    lines.extend(error.map(|error| format!("clock-error = \"{error}\"")));
     if !typed.not_client.is_empty() {
         lines.push(format!(
             "not-clients = {}",

@@ -23,8 +23,8 @@ fn named_by_scenario() -> Option<String> {
     workload.ok()??.model_program
 }
 
-/// The folder in which the model program of a `run` starts, if not the current one: that of the
-/// copies which stand in for the project. A trusted command must never reach those.
+/// The working directory of a run's model program, if the run's copies of the project's files
+/// replace the project. A trusted command never runs there, since the copies may be a stranger's.
 pub(crate) fn folder(run: &Path, plan: &RunSpec) -> Option<PathBuf> {
     if is_trusted(plan.model_program()?) {
         return None;
@@ -40,7 +40,7 @@ fn carried_folder(run: &Path, start: &Path) -> Option<PathBuf> {
     Some(super::project::stand_in(run, &project)?.join(start))
 }
 
-/// Only the virtual lab carries files.
+/// Only runs of the virtual lab hold copies of project files, and this build has no such lab.
 #[cfg(not(feature = "cli"))]
 fn carried_folder(_run: &Path, _start: &Path) -> Option<PathBuf> {
     None

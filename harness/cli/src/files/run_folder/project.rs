@@ -11,15 +11,16 @@ use crate::shell::failure::Failure;
 /// In a finding's folder: the files of the project that the run has read.
 pub(crate) const CARRIED: &str = "project";
 
-/// The copies in the folder of a `run`, if the `project` has none of those files.
+/// The folder with a run's copies of project files, if `project` has none of those files itself.
 pub(crate) fn stand_in(run: &Path, project: &Project) -> Option<PathBuf> {
     let carried = run.join(CARRIED);
     let is_needed = carried.is_dir() && !has_any_of(project, &carried, Path::new(""));
     is_needed.then_some(carried)
 }
 
-/// The project in which `here` is `start`, or else the repository around it that has `start`. Any
-/// other folder stands there alone.
+/// Finds the project for a plan that starts in its subfolder `start`. The top is the folder from
+/// which `start` leads to `here`, or else the enclosing Git repository that has `start`. If there
+/// is neither, `here` alone takes the place of `start`.
 pub(crate) fn project_at(here: &Path, start: &Path) -> Result<Project, Failure> {
     if !start
         .components()
@@ -28,11 +29,12 @@ pub(crate) fn project_at(here: &Path, start: &Path) -> Result<Project, Failure> 
         let why = anyhow!("[virtual] folder = {start:?} must be a path below the project's top");
         return Err(Failure::usage(why));
     }
-    let top = here
-        .ancestors()
-        .nth(start.iter().count())
-        .filter(|_| here.ends_with(start));
-    let has_start = |it: &&Path| it.join(".git").exists() && it.join(start).is_dir();
+    let top = if here.ends_with(start) {
+        here.ancestors().nth(start.iter().count())
+    } else {
+        None
+    };
+    let has_start = |folder: &&Path| folder.join(".git").exists() && folder.join(start).is_dir();
     let top = top.or_else(|| here.ancestors().find(has_start));
     Ok(Project {
         source: top.unwrap_or(here).to_owned(),
@@ -57,9 +59,10 @@ fn has_any_of(project: &Project, carried: &Path, relative: &Path) -> bool {
         .flatten();
     entries.into_iter().any(|entry| {
         let relative = relative.join(entry.file_name());
-        match entry.path().is_dir() {
-            true => has_any_of(project, carried, &relative),
-            false => within(project, &relative).is_some_and(|file| file.is_file()),
+        if entry.path().is_dir() {
+            has_any_of(project, carried, &relative)
+        } else {
+            within(project, &relative).is_some_and(|file| file.is_file())
         }
     })
 }

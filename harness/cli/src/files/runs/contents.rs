@@ -14,7 +14,7 @@ pub(super) const MARK: &str = ".removable";
 /// The file with all paths that the folder held at the end of its run, each followed by a zero.
 const LIST: &str = ".contents";
 
-/// What may be written after the list: by the end of the run, or by `report` and `shrink`.
+/// The files that the end of a run, `report` or `shrink` may write after the [`LIST`].
 const WRITTEN_LATER: [&str; 8] = [
     SHRUNK,
     MARK,
@@ -26,7 +26,8 @@ const WRITTEN_LATER: [&str; 8] = [
     "story.jsonl",
 ];
 
-/// What else a run without a list may hold at its top. It was killed, or an older version made it.
+/// The top-level names that count as a run's own if it has no [`LIST`]. Such a run was killed, or
+/// made by an older version.
 const USUAL: [&str; 24] = [
     "plan.toml",
     "history.jsonl",
@@ -91,7 +92,8 @@ fn is_usual(path: &Path) -> bool {
 
 /// All paths in a folder, relative to it. Links are not followed.
 fn paths(top: &Path) -> BTreeSet<PathBuf> {
-    let (mut found, mut folders) = (BTreeSet::new(), vec![top.to_owned()]);
+    let mut found = BTreeSet::new();
+    let mut folders = vec![top.to_owned()];
     while let Some(folder) = folders.pop() {
         for entry in disk::entries(&folder) {
             found.extend(entry.strip_prefix(top).map(Path::to_owned));

@@ -1,10 +1,11 @@
-//! What goes from a folder of runs, and what never does.
+//! Tests which runs are pruned, and which never are.
 
 use super::*;
 
 const MB: u64 = 1_000_000;
 
-/// A run with a megabyte of history and one of data, which no file system packs.
+/// A run with a megabyte of history and one of data, both random so that no file system compresses
+/// them.
 fn run(out: &Path, second: u32, mark: Option<&str>) -> PathBuf {
     let run = out.join(format!("20260101T0000{second:02}Z-raft-1"));
     fs::create_dir_all(run.join("nodes/n1/data")).unwrap();
@@ -50,7 +51,8 @@ fn passes_go_first_then_data_then_findings_and_never_the_newest() {
 
 #[test]
 fn what_is_unmarked_renamed_linked_or_in_use_stays() {
-    let (out, elsewhere) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
+    let out = tempfile::tempdir().unwrap();
+    let elsewhere = tempfile::tempdir().unwrap();
     let out = out.path();
     let renamed = out.join("the-lost-write");
     fs::rename(run(out, 1, Some("violation")), &renamed).unwrap();
@@ -72,21 +74,22 @@ fn what_is_unmarked_renamed_linked_or_in_use_stays() {
 fn data_stay_after_anything_but_a_pass_up_to_a_size() {
     let out = tempfile::tempdir().unwrap();
     let all = [1, 2, 3].map(|second| run(out.path(), second, None));
-    thin(&all[0], RunOutcome::Pass, 2 * MB);
-    thin(&all[1], RunOutcome::Broken, 2 * MB);
-    thin(&all[2], RunOutcome::Violation, MB / 2);
+    prune_data(&all[0], RunOutcome::Pass, 2 * MB);
+    prune_data(&all[1], RunOutcome::Broken, 2 * MB);
+    prune_data(&all[2], RunOutcome::Violation, MB / 2);
     assert_eq!(megabytes(&all), [1, 2, 1]);
 }
 
 #[test]
 fn a_link_to_other_data_is_not_followed() {
-    let (out, elsewhere) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
+    let out = tempfile::tempdir().unwrap();
+    let elsewhere = tempfile::tempdir().unwrap();
     let other = run(elsewhere.path(), 0, None);
     for (second, part) in [(1, "nodes"), (2, "nodes/n1"), (3, "nodes/n1/data")] {
         let run = run(out.path(), second, Some("violation"));
         fs::remove_dir_all(run.join(part)).unwrap();
         std::os::unix::fs::symlink(other.join(part), run.join(part)).unwrap();
-        thin(&run, RunOutcome::Pass, 0);
+        prune_data(&run, RunOutcome::Pass, 0);
         assert!(run.join(part).is_symlink());
     }
     Runs::usual(out.path()).prune(out.path(), 0, 0);
