@@ -54,16 +54,18 @@ pub(crate) fn launch(
             Launch::Direct(Session::new(Threads::Many, maelstrom::run))
         }
         Some(LabKind::Compose) => {
-            // The runs of one command have the same file.
+            // All runs of a command use the same Compose file, so its notes are printed once.
             static TOLD: Once = Once::new();
-            let (target, file) = (target(spec)?, ResolvedFile::of(spec)?);
-            TOLD.call_once(|| file.notes().iter().for_each(|it| console::progress(it)));
+            let target = target(spec)?;
+            let file = ResolvedFile::of(spec)?;
+            TOLD.call_once(|| file.notes().iter().for_each(|note| console::progress(note)));
             Launch::Direct(Session::new(Threads::Many, async |plan, options| {
                 compose::run(plan, target, file, options).await
             }))
         }
         None => {
-            let (lab, known) = (&spec.lab, LabKind::names(|_| true).join(", "));
+            let lab = &spec.lab;
+            let known = LabKind::names(|_| true).join(", ");
             let why = anyhow!("this program cannot start the lab `{lab}`; it has {known}");
             return Err(Failure::usage(why));
         }
@@ -88,8 +90,8 @@ impl Launch {
         folder: &RunFolder,
         to_the_end: bool,
     ) -> Result<RunEnd, Failure> {
-        let (Launch::Direct(it) | Launch::InBox(it)) = self;
-        session::run(spec, it, folder.path(), to_the_end)
+        let (Launch::Direct(session) | Launch::InBox(session)) = self;
+        session::run(spec, session, folder.path(), to_the_end)
     }
 }
 
@@ -104,7 +106,7 @@ pub(crate) fn target_of(plan: &RunSpec) -> Result<Arc<dyn Target>, Failure> {
 }
 
 pub(crate) fn own_target(plan: &RunSpec) -> Result<OwnTarget, Failure> {
-    // What an earlier run left in the system is not to be read in this one.
+    // A fresh prefix for the keys keeps this run from reading what an earlier one wrote.
     let prefix = format!("t{:08x}-", chance::seed() & 0xffff_ffff);
     OwnTarget::of(plan, &prefix).map_err(|why| Failure::usage(anyhow!(why)))
 }

@@ -13,15 +13,15 @@ use testimony_engine::{Draft, Plan, RunSpec, TargetInfo};
 use crate::shell::console;
 use crate::shell::failure::{Failure, placed};
 
-/// The variables and the server that were typed over a plan.
+/// The values of `--set` and `--program`, which override a plan.
 #[derive(Debug, Default)]
 pub(crate) struct Overrides {
     pub(crate) variables: Vec<String>,
     pub(crate) server: Option<PathBuf>,
 }
 
-/// The plan. A mistake in the scenario is reported with its line. If the planted bug belongs to
-/// another target, the hint names that target.
+/// Resolves a draft into a plan. A mistake in the scenario is reported with its line. If the
+/// planted bug belongs to another target, the hint names that target.
 pub(crate) fn resolved(
     draft: Draft,
     info: &TargetInfo,
@@ -30,7 +30,8 @@ pub(crate) fn resolved(
     let bug = draft.bug.clone();
     let plan = Plan::resolve(draft, info);
     #[cfg(feature = "cli")]
-    let plan = plan.and_then(|mut it| testimony_systems::settle_isolation(&mut it).map(|()| it));
+    let plan =
+        plan.and_then(|mut plan| testimony_systems::settle_isolation(&mut plan).map(|()| plan));
     plan.and_then(RunSpec::try_from).map_err(|error| {
         let hint = None::<String>;
         #[cfg(feature = "cli")]
@@ -48,7 +49,7 @@ pub(crate) fn resolved(
 pub(crate) fn overridden(mut plan: RunSpec, overrides: &Overrides) -> Result<RunSpec, Failure> {
     let mut typed = Vec::new();
     for pair in &overrides.variables {
-        // The word is not quoted, since it may be a secret.
+        // The error does not quote the argument, which may be a secret.
         let pair = pair.split_once('=').context("--set takes NAME=VALUE");
         let (name, value) = pair.map_err(Failure::usage)?;
         let set = plan.set_variable(name, value).context("--set");
@@ -56,7 +57,8 @@ pub(crate) fn overridden(mut plan: RunSpec, overrides: &Overrides) -> Result<Run
         typed.push(name);
     }
     for (name, value) in plan.variables() {
-        let differs = std::env::var(&name).is_ok_and(|it| !it.is_empty() && it != value);
+        let differs =
+            std::env::var(&name).is_ok_and(|exported| !exported.is_empty() && exported != value);
         if differs && !typed.contains(&name.as_str()) {
             console::tell(&format!(
                 "warning: this run takes {name} from its plan and not from the environment; \

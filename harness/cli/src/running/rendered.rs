@@ -20,9 +20,10 @@ pub(crate) struct Rendered {
 impl Rendered {
     pub(crate) fn of(run: &JudgedRun) -> Self {
         let report = run.report_here();
-        let (warnings, markdown) = match Destination::here(false).is_github {
-            true => (report.warnings(), report.to_markdown()),
-            false => Default::default(),
+        let (warnings, markdown) = if Destination::here(false).is_github {
+            (report.warnings(), report.to_markdown())
+        } else {
+            Default::default()
         };
         Rendered {
             folder: run.folder().display().to_string(),

@@ -25,9 +25,9 @@ pub(crate) struct Runner<'a> {
     pub(crate) simulator: Simulator,
     /// Whether a run goes on after its first violation.
     pub(crate) to_the_end: bool,
-    /// Replaces the key of that name in every plan.
+    /// Overrides `require_recovery` in every plan.
     pub(crate) require_recovery: Option<Duration>,
-    /// Whether each plan is told before it begins.
+    /// Whether a summary of each plan is printed before it runs.
     pub(crate) announces: bool,
     /// Whether a finding of the virtual lab is run again, to see whether it is repeatable.
     pub(crate) repeats_findings: bool,
@@ -46,12 +46,12 @@ impl<'a> Runner<'a> {
         }
     }
 
-    /// From a plan to its report.
+    /// Runs a plan, judges it, and writes its report.
     pub(crate) fn perform(&mut self, plan: &RunSpec) -> Result<JudgedRun, Failure> {
         self.perform_after(plan, None)
     }
 
-    /// The same with a plan that comes from an earlier run, which does not make room for this one.
+    /// Runs a plan that comes from an `earlier` run, whose folder is kept from pruning meanwhile.
     pub(crate) fn repeat(
         &mut self,
         plan: &RunSpec,
@@ -131,7 +131,7 @@ pub(crate) fn headline(plan: &RunSpec) -> String {
             counted(plan.rate.into(), "operation")
         ),
     };
-    // The time of a shrunk plan is exact to the nanosecond.
+    // Round down to milliseconds, since the time of a shrunk plan is exact to the nanosecond.
     let time = Duration::new(plan.time.as_secs(), plan.time.subsec_millis() * 1_000_000);
     format!(
         "seed {}: {}{bug}, {}, {load}, {} in {}",
@@ -160,7 +160,7 @@ pub(crate) fn inputs(plan: &RunSpec) -> Vec<(String, String)> {
         .collect()
 }
 
-/// The seed and the plan, before anything happens.
+/// Prints the seed and a summary of the plan before the run begins.
 fn announce(plan: &RunSpec, folder: &RunFolder) {
     console::progress(&headline(plan));
     for (label, text) in inputs(plan) {
@@ -171,11 +171,12 @@ fn announce(plan: &RunSpec, folder: &RunFolder) {
         let names = virtual_lab
             .environment
             .keys()
-            .filter(|it| std::env::var_os(it).is_some());
+            .filter(|name| std::env::var_os(name).is_some());
         let names = Vec::from_iter(names.cloned()).join(", ");
-        let variables = match names.is_empty() {
-            true => names,
-            false => format!("; of your environment, programs get only {names}"),
+        let variables = if names.is_empty() {
+            names
+        } else {
+            format!("; of your environment, programs get only {names}")
         };
         console::progress(&format!(
             "interleaving {}{variables}",
@@ -188,7 +189,8 @@ fn announce(plan: &RunSpec, folder: &RunFolder) {
         }
         Property::Isolation(Some(level)) => {
             let asked = plan.isolation().map(|name| format!(" at isolation {name}"));
-            let (workload, asked) = (plan.workload.name, asked.unwrap_or_default());
+            let workload = plan.workload.name;
+            let asked = asked.unwrap_or_default();
             console::progress(&format!("workload {workload}{asked}, judged as {level}"));
         }
         _ => {}
@@ -196,16 +198,22 @@ fn announce(plan: &RunSpec, folder: &RunFolder) {
     let upgrades = plan
         .injections
         .iter()
-        .filter(|it| it.kind == FaultKind::RollingUpgrade);
-    let (upgrades, nodes) = (upgrades.count(), plan.node_names().len());
-    if upgrades < nodes && plan.description().is_some_and(|it| it.upgrade.is_some()) {
+        .filter(|injection| injection.kind == FaultKind::RollingUpgrade);
+    let upgrades = upgrades.count();
+    let nodes = plan.node_names().len();
+    if upgrades < nodes
+        && plan
+            .description()
+            .is_some_and(|system| system.upgrade.is_some())
+    {
         console::tell(&format!(
             "warning: this plan upgrades {upgrades} of {nodes} nodes; name rolling-upgrade in \
              --nemesis, and give it enough --time"
         ));
     }
     for injection in &plan.injections {
-        let (at, lasts) = (injection.at, injection.duration);
+        let at = injection.at;
+        let lasts = injection.duration;
         let span = testimony_engine::span::format;
         let lasts = if lasts.is_zero() {
             String::new()

@@ -1,8 +1,8 @@
-//! Which scenario a call is about, and what was typed over it.
+//! Finds a command's scenario, and overlays it with the options of the command line.
 //!
-//! A run that was meant for a system of one's own and tests another is green for ever. So a
-//! scenario that is here is not passed over, one that says nothing is refused, and where nothing
-//! names a system it is said which one was tested.
+//! A test that is meant for the user's system but runs another would always pass. So a scenario in
+//! the current folder is never ignored, an empty one is refused, and if nothing names a system, the
+//! output says which one was tested.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -15,7 +15,7 @@ use crate::files::run_folder::model::{self, SCENARIO as USUAL};
 use crate::shell::console;
 use crate::shell::failure::Failure;
 
-/// Said first and last where nothing names a system.
+/// Printed before and after a run for which the user has named no system.
 pub(crate) const BUNDLED: &str = "no target was given, so this run tests the Raft that comes with \
     Testimony; `testimony init` writes a scenario \
                                   for yours";
@@ -43,18 +43,20 @@ pub(crate) fn runs_a_program(draft: &Draft) -> bool {
     lab.is_some_and(|lab| lab.row().nodes == NodeSource::Stdio)
 }
 
-/// What was typed, over what a scenario says, if there is one.
+/// Overlays the scenario, if any, with the command line's options. If these choose another lab,
+/// what that lab cannot do is left out.
 pub(crate) fn over(path: Option<&Path>, typed: Draft) -> Result<Draft, Failure> {
     let (mut draft, written_for) = as_written(path, typed)?;
     let (Some(old), Some(lab)) = (written_for, draft.lab.clone()) else {
         return Ok(draft);
     };
-    let (old, new) = (LabKind::of(&old), LabKind::of(&lab));
+    let old = LabKind::of(&old);
+    let new = LabKind::of(&lab);
     if old.is_simulated() && !new.is_simulated() {
-        return Ok(outside(draft, &lab));
+        return Ok(for_real_lab(draft, &lab));
     }
     if old.row().has_addresses && new.row().has_interleavings {
-        // A place for the clients is how a system of the user's own asks for addresses.
+        // A user's own system gets addresses only if `clients_at` is set.
         let usual = draft.system.as_ref().map(|_| ClientPlace::default());
         draft.clients_at = draft.clients_at.or(usual);
         draft = only_possible(draft, &lab, &format!("only the {old} lab can do that"));
@@ -62,7 +64,8 @@ pub(crate) fn over(path: Option<&Path>, typed: Draft) -> Result<Draft, Failure> 
     Ok(draft)
 }
 
-/// The same as it was written, and the lab that the scenario names.
+/// Overlays the scenario with the command line's options, without adapting it to another lab. Also
+/// returns the lab that the scenario names.
 pub(crate) fn as_written(
     path: Option<&Path>,
     typed: Draft,
@@ -72,9 +75,12 @@ pub(crate) fn as_written(
     };
     let name = path.display().to_string();
     let text = fs::read_to_string(path).with_context(|| format!("{name} cannot be read"));
-    let is_plan = text.as_ref().is_ok_and(|it| Plan::from_toml(it).is_ok());
+    let is_plan = text
+        .as_ref()
+        .is_ok_and(|text| Plan::from_toml(text).is_ok());
     let scenario = text.and_then(|text| Draft::from_toml(&text).context(name.clone()));
-    let mut scenario = scenario.map_err(|error| Failure::usage(mistaken(path).unwrap_or(error)))?;
+    let mut scenario =
+        scenario.map_err(|error| Failure::usage(wrong_command_error(path).unwrap_or(error)))?;
     if scenario == Draft::default() {
         return Err(Failure::usage(anyhow!(
             "{name} has no settings; remove it, and `testimony init {name}` \
@@ -96,7 +102,7 @@ pub(crate) fn check_model_program(folder: &RunFolder) -> Result<(), Failure> {
     let Some(command) = folder
         .plan()
         .ok()
-        .and_then(|it| it.model_program().map(str::to_owned))
+        .and_then(|plan| plan.model_program().map(str::to_owned))
     else {
         return Ok(());
     };
@@ -104,7 +110,7 @@ pub(crate) fn check_model_program(folder: &RunFolder) -> Result<(), Failure> {
         return Ok(());
     }
     let [run, command] =
-        [folder.path().display().to_string(), command].map(|it| testimony_engine::quoted(&it));
+        [folder.path().display().to_string(), command].map(|word| testimony_engine::quoted(&word));
     let hint = format!("if you trust it: testimony check {run} --model-program {command}");
     Err(Failure::usage_with_hint(
         anyhow!("{run} is judged by a model program that {USUAL} does not name"),
@@ -117,8 +123,9 @@ pub(crate) fn is_plan(path: &Path) -> bool {
     fs::read_to_string(path).is_ok_and(|text| Plan::from_toml(&text).is_ok())
 }
 
-/// What to type for something that is no scenario, if another command takes it.
-fn mistaken(path: &Path) -> Option<anyhow::Error> {
+/// An error that names the right command, if `path` is a run's folder or a history and not a
+/// scenario.
+fn wrong_command_error(path: &Path) -> Option<anyhow::Error> {
     const HISTORIES: [&str; 8] = ["jsonl", "json", "edn", "csv", "txt", "log", "zst", "gz"];
     let name = testimony_engine::quoted(&path.display().to_string());
     if path.join("plan.toml").is_file() {
@@ -135,9 +142,9 @@ fn mistaken(path: &Path) -> Option<anyhow::Error> {
     })
 }
 
-/// A plan that was found in simulation, for another lab: without what only a simulation can do.
-/// It says so, and that the timing is not fixed there.
-fn outside(mut draft: Draft, lab: &str) -> Draft {
+/// Adapts a simulated plan to a real lab: removes what only a simulation can do, and warns that the
+/// timing will differ.
+fn for_real_lab(mut draft: Draft, lab: &str) -> Draft {
     console::tell(
         "this plan was made for the simulated lab; real messages, disks and clocks have other \
          timings, so the result may differ",

@@ -12,7 +12,7 @@ use crate::shell::console;
 use crate::shell::failure::Failure;
 use crate::shell::failure::stored::StoredFailure;
 
-/// The plan's secrets. One without a value is asked for.
+/// The plan's secrets. Fails with a hint if one of them has no value.
 pub(crate) fn of(plan: &RunSpec) -> Result<Secrets, Failure> {
     let hint = "export each, or give it with --set NAME=VALUE";
     let secrets = plan.secrets(&|name| env::var(name).ok());
@@ -34,7 +34,8 @@ pub(crate) fn settle(plan: &mut RunSpec) -> Result<Secrets, Failure> {
             plan.add_secret(&name, &value);
         }
     }
-    let (secrets, text) = (of(plan)?, plan.to_toml());
+    let secrets = of(plan)?;
+    let text = plan.to_toml();
     for (name, value) in secrets.values() {
         if value.trim().chars().count() < LENGTH_MIN {
             console::tell(&format!(
@@ -63,8 +64,8 @@ pub(crate) fn remove_from(folder: &Path, secrets: &Secrets) {
 pub(crate) fn redact(ended: Result<RunEnd, Failure>, secrets: &Secrets) -> Result<RunEnd, Failure> {
     match ended {
         Ok(mut run_end) => {
-            for death in &mut run_end.untested_reasons {
-                *death = secrets.redact(death).into_owned();
+            for reason in &mut run_end.untested_reasons {
+                *reason = secrets.redact(reason).into_owned();
             }
             Ok(run_end)
         }

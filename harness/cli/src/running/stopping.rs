@@ -18,10 +18,10 @@ use crate::shell::limits::Limits;
 
 const FORMS: &str = "write `finding`, a time such as 1.5s, op:N, injection:N, or a part of a \
                      logged line as log:TEXT or n1:TEXT";
-/// The lab records the answers that it has read at once within so many nanoseconds.
+/// Answers that the lab reads in one batch are recorded within this many nanoseconds.
 const BATCH: u64 = 50_000;
 
-/// A moment, as a person names it.
+/// The value of `--stop-at`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum When {
     Finding,
@@ -31,9 +31,9 @@ pub(crate) enum When {
     Log(Option<NodeName>, String),
 }
 
-/// A moment, as the recording knows it. Each lab finds its exact place.
+/// The moment of `--stop-at`, looked up in the recording. Each lab finds its exact place.
 pub(crate) enum Occasion {
-    /// With what happens then, in words.
+    /// A time, and a description of what happens then.
     Time(Nanos, String),
     Answer(RecordedAnswer),
     Log(Option<NodeName>, String),
@@ -43,7 +43,7 @@ pub(crate) enum Occasion {
 pub(crate) struct RecordedAnswer {
     pub(crate) operation: NumberedOperation,
     pub(crate) returned: Nanos,
-    /// When the other answers of its node returned that came right after it.
+    /// The return times of the same node's answers that were recorded right after this one.
     pub(crate) followers: Vec<Nanos>,
 }
 
@@ -51,13 +51,14 @@ impl FromStr for When {
     type Err = &'static str;
 
     fn from_str(text: &str) -> Result<Self, Self::Err> {
-        let is_node = |it: &str| {
-            it.strip_prefix('n')
-                .is_some_and(|it| it.parse::<u32>().is_ok())
+        let is_node = |name: &str| {
+            name.strip_prefix('n')
+                .is_some_and(|number| number.parse::<u32>().is_ok())
         };
-        let when = match text.split_once(':').map(|it| (it.0, it.1.trim())) {
+        let parts = text.split_once(':').map(|(kind, rest)| (kind, rest.trim()));
+        let when = match parts {
             None if text == "finding" => Some(When::Finding),
-            None => span::parse(text).ok().map(|it| When::Time(it.into())),
+            None => span::parse(text).ok().map(|time| When::Time(time.into())),
             Some((_, "")) => None,
             Some(("op", number)) => {
                 let number = number.trim_start_matches(['#', 'T']);
@@ -72,7 +73,7 @@ impl FromStr for When {
 }
 
 impl When {
-    /// Refuses what no run of the plan can have.
+    /// Refuses a log line of a node that the plan does not have.
     pub(crate) fn check(&self, plan: &RunSpec) -> Result<(), Failure> {
         match self {
             When::Log(Some(node), _) if !plan.node_names().contains(node) => {
@@ -104,13 +105,13 @@ impl When {
             When::Operation(number) => operation(&judge(artifacts()?)?.report(), *number),
             When::Injection(number) => {
                 let all = artifacts()?.injections;
-                let Some(it) = all.iter().find(|it| it.injection == *number) else {
+                let Some(record) = all.iter().find(|record| record.injection == *number) else {
                     let made = counted(all.len() as u64, "injection");
                     let why = format!("the run made {made}, and none has the number {number}");
                     return Err(refusal(&why));
                 };
-                let words = format!("before injection {number} ({})", it.name());
-                Ok(Occasion::Time(it.requested_at, words))
+                let words = format!("before injection {number} ({})", record.name());
+                Ok(Occasion::Time(record.requested_at, words))
             }
         }
     }
@@ -129,32 +130,39 @@ impl RecordedAnswer {
     }
 }
 
-/// The wrong answer, unless the report begins with a crash or a failed invariant. The answer has a
-/// number, and these have no other name.
+/// The moment of `--stop-at finding`: a crash or a failed invariant if there is one, and otherwise
+/// the wrong answer. A wrong answer can still be named as `op:N`, which the others cannot.
 fn finding(report: &Report<'_>) -> Result<Occasion, Failure> {
     let wrong = report
         .numbered_operations()
         .into_iter()
-        .find(|it| it.is_wrong);
+        .find(|operation| operation.is_wrong);
     let Some(wrong) = wrong else {
         let why = "the replay has no finding; name a time, an injection or a line of a log";
         return Ok(Occasion::Found(
             report.finding().ok_or_else(|| refusal(why))?.clone(),
         ));
     };
-    let crash = report.run.iter().flat_map(|it| &it.findings).find(|it| {
-        let is_crash = matches!(it.kind, FindingKind::Crash | FindingKind::Panic);
-        let is_invariant = matches!(it.kind, FindingKind::Assertion | FindingKind::Log);
-        (is_crash || is_invariant) && it.is_violation()
-    });
-    Ok(crash.map_or_else(|| answer(report, wrong), |it| Occasion::Found(it.clone())))
+    let crash = report
+        .run
+        .iter()
+        .flat_map(|run| &run.findings)
+        .find(|finding| {
+            let is_crash = matches!(finding.kind, FindingKind::Crash | FindingKind::Panic);
+            let is_invariant = matches!(finding.kind, FindingKind::Assertion | FindingKind::Log);
+            (is_crash || is_invariant) && finding.is_violation()
+        });
+    Ok(crash.map_or_else(
+        || answer(report, wrong),
+        |crash| Occasion::Found(crash.clone()),
+    ))
 }
 
 fn operation(report: &Report<'_>, number: usize) -> Result<Occasion, Failure> {
     let all = report.numbered_operations();
     let numbered = counted(all.len() as u64, "operation");
     let why = format!("the report numbers {numbered}, and none has the number {number}");
-    let found = all.into_iter().find(|it| it.number == number);
+    let found = all.into_iter().find(|operation| operation.number == number);
     Ok(answer(report, found.ok_or_else(|| refusal(&why))?))
 }
 
@@ -164,15 +172,15 @@ fn answer(report: &Report<'_>, operation: NumberedOperation) -> Occasion {
         return Occasion::Time(Nanos(operation.called), words);
     };
     let events = &report.recording.events;
-    let later = events[events.partition_point(|it| it.time <= Some(returned))..].iter();
-    let soon = later.take_while(|it| it.time < Some(returned + BATCH));
-    let is_of_its_node = |it: &&Event| {
-        let is_other = it.node.is_some() && it.node.as_deref() != operation.node.as_deref();
-        matches!(it.kind, Kind::Ok | Kind::Fail) && !is_other
+    let later = events[events.partition_point(|event| event.time <= Some(returned))..].iter();
+    let soon = later.take_while(|event| event.time < Some(returned + BATCH));
+    let is_of_its_node = |event: &&Event| {
+        let is_other = event.node.is_some() && event.node.as_deref() != operation.node.as_deref();
+        matches!(event.kind, Kind::Ok | Kind::Fail) && !is_other
     };
     let followers = soon
         .filter(is_of_its_node)
-        .filter_map(|it| it.time.map(Nanos));
+        .filter_map(|event| event.time.map(Nanos));
     Occasion::Answer(RecordedAnswer {
         followers: followers.collect(),
         returned: Nanos(returned),
@@ -180,8 +188,11 @@ fn answer(report: &Report<'_>, operation: NumberedOperation) -> Occasion {
     })
 }
 
-fn named(it: &NumberedOperation) -> String {
-    format!("operation {} (p{}: {})", it.number, it.process, it.label)
+fn named(operation: &NumberedOperation) -> String {
+    format!(
+        "operation {} (p{}: {})",
+        operation.number, operation.process, operation.label
+    )
 }
 
 /// The first line of a stopped replay's answer.
@@ -207,7 +218,8 @@ fn refusal(why: &str) -> Failure {
     Failure::usage(anyhow!("--stop-at: {why}"))
 }
 
-/// A private folder for a run that is not kept. It lasts as long as the first of the two.
+/// A private folder for a run that is not kept. It is removed when the returned `TempDir` is
+/// dropped.
 pub(crate) fn scratch(plan: &RunSpec) -> Result<(TempDir, RunFolder), Failure> {
     let place = tempfile::Builder::new()
         .prefix("testimony-replay-")

@@ -38,19 +38,19 @@ const SUPERVISOR: &str = "__box";
 const HARNESS: &str = "__boxed";
 /// In a finding's folder: its second run, if that differs.
 const SECOND: &str = "second";
-/// If it is set, each run leaves a list of its calls.
+/// The environment variable that makes each run write a list of its system calls.
 const TRACE: &str = "TESTIMONY_TRACE";
-/// The harness in the box had no time to write its summary.
+/// The reason given for a run that was ended before the harness in the box wrote its summary.
 const CUT_OFF: &str = "the run was interrupted, and was ended before it had healed its faults; its \
                        history is judged as far as it goes";
 
 /// A plan that is ready for the box.
 pub(crate) struct VirtualRun {
-    /// With its folder and environment, and without a stamp.
+    /// The plan, with its working folder and environment settled, and without a fingerprint.
     pub(crate) plan: RunSpec,
     surroundings: Surroundings,
     secrets: Secrets,
-    /// What an earlier run of the very same plan was.
+    /// The fingerprint of an earlier run of exactly this plan.
     recorded: Option<Fingerprint>,
     interrupted: Cell<bool>,
 }
@@ -63,11 +63,15 @@ impl VirtualRun {
             .as_ref()
             .and_then(|plan| plan.virtual_lab().ran.clone());
         let (surroundings, settled) = Surroundings::of(plan, earlier, fingerprint.as_ref())?;
+        // The command line's options may have changed the plan.
+        let is_same_plan =
+            |stored: RunSpec| stored.without_secrets() == plan.clone().without_secrets();
+        let recorded = match fingerprint {
+            Some(fingerprint) if stored.is_some_and(is_same_plan) => Some(fingerprint),
+            _ => None,
+        };
         Ok(VirtualRun {
-            // Typed options may have changed the plan.
-            recorded: fingerprint.filter(|_| {
-                stored.is_some_and(|it| it.without_secrets() == plan.clone().without_secrets())
-            }),
+            recorded,
             plan: settled.with_virtual_lab(|virtual_lab| virtual_lab.ran = None),
             surroundings,
             secrets: secrets::of(plan)?,
@@ -75,14 +79,15 @@ impl VirtualRun {
         })
     }
 
-    /// Runs it in the folder that holds its plan, and has it judged. It may repeat a finding.
+    /// Runs the plan in `folder`, and has `judge` judge it. With `repeats_findings`, a violation is
+    /// run again to see whether it is repeatable.
     pub(crate) fn perform(
         &self,
         folder: &RunFolder,
         repeats_findings: bool,
         judge: impl FnOnce(RunEnd) -> Result<JudgedRun, Failure>,
     ) -> Result<JudgedRun, Failure> {
-        let account = self.enter(folder, &self.order(folder)?, true)?;
+        let account = self.run_in_box(folder, &self.order(folder)?, true)?;
         let mut fingerprint =
             dependencies::fingerprint(&account, &self.surroundings, &self.secrets);
         if let Some(recorded) = &self.recorded {
@@ -109,8 +114,8 @@ impl VirtualRun {
         Ok(judged)
     }
 
-    /// A model program that is not here is looked for in the folder of the run that it judges. So a
-    /// run on the copies of an earlier one needs them in its own folder.
+    /// If this run uses an earlier run's copies of the project, copies them into its own folder,
+    /// where the judge looks for the model program.
     fn pass_on_carried_model(&self, folder: &RunFolder) -> Result<(), Failure> {
         let Some(project) = &self.surroundings.project else {
             return Ok(());
@@ -160,23 +165,25 @@ impl VirtualRun {
         if self
             .recorded
             .as_ref()
-            .is_some_and(|it| it.digest == fingerprint.digest)
+            .is_some_and(|recorded| recorded.digest == fingerprint.digest)
         {
             return Some(true);
         }
         console::progress("a finding: running it again, to see whether it is repeatable");
         let second = RunFolder::make_at(&folder.file(SECOND), &self.plan).ok()?;
         let account = self
-            .enter(&second, &self.order(&second).ok()?, false)
-            .inspect_err(|it| console::tell(&it.to_string()));
+            .run_in_box(&second, &self.order(&second).ok()?, false)
+            .inspect_err(|failure| console::tell(&failure.to_string()));
         let history = |folder: &RunFolder| fs::read(folder.file("history.jsonl")).ok();
-        let is_same = account
-            .ok()
-            .filter(|_| !self.was_interrupted())
-            .map(|account| {
+        let is_same = match account {
+            Ok(account) if !self.was_interrupted() => {
                 let is_equal = dependencies::hex(account.digest) == fingerprint.digest;
-                is_equal && account.preempted.is_empty() && history(folder) == history(&second)
-            });
+                Some(
+                    is_equal && account.preempted.is_empty() && history(folder) == history(&second),
+                )
+            }
+            _ => None,
+        };
         if is_same != Some(false) {
             console::warn_on_error(disk::remove(second.path()));
         }
@@ -196,10 +203,11 @@ impl VirtualRun {
     fn order(&self, folder: &RunFolder) -> Result<Order, Failure> {
         let virtual_lab = self.plan.virtual_lab();
         let mut order = order(&["--quiet", HARNESS], folder.path())?;
-        (order.seed, order.interleaving) = (self.plan.seed, virtual_lab.interleaving);
+        order.seed = self.plan.seed;
+        order.interleaving = virtual_lab.interleaving;
         order.environment = surroundings::fixed_environment();
         order.environment.extend(virtual_lab.environment.clone());
-        // The order reaches the box through a pipe.
+        // The order may hold secrets, because it reaches the box through a pipe and not a file.
         order.environment.extend(self.secrets.values().clone());
         let data = |node| format!("nodes/{node}/data").into();
         order.in_memory = self.plan.node_names().into_iter().map(data).collect();
@@ -214,9 +222,16 @@ impl VirtualRun {
         Ok(order)
     }
 
-    fn enter(&self, folder: &RunFolder, order: &Order, is_first: bool) -> Result<Account, Failure> {
+    fn run_in_box(
+        &self,
+        folder: &RunFolder,
+        order: &Order,
+        is_first: bool,
+    ) -> Result<Account, Failure> {
         let mut watcher = Watcher::of(&self.plan, folder.path(), &self.secrets);
-        watcher.warnings.take_if(|_| !is_first);
+        if !is_first {
+            watcher.warnings = None;
+        }
         let account = testimony_box::run(supervisor()?, order, &mut watcher);
         watcher.tell_warnings();
         secrets::remove_from(folder.path(), &self.secrets);
@@ -232,9 +247,11 @@ pub(crate) fn portable(plan: &RunSpec) -> RunSpec {
     if !plan.lab_kind().row().has_interleavings {
         return plan.clone();
     }
-    plan.with_virtual_lab(|it| {
-        (it.folder, it.ran) = (None, None);
-        it.environment
+    plan.with_virtual_lab(|settings| {
+        settings.folder = None;
+        settings.ran = None;
+        settings
+            .environment
             .retain(|name, _| !SEARCH_PATHS.contains(&name.as_str()));
     })
 }
@@ -253,7 +270,7 @@ pub(crate) fn obstacle() -> Option<String> {
     }
 }
 
-/// Calls this program in the box.
+/// An order for the box to run this program with these arguments.
 fn order(words: &[&str], folder: &Path) -> Result<Order, Failure> {
     let command = [paths::PROGRAM]
         .iter()
@@ -273,7 +290,7 @@ fn supervisor() -> Result<Command, Failure> {
 
 /// The failure of the harness in the box, with the paths of this machine.
 fn take_failure(folder: &RunFolder) -> Option<StoredFailure> {
-    // Its warnings have been told.
+    // The warnings in this file have been printed already.
     let _ = fs::remove_file(folder.file(paths::OUTPUT));
     let mut failure = StoredFailure::take(&folder.file(stored::FILE))?;
     failure.why = failure
@@ -291,13 +308,13 @@ fn run_end(
     account: &Account,
     failure: Option<StoredFailure>,
 ) -> Result<RunEnd, Failure> {
-    let has_events = fs::metadata(folder.file("history.jsonl")).is_ok_and(|it| it.len() > 0);
+    let has_events =
+        fs::metadata(folder.file("history.jsonl")).is_ok_and(|history| history.len() > 0);
     let why = match &account.ending {
         Ending::Exited(0) => return folder.run_end().map_err(Failure::Broken),
         Ending::Stalled(why) if has_events => {
-            let untested_reasons = vec![why.clone()];
             return Ok(RunEnd {
-                untested_reasons,
+                untested_reasons: vec![why.clone()],
                 broke_off: Some(BreakOff::VirtualLab),
                 ..RunEnd::default()
             });
@@ -309,11 +326,10 @@ fn run_end(
                  without a pause. If it is meant to, raise `findings.patience`"
             );
             if has_events {
-                let (untested_reasons, spinning) = (vec![why], Some(node));
                 return Ok(RunEnd {
-                    untested_reasons,
+                    untested_reasons: vec![why],
                     broke_off: Some(BreakOff::VirtualLab),
-                    spinning,
+                    spinning: Some(node),
                     ..RunEnd::default()
                 });
             }
@@ -335,8 +351,8 @@ fn run_end(
     Err(with_differences(StoredFailure::broken(why), account))
 }
 
-/// The failure, and how the box has differed from Linux, which may be its cause. So the run is
-/// broken, also if the harness has refused its plan.
+/// Adds to a failure how the box has differed from Linux. That may be the cause, so even a usage
+/// error becomes a broken run.
 fn with_differences(failure: StoredFailure, account: &Account) -> Failure {
     let mut broken = StoredFailure::broken(failure.why);
     broken.broke_off = failure.broke_off;

@@ -1,11 +1,11 @@
-//! Follows what another copy of this program says into a file, so that a warning is told when it is
-//! given, and not when that process ends.
+//! Follows the file to which a child process writes its warnings, so that they are printed at once
+//! and not when it ends.
 
 use std::fs::File;
 use std::io::{Read, Seek, SeekFrom};
 use std::path::PathBuf;
 
-/// The lines of such a file. The failure that ends that process comes in a file of its own.
+/// A reader of a child process's warnings. Its final failure comes in a separate file.
 pub(crate) struct Warnings {
     path: PathBuf,
     /// How many bytes have been handed on.
@@ -26,10 +26,10 @@ impl Warnings {
             file.read_to_end(&mut bytes)
         });
         let lines = bytes.split_inclusive(|byte| *byte == b'\n');
-        let lines = lines.take_while(|it| it.ends_with(b"\n"));
-        let lines = lines.inspect(|it| self.read += it.len() as u64);
-        let lines = lines.map(|it| String::from_utf8_lossy(it).trim_end().to_owned());
-        lines.filter(|it| !it.is_empty()).collect()
+        let lines = lines.take_while(|line| line.ends_with(b"\n"));
+        let lines = lines.inspect(|line| self.read += line.len() as u64);
+        let lines = lines.map(|line| String::from_utf8_lossy(line).trim_end().to_owned());
+        lines.filter(|line| !line.is_empty()).collect()
     }
 }
 

@@ -10,7 +10,8 @@ use crate::shell::console::Bar;
 pub(crate) struct Display {
     bar: Option<Bar>,
     phase: Option<Phase>,
-    /// The lab does not see the calls of a workload program, and reads no keys after it.
+    /// Whether the lab sees the calls. It does not with a workload program, and then makes no final
+    /// reads.
     sees_calls: bool,
 }
 
@@ -25,14 +26,15 @@ impl Display {
         }
     }
 
-    /// Called about ten times a second.
+    /// Updates the display. The lab calls this about ten times a second.
     pub(crate) fn show(&mut self, progress: &Progress) {
         match &self.bar {
             Some(bar) => {
                 let passed = u64::try_from(progress.elapsed.as_millis()).unwrap_or(u64::MAX);
                 bar.show(passed, line(progress, self.sees_calls));
                 if progress.phase == Phase::Done {
-                    (self.bar, self.phase) = (None, Some(Phase::Done));
+                    self.bar = None;
+                    self.phase = Some(Phase::Done);
                 }
             }
             None => self.tell_phase(progress),
@@ -106,15 +108,15 @@ mod tests {
             text,
             "faults  600 ok 4 failed 2 unknown  210/s  n2 leads term 7  [halves]"
         );
-        let led_by_nobody = Progress {
+        let without_leader = Progress {
             leader: None,
             term: None,
             ..progress
         };
-        assert!(line(&led_by_nobody, true).contains("210/s  no leader  [halves]"));
+        assert!(line(&without_leader, true).contains("210/s  no leader  [halves]"));
         let leaderless = Progress {
             leaderless: true,
-            ..led_by_nobody
+            ..without_leader
         };
         assert!(line(&leaderless, true).ends_with("210/s  [halves]"));
     }

@@ -24,7 +24,7 @@ const EXTERNAL_DEADLINE: Duration = Duration::from_secs(30);
 /// How many threads a lab's runtime has.
 #[derive(Clone, Copy)]
 pub(crate) enum Threads {
-    /// Waking another thread for each call and each reply costs more than the call.
+    /// A single thread, since waking another for each call and reply costs more than the call.
     One,
     /// For a lab with work that blocks, such as entering a namespace.
     Many,
@@ -72,8 +72,10 @@ pub(crate) fn run(
         launcher,
         progress: Box::new(move |progress| display.show(progress)),
         interrupts,
-        start_deadline: setup.and_then(|it| it.timeout).unwrap_or(usual_deadline),
-        // Whether they stay depends on the verdict.
+        start_deadline: setup
+            .and_then(|setup| setup.timeout)
+            .unwrap_or(usual_deadline),
+        // The nodes' data are removed later, depending on the verdict.
         keep_data: true,
     };
     let mut runtime = match session.threads {
@@ -88,7 +90,7 @@ pub(crate) fn run(
     let interrupter = Interrupter::new(interrupt);
     let watcher = (!to_the_end && StopOnViolation::can_watch(plan))
         .then(|| StopOnViolation::start(plan, folder, interrupter.clone()));
-    runtime.spawn(forward_interrupts(interrupter, healing(plan)));
+    runtime.spawn(forward_interrupts(interrupter, interrupt_message(plan)));
     let ended = (session.start)(&runtime, plan, options);
     let stopped_early = watcher.and_then(StopOnViolation::end);
     if let Err(error @ LabError::Client(_)) = &ended {
@@ -109,7 +111,11 @@ pub(crate) fn run(
         summary,
         untested_reasons,
         stopped_early,
-        called_in: run_folder::here().filter(|_| has_commands),
+        called_in: if has_commands {
+            run_folder::here()
+        } else {
+            None
+        },
         ..RunEnd::default()
     })
 }
@@ -131,9 +137,9 @@ fn broke_off(error: LabError, folder: &Path) -> Failure {
     Failure::Broken(anyhow::Error::new(error).context(context))
 }
 
-/// What a single run says of an interrupt. A copy of this program says nothing, since the process
-/// that started it has heard the same signal and has said so.
-pub(crate) fn healing(plan: &RunSpec) -> Option<&'static str> {
+/// The message to print at an interrupt. `None` in a child process, since its parent gets the same
+/// signal and prints one.
+pub(crate) fn interrupt_message(plan: &RunSpec) -> Option<&'static str> {
     if program::is_delegate() {
         None
     } else if plan.workload_program().is_some() {
@@ -145,13 +151,13 @@ pub(crate) fn healing(plan: &RunSpec) -> Option<&'static str> {
 
 /// The first interrupt ends the run early, with heal and final reads; the second at once. The run's
 /// own runtime listens, because a further thread would change the runs of the virtual lab.
-async fn forward_interrupts(interrupter: Interrupter, healing: Option<&'static str>) {
+async fn forward_interrupts(interrupter: Interrupter, interrupt_message: Option<&'static str>) {
     let Ok(mut signals) = Signals::new(true) else {
         return;
     };
     loop {
         signals.next().await;
-        if let Some(line) = healing {
+        if let Some(line) = interrupt_message {
             console::tell(line);
         }
         if !interrupter.interrupt() {

@@ -40,13 +40,14 @@ impl Interrupter {
         }
     }
 
-    /// A person interrupts the run. Whether it still heard that.
+    /// Passes on an interrupt by the user. Returns whether the run was still listening.
     pub(crate) fn interrupt(&self) -> bool {
         self.interrupted.store(true, Ordering::Relaxed);
         self.interrupt.send(()).is_ok()
     }
 
-    /// A violation interrupts the run, unless it has been interrupted.
+    /// Interrupts the run for a violation, unless it is interrupted already. Returns whether it
+    /// did.
     fn interrupt_once(&self) -> bool {
         !self.interrupted.swap(true, Ordering::Relaxed) && self.interrupt.send(()).is_ok()
     }
@@ -59,8 +60,9 @@ pub(crate) struct StopOnViolation {
 }
 
 impl StopOnViolation {
-    /// Not under a weaker promise: the live check would stop at a stale read that it allows. It
-    /// also knows no model of the user's, and does not see the calls of a workload program.
+    /// Whether the live check can judge this plan. It would stop at a stale read that a weaker
+    /// promise allows, knows no model of the user's, and does not see the calls of a workload
+    /// program.
     pub(crate) fn can_watch(plan: &RunSpec) -> bool {
         plan.promise().is_none() && plan.keys().own_test.workload.is_none()
     }
@@ -71,7 +73,8 @@ impl StopOnViolation {
         let history = folder.join("history.jsonl");
         let live = Live::new(history.display().to_string(), &as_recorded(plan));
         let thread = thread::spawn(move || match watch(&history, live, &is_over) {
-            Ok(found) => found.filter(|_| stop(&interrupter)),
+            Ok(Some(found)) if stop(&interrupter) => Some(found),
+            Ok(_) => None,
             Err(failure) => {
                 console::tell(&format!("warning: the run is no longer watched: {failure}"));
                 None
@@ -80,7 +83,7 @@ impl StopOnViolation {
         StopOnViolation { over, thread }
     }
 
-    /// The run is over. What ended it, if it was this.
+    /// Stops watching. Returns the violation for which this watcher stopped the run, if any.
     pub(crate) fn end(self) -> Option<StoppedEarly> {
         drop(self.over);
         self.thread.join().unwrap_or_else(|_| {
@@ -115,8 +118,7 @@ fn watch(
         let Some(tail) = &mut tail else { continue };
         tail.read(|bytes| {
             live.feed(bytes)?;
-            // A judgement that lags behind is not awaited, since the whole history is judged again
-            // now.
+            // Once the run is over, skip the rest: the whole history is about to be judged anyway.
             Ok(live.violation().is_some() || is_over.try_recv() == Err(TryRecvError::Disconnected))
         })?;
         live.catch_up(false)?;

@@ -11,7 +11,7 @@ use crate::running::scenario_file;
 use crate::shell::console;
 use crate::shell::failure::Failure;
 
-/// What can be tested of the target that a draft is about.
+/// Looks up the draft's target, with its labs, models and faults.
 pub(crate) fn info(draft: &Draft) -> Result<TargetInfo, Failure> {
     let name = target_name(draft);
     match &draft.description() {
@@ -42,15 +42,16 @@ pub(crate) fn find_server(plan: &mut RunSpec) -> Result<(), Failure> {
     let server = &plan.keys().server;
     // A plan of the virtual lab keeps the `PATH` of its first run, and so the server found there.
     let keeps_path = plan.virtual_lab().environment.contains_key("PATH");
-    let recorded = server.ran.as_ref().map(|it| Path::new(&it.path));
-    let recorded = recorded.filter(|it| keeps_path && it.is_file());
+    let recorded = server.ran.as_ref().map(|ran| Path::new(&ran.path));
+    let recorded = recorded.filter(|path| keeps_path && path.is_file());
     let chosen = server.program.as_deref().map(Path::new).or(recorded);
     let found = testimony_systems::server_program(&plan.target, chosen);
     let Some(found) = found.map_err(Failure::usage)? else {
         return Ok(());
     };
-    if let Some(earlier) = plan.keys().server.ran.as_ref().filter(|it| **it != found) {
-        let (earlier, found) = (server_line(earlier), server_line(&found));
+    if let Some(earlier) = plan.keys().server.ran.as_ref().filter(|ran| **ran != found) {
+        let earlier = server_line(earlier);
+        let found = server_line(&found);
         console::tell(&format!(
             "warning: this plan ran {earlier}, and now runs {found}"
         ));
@@ -62,8 +63,8 @@ pub(crate) fn find_server(plan: &mut RunSpec) -> Result<(), Failure> {
 /// Names the target that has the planted bug or the lab which this one lacks.
 pub(super) fn hint(error: &PlanError, info: &TargetInfo, bug: Option<String>) -> Option<String> {
     let missing = bug.filter(|bug| info.bug(bug).is_none());
-    let has_it = |info: &TargetInfo| missing.as_ref().is_some_and(|bug| info.bug(bug).is_some());
-    let other = targets().into_iter().find(has_it);
+    let has_bug = |info: &TargetInfo| missing.as_ref().is_some_and(|bug| info.bug(bug).is_some());
+    let other = targets().into_iter().find(has_bug);
     let hint = other.map(|info| format!("{} has that bug: --target {0}", info.name));
     let lacks_lab = matches!(error, PlanError::Unknown { what: "lab", .. });
     hint.or((lacks_lab && info.name == scenario::NAME).then(|| {
@@ -71,14 +72,10 @@ pub(super) fn hint(error: &PlanError, info: &TargetInfo, bug: Option<String>) ->
     }))
 }
 
-/// A simulated run looks for no program, and so would not refuse one.
+/// Checks `--program` for a simulated run, which starts no server and would otherwise ignore it.
 pub(super) fn refuse_unused_server(plan: &RunSpec) -> Result<(), Failure> {
-    if let Some(path) = plan
-        .keys()
-        .server
-        .program
-        .as_ref()
-        .filter(|_| plan.lab_kind().is_simulated())
+    if let Some(path) = plan.keys().server.program.as_ref()
+        && plan.lab_kind().is_simulated()
     {
         testimony_systems::server_program(&plan.target, Some(path.as_ref()))
             .map_err(Failure::usage)?;

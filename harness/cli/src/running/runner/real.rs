@@ -11,7 +11,8 @@ use crate::running::virtual_lab::VirtualRun;
 use crate::running::{buffering, planning, secrets};
 use crate::shell::failure::Failure;
 
-/// A plan that cannot be started is refused before it has a folder.
+/// Runs the plan in its lab, and judges it. A plan that cannot be started is refused before it gets
+/// a folder.
 pub(super) fn perform(
     runner: &mut Runner<'_>,
     mut spec: RunSpec,
@@ -38,13 +39,13 @@ pub(super) fn perform(
     })
 }
 
-/// Is the harness in the box of the virtual lab. It only records, and goes on to the end: a stop at
-/// the first violation would come at a moment of real time.
+/// The entry point of the harness inside the box of the virtual lab. It only records, and goes on
+/// to the end: a stop at the first violation would come at a moment of real time.
 pub(crate) fn run_in_the_box() -> Result<(), Failure> {
     let folder = RunFolder::open(testimony_box::paths::FOLDER.as_ref())?;
     let mut spec = folder.plan().map_err(Failure::Broken)?;
     // The box has another working folder, and may have another `PATH`.
-    spec.change_keys(|keys| keys.server.program = keys.server.ran.clone().map(|it| it.path));
+    spec.change_keys(|keys| keys.server.program = keys.server.ran.clone().map(|ran| ran.path));
     let ended = labs::launch(&spec, labs::target_of)?.run_here(&spec, &folder, true);
     folder.close(&secrets::redact(ended, &secrets::of(&spec)?)?)
 }

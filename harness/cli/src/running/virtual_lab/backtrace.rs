@@ -14,21 +14,21 @@ use crate::shell::console;
 use crate::shell::failure::Failure;
 use crate::shell::failure::stored::StoredFailure;
 
-/// Arguments may hold secrets. The user has not asked for this gdb, so it runs no scripts and
-/// downloads no symbols.
+/// The gdb command that prints a backtrace. It hides the arguments of frames, which may hold
+/// secrets. The user has not asked for this gdb, so it runs no scripts and downloads no symbols.
 const GDB: &str = "gdb -batch -nx -iex 'set auto-load off' -iex 'set debuginfod enabled off' \
                    -iex 'set print frame-arguments presence' -iex 'set print address off' \
                    -ex 'backtrace 32' 2>/dev/null";
-/// The symbols of a large program take long to read.
+/// The time limit for gdb, which takes long to read the symbols of a large program.
 const LIMIT: Duration = Duration::from_secs(60);
 
 impl VirtualRun {
     /// Extends the evidence of the run's first crash, if it has one and gdb is installed.
     pub(super) fn add_backtrace(&self, folder: &RunFolder, account: &Account) {
         let mut findings = folder.findings().unwrap_or_default();
-        let mut violations = findings.iter_mut().filter(|it| it.is_violation());
-        let first =
-            violations.find_map(|it| Some((breakpoints::death(it, &account.landmarks)?, it)));
+        let mut violations = findings.iter_mut().filter(|finding| finding.is_violation());
+        let first = violations
+            .find_map(|finding| Some((breakpoints::death(finding, &account.landmarks)?, finding)));
         if let Some((death, crash)) = first
             && let Some(lines) = self.backtrace(death, account)
         {
@@ -61,7 +61,13 @@ impl VirtualRun {
         console::progress("a crash: running it again, to take its backtrace");
         match self.frames_at(death.point, account) {
             // A Go program dies on its runtime's own stack, and has logged the trace that matters.
-            Ok(frames) if frames.iter().any(|it| it.contains(" runtime.fatalpanic")) => None,
+            Ok(frames)
+                if frames
+                    .iter()
+                    .any(|frame| frame.contains(" runtime.fatalpanic")) =>
+            {
+                None
+            }
             Ok(frames) => {
                 let node = breakpoints::node_on(death.host);
                 Some(
@@ -81,20 +87,21 @@ impl VirtualRun {
 
     fn frames_at(&self, point: Point, account: &Account) -> Result<Vec<String>, Failure> {
         let run = self.run_to(Breakpoint::Point(point), account)?;
-        let Some((_, process)) = run.processes().next().filter(|_| run.is_same) else {
-            return Err(Failure::Broken(anyhow!("its replay was another run")));
+        let process = match run.processes().next() {
+            Some((_, process)) if run.is_same => process,
+            _ => return Err(Failure::Broken(anyhow!("its replay was another run"))),
         };
         let (reader, writer) = io::pipe()?;
         let output = thread::Builder::new().spawn(|| io::read_to_string(reader))?;
         let gdb = debugger::attached_to(GDB, process.process, process.thread);
         debugger::run(&gdb, writer.into(), LIMIT)?;
         let output = output.join().ok().transpose()?.unwrap_or_default();
-        // The files of a run are the same in every replay, and the numbers of processes are not.
+        // Remove the process id, so that every replay writes the same files.
         let output = output.replace(&format!("/proc/{}/root", process.thread), "");
         // gdb also prints the innermost frame when it selects the thread.
         let backtrace = &output[output.rfind("\n#0 ").unwrap_or(0)..];
-        let frames = backtrace.lines().filter(|it| it.starts_with('#'));
-        let frames = Vec::from_iter(frames.map(|it| self.secrets.redact(it).into_owned()));
+        let frames = backtrace.lines().filter(|line| line.starts_with('#'));
+        let frames = Vec::from_iter(frames.map(|frame| self.secrets.redact(frame).into_owned()));
         if frames.is_empty() {
             let why = "gdb printed none; replay with --stop-at finding --exec 'gdb -batch -ex bt' \
                        to see why";

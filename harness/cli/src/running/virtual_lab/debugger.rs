@@ -8,11 +8,12 @@ use std::{fs, io};
 use crate::shell::interrupts;
 use crate::shell::stopwatch::Stopwatch;
 
-/// Kills its process group when its input ends, as it does at `kill -9` of this program.
+/// A shell script that kills its process group when its input closes, even after `kill -9` of this
+/// program.
 const GUARD: &str = "trap '' HUP INT TERM TTIN TTOU; read line; kill -9 0";
 /// These end a command of the shell.
 const SEPARATORS: [char; 4] = [';', '|', '&', '\n'];
-const LOOK_EVERY: Duration = Duration::from_millis(10);
+const POLL_INTERVAL: Duration = Duration::from_millis(10);
 
 /// Gives a shell command that begins with gdb or py-spy the options that attach it to the process.
 pub(crate) fn attached_to(command: &str, process: i32, thread: i32) -> String {
@@ -27,10 +28,12 @@ pub(crate) fn attached_to(command: &str, process: i32, thread: i32) -> String {
                 ("--nonblocking", " --nonblocking"),
                 ("{pid}", " --pid {pid}"),
             ];
-            let missing = options.into_iter().filter(|it| !typed.contains(it.0));
+            let missing = options
+                .into_iter()
+                .filter(|(marker, _)| !typed.contains(marker));
             format!(
                 "{program} {action}{}{rest}",
-                String::from_iter(missing.map(|it| it.1))
+                String::from_iter(missing.map(|(_, option)| option))
             )
         }
         _ => command.to_owned(),
@@ -38,7 +41,8 @@ pub(crate) fn attached_to(command: &str, process: i32, thread: i32) -> String {
     attached_to.replace("{pid}", &process.to_string())
 }
 
-/// The program and its libraries have the paths of the box, whose mounts gdb enters only as root.
+/// The options that attach gdb to a thread in the box. Symbols are read through `/proc`, because
+/// gdb enters the box's mounts only as root.
 fn gdb_options(process: i32, thread: i32) -> String {
     let symbols = format!("-iex 'set sysroot /proc/{thread}/root' -se /proc/{thread}/exe");
     // gdb numbers the threads in this order. It refuses a process whose first thread has ended.
@@ -47,16 +51,19 @@ fn gdb_options(process: i32, thread: i32) -> String {
         .flatten();
     let place = threads
         .flatten()
-        .position(|it| it.file_name() == *thread.to_string());
-    match place.filter(|_| fs::read_link(format!("/proc/{process}/exe")).is_ok()) {
-        Some(place @ 1..) => format!("{symbols} -p {process} -ex 'thread {}'", place + 1),
+        .position(|task| task.file_name() == *thread.to_string());
+    let has_first_thread = || fs::read_link(format!("/proc/{process}/exe")).is_ok();
+    match place {
+        Some(place @ 1..) if has_first_thread() => {
+            format!("{symbols} -p {process} -ex 'thread {}'", place + 1)
+        }
         _ => format!("{symbols} -p {thread}"),
     }
 }
 
 fn first_word(text: &str) -> (&str, &str) {
     let text = text.trim_start();
-    let end = text.find(|it: char| it.is_whitespace() || SEPARATORS.contains(&it));
+    let end = text.find(|letter: char| letter.is_whitespace() || SEPARATORS.contains(&letter));
     text.split_at(end.unwrap_or(text.len()))
 }
 
@@ -72,9 +79,10 @@ pub(crate) fn run(command: &str, output: Stdio, limit: Duration) -> io::Result<O
         .stdin(Stdio::null())
         .stdout(output)
         .spawn()?;
-    let (stopwatch, mut status) = (Stopwatch::start(), None);
+    let stopwatch = Stopwatch::start();
+    let mut status = None;
     while status.is_none() && interrupts::count() == 0 && !stopwatch.left_of(limit).is_zero() {
-        std::thread::park_timeout(LOOK_EVERY);
+        std::thread::sleep(POLL_INTERVAL);
         status = child.try_wait()?;
     }
     // Waiting closes the guard's input.

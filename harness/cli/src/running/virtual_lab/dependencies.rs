@@ -15,7 +15,7 @@ use super::surroundings::{HOLDS_SECRET, Surroundings};
 /// The features that C libraries and runtimes choose their code by, as Linux names them.
 const FEATURES: &str = "adx aes avx avx2 avx512_vnni avx512bw avx512cd avx512dq avx512f avx512vl \
     bmi1 bmi2 erms fma fsrm movbe pclmulqdq popcnt rdrand rdseed rtm sha_ni sse4_1 sse4_2 ssse3 vaes";
-/// So many files are named in one line.
+/// The most names that one line of differences lists.
 const NAMED_MAX: usize = 6;
 
 pub(super) fn fingerprint(
@@ -24,13 +24,15 @@ pub(super) fn fingerprint(
     secrets: &Secrets,
 ) -> Fingerprint {
     let hashed = |path: &std::path::PathBuf| {
-        let (name, file) = (path.display().to_string(), surroundings.locate(path)?);
+        let name = path.display().to_string();
+        let file = surroundings.locate(path)?;
         let is_secret = path.starts_with(paths::PROJECT)
             && (secrets.occur_in(&name) || testimony_lab::holds_secret(&file, secrets).ok()?);
         // The hash of a small file would let a reader test guesses of the secret.
-        let hash = match is_secret {
-            true => HOLDS_SECRET.to_owned(),
-            false => hash(&file)?,
+        let hash = if is_secret {
+            HOLDS_SECRET.to_owned()
+        } else {
+            hash(&file)?
         };
         Some((secrets.redact(&name).into_owned(), hash))
     };
@@ -42,7 +44,7 @@ pub(super) fn fingerprint(
         .unwrap_or_default();
     let features = FEATURES
         .split(' ')
-        .filter(|it| flags.split(' ').any(|flag| flag == *it));
+        .filter(|feature| flags.split(' ').any(|flag| flag == *feature));
     let mut fingerprint = Fingerprint::default();
     fingerprint.digest = hex(account.digest);
     fingerprint.unknown_calls.clone_from(&account.unknown_calls);
@@ -71,7 +73,7 @@ fn hash(path: &Path) -> Option<String> {
     }
 }
 
-/// Says whether a replay was the recorded run, and what it found otherwise than recorded.
+/// Says whether a replay was the recorded run, and how its programs, files and machine differ.
 pub(super) fn compare(then: &Fingerprint, now: &Fingerprint) -> String {
     let differences = differences(then, now);
     let listed: String = differences
@@ -105,9 +107,9 @@ fn differences(then: &Fingerprint, now: &Fingerprint) -> Vec<String> {
             lines.push(format!("{what} is {now}, and was {then}"));
         }
     }
-    let [had, has] = [then, now].map(|it| BTreeSet::from_iter(it.processor.split_whitespace()));
+    let [had, has] = [then, now].map(|run| BTreeSet::from_iter(run.processor.split_whitespace()));
     let [was_read, is_read] =
-        [then, now].map(|it| BTreeSet::from_iter(it.files.keys().map(String::as_str)));
+        [then, now].map(|run| BTreeSet::from_iter(run.files.keys().map(String::as_str)));
     let both = was_read.intersection(&is_read).copied();
     let changed = both
         .filter(|path| then.files[*path] != now.files[*path])
@@ -120,7 +122,8 @@ fn differences(then: &Fingerprint, now: &Fingerprint) -> Vec<String> {
         ("read now and not then", &is_read - &was_read),
     ] {
         let mut names = Vec::from_iter(names);
-        // Programs and the project say more than a runtime's many small files.
+        // List programs and the project's files first: they matter more than a runtime's many small
+        // files.
         names.sort_by_key(|name| (!name.starts_with("/box"), !name.contains("/bin/")));
         let more = names.len().saturating_sub(NAMED_MAX);
         let more = if more > 0 {
@@ -142,10 +145,11 @@ mod tests {
 
     fn fingerprint(digest: &str, processor: &str, files: &[(&str, &str)]) -> Fingerprint {
         let mut fingerprint = Fingerprint::default();
-        (fingerprint.digest, fingerprint.processor) = (digest.to_owned(), processor.to_owned());
+        fingerprint.digest = digest.to_owned();
+        fingerprint.processor = processor.to_owned();
         fingerprint.files = files
             .iter()
-            .map(|it| (it.0.to_owned(), it.1.to_owned()))
+            .map(|&(path, hash)| (path.to_owned(), hash.to_owned()))
             .collect();
         fingerprint
     }

@@ -10,13 +10,13 @@ use testimony_box::{Account, Caller, Order};
 use crate::shell::stopwatch::Stopwatch;
 
 /// A model that takes longer to start is ended, and the files that it has read until then count.
-const PATIENCE: Duration = Duration::from_secs(20);
+const START_TIMEOUT: Duration = Duration::from_secs(20);
 
-struct Impatient(Stopwatch);
+struct InterruptOnTimeout(Stopwatch);
 
-impl Caller for Impatient {
+impl Caller for InterruptOnTimeout {
     fn elapsed(&mut self, _virtual_time: Duration) -> u32 {
-        u32::from(self.0.left_of(PATIENCE).is_zero())
+        u32::from(self.0.left_of(START_TIMEOUT).is_zero())
     }
 }
 
@@ -31,7 +31,11 @@ pub(super) fn try_model(supervisor: Command, command: &str, run: &Order) -> io::
     order.project.clone_from(&run.project);
     order.shown.clone_from(&run.shown);
     order.lean = run.lean;
-    testimony_box::run(supervisor, &order, &mut Impatient(Stopwatch::start()))
+    testimony_box::run(
+        supervisor,
+        &order,
+        &mut InterruptOnTimeout(Stopwatch::start()),
+    )
 }
 
 /// Copies a folder with all that it holds, but follows no link.

@@ -28,7 +28,8 @@ pub(crate) struct StoppedRun {
 }
 
 impl VirtualRun {
-    /// The run at this moment, and a line that says where it stands.
+    /// Replays the run up to `when`. Returns the stopped run, and a line that says where it
+    /// stopped.
     pub(crate) fn stop_at(
         &self,
         when: &When,
@@ -38,7 +39,7 @@ impl VirtualRun {
         let (place, folder) = stopping::scratch(&self.plan)?;
         let mut order = self.order(&folder)?;
         order.survey = true;
-        let account = self.enter(&folder, &order, true)?;
+        let account = self.run_in_box(&folder, &order, true)?;
         self.check_interrupts()?;
         self.compare_with_recorded(&account);
         let mut failure = take_failure(&folder);
@@ -119,7 +120,7 @@ impl VirtualRun {
         if self
             .recorded
             .as_ref()
-            .is_none_or(|it| it.digest != replayed.digest)
+            .is_none_or(|recorded| recorded.digest != replayed.digest)
         {
             console::tell("--stop-at takes its finding and its numbers from this replay");
         }
@@ -131,10 +132,10 @@ impl StoppedRun {
     /// comes before the script that started it.
     pub(crate) fn processes(&self) -> impl Iterator<Item = (NodeName, &StoppedProcess)> {
         let all = self.stopped.standstill.processes.iter();
-        all.map(|it| (node_on(it.host), it))
+        all.map(|process| (node_on(process.host), process))
     }
 
-    /// The data stay in the memory of the box, since they may hold secrets.
+    /// The path of a node's data. They stay in the box's memory, since they may hold secrets.
     pub(crate) fn data(&self, node: &NodeName) -> PathBuf {
         self.stopped.folder.join(format!("nodes/{node}/data"))
     }

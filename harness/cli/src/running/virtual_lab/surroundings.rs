@@ -17,7 +17,8 @@ use crate::files::run_folder::project::{CARRIED, project_at, stand_in, within};
 use crate::shell::failure::Failure;
 use crate::shell::{console, program};
 
-/// Where programs look for their parts. None of these holds a secret.
+/// The environment variables by which programs find their libraries and runtimes. None of these
+/// holds a secret.
 pub(super) const SEARCH_PATHS: [&str; 12] = [
     "CLASSPATH",
     "GEM_HOME",
@@ -32,20 +33,22 @@ pub(super) const SEARCH_PATHS: [&str; 12] = [
     "PYTHONUSERBASE",
     "VIRTUAL_ENV",
 ];
-/// Stands in a stamp for the hash of a file that holds a secret. Such a file is not carried.
+/// Replaces, in a fingerprint, the hash of a file that holds a secret. Such a file is not copied
+/// into the run's folder.
 pub(super) const HOLDS_SECRET: &str = "secret";
 const CARRIED_BYTES_MAX: u64 = 500_000_000;
 
 #[derive(Default)]
 pub(super) struct Surroundings {
     pub(super) project: Option<Project>,
-    /// What the plan names in the machine's temporary folders.
+    /// The entries of the machine's temporary folders that the plan names, which the box makes
+    /// visible.
     pub(super) shown: Vec<PathBuf>,
     /// Whether the project is the copy in the folder of an earlier run.
     pub(super) is_carried: bool,
 }
 
-/// What every program in the box finds, unless the plan says otherwise.
+/// The environment of every program in the box, unless the plan overrides it.
 pub(super) fn fixed_environment() -> BTreeMap<String, String> {
     let variables = [
         ("HOME", paths::HOME),
@@ -59,7 +62,8 @@ pub(super) fn fixed_environment() -> BTreeMap<String, String> {
 }
 
 impl Surroundings {
-    /// Those of a plan, and the plan with them settled. `fingerprint` is that of its `earlier` run.
+    /// Finds the surroundings of a plan, and returns them with a plan that records them.
+    /// `fingerprint` is that of its `earlier` run.
     pub(super) fn of(
         plan: &RunSpec,
         earlier: Option<&RunFolder>,
@@ -68,8 +72,9 @@ impl Surroundings {
         if plan.system.is_none() {
             return Ok(Surroundings::of_a_target(plan));
         }
-        let (here, mut virtual_lab) = (env::current_dir()?, plan.virtual_lab().clone());
-        let bare = plan.with_virtual_lab(|it| *it = Virtual::default());
+        let here = env::current_dir()?;
+        let mut virtual_lab = plan.virtual_lab().clone();
+        let bare = plan.with_virtual_lab(|settings| *settings = Virtual::default());
         let text = bare.to_toml();
         let is_first = virtual_lab.folder.is_none();
         let start = virtual_lab
@@ -84,7 +89,8 @@ impl Surroundings {
                 &mut virtual_lab.environment,
                 inherited(plan.virtual_lab(), &project),
             );
-            // A stored plan keeps its environment, and so its run.
+            // Only a first run gets this variable, since a changed environment would change a
+            // stored run.
             virtual_lab
                 .environment
                 .insert("RUST_BACKTRACE".to_owned(), "1".to_owned());
@@ -108,10 +114,11 @@ impl Surroundings {
                 "the project's files are not here, so this run uses {}",
                 source.display()
             ));
-            (project.source, project.place) = (source, PathBuf::new());
+            project.source = source;
+            project.place = PathBuf::new();
         }
         let values = virtual_lab.environment.values().map(String::as_str);
-        let shown = temporary(values.chain([text.as_str()]));
+        let shown = named_temporary_entries(values.chain([text.as_str()]));
         let project = Some(project);
         Ok((
             Surroundings {
@@ -119,30 +126,30 @@ impl Surroundings {
                 shown,
                 is_carried,
             },
-            plan.with_virtual_lab(|it| *it = virtual_lab),
+            plan.with_virtual_lab(|settings| *settings = virtual_lab),
         ))
     }
 
     /// A target's nodes get the variables that the plan inherits. A third party's server may need
     /// other programs, such as `java`, and so gets the first run's `PATH` too.
     fn of_a_target(plan: &RunSpec) -> (Self, RunSpec) {
-        let server = plan.keys().server.ran.as_ref().map(|it| it.path.as_str());
+        let server = plan.keys().server.ran.as_ref().map(|ran| ran.path.as_str());
         let mut names = plan.virtual_lab().inherit.clone();
         names.retain(|name| !plan.secret_names().contains(name));
         names.extend(server.map(|_| "PATH".to_owned()));
         if names.is_empty() {
             return (Surroundings::default(), plan.clone());
         }
-        let plan = plan.with_virtual_lab(|it| {
-            it.assertions |= server.is_some() && !it.environment.contains_key("PATH");
+        let plan = plan.with_virtual_lab(|settings| {
+            settings.assertions |= server.is_some() && !settings.environment.contains_key("PATH");
             for name in names {
                 if let Ok(value) = env::var(&name) {
-                    it.environment.entry(name).or_insert(value);
+                    settings.environment.entry(name).or_insert(value);
                 }
             }
         });
         let values = plan.virtual_lab().environment.values().map(String::as_str);
-        let shown = temporary(values.chain(server));
+        let shown = named_temporary_entries(values.chain(server));
         let surroundings = Surroundings {
             shown,
             ..Surroundings::default()
@@ -168,7 +175,7 @@ impl Surroundings {
         let (secret, own): (Vec<_>, Vec<_>) = fingerprint
             .files
             .iter()
-            .partition(|it| it.1 == HOLDS_SECRET);
+            .partition(|(_, hash)| *hash == HOLDS_SECRET);
         for (path, _) in secret {
             let path = path
                 .trim_start_matches(paths::PROJECT)
@@ -178,12 +185,12 @@ impl Surroundings {
             ));
         }
         let own = own.into_iter().map(|(path, _)| Path::new(path));
-        let own =
-            own.filter_map(|it| Some((it.strip_prefix(paths::PROJECT).ok()?, self.locate(it)?)));
+        let own = own
+            .filter_map(|path| Some((path.strip_prefix(paths::PROJECT).ok()?, self.locate(path)?)));
         let own = Vec::from_iter(own);
         let bytes: u64 = own
             .iter()
-            .filter_map(|it| Some(it.1.metadata().ok()?.len()))
+            .filter_map(|(_, source)| Some(source.metadata().ok()?.len()))
             .sum();
         if bytes > CARRIED_BYTES_MAX {
             console::tell(
@@ -220,19 +227,21 @@ fn start_of(here: &Path, plan: &str) -> String {
 fn lacks_programs(fingerprint: &Fingerprint) -> bool {
     let files = fingerprint.files.keys().map(Path::new);
     let mut outside = files.filter(|path| !path.starts_with("/box"));
-    outside.any(|path| path.parent().is_some_and(|it| it.ends_with("bin")) && !path.exists())
+    outside
+        .any(|path| path.parent().is_some_and(|folder| folder.ends_with("bin")) && !path.exists())
 }
 
 /// The caller's search paths and the variables that the plan asks for, as the box sees them.
 fn inherited(virtual_lab: &Virtual, project: &Project) -> BTreeMap<String, String> {
     let inside = |part: &str| {
-        let real = fs::canonicalize(part)
-            .ok()
-            .filter(|_| part.starts_with('/'))?;
+        if !part.starts_with('/') {
+            return None;
+        }
+        let real = fs::canonicalize(part).ok()?;
         let relative = real.strip_prefix(&project.source).ok()?;
         let path = [Path::new(paths::PROJECT), &project.place, relative];
         Some(
-            PathBuf::from_iter(path.iter().flat_map(|it| it.components()))
+            PathBuf::from_iter(path.iter().flat_map(|piece| piece.components()))
                 .display()
                 .to_string(),
         )
@@ -241,7 +250,7 @@ fn inherited(virtual_lab: &Virtual, project: &Project) -> BTreeMap<String, Strin
         .into_iter()
         .chain(virtual_lab.inherit.iter().map(String::as_str));
     let variables = names.filter_map(|name| {
-        let value = env::var(name).ok().or_else(|| implied(name))?;
+        let value = env::var(name).ok().or_else(|| implied_value(name))?;
         let parts = value
             .split(':')
             .map(|part| inside(part).unwrap_or_else(|| part.to_owned()));
@@ -250,22 +259,27 @@ fn inherited(virtual_lab: &Virtual, project: &Project) -> BTreeMap<String, Strin
     variables.collect()
 }
 
-/// The box has another home, and `pip install --user` installs into the caller's.
-fn implied(name: &str) -> Option<String> {
+/// The default for `PYTHONUSERBASE`. Without it, the box would miss the packages in the user's home
+/// directory.
+fn implied_value(name: &str) -> Option<String> {
     let base = Path::new(&env::var_os("HOME")?).join(".local");
     (name == "PYTHONUSERBASE" && base.join("lib").is_dir()).then(|| base.display().to_string())
 }
 
 /// The entries of `/run`, `/tmp` and `/var/tmp` in which these texts name something.
-fn temporary<'a>(texts: impl Iterator<Item = &'a str>) -> Vec<PathBuf> {
+fn named_temporary_entries<'a>(texts: impl Iterator<Item = &'a str>) -> Vec<PathBuf> {
     let words =
         texts.flat_map(|text| text.split(|c: char| c.is_whitespace() || "\"':=,".contains(c)));
     let entry = |word: &str| {
         let path = Path::new(word);
-        let is_temporary = |it: &Path| ["/run", "/tmp", "/var/tmp"].map(Path::new).contains(&it);
+        let is_temporary = |folder: &Path| {
+            ["/run", "/tmp", "/var/tmp"]
+                .map(Path::new)
+                .contains(&folder)
+        };
         let entry = path
             .ancestors()
-            .find(|it| it.parent().is_some_and(is_temporary))?;
+            .find(|folder| folder.parent().is_some_and(is_temporary))?;
         path.exists().then(|| entry.to_owned())
     };
     std::collections::BTreeSet::from_iter(words.filter_map(entry))

@@ -1,4 +1,5 @@
-//! Shows virtual time pass, tells the warnings of the harness in the box, and hands Ctrl-C on.
+//! Shows the progress of virtual time, prints the warnings of the harness in the box, and forwards
+//! Ctrl-C.
 
 use std::path::Path;
 use std::time::Duration;
@@ -18,12 +19,13 @@ pub(super) struct Watcher<'a> {
     bar: Option<Bar>,
     silence: Stopwatch,
     folder: &'a Path,
-    /// Absent in a second run, which would only repeat them.
+    /// The warnings of the harness in the box. `None` in a second run, which would only repeat
+    /// them.
     pub(super) warnings: Option<Warnings>,
     secrets: &'a Secrets,
     pub(super) interrupts: u32,
-    /// What it says of an interrupt.
-    healing: Option<&'static str>,
+    /// The message to print at an interrupt.
+    interrupt_message: Option<&'static str>,
 }
 
 impl<'a> Watcher<'a> {
@@ -37,7 +39,7 @@ impl<'a> Watcher<'a> {
             warnings: Some(Warnings::in_file(folder.join(paths::OUTPUT))),
             secrets,
             interrupts: 0,
-            healing: session::healing(plan),
+            interrupt_message: session::interrupt_message(plan),
         }
     }
 
@@ -61,7 +63,7 @@ impl Caller for Watcher<'_> {
         self.tell_warnings();
         if self.interrupts < interrupts::count() {
             self.interrupts += 1;
-            if let Some(line) = self.healing {
+            if let Some(line) = self.interrupt_message {
                 console::tell(line);
             }
         }
