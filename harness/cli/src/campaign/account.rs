@@ -24,18 +24,18 @@ use hunt_facts::HuntFacts;
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub(crate) struct Account {
     pub(crate) part: Part,
-    /// How many runs it has; `None` if only the time limits them.
+    /// How many runs the shard is to make; `None` if only the time limits them.
     pub(crate) planned: Option<u64>,
-    /// Whether all of them were made, or its time was up.
+    /// Whether the shard made all planned runs, or used up its time.
     pub(crate) finished: bool,
-    /// How many of them were made. The run with which a hunt measures the failover is none of them,
-    /// although it may have a cause.
+    /// How many of the shard's seeds were run. A hunt's first runs are not counted here, although
+    /// they may be among the causes.
     pub(crate) runs: u64,
     pub(crate) passed: u64,
     pub(crate) operations: u64,
     pub(crate) faults: u64,
     pub(crate) virtual_micros: u64,
-    /// In the order in which they were found.
+    /// The causes of the runs that did not pass, in the order in which they were found.
     pub(crate) causes: Vec<Cause>,
     /// The first run with each panic that changed no outcome, by the panic's cause.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
@@ -45,10 +45,10 @@ pub(crate) struct Account {
     /// How many runs each entry of `hunt.known` has covered. They have not passed.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub(crate) known: Counts,
-    /// The same runs by their causes.
+    /// The runs that `hunt.known` covers, grouped by cause.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(crate) known_causes: Vec<Cause>,
-    /// Whether its hunt may use faults, but has only made runs that were to have none.
+    /// Whether the hunt may use faults, but all its runs so far were planned without any.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) lacks_faults: bool,
     /// What became of a hunt's first runs. Those that did not pass have a cause too.
@@ -57,7 +57,7 @@ pub(crate) struct Account {
     /// The seeds whose runs the end of a hunt has cut short before they showed any symptom.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub(crate) unfinished: BTreeSet<u64>,
-    /// Whether a person has ended it.
+    /// Whether the user has interrupted the shard.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) interrupted: bool,
     /// How often each signature showed in runs that count for another finding.
@@ -68,10 +68,10 @@ pub(crate) struct Account {
     pub(crate) unserved: u64,
     #[serde(default, skip_serializing_if = "Activity::is_empty")]
     pub(crate) activity: Activity,
-    /// That of a hunt's first runs. Every shard makes those, so it is not added up.
+    /// The activity of a hunt's first runs. Every shard makes those, so it is not added up.
     #[serde(default, skip_serializing_if = "Activity::is_empty")]
     pub(crate) first_activity: Activity,
-    /// What the passing runs of a hunt had.
+    /// The settings, faults, workloads and log lines of a hunt's passing runs.
     #[serde(default, skip_serializing_if = "CircumstanceCounts::is_empty")]
     pub(crate) passing: CircumstanceCounts,
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -89,19 +89,19 @@ impl Account {
 
     /// How many runs had that outcome.
     pub(crate) fn count(&self, outcome: RunOutcome) -> u64 {
-        let causes = self.causes.iter().filter(|it| it.outcome == outcome);
+        let causes = self.causes.iter().filter(|cause| cause.outcome == outcome);
         let passed = u64::from(outcome == RunOutcome::Pass) * self.passed;
-        causes.fold(passed, |sum, it| sum.saturating_add(it.count))
+        causes.fold(passed, |sum, cause| sum.saturating_add(cause.count))
     }
 
-    /// Whether it says what became of each of its runs.
+    /// Whether every run is accounted for, as passed, known, or part of a cause.
     pub(crate) fn adds_up(&self) -> bool {
         let failed = self.causes.iter().map(|cause| cause.count);
         let known = self.known.values().copied();
         counts::total(failed.chain(known).chain([self.passed])) >= self.runs
     }
 
-    /// Its causes, the known ones too.
+    /// The shard's causes, including those that `hunt.known` covers.
     pub(crate) fn all_causes(&self) -> impl Iterator<Item = &Cause> {
         self.causes.iter().chain(&self.known_causes)
     }
@@ -139,7 +139,14 @@ impl Account {
     pub(crate) fn of_attempts(mut attempts: Vec<Account>) -> Option<Account> {
         if attempts.len() > 1 {
             // The text only settles ties, so that the order of the files changes nothing.
-            attempts.sort_by_cached_key(|it| (it.runs, it.finished, it.passed, format!("{it:?}")));
+            attempts.sort_by_cached_key(|attempt| {
+                (
+                    attempt.runs,
+                    attempt.finished,
+                    attempt.passed,
+                    format!("{attempt:?}"),
+                )
+            });
         }
         let mut best = attempts.pop()?;
         for other in attempts.iter().rev() {
@@ -157,21 +164,23 @@ impl Account {
             RunOutcome::Undecided,
             RunOutcome::Broken,
         ] {
-            let causes = attempts.iter().rev().flat_map(|it| &it.causes);
+            let causes = attempts.iter().rev().flat_map(|attempt| &attempt.causes);
             for cause in causes.filter(|cause| cause.outcome == outcome && cause.stands()) {
                 best.adopt(cause);
             }
         }
-        best.causes.retain(|it| it.count > 0);
+        best.causes.retain(|cause| cause.count > 0);
         Some(best)
     }
 
+    /// Counts a thin run as passed if `other`, a complete attempt, has passed its seed.
     fn clear_broken_runs(&mut self, other: &Account) {
-        let names_all = |it: &Cause| (it.seeds.len() + it.first_runs.len()) as u64 == it.count;
+        let names_all =
+            |cause: &Cause| (cause.seeds.len() + cause.first_runs.len()) as u64 == cause.count;
         if !other.finished || other.runs != self.runs || !other.causes.iter().all(names_all) {
             return;
         }
-        let failed = BTreeSet::from_iter(other.causes.iter().flat_map(|it| &it.seeds));
+        let failed = BTreeSet::from_iter(other.causes.iter().flat_map(|cause| &cause.seeds));
         for cause in &mut self.causes {
             if !cause.stands() {
                 self.passed += cause.drop_seeds(|seed| !failed.contains(&seed));
@@ -179,7 +188,7 @@ impl Account {
         }
     }
 
-    /// Gives the seeds of another attempt's cause that outcome, unless theirs is as bad.
+    /// Takes over a cause from another attempt, for the seeds whose outcome here is milder.
     fn adopt(&mut self, cause: &Cause) {
         let is_as_bad = |known: &&Cause| known.outcome >= cause.outcome && known.stands();
         let as_bad = self.causes.iter().filter(is_as_bad);
@@ -194,7 +203,9 @@ impl Account {
         self.first_runs
             .extend(first_runs.iter().map(|name| (*name, cause.outcome)));
         let milder = self.causes.iter_mut();
-        let moved: u64 = milder.map(|it| it.drop_seeds(|it| new.contains(&it))).sum();
+        let moved: u64 = milder
+            .map(|cause| cause.drop_seeds(|seed| new.contains(&seed)))
+            .sum();
         let count = new.len() as u64;
         self.passed = self.passed.saturating_sub(count.saturating_sub(moved));
         // The circumstances of a cause cannot be split by seed.
@@ -224,15 +235,16 @@ mod tests {
 
     /// An attempt whose first seeds had these outcomes.
     fn attempt(outcomes: &[RunOutcome]) -> Account {
-        let (first, end, of, part) = (0, RUNS as u64, 1, 1);
+        let end = RUNS as u64;
         let part = Part {
-            first,
+            first: 0,
             end,
-            of,
-            part,
+            of: 1,
+            part: 1,
         };
         let mut account = Account::new(part, Some(end));
-        (account.runs, account.finished) = (outcomes.len() as u64, outcomes.len() == RUNS);
+        account.runs = outcomes.len() as u64;
+        account.finished = outcomes.len() == RUNS;
         for (seed, outcome) in (0..).zip(outcomes) {
             let found = Found {
                 seed,
@@ -260,15 +272,19 @@ mod tests {
             }
             attempts.push(vec![[Pass, Broken][chance.index(2)]; RUNS]);
             let outcome_of = |seed: usize| {
-                let worst = attempts.iter().filter_map(|it| it.get(seed)).max();
-                let passes = |it: &Vec<RunOutcome>| it.len() == RUNS && it[seed] == Pass;
+                let worst = attempts
+                    .iter()
+                    .filter_map(|outcomes| outcomes.get(seed))
+                    .max();
+                let passes =
+                    |outcomes: &Vec<RunOutcome>| outcomes.len() == RUNS && outcomes[seed] == Pass;
                 match *worst.unwrap() {
                     Broken if attempts.iter().any(passes) => Pass,
                     worst => worst,
                 }
             };
             let expected = attempt(&Vec::from_iter((0..RUNS).map(outcome_of)));
-            let mut accounts = Vec::from_iter(attempts.iter().map(|it| attempt(it)));
+            let mut accounts = Vec::from_iter(attempts.iter().map(|outcomes| attempt(outcomes)));
             let account = Account::of_attempts(accounts.clone()).unwrap();
             for outcome in [Pass, Broken, Undecided, Violation] {
                 assert_eq!(account.count(outcome), expected.count(outcome), "{seed}");

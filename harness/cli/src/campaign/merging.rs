@@ -15,7 +15,7 @@ use crate::campaign::schedule::Part;
 /// The shards that have been read so far.
 #[derive(Default)]
 pub(crate) struct Merger {
-    /// All but the accounts.
+    /// The merged results so far, without their accounts.
     whole: Option<Results>,
     attempts: BTreeMap<Part, Vec<Account>>,
 }
@@ -29,18 +29,22 @@ impl Merger {
             is_whole: true,
             ..Results::default()
         });
-        let (one, other) = (&whole.subject, &results.subject);
-        if one != other {
+        let earlier = &whole.subject;
+        let later = &results.subject;
+        if earlier != later {
             ensure!(
-                one.to_string() != other.to_string(),
-                "the shards of {one} had different scenarios or variables, so they are not parts \
+                earlier.to_string() != later.to_string(),
+                "the shards of {earlier} had different scenarios or variables, so they are not parts \
                  of one campaign"
             );
-            bail!("{one} and {other} are not parts of one campaign");
+            bail!("{earlier} and {later} are not parts of one campaign");
         }
         // The shards ran side by side, on machines of their own.
         whole.seconds = whole.seconds.max(results.seconds);
-        results.findings.into_values().for_each(|it| whole.list(it));
+        results
+            .findings
+            .into_values()
+            .for_each(|found| whole.list(found));
         for (seed, why) in results.troubles {
             whole.list_trouble(seed, why);
         }
@@ -57,28 +61,30 @@ impl Merger {
     }
 
     /// # Errors
-    /// If there are no shards, or if some seeds were dealt in two ways. Their runs could not be
-    /// counted once then.
+    /// If there are no shards, or if overlapping seeds were split into shards in two different
+    /// ways, so that runs would count twice.
     pub(crate) fn finish(self) -> Result<Results> {
         let mut whole = self.whole.context("there are no shards to merge")?;
         let attempts = self.attempts.into_values();
         whole.accounts = Vec::from_iter(attempts.filter_map(Account::of_attempts));
-        // A shard may have been compared with one of its siblings.
+        // Filter the earlier hunts again, since a shard may have taken one of its siblings for one.
         if let Some(hunts) = whole.earlier.take() {
             whole.remember(hunts);
         }
         for pair in whole.accounts.windows(2) {
-            let (one, other) = (pair[0].part, pair[1].part);
+            let earlier = pair[0].part;
+            let later = pair[1].part;
             ensure!(
-                one.is_sibling_of(other) || one.end <= other.first,
-                "{one} and {other} may have seeds in common; give the results of an earlier hunt \
+                earlier.is_sibling_of(later) || earlier.end <= later.first,
+                "{earlier} and {later} may have seeds in common; give the results of an earlier hunt \
                  with --earlier"
             );
         }
-        let causes = whole.accounts.iter().flat_map(|it| &it.causes);
-        let troubled = Vec::from_iter(causes.filter(|it| it.outcome != RunOutcome::Violation));
+        let causes = whole.accounts.iter().flat_map(|account| &account.causes);
+        let troubled =
+            Vec::from_iter(causes.filter(|cause| cause.outcome != RunOutcome::Violation));
         // Another attempt may have settled the seed.
-        let is_troubled = |seed: &u64| troubled.iter().any(|it| it.seeds.contains(seed));
+        let is_troubled = |seed: &u64| troubled.iter().any(|cause| cause.seeds.contains(seed));
         whole.troubles.retain(|seed, _| is_troubled(seed));
         Ok(whole)
     }
@@ -109,18 +115,18 @@ mod tests {
 
     fn merged(shards: impl IntoIterator<Item = Results>) -> Result<Results> {
         let mut merger = Merger::default();
-        shards.into_iter().try_for_each(|it| merger.add(it))?;
+        shards.into_iter().try_for_each(|shard| merger.add(shard))?;
         merger.finish()
     }
 
     #[test]
     fn shards_count_once_in_any_order_and_merged_results_merge_again() {
-        let passing = |parts: &[u64]| merged(parts.iter().map(|it| old("0..12", *it, 3, &[])));
+        let passing = |parts: &[u64]| merged(parts.iter().map(|part| old("0..12", *part, 3, &[])));
         let whole = passing(&[1, 2, 3, 4]).unwrap();
         assert_eq!((whole.outcome(), whole.runs()), (RunOutcome::Pass, 12));
         assert_eq!(passing(&[4, 2, 2, 1, 3, 4]).unwrap(), whole);
-        let halves = [&[1, 2, 3][..], &[3, 4]].map(|it| passing(it).unwrap().to_json());
-        let halves = halves.map(|it| Results::from_json(it.as_bytes()).unwrap());
+        let halves = [&[1, 2, 3][..], &[3, 4]].map(|parts| passing(parts).unwrap().to_json());
+        let halves = halves.map(|json| Results::from_json(json.as_bytes()).unwrap());
         assert_eq!(merged(halves).unwrap(), whole);
     }
 
@@ -158,8 +164,8 @@ mod tests {
     fn other_campaigns_and_seeds_that_were_dealt_twice_are_refused() {
         let mut quiet = old("0..12", 2, 3, &[]);
         quiet.subject.with = "--nemesis none".to_owned();
-        for (other, why) in [(quiet, "one campaign"), (old("8..20", 1, 3, &[]), "common")] {
-            let refusal = merged([old("0..12", 1, 3, &[]), other]).unwrap_err();
+        for (later, why) in [(quiet, "one campaign"), (old("8..20", 1, 3, &[]), "common")] {
+            let refusal = merged([old("0..12", 1, 3, &[]), later]).unwrap_err();
             assert!(refusal.to_string().contains(why), "{refusal}");
         }
     }

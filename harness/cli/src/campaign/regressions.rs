@@ -26,9 +26,11 @@ use crate::shell::{console, program};
 
 /// The folder of the regressions, in the folder where the commands are typed.
 pub(crate) const FOLDER: &str = "testimony-regressions";
-/// Names another folder. A shard sets it for the regressions that its job has carried.
+/// The environment variable that names another folder of regressions. A shard sets it for the
+/// regressions that its job has carried.
 pub(crate) const CARRIED: &str = "TESTIMONY_CARRIED_REGRESSIONS";
-/// Begins the line that says how often a plan is run. As a comment it leaves the file a plan.
+/// Begins the line that says how often a plan is run. It is a TOML comment, so the file is still a
+/// valid plan.
 const RUNS: &str = "# runs:";
 
 /// The name and the text of a regression. The same plan has the same name.
@@ -40,7 +42,7 @@ pub(crate) fn file_of(plan: &RunSpec, finding: &str, runs: u64) -> (PathBuf, Str
     let text = plan.to_toml();
     let name = plan
         .system_name()
-        .replace(|it: char| !it.is_alphanumeric(), "-");
+        .replace(|letter: char| !letter.is_alphanumeric(), "-");
     let name = format!("{name}-{:08x}.toml", xxh64(text.as_bytes(), 0) >> u32::BITS);
     let finding = finding.replace(char::is_control, " ");
     let head = "# `testimony run` and `testimony hunt` try this plan first. Commit it.";
@@ -51,7 +53,10 @@ pub(crate) fn file_of(plan: &RunSpec, finding: &str, runs: u64) -> (PathBuf, Str
 /// The files of all regressions, in the order of their names.
 pub(crate) fn files() -> Vec<PathBuf> {
     let folder = std::env::var_os(CARRIED).unwrap_or_else(|| FOLDER.into());
-    let is_plan = |path: &PathBuf| path.extension().is_some_and(|it| it == "toml");
+    let is_plan = |path: &PathBuf| {
+        path.extension()
+            .is_some_and(|extension| extension == "toml")
+    };
     let mut files = Vec::from_iter(disk::entries(folder.as_ref()).filter(is_plan));
     files.sort();
     files
@@ -73,19 +78,20 @@ pub(crate) struct Regressions<'a> {
 }
 
 impl Regressions<'_> {
-    /// The first red run of any regression, which is none of the command's seeds.
+    /// Runs the regressions, and returns the first run with a violation.
     ///
     /// # Errors
     /// If a regression cannot be read or run. To pass over it would hide the bug that it guards.
     pub(crate) fn first_red(&self) -> Result<Option<RunResult>, Failure> {
-        if self.shard.is_some_and(|it| it.part > 0) {
+        if self.shard.is_some_and(|shard| shard.part > 0) {
             return Ok(None);
         }
         let files = files();
         let mut tried = files.iter().map(|file| {
-            let hint = match program::is_running() {
-                true => "mend or delete that file, or pass --no-regressions",
-                false => "mend or delete that file",
+            let hint = if program::is_running() {
+                "mend or delete that file, or pass --no-regressions"
+            } else {
+                "mend or delete that file"
             };
             let described = |error: anyhow::Error| error.context(file.display().to_string());
             self.try_one(file).map_err(|failure| match failure {
@@ -125,18 +131,18 @@ impl Regressions<'_> {
             if repeated.has_open_run && !repeated.is_interrupted {
                 return Err(Failure::Broken(anyhow!("{}", repeated.remarks().trim())));
             }
-            return match repeated.is_interrupted {
-                true => Err(Failure::Broken(anyhow!("interrupted"))),
-                false if repeated.rate.runs < runs => Err(Failure::Broken(anyhow!(
+            if repeated.is_interrupted {
+                return Err(Failure::Broken(anyhow!("interrupted")));
+            }
+            if repeated.rate.runs < runs {
+                return Err(Failure::Broken(anyhow!(
                     "the time of {} was used up after {} of its runs; give more time",
                     Caller::of(self.usual).duration_option(),
                     repeated.rate.runs
-                ))),
-                false => {
-                    repeated.remarks().lines().for_each(console::tell);
-                    Ok(None)
-                }
-            };
+                )));
+            }
+            repeated.remarks().lines().for_each(console::tell);
+            return Ok(None);
         };
         console::tell(&format!("{name} is red again"));
         RunFolder::open(red.folder())?.point_latest_here(self.out);
@@ -152,10 +158,10 @@ impl Regressions<'_> {
 }
 
 /// Whether two plans test the same system, in the same mode and with the same planted bug.
-pub(crate) fn is_same_system(one: &RunSpec, other: &RunSpec) -> bool {
-    (&one.target, &one.mode, &one.bug, &one.external)
+pub(crate) fn is_same_system(plan: &RunSpec, other: &RunSpec) -> bool {
+    (&plan.target, &plan.mode, &plan.bug, &plan.external)
         == (&other.target, &other.mode, &other.bug, &other.external)
-        && one.system_name() == other.system_name()
+        && plan.system_name() == other.system_name()
 }
 
 /// The plan of a regression, and how often it is run.
@@ -165,7 +171,10 @@ fn read(file: &Path) -> anyhow::Result<(RunSpec, u64)> {
         .and_then(RunSpec::try_from)
         .map_err(|error| placed(error, "the plan", &text))?;
     let runs = text.lines().find_map(|line| line.strip_prefix(RUNS));
-    let runs = runs.map_or(Some(1), |it| it.trim().parse().ok().filter(|it| *it > 0));
+    let runs = match runs {
+        Some(text) => text.trim().parse().ok().filter(|runs| *runs > 0),
+        None => Some(1),
+    };
     Ok((
         plan,
         runs.with_context(|| format!("`{RUNS}` takes a number from 1"))?,

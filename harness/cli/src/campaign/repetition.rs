@@ -35,7 +35,7 @@ use crate::shell::console;
 use crate::shell::failure::Failure;
 use crate::shell::limits::Limits;
 
-/// So many runs may test nothing, beyond the share that a hunt allows.
+/// The number of runs that may test nothing, on top of the share that a hunt forgives.
 const UNTESTED_SPARE: u64 = 3;
 
 /// A plan that is to be repeated.
@@ -50,7 +50,7 @@ pub(crate) struct Repetition<'a> {
     pub(crate) jobs: Option<u16>,
     /// No run begins after this time.
     pub(crate) duration: Option<Duration>,
-    /// So much later, the runs in progress are ended.
+    /// How long after `duration` the runs in progress are ended.
     pub(crate) grace: Duration,
     pub(crate) limits: &'a Limits,
     pub(crate) simulator: Simulator,
@@ -61,17 +61,18 @@ pub(crate) struct Repetition<'a> {
 /// What ends a repetition.
 #[derive(Clone, Copy)]
 pub(crate) enum Goal {
-    /// The rate is known, these earlier runs included.
+    /// Measure the rate until it has enough hits, counting these earlier runs too.
     Rate(Rate),
-    /// So many runs have passed, or one is red.
+    /// Stop after this many passes, or at the first violation.
     Passes(u64),
-    /// The passes show that this rate has fallen, or a run is red.
+    /// Stop once the passes show that this rate has fallen, or at the first violation.
     Fix(Rate),
-    /// The same, but a run with another finding tests nothing.
+    /// Like `Fix`, but a run with another finding counts as untested and does not end the
+    /// repetition.
     Absence(Rate),
 }
 
-/// What the ledger of the runs says about the finding.
+/// The result of repeating a plan.
 pub(crate) struct Repeated {
     pub(crate) rate: Rate,
     /// How many runs were made, whatever became of them.
@@ -80,7 +81,7 @@ pub(crate) struct Repeated {
     pub(crate) others: u64,
     /// The first of those findings.
     pub(crate) other_finding: Option<String>,
-    /// The red run that ended it.
+    /// The run with a violation that ended the repetition.
     pub(crate) red: Option<JudgedRun>,
     pub(crate) is_interrupted: bool,
     /// Whether a run had a symptom that nothing explains. No number of passes outweighs that.
@@ -93,6 +94,8 @@ pub(crate) struct Repeated {
 }
 
 impl Repetition<'_> {
+    /// Repeats the plan until the goal is reached or the time is up.
+    ///
     /// # Errors
     /// If too many runs test nothing, or the user has to change something.
     pub(crate) fn until(&self, goal: Goal) -> Result<Repeated, Failure> {
@@ -182,7 +185,8 @@ impl Repetition<'_> {
         }
     }
 
-    /// A build without the SDK passes every run, and has not fixed a failed assertion.
+    /// Whether a run may have passed only because it was built without the SDK that reports the
+    /// failed assertion.
     fn lacks_sdk(&self, run: &RunResult) -> bool {
         let kind = self.finding.and_then(FindingKind::of_cause);
         let needs_sdk = kind == Some(FindingKind::Assertion);
@@ -230,8 +234,8 @@ impl Repetition<'_> {
             cause.outcome == RunOutcome::Violation && !self.is_the_finding(Some(&cause.signature))
         };
         let is_untested = |cause: &&Cause| {
-            let hides_it = matches!(goal, Goal::Absence(_)) && is_other(cause);
-            cause.outcome != RunOutcome::Violation || hides_it
+            let may_hide_finding = matches!(goal, Goal::Absence(_)) && is_other(cause);
+            cause.outcome != RunOutcome::Violation || may_hide_finding
         };
         let others = results.count_where(is_other);
         let untested = results.count_where(is_untested);
@@ -241,11 +245,11 @@ impl Repetition<'_> {
             rate = rate.and(earlier);
         }
         // Under another seed a fault may keep the few calls of a shrunk plan from completing. Such
-        // a run was judged whole, but a system that serves in fewer than half is not tested.
+        // a run was still judged, so it counts, but such runs may make up at most half of all.
         let unserved = results.sum(|account| account.unserved).min(rate.runs);
         rate.runs += unserved;
         let causes = || results.accounts.iter().flat_map(|account| &account.causes);
-        // The reason that keeps the goal from being reached is the one to tell.
+        // Report the main reason for untested runs: an open one first, and then the most frequent.
         let obstacle = causes()
             .filter(is_untested)
             .max_by_key(|cause| (cause.open, cause.count));
@@ -280,7 +284,7 @@ impl Repeated {
     /// Whether the runs show that the rate `was` has fallen.
     pub(crate) fn has_fallen_from(&self, was: Rate) -> bool {
         let needed = self.passes_needed(was);
-        self.red.is_none() && needed.is_some_and(|it| self.rate.runs >= it)
+        self.red.is_none() && needed.is_some_and(|needed| self.rate.runs >= needed)
     }
 
     /// After how many passes the goal is reached. If no number of them is a proof, the usual ones
@@ -304,7 +308,7 @@ impl Repeated {
             .then_some(&untested)
             .into_iter()
             .chain(&self.panic);
-        lines.map(|it| format!("  {it}\n")).collect()
+        lines.map(|line| format!("  {line}\n")).collect()
     }
 
     fn is_over(&self, goal: Goal) -> bool {
@@ -329,8 +333,9 @@ fn varied(plan: &RunSpec, number: u64) -> Result<RunSpec, Failure> {
 
 /// The plan in another order of threads, if its lab decides that order.
 pub(crate) fn interleaved(plan: &RunSpec, more: u64) -> RunSpec {
-    match plan.lab_kind().row().has_interleavings {
-        true => plan.interleaved(plan.virtual_lab().interleaving.wrapping_add(more)),
-        false => plan.clone(),
+    if plan.lab_kind().row().has_interleavings {
+        plan.interleaved(plan.virtual_lab().interleaving.wrapping_add(more))
+    } else {
+        plan.clone()
     }
 }

@@ -16,37 +16,45 @@ use crate::campaign::decision::{Ruling, RunCounts};
 use crate::campaign::schedule::{Part, RunId, Seeds};
 use crate::campaign::subject::{Method, Subject};
 
-/// So many violations are listed one by one. The causes count all, and have all their seeds.
+/// The most violations that are listed one by one. The causes count all, and have all their seeds.
 const LISTED: usize = 100_000;
-/// So many runs that were broken or undecided are told one by one.
+/// The most broken or undecided runs that are listed one by one.
 const TROUBLES_TOLD: usize = 10;
-/// So many different panics are told.
+/// The most different panics that are reported.
 const PANICS_KEPT: usize = 10;
 
 /// The runs of some shards.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub(crate) struct Results {
     pub(crate) subject: Subject,
-    /// Of the wall clock.
+    /// The wall-clock time that the runs took.
     pub(crate) seconds: f64,
     /// One for each shard, in their order.
     pub(crate) accounts: Vec<Account>,
     /// The first violations.
     pub(crate) findings: BTreeMap<RunId, Found>,
-    /// Why the first other runs did not pass, by seed.
+    /// Why the first broken or undecided runs did not pass, by seed.
     pub(crate) troubles: BTreeMap<u64, String>,
-    /// Whether it stands for the whole campaign, so that a shard which it lacks is missing.
+    /// Whether these results are meant to cover the whole campaign, so that an absent shard counts
+    /// as missing.
     pub(crate) is_whole: bool,
-    /// What else keeps it from passing, each with the outcome that it forces.
-    pub(crate) doubts: Vec<(RunOutcome, String)>,
+    /// Further reasons against a pass, each with the outcome that it forces.
+    pub(crate) doubts: Vec<ForcedOutcome>,
     /// What happened to shards and changes no outcome, such as an attempt that was killed.
     pub(crate) notes: Vec<String>,
     /// The hunts that this one is compared with, the oldest first. `None` if none were asked for.
     pub(crate) earlier: Option<Vec<HuntRecord>>,
 }
 
+/// A reason outside the accounts why a campaign's outcome is at least as bad as `outcome`.
+#[derive(Clone, Debug, PartialEq)]
+pub(crate) struct ForcedOutcome {
+    pub(crate) outcome: RunOutcome,
+    pub(crate) why: String,
+}
+
 impl Results {
-    /// Those of a shard that has not begun.
+    /// The empty results of a shard that has not begun.
     pub(crate) fn new(subject: Subject, seeds: &Seeds) -> Self {
         Results {
             subject,
@@ -62,24 +70,24 @@ impl Results {
 
     /// Why the coverage of a hunt is too small for a pass. One shard of several cannot tell.
     pub(crate) fn gaps(&self) -> Vec<String> {
-        let is_whole = self.is_whole || self.accounts.iter().all(|it| it.part.of == 1);
-        match is_whole && self.subject.method == Method::Hunt {
-            true => self
-                .coverage()
+        let is_whole = self.is_whole || self.accounts.iter().all(|account| account.part.of == 1);
+        if is_whole && self.subject.method == Method::Hunt {
+            self.coverage()
                 .gaps()
                 .into_iter()
                 .chain(self.hidden_by_known())
                 .chain(self.lack_of_faults())
-                .collect(),
-            false => Vec::new(),
+                .collect()
+        } else {
+            Vec::new()
         }
     }
 
-    /// A few seeds have no faults, and a short hunt may have had no other.
+    /// A reason against a pass, if a short hunt has run only seeds without faults.
     fn lack_of_faults(&self) -> Option<String> {
         let accounts = || self.accounts.iter();
-        let had_none = accounts().any(|it| it.lacks_faults)
-            && accounts().all(|it| it.lacks_faults || it.runs == 0);
+        let had_none = accounts().any(|account| account.lacks_faults)
+            && accounts().all(|account| account.lacks_faults || account.runs == 0);
         had_none.then(|| "no run had a fault; hunt with more seeds or more time".to_owned())
     }
 
@@ -91,7 +99,7 @@ impl Results {
             return;
         }
         let known = self.findings.get(&id);
-        if known.is_none_or(|it| (&it.folder, &it.what) < (&found.folder, &found.what)) {
+        if known.is_none_or(|known| (&known.folder, &known.what) < (&found.folder, &found.what)) {
             self.findings.insert(id, found);
         }
         if self.findings.len() > LISTED {
@@ -107,7 +115,8 @@ impl Results {
         }
     }
 
-    /// Offers every run that it keeps for a change, which returns whether it has changed the run.
+    /// Applies `change` to every listed run and example. If it returns true, the run's command is
+    /// rebuilt.
     fn change_runs(&mut self, change: &dyn Fn(&mut Found) -> bool) {
         let causes = self.accounts.iter_mut().flat_map(Account::all_causes_mut);
         let examples = causes.map(|cause| &mut cause.smallest);
@@ -118,7 +127,7 @@ impl Results {
         }
     }
 
-    /// Changes what is kept of a run.
+    /// Applies `change` to every entry for this run, and rebuilds its command.
     pub(crate) fn change_run(&mut self, id: RunId, change: &dyn Fn(&mut Found)) {
         let causes = self.accounts.iter_mut().flat_map(Account::all_causes_mut);
         let examples = causes.map(|cause| &mut cause.smallest);
@@ -141,7 +150,7 @@ impl Results {
         });
     }
 
-    /// Changes what was typed, also in the commands that repeat its runs.
+    /// Replaces the campaign's command-line options, also in the commands that repeat its runs.
     pub(crate) fn rename(&mut self, with: String) {
         self.subject.with = with;
         self.change_runs(&|_| true);
@@ -157,7 +166,7 @@ impl Results {
         self.earlier = Some(HuntRecord::in_order(hunts));
     }
 
-    /// What its runs come to. Runs that are missing are never a pass.
+    /// The decision on all runs together. Runs that are missing are never a pass.
     pub(crate) fn ruling(&self) -> Ruling {
         let open = self.open_runs();
         Ruling::of(RunCounts {
@@ -172,26 +181,29 @@ impl Results {
         })
     }
 
-    /// The same with the outcomes of shards that left no results.
+    /// The outcome of the ruling, or a worse one that `doubts` force.
     pub(crate) fn outcome(&self) -> RunOutcome {
-        let doubts = self.doubts.iter().map(|(outcome, _)| *outcome);
+        let doubts = self.doubts.iter().map(|doubt| doubt.outcome);
         doubts.fold(self.ruling().outcome(), RunOutcome::worse)
     }
 
     /// The shards that are absent or unfinished, in sentences.
     pub(crate) fn missing(&self) -> Vec<String> {
         let mut missing = Vec::new();
-        let campaigns = self.accounts.chunk_by(|a, b| a.part.is_sibling_of(b.part));
-        for siblings in campaigns.filter(|_| self.is_whole) {
-            let (any, mut before) = (siblings[0].part, 0);
-            let present = siblings.iter().map(|it| (it.part.part - 1, it.part.part));
-            for (last_absent, next) in present.chain([(any.of, any.of)]) {
-                missing.extend(absence(any, before, last_absent));
-                before = next;
+        if self.is_whole {
+            for siblings in self.accounts.chunk_by(|a, b| a.part.is_sibling_of(b.part)) {
+                let any = siblings[0].part;
+                let mut before = 0;
+                for account in siblings {
+                    missing.extend(absence(any, before, account.part.part - 1));
+                    before = account.part.part;
+                }
+                missing.extend(absence(any, before, any.of));
             }
         }
-        for account in self.accounts.iter().filter(|it| !it.finished) {
-            let (part, runs) = (account.part, counted(account.runs, "run"));
+        for account in self.accounts.iter().filter(|account| !account.finished) {
+            let part = account.part;
+            let runs = counted(account.runs, "run");
             let name = if part.of == 1 {
                 part.seeds()
             } else {
@@ -203,14 +215,15 @@ impl Results {
             });
         }
         missing.extend(self.gaps());
-        missing.extend(self.doubts.iter().map(|it| it.1.clone()));
+        missing.extend(self.doubts.iter().map(|doubt| doubt.why.clone()));
         missing
     }
 }
 
 /// Says that the siblings of `any` after the part `before`, up to the part `last`, are missing.
 fn absence(any: Part, before: u64, last: u64) -> Option<String> {
-    let (of, seeds) = (any.of, any.seeds());
+    let of = any.of;
+    let seeds = any.seeds();
     match last.checked_sub(before)? {
         0 => None,
         1 => Some(format!("part {last}/{of} of {seeds} is missing")),

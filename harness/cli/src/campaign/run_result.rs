@@ -1,4 +1,4 @@
-//! The little that is kept of one of many runs. It can be handed from one process to another.
+//! The summary that a campaign keeps of each run. It can be handed from one process to another.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -25,7 +25,7 @@ use crate::running::rendered::Rendered;
 use crate::running::simulation;
 use crate::shell::limits::Limits;
 
-/// What one run came to.
+/// The result of one run of a campaign.
 #[derive(Serialize, Deserialize)]
 pub(crate) struct RunResult {
     pub(crate) id: RunId,
@@ -36,7 +36,7 @@ pub(crate) struct RunResult {
     /// The outcome of the run by itself. Among many it [counts as](Self::counts_as) another.
     pub(crate) outcome: RunOutcome,
     pub(crate) proofs: Proofs,
-    /// What the other runs of its plan make of it.
+    /// How the run counts in view of the other runs of its plan.
     pub(crate) settlement: Option<Settlement>,
     /// See [`testimony_report::Report::cause`].
     pub(crate) cause: Option<(String, String)>,
@@ -46,8 +46,8 @@ pub(crate) struct RunResult {
     pub(crate) signatures: BTreeSet<String>,
     /// See [`testimony_report::Report::separate_violations`]. A hunt removes the known ones.
     pub(crate) violations: Vec<Violation>,
-    /// The entry of `hunt.known` that explains them. The run then ends no sweep, as if it had
-    /// passed, and is counted apart.
+    /// The entry of `hunt.known` that explains the run's violations. The run then ends no sweep, as
+    /// if it had passed, and is counted apart.
     pub(crate) known_cause: Option<KnownAs>,
     pub(crate) served: Served,
     /// See [`testimony_report::Report::harm`]. A run in memory has none.
@@ -57,7 +57,7 @@ pub(crate) struct RunResult {
     pub(crate) summary: RunSummary,
     pub(crate) coverage: OwnCoverage,
     pub(crate) strikes: StrikeLog,
-    /// How many strikes a run had that was ended before it wrote their log.
+    /// The number of strikes, if the run ended before it wrote their log.
     pub(crate) unlogged_strikes: u64,
     /// How long a simulated run took.
     pub(crate) virtual_micros: u64,
@@ -66,9 +66,9 @@ pub(crate) struct RunResult {
     pub(crate) is_interrupted: bool,
     /// Whether it broke off because the system does not store values of the plan's `value_size`.
     pub(crate) refuses_value_size: bool,
-    /// Its folder and its reports. A run in memory has none, nor one that broke off.
+    /// The run's folder and reports. A run in memory has none, nor one that broke off.
     pub(crate) rendered: Option<Rendered>,
-    /// Its plan, if it had one.
+    /// The run's plan, unless its seed gave none.
     #[serde(skip)]
     pub(crate) plan: Option<RunSpec>,
     /// The different lines that the nodes of a run in memory have logged.
@@ -82,7 +82,7 @@ pub(crate) struct RunResult {
 pub(crate) struct Drawn {
     /// The settings of the system and its lab that a hunt might vary.
     pub(crate) settings: BTreeMap<String, String>,
-    /// Those of them that differ from the scenario's.
+    /// The settings that differ from the scenario's.
     pub(crate) unusual: BTreeMap<String, String>,
     pub(crate) circumstances: Circumstances,
 }
@@ -171,7 +171,8 @@ impl RunResult {
         faults
     }
 
-    /// What went on in it, as one of many runs in this lab.
+    /// The activity of this run. `lab` is the campaign's lab, and a run in another counts as one in
+    /// real time.
     pub(crate) fn activity(&self, lab: &str) -> Activity {
         let mut activity = Activity {
             operations: self.summary.completed(),
@@ -232,7 +233,8 @@ impl RunResult {
                 result.violations = assessed.violations;
                 result.signatures = assessed.signatures;
                 result.proofs = assessed.proofs;
-                (result.outcome, result.signature) = (assessed.outcome, assessed.signature);
+                result.outcome = assessed.outcome;
+                result.signature = assessed.signature;
                 result.cause = assessed.cause.map(|(kind, what)| (kind.to_owned(), what));
             }
             Err(error) => result = RunResult::lost(id, error.to_string()),
@@ -241,18 +243,20 @@ impl RunResult {
         result
     }
 
-    /// A run that has a folder.
+    /// The result of a run that was recorded in a folder.
     pub(crate) fn recorded(id: RunId, judged: &JudgedRun) -> Self {
-        let (report, folder) = (judged.report(), RunFolder::open(judged.folder()));
-        let strikes = folder.ok().and_then(|it| it.strikes());
+        let report = judged.report();
+        let folder = RunFolder::open(judged.folder());
+        let strikes = folder.ok().and_then(|folder| folder.strikes());
         let run = report.run.as_ref();
-        let findings = run.iter().flat_map(|it| &it.findings);
-        let panics = findings.filter(|it| it.kind == FindingKind::Panic && !it.is_violation());
+        let findings = run.iter().flat_map(|run| &run.findings);
+        let panics = findings
+            .filter(|finding| finding.kind == FindingKind::Panic && !finding.is_violation());
         RunResult {
             harm: report.harm(),
             coverage: judged.coverage.clone(),
             panics: panics
-                .map(|it| (it.cause.clone(), it.text.clone()))
+                .map(|panic| (panic.cause.clone(), panic.text.clone()))
                 .collect(),
             outcome: judged.outcome(),
             proofs: Proofs::of(&judged.decision),
@@ -261,14 +265,14 @@ impl RunResult {
             signatures: report.signatures(),
             violations: report.separate_violations(),
             served: judged.served,
-            summary: run.map(|it| it.summary.clone()).unwrap_or_default(),
+            summary: run.map(|run| run.summary.clone()).unwrap_or_default(),
             unlogged_strikes: if strikes.is_none() {
                 judged.strikes() as u64
             } else {
                 0
             },
             strikes: strikes.unwrap_or_default(),
-            failover: run.and_then(|it| failover_in(it.injections, it.status)),
+            failover: run.and_then(|run| failover_in(run.injections, run.status)),
             is_interrupted: judged.is_interrupted(),
             rendered: Some(Rendered::of(judged)),
             ..RunResult::lost(id, String::new())
@@ -279,7 +283,7 @@ impl RunResult {
         Some(&self.rendered.as_ref()?.folder)
     }
 
-    /// Its outcome with the reason, or else with what it did.
+    /// One line with the reason why the run did not pass, or else with its counts.
     pub(crate) fn in_brief(&self) -> String {
         if let Some((kind, what)) = &self.cause {
             let known = if self.known_cause.is_some() {

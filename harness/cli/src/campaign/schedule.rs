@@ -10,15 +10,15 @@ use serde::{Deserialize, Serialize};
 
 use crate::campaign::schedule::shard::Shard;
 
-/// Of the seeds from `first` up to but not including `end`, every so-many-th.
+/// The seeds of one shard: every `of`-th seed in `first..end`, beginning with the `part`-th.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub(crate) struct Part {
     pub(crate) first: u64,
     /// [`u64::MAX`] if only the time limits the seeds.
     pub(crate) end: u64,
-    /// Of how many parts this is one.
+    /// The number of shards.
     pub(crate) of: u64,
-    /// Which, counted from 1.
+    /// The number of this shard, counted from 1.
     pub(crate) part: u64,
 }
 
@@ -36,11 +36,11 @@ pub(crate) struct RunId {
 #[serde(rename_all = "kebab-case")]
 pub(crate) enum FirstRun {
     WithoutFaults,
-    /// It measures the failover.
+    /// The run that measures the failover.
     Failover,
-    /// It does so with a longer fault, because no node took over in the first.
+    /// A second measurement with a longer fault, because no node took over in the first.
     LongFailover,
-    /// It has no faults, and is in real time although the hunt is in virtual time.
+    /// A run without faults in real time, in a hunt that is otherwise in virtual time.
     RealTime,
 }
 
@@ -102,9 +102,15 @@ pub(crate) struct Schedule<T> {
     is_closed: bool,
     begun: u64,
     counted: u64,
-    /// Results that wait for an earlier one, and whether each ends the sweep.
-    waiting: BTreeMap<u64, (T, bool)>,
+    /// The results that wait for an earlier one, by ticket.
+    waiting: BTreeMap<u64, WaitingResult<T>>,
     has_counted_the_last: bool,
+}
+
+struct WaitingResult<T> {
+    result: T,
+    /// Whether this result ends the sweep.
+    is_last: bool,
 }
 
 impl Part {
@@ -117,7 +123,7 @@ impl Part {
         (self.first, self.end, self.of) == (other.first, other.end, other.of)
     }
 
-    /// Which of its siblings has a seed, if each seed has one run.
+    /// The shard of the same campaign that runs `seed`, if each seed has one run.
     pub(crate) fn owner_of(self, seed: u64) -> Option<Part> {
         (self.first..self.end).contains(&seed).then(|| Part {
             part: (seed - self.first) % self.of + 1,
@@ -125,7 +131,7 @@ impl Part {
         })
     }
 
-    /// How many of so many runs fall to it.
+    /// How many of the campaign's `runs` belong to this shard.
     pub(crate) fn share_of(self, runs: u64) -> u64 {
         runs / self.of + u64::from(self.part <= runs % self.of)
     }
@@ -173,19 +179,20 @@ impl Seeds {
 
     fn runs_of_a_seed(&self) -> u64 {
         let interleavings = self.interleavings.as_ref();
-        interleavings.map_or(1, |it| it.end - it.start)
+        interleavings.map_or(1, |range| range.end - range.start)
     }
 
     fn id(&self, nth: u64) -> Option<RunId> {
         if self.planned().is_some_and(|planned| nth >= planned) {
             return None;
         }
-        let (part, each) = (self.part(), self.runs_of_a_seed());
+        let part = self.part();
+        let per_seed = self.runs_of_a_seed();
         let number = nth.checked_mul(part.of)?.checked_add(part.part - 1)?;
         let interleavings = self.interleavings.as_ref();
         Some(RunId {
-            seed: self.first.wrapping_add(number / each),
-            interleaving: interleavings.map(|it| it.start + number % each),
+            seed: self.first.wrapping_add(number / per_seed),
+            interleaving: interleavings.map(|range| range.start + number % per_seed),
             first_run: None,
         })
     }
@@ -216,7 +223,7 @@ impl<T> Schedule<T> {
         &self.seeds
     }
 
-    /// Ends the seeds so many after those that have begun.
+    /// Limits the schedule to `more` runs after those that have begun.
     pub(crate) fn end_after(&mut self, more: u64) {
         self.seeds.count = Some(self.begun.saturating_add(more));
     }
@@ -232,7 +239,10 @@ impl<T> Schedule<T> {
 
     /// The next run, and the ticket with which its result comes back.
     pub(crate) fn begin(&mut self) -> Option<(u64, RunId)> {
-        let id = self.seeds.id(self.begun).filter(|_| !self.is_closed)?;
+        if self.is_closed {
+            return None;
+        }
+        let id = self.seeds.id(self.begun)?;
         self.begun += 1;
         Some((self.begun - 1, id))
     }
@@ -243,10 +253,11 @@ impl<T> Schedule<T> {
         if !self.is_ordered {
             return vec![result];
         }
-        self.waiting.insert(ticket, (result, is_last));
+        self.waiting
+            .insert(ticket, WaitingResult { result, is_last });
         let mut due = Vec::new();
         while !self.has_counted_the_last
-            && let Some((result, is_last)) = self.waiting.remove(&self.counted)
+            && let Some(WaitingResult { result, is_last }) = self.waiting.remove(&self.counted)
         {
             due.push(result);
             self.counted += 1;
@@ -264,8 +275,10 @@ mod tests {
 
     #[test]
     fn the_shards_have_every_run_exactly_once() {
-        for (count, each, parts) in (0..240).map(|it| (it % 10 + 1, it / 10 % 3, it / 30 + 1)) {
-            let interleavings = (each > 0).then_some(5..6 + each);
+        for (count, extra, parts) in
+            (0..240).map(|case| (case % 10 + 1, case / 10 % 3, case / 30 + 1))
+        {
+            let interleavings = (extra > 0).then_some(5..6 + extra);
             let mut dealt = Vec::new();
             for part in 0..parts {
                 let seeds = Seeds {
@@ -274,12 +287,13 @@ mod tests {
                 };
                 let own = Vec::from_iter((0..).map_while(|nth| seeds.id(nth)));
                 assert_eq!(Some(own.len() as u64), seeds.planned());
-                let is_own = |it: &RunId| seeds.part().owner_of(it.seed) == Some(seeds.part());
-                assert!(each > 0 || own.iter().all(is_own));
-                dealt.extend(own.iter().map(|it| (it.seed, it.interleaving.unwrap_or(5))));
+                let is_own = |id: &RunId| seeds.part().owner_of(id.seed) == Some(seeds.part());
+                assert!(extra > 0 || own.iter().all(is_own));
+                dealt.extend(own.iter().map(|id| (id.seed, id.interleaving.unwrap_or(5))));
             }
             dealt.sort_unstable();
-            let all = (7..7 + count).flat_map(|seed| (5..6 + each).map(move |it| (seed, it)));
+            let all =
+                (7..7 + count).flat_map(|seed| (5..6 + extra).map(move |order| (seed, order)));
             assert_eq!(dealt, Vec::from_iter(all));
         }
     }
@@ -287,7 +301,8 @@ mod tests {
     /// The seeds that count, and those that were begun, if the seeds 11 and 13 end the sweep.
     fn swept(is_ordered: bool, seed: u64) -> (Vec<u64>, u64) {
         let mut schedule = Schedule::new(Seeds::of(&(0..30), None), is_ordered);
-        let (mut chance, mut counted) = (Chance::new(seed, "jobs"), Vec::new());
+        let mut chance = Chance::new(seed, "jobs");
+        let mut counted = Vec::new();
         let mut running = Vec::from_iter((0..=seed % 6).filter_map(|_| schedule.begin()));
         while !running.is_empty() {
             let (ticket, id) = running.remove(chance.index(running.len()));
@@ -300,7 +315,8 @@ mod tests {
     #[test]
     fn an_ordered_sweep_counts_the_same_seeds_however_its_jobs_race() {
         for seed in 0..200 {
-            assert_eq!(swept(true, seed).0, Vec::from_iter(0..=11));
+            let (counted, _) = swept(true, seed);
+            assert_eq!(counted, Vec::from_iter(0..=11));
         }
     }
 

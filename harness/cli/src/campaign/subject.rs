@@ -64,7 +64,7 @@ pub(crate) struct Subject {
     pub(crate) target: String,
     pub(crate) bug: Option<String>,
     pub(crate) lab: String,
-    /// What else was asked for, as it was typed.
+    /// The further command-line options that all runs have in common.
     pub(crate) with: String,
     /// A hash of the scenario's text and variables. `simulate` has none.
     pub(crate) scenario: Option<String>,
@@ -86,7 +86,7 @@ impl Subject {
         let words = program::words().into_iter();
         let text = scenario.and_then(|path| fs::read_to_string(path).ok());
         // A checkout on one machine may have other line endings than on the next.
-        let lines = Vec::from_iter(text.iter().flat_map(|it| it.lines()));
+        let lines = Vec::from_iter(text.iter().flat_map(|text| text.lines()));
         let variables = plan.clone().without_secrets().variables();
         let hash = xxh64(format!("{}{variables:?}", lines.join("\n")).as_bytes(), 0);
         Subject {
@@ -95,7 +95,7 @@ impl Subject {
             target: plan.system_name().to_owned(),
             bug: plan.bug.clone(),
             lab: plan.lab.clone(),
-            with: common_words(words.map(|it| it.to_string_lossy().into_owned())),
+            with: common_words(words.map(|word| word.to_string_lossy().into_owned())),
             scenario: Some(format!("{hash:016x}")),
         }
     }
@@ -114,18 +114,19 @@ impl Subject {
         let own = match (self.method, found.interleaving) {
             (Method::Simulate, _) => format!("--seeds {seed}..{}", seed.saturating_add(1)),
             _ if !found.folder.is_empty() => {
-                let tries = match LabKind::of(lab).row().repeatable {
-                    true => "",
-                    false => " --until-violation 5",
+                let tries = if LabKind::of(lab).row().repeatable {
+                    ""
+                } else {
+                    " --until-violation 5"
                 };
                 return format!("testimony replay {}{tries}", quoted(&found.folder));
             }
             (Method::Hunt, _) => format!("--lab {lab} --seed {seed} --runs 1"),
             (Method::Run, None) => format!("--lab {lab} --seed {seed}"),
-            (Method::Run, Some(it)) => {
+            (Method::Run, Some(interleaving)) => {
                 format!(
-                    "--seed {seed} --interleavings {it}..{}",
-                    it.saturating_add(1)
+                    "--seed {seed} --interleavings {interleaving}..{}",
+                    interleaving.saturating_add(1)
                 )
             }
         };
@@ -145,7 +146,8 @@ impl Subject {
 impl fmt::Display for Subject {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let typed = format!("{} {}", self.method.name(), self.with);
-        let (system, lab) = (self.system(), &self.lab);
+        let system = self.system();
+        let lab = &self.lab;
         write!(f, "{system} in the {lab} lab ({})", typed.trim_end())
     }
 }
@@ -160,13 +162,13 @@ fn common_words(mut words: impl Iterator<Item = String>) -> String {
         let mut value = || value.map(str::to_owned).or_else(|| words.next());
         if name == "--set" {
             let pair = value().unwrap_or_default();
-            let name = pair.split_once('=').unwrap_or_default().0;
+            let (name, _) = pair.split_once('=').unwrap_or_default();
             kept.push(format!("--set {}=...", quoted(name)));
         } else if WITH_A_VALUE.contains(&name) {
             value();
         } else if word == "--" {
             kept.push(word);
-            kept.extend(words.by_ref().map(|it| quoted(&it)));
+            kept.extend(words.by_ref().map(|word| quoted(&word)));
         } else if !SWITCHES.contains(&name) {
             kept.push(quoted(&word));
         }

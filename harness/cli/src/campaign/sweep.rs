@@ -20,7 +20,8 @@ use crate::shell::processor::Processor;
 use crate::shell::stopwatch::Stopwatch;
 use crate::shell::{console, pool};
 
-/// So many violations reach the files at once. Later ones wait for a few seconds.
+/// Up to this many violations, the result files are written right after each one. Later ones wait
+/// for a few seconds.
 const SAVED_AT_ONCE: u64 = 100;
 const BAR_STEPS: u32 = 1_000;
 /// How often a job that waits for the processor looks again.
@@ -72,7 +73,7 @@ pub(crate) type Perform<'a> = dyn Fn(RunId) -> Result<RunResult, Failure> + Sync
 /// Gets each run once the results have counted it. Returns whether the sweep is to go on.
 pub(crate) type AfterRun<'a> = dyn FnMut(&Results, RunResult) -> bool + Send + 'a;
 
-/// What the jobs share.
+/// The state that the threads of a sweep share.
 struct Shared<'a, 'b> {
     sweep: &'a mut Sweep,
     after_run: &'a mut AfterRun<'b>,
@@ -111,7 +112,7 @@ impl Jobs {
 }
 
 impl Sweep {
-    /// Its time counts from now on.
+    /// Prepares a sweep, and starts the clock of its time limit.
     pub(crate) fn new(
         subject: Subject,
         seeds: Seeds,
@@ -134,7 +135,7 @@ impl Sweep {
         self.schedule.seeds()
     }
 
-    /// Has the next call of [`run`](Self::run) make so many runs.
+    /// Limits the next call of [`run`](Self::run) to `more` runs.
     pub(crate) fn end_after(&mut self, more: u64) {
         self.schedule.end_after(more);
     }
@@ -151,7 +152,7 @@ impl Sweep {
         self.results.seconds = self.watch.seconds();
     }
 
-    /// From now on a Ctrl-C lets the runs in progress end. A single run sees to that itself.
+    /// From now on a Ctrl-C lets the runs in progress end. A single run handles interrupts itself.
     pub(crate) fn listen_for_interrupts(&self) {
         match self.jobs.place {
             Place::Memory => interrupts::listen(OnSecondInterrupt::Exit),
@@ -230,7 +231,7 @@ fn work(shared: &Mutex<Shared<'_, '_>>, make: &Perform<'_>) {
             return shared.begin();
         }
         drop(shared);
-        std::thread::park_timeout(POLL);
+        std::thread::sleep(POLL);
     };
     while let Some((ticket, id)) = begin() {
         let result = make(id);
@@ -248,7 +249,7 @@ impl Shared<'_, '_> {
     }
 
     fn begin(&mut self) -> Option<(u64, RunId)> {
-        self.hear_interrupts();
+        self.check_interrupts();
         if self.sweep.is_late() {
             self.is_timed_out |= !self.sweep.schedule.is_closed();
             self.sweep.schedule.close();
@@ -256,7 +257,7 @@ impl Shared<'_, '_> {
         self.sweep.schedule.begin().inspect(|_| self.running += 1)
     }
 
-    fn hear_interrupts(&mut self) {
+    fn check_interrupts(&mut self) {
         if interrupts::count() == 0 {
             return;
         }
@@ -299,7 +300,7 @@ impl Shared<'_, '_> {
 
     /// Shows the progress and saves the results, as far as either is due.
     fn tick(&mut self) {
-        self.hear_interrupts();
+        self.check_interrupts();
         let now = self.sweep.watch.seconds();
         if let Some(bar) = &self.bar {
             let (share, words) = self.progress(now);
@@ -311,7 +312,8 @@ impl Shared<'_, '_> {
             bar.show((share * f64::from(BAR_STEPS)) as u64, words);
         } else if now >= self.line_due {
             self.line_due = now + PROGRESS_SECONDS;
-            console::progress(&format!("{now:.0} s: {}", self.progress(now).1));
+            let (_, words) = self.progress(now);
+            console::progress(&format!("{now:.0} s: {words}"));
         }
         if now >= self.file_due {
             self.sweep.save();
@@ -334,7 +336,7 @@ impl Shared<'_, '_> {
             .sweep
             .stop
             .duration
-            .map(|it| (it.as_secs_f64() - now).max(0.0));
+            .map(|limit| (limit.as_secs_f64() - now).max(0.0));
         let left = by_runs.into_iter().chain(by_time).reduce(f64::min);
         let done = match planned {
             Some(planned) => format!("{runs} of {}", counted(planned, "run")),
@@ -342,14 +344,14 @@ impl Shared<'_, '_> {
         };
         let findings = counted(self.sweep.results.count(RunOutcome::Violation), "finding");
         if self.running > 0
-            && (self.sweep.schedule.is_closed() || by_time.is_some_and(|it| it <= 0.0))
+            && (self.sweep.schedule.is_closed() || by_time.is_some_and(|seconds| seconds <= 0.0))
         {
             return (
                 1.0,
                 format!("{done}, {findings}; waiting for the runs that have begun"),
             );
         }
-        match left.and_then(|it| Duration::try_from_secs_f64(it.ceil()).ok()) {
+        match left.and_then(|seconds| Duration::try_from_secs_f64(seconds.ceil()).ok()) {
             Some(left) => (
                 spent / (spent + left.as_secs_f64()).max(f64::MIN_POSITIVE),
                 format!(

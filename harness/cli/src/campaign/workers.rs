@@ -46,35 +46,39 @@ pub(crate) struct Workers<'a> {
     are_apart: bool,
     /// The numbers of the jobs that have no run at the moment.
     idle: Mutex<Vec<usize>>,
-    /// The warnings so far. Hundreds of runs would each repeat them.
+    /// The warnings that have been printed, so that each is printed only once. Hundreds of runs
+    /// would each repeat them.
     told: Mutex<BTreeSet<String>>,
 }
 
-/// What becomes of a run in a process of its own, now that its command's time is up or is not.
+/// Whether and how a worker's run has to stop, as when its command's time is up.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum StopRequest {
     None,
-    /// It heals its faults, and is judged as far as it goes.
+    /// The run heals its faults, and is judged as far as it goes.
     End,
-    /// It is killed and lost.
+    /// The worker is killed, and its run is lost.
     Kill,
 }
 
 /// So long after `--for`, a run in progress is told to heal and end.
 pub(crate) const GRACE: Duration = Duration::from_secs(60);
-/// So long after that it is killed.
-const ENDING: Duration = Duration::from_secs(30);
+/// How long a run that was told to end may take before it is killed.
+const KILL_AFTER: Duration = Duration::from_secs(30);
 
 impl StopRequest {
-    /// For a run in this lab that has to end when the `watch` shows `end`.
+    /// The current request for a run in `lab` that has to end when `watch` reaches `end`.
     pub(crate) fn at(watch: Stopwatch, end: Option<Duration>, lab: LabKind) -> Self {
-        let is_past = |more| end.is_some_and(|it| watch.left_of(it.saturating_add(more)).is_zero());
+        let is_past =
+            |more| end.is_some_and(|end| watch.left_of(end.saturating_add(more)).is_zero());
         // A killed run would leave its faults on a cluster that outlives it.
         let may_stop = lab.row().nodes != NodeSource::Running;
-        match is_past(Duration::ZERO) {
-            true if may_stop && is_past(ENDING) => StopRequest::Kill,
-            true => StopRequest::End,
-            false => StopRequest::None,
+        if !is_past(Duration::ZERO) {
+            StopRequest::None
+        } else if may_stop && is_past(KILL_AFTER) {
+            StopRequest::Kill
+        } else {
+            StopRequest::End
         }
     }
 }
@@ -85,7 +89,7 @@ struct WorkOrder {
     id: RunId,
     /// Which job this is, from 0, and how many there are.
     job: (usize, usize),
-    /// Without the values of its secrets, which come in the environment.
+    /// The plan as TOML, without the values of its secrets, which come in the environment.
     plan: String,
     earlier: Option<PathBuf>,
     runs: Runs,
@@ -95,8 +99,8 @@ struct WorkOrder {
     require_recovery: Option<Duration>,
 }
 
-/// How many runs go on at once. Virtual time waits for a busy core and real time does not, so only
-/// a repeatable lab `fills_cores` unasked.
+/// How many runs go on at once. A busy machine disturbs runs in real time, so by default only a
+/// repeatable lab uses all cores, and only with `fills_cores`.
 pub(crate) fn jobs(typed: Option<u16>, lab: LabKind, fills_cores: bool) -> Result<usize, Failure> {
     match typed.map(usize::from) {
         Some(2..) if lab.row().nodes == NodeSource::Running => Err(Failure::usage(anyhow!(
@@ -120,7 +124,7 @@ impl<'a> Workers<'a> {
         }
     }
 
-    /// The same, where even one job has a process of its own: this process may be outside of the
+    /// Gives each run a process of its own, even with one job: this process may be outside of the
     /// lab's namespaces, or in those of another lab.
     pub(crate) fn apart(runner: Runner<'a>, earlier: Option<RunFolder>, jobs: usize) -> Self {
         Workers {
@@ -137,22 +141,21 @@ impl<'a> Workers<'a> {
         self.perform_until(id, plan, &|| StopRequest::None)
     }
 
-    /// The same, but a run in a process of its own is ended as the `urge` says.
+    /// Runs a plan and judges it. A run in a worker process is stopped when `stop_request` says so.
     pub(crate) fn perform_until(
         &self,
         id: RunId,
         plan: RunSpec,
         stop_request: &dyn Fn() -> StopRequest,
     ) -> Result<RunResult, Failure> {
-        let result = match self.are_apart {
-            false => perform_here(&mut self.runner(), id, &plan, self.earlier.as_ref()),
-            true => {
-                let idle = || self.idle.lock().unwrap_or_else(PoisonError::into_inner);
-                let job = idle().pop().unwrap_or_default();
-                let result = self.delegate(id, &plan, job, stop_request);
-                idle().push(job);
-                result
-            }
+        let result = if self.are_apart {
+            let idle = || self.idle.lock().unwrap_or_else(PoisonError::into_inner);
+            let job = idle().pop().unwrap_or_default();
+            let result = self.delegate(id, &plan, job, stop_request);
+            idle().push(job);
+            result
+        } else {
+            perform_here(&mut self.runner(), id, &plan, self.earlier.as_ref())
         };
         let mut result = match result {
             Err(ref failure @ Failure::Broken(ref error)) => {
@@ -233,7 +236,7 @@ impl<'a> Workers<'a> {
             id,
             job: (job, self.jobs),
             plan: plan.to_toml(),
-            earlier: self.earlier.as_ref().map(|it| it.path().to_owned()),
+            earlier: self.earlier.as_ref().map(|folder| folder.path().to_owned()),
             runs: runner.runs.for_a_worker(),
             limits: runner.limits.clone(),
             to_the_end: runner.to_the_end,
@@ -256,7 +259,8 @@ fn perform_here(
     Ok(RunResult::recorded(id, &judged?))
 }
 
-/// Is a worker, and returns its exit code. `inside` says that it is in its namespaces already.
+/// The entry point of a worker process. Returns its exit code. `inside` says that it is in its
+/// namespaces already.
 #[cfg(feature = "cli")]
 pub(crate) fn work(folder: &Path, inside: bool) -> Result<u8, Failure> {
     let order = serde_json::from_slice(&fs::read(folder.join(ORDER))?);
@@ -268,7 +272,8 @@ pub(crate) fn work(folder: &Path, inside: bool) -> Result<u8, Failure> {
     }
     #[cfg(target_os = "linux")]
     if plan.lab_kind().row().has_interleavings {
-        keep_to_own_cores(order.job);
+        let (job, jobs) = order.job;
+        keep_to_own_cores(job, jobs);
     }
     let mut runner = Runner {
         to_the_end: order.to_the_end,
@@ -276,32 +281,34 @@ pub(crate) fn work(folder: &Path, inside: bool) -> Result<u8, Failure> {
         require_recovery: order.require_recovery,
         ..Runner::new(order.runs, &order.limits)
     };
-    let earlier = order.earlier.and_then(|it| RunFolder::open(&it).ok());
+    let earlier = order.earlier.and_then(|path| RunFolder::open(&path).ok());
     let result = perform_here(&mut runner, order.id, &plan, earlier.as_ref())?;
     let answer = serde_json::to_vec(&result).map_err(|error| Failure::Broken(error.into()))?;
     fs::write(folder.join(ANSWER), answer)?;
     Ok(0)
 }
 
-/// The box of the virtual lab stays on the core on which it starts. Two boxes that happened to
-/// start on one core would share it, however idle the others are.
+/// Pins this worker to its share of the cores. The box of the virtual lab stays on the core on
+/// which it starts. Two boxes that happened to start on one core would share it, however idle the
+/// others are.
 #[cfg(target_os = "linux")]
-fn keep_to_own_cores((job, jobs): (usize, usize)) {
+fn keep_to_own_cores(job: usize, jobs: usize) {
     use rustix::thread::{CpuSet, sched_getaffinity, sched_setaffinity};
     let Ok(allowed) = sched_getaffinity(None) else {
         return;
     };
-    let cores = Vec::from_iter((0..CpuSet::MAX_CPU).filter(|it| allowed.is_set(*it)));
-    let (mut own, shares) = (CpuSet::new(), jobs.min(cores.len()).max(1));
+    let cores = Vec::from_iter((0..CpuSet::MAX_CPU).filter(|core| allowed.is_set(*core)));
+    let mut own = CpuSet::new();
+    let shares = jobs.min(cores.len()).max(1);
     for core in cores.into_iter().skip(job % shares).step_by(shares) {
         own.set(core);
     }
-    // Without it the runs are only slower.
+    // If pinning fails, the runs are only slower.
     let _ = sched_setaffinity(None, &own);
 }
 
-/// This program, which is killed if the thread that starts it ends. It has a process group of its
-/// own, so that it hears of a Ctrl-C once: from its parent.
+/// A command that runs this program, and is killed if the thread that starts it ends. It has a
+/// process group of its own, so that it hears of a Ctrl-C once: from its parent.
 pub(crate) fn bound_to_this_thread() -> Result<Command, Failure> {
     let program = program::path()?;
     #[expect(clippy::disallowed_methods, reason = "it is this program")]
@@ -312,7 +319,8 @@ pub(crate) fn bound_to_this_thread() -> Result<Command, Failure> {
     Ok(command)
 }
 
-/// Passes on every interrupt meanwhile, and has the worker's warnings told.
+/// Waits for a worker. Meanwhile it forwards interrupts and stop requests, and calls `tell` to
+/// print the worker's warnings.
 fn wait_for(
     mut child: Child,
     stop_request: &dyn Fn() -> StopRequest,
@@ -330,9 +338,9 @@ fn wait_for(
             child.kill()?;
         } else if passed_on < interrupts::count().max((stop_request == StopRequest::End).into()) {
             passed_on += 1;
-            // It may have ended meanwhile, which is seen next.
+            // The worker may have ended meanwhile, which the next round notices.
             let _ = kill_process(Pid::from_child(&child), Signal::INT);
         }
-        std::thread::park_timeout(POLL);
+        std::thread::sleep(POLL);
     }
 }

@@ -19,7 +19,7 @@ use super::report::{Error, Report, passed};
 use super::tracing;
 use super::watchdog::{self, PATIENCE};
 use crate::campaign::regressions;
-use crate::campaign::results::Results;
+use crate::campaign::results::{ForcedOutcome, Results};
 use crate::campaign::review::Review;
 use crate::campaign::subject::Method;
 use crate::campaign::subject::caller::{Caller, SEED};
@@ -44,7 +44,8 @@ const RUNS_MIN: u64 = 64;
 const SHRINKING: Duration = Duration::from_secs(30);
 /// The time under faults of the run that shows whether a protocol is deterministic.
 const TRIAL_TIME: Duration = Duration::from_secs(10);
-/// How often a regression is run. Any change of the code moves the timing of its first seed.
+/// How often a regression is run. One seed is not enough, since any change of the code changes its
+/// timing.
 const REGRESSION_RUNS: u64 = 50;
 
 /// Searches for bugs with many different runs, as `testimony hunt` does, after the plans in
@@ -92,7 +93,8 @@ fn watched<R: Replica<Machine: Testable>>(
     options: &Options,
     work: impl FnOnce(Protocol, &Options) -> Result<Report, Failure> + Send + 'static,
 ) -> Result<Report, Error> {
-    // A pointer to the function may go to another thread even if the protocol's type borrows.
+    // A function pointer can be sent to another thread even if the protocol's type is not
+    // `'static`.
     let protocol_with: fn(_) -> Protocol = Protocol::of::<R>;
     let simulator = R::Machine::simulator::<R>();
     let out = options.out_folder();
@@ -106,14 +108,14 @@ fn watched<R: Replica<Machine: Testable>>(
 }
 
 fn shrink_again(protocol: Protocol, run: &Path, options: &Options) -> Result<Report, Failure> {
-    let (out, within) = (options.out_folder(), options.duration.unwrap_or(SHRINKING));
+    let out = options.out_folder();
+    let within = options.duration.unwrap_or(SHRINKING);
     let again = replay(protocol, &plan_in(run)?, &out)?;
-    match again
-        .folder()
-        .filter(|_| again.outcome == RunOutcome::Violation)
-    {
-        Some(folder) => shrunk(protocol, folder, within, &out),
-        None => Ok(again),
+    match again.folder() {
+        Some(folder) if again.outcome == RunOutcome::Violation => {
+            shrunk(protocol, folder, within, &out)
+        }
+        _ => Ok(again),
     }
 }
 
@@ -142,7 +144,7 @@ fn test(protocol: Protocol, method: Method, options: &Options) -> Result<Report,
     let mut setup = HuntSetup::new(hunting, None, draft.clone(), info, Choices::default())?;
     // The variable reaches every test, and those of other protocols run as usual.
     let replayed = variable(REPLAY)
-        .map(|it| plan_in(it.as_ref()))
+        .map(|folder| plan_in(folder.as_ref()))
         .transpose()?;
     if let Some(plan) = replayed {
         if regressions::is_same_system(&plan, &setup.usual) {
@@ -155,10 +157,9 @@ fn test(protocol: Protocol, method: Method, options: &Options) -> Result<Report,
             "{REPLAY} names a run of another protocol or mode, so this test runs as usual"
         ));
     }
-    let (seed, time) = (Some(0), draft.time.or(Some(TRIAL_TIME)));
     let trial = setup.plan(Draft {
-        seed,
-        time,
+        seed: Some(0),
+        time: draft.time.or(Some(TRIAL_TIME)),
         ..draft
     });
     if !protocol.repeats(trial.as_ref().unwrap_or(&setup.usual))? {
@@ -195,10 +196,11 @@ fn search(protocol: Protocol, setup: &mut HuntSetup<'_>) -> Result<Report, Failu
     }
     let Some(FirstFinding { found, run }) = first else {
         let troubled = results.troubles.keys().next();
-        if let Some(&seed) = troubled.filter(|_| report.outcome != RunOutcome::Pass)
+        if let Some(&seed) = troubled
+            && report.outcome != RunOutcome::Pass
             && let Ok(run) = setup
                 .plan(setup.draft(seed)?)
-                .and_then(|it| replay(protocol, &it, out))
+                .and_then(|plan| replay(protocol, &plan, out))
         {
             report.text += &format!("\n{}", run.text);
             report.folder = run.folder;
@@ -212,8 +214,13 @@ fn search(protocol: Protocol, setup: &mut HuntSetup<'_>) -> Result<Report, Failu
     }
     let is_new = !hunted.is_regression;
     let shrinks = is_new && setup.options.method == Method::Hunt;
-    let small = shrinks.then(|| shrunk(protocol, folder, SHRINKING, out));
-    let small = small.and_then(|it| it.inspect_err(|it| console::tell(&it.to_string())).ok());
+    let small = if shrinks {
+        shrunk(protocol, folder, SHRINKING, out)
+            .inspect_err(|failure| console::tell(&failure.to_string()))
+            .ok()
+    } else {
+        None
+    };
     let Report { text, folder, .. } = match small {
         Some(small) => small,
         None => report_of(
@@ -246,9 +253,9 @@ fn result_files(setup: &HuntSetup<'_>) -> ResultFiles {
 
 /// The seeds that a test runs.
 struct ChosenSeeds {
-    /// Random if absent.
+    /// The first seed. A random one if `None`.
     first: Option<u64>,
-    /// Absent if only the time ends the test.
+    /// The number of seeds. `None` if only the time ends the test.
     count: Option<u64>,
 }
 
@@ -275,7 +282,7 @@ fn seeds(options: &Options) -> Result<ChosenSeeds, Failure> {
     })
 }
 
-/// A test that its time has ended after a few runs has tested too little to pass.
+/// Marks a passing test as broken if its time was up after too few runs.
 fn require_enough_runs(results: &mut Results, asked: Option<u64>) {
     let needed = asked.unwrap_or(RUNS_MIN).min(RUNS_MIN);
     if results.outcome() == RunOutcome::Pass && results.runs() < needed {
@@ -285,21 +292,26 @@ fn require_enough_runs(results: &mut Results, asked: Option<u64>) {
              `.duration(..)`, set `opt-level = 2` under `[profile.test]`, or ask for fewer \
              `.runs(..)`"
         );
-        results.doubts.push((RunOutcome::Broken, why));
+        results.doubts.push(ForcedOutcome {
+            outcome: RunOutcome::Broken,
+            why,
+        });
     }
 }
 
 fn variable(name: &str) -> Option<String> {
-    env::var(name).ok().filter(|it| !it.is_empty())
+    env::var(name).ok().filter(|value| !value.is_empty())
 }
 
-/// A plan of another lab would start programs, and test those instead of the protocol.
+/// Reads the plan of a simulated run. A plan of another lab is refused, since it would test
+/// programs and not the protocol.
 fn plan_in(folder: &Path) -> Result<RunSpec, Failure> {
     let plan = RunFolder::open(folder)?.plan().map_err(Failure::usage)?;
-    let refusal = || Failure::usage(anyhow!("{} is no simulated run", folder.display()));
-    Some(plan)
-        .filter(|it| it.lab_kind().is_simulated())
-        .ok_or_else(refusal)
+    if !plan.lab_kind().is_simulated() {
+        let why = anyhow!("{} is no simulated run", folder.display());
+        return Err(Failure::usage(why));
+    }
+    Ok(plan)
 }
 
 fn replay(protocol: Protocol, plan: &RunSpec, out: &Path) -> Result<Report, Failure> {
@@ -339,12 +351,11 @@ fn shrunk(protocol: Protocol, red: &Path, within: Duration, out: &Path) -> Resul
     let (kept, plan) = regressions::file_of(run.plan(), &finding, REGRESSION_RUNS);
     folder.write("regression.toml", plan.as_bytes())?;
     // A test runs in its package's folder, and the user may stand elsewhere in the workspace.
-    let word = |path: &Path| std::path::absolute(path).map(|it| quoted(&it.display().to_string()));
-    let (run, all, kept) = (
-        word(&shrunk.folder)?,
-        word(regressions::FOLDER.as_ref())?,
-        word(&kept)?,
-    );
+    let word =
+        |path: &Path| std::path::absolute(path).map(|path| quoted(&path.display().to_string()));
+    let run = word(&shrunk.folder)?;
+    let all = word(regressions::FOLDER.as_ref())?;
+    let kept = word(&kept)?;
     let text = format!(
         "{}\n{explanation}\nrepeat it: {REPLAY}={run} cargo test\n\
          print its messages: {TRACE}=1 {REPLAY}={run} cargo test\n\

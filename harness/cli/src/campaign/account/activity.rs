@@ -7,7 +7,7 @@ use testimony_engine::trigger::RareCounts;
 
 use super::counts::{Counts, add_all};
 
-/// That of one run, or the sum of many.
+/// The activity of one run, or the sum over many.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
 pub(crate) struct Activity {
@@ -18,14 +18,14 @@ pub(crate) struct Activity {
     pub(crate) workloads: Counts,
     /// The judged runs, by workload and then by each fault that took effect in them.
     pub(crate) pairs: BTreeMap<String, Counts>,
-    /// How many runs were to have a fault.
+    /// How many runs had a fault in their plans.
     pub(crate) runs_with_faults: u64,
     /// How many runs of a hunt in virtual time were in real time.
     pub(crate) real_time_runs: u64,
     pub(crate) strikes: u64,
     pub(crate) failovers: u64,
     pub(crate) rare_events: BTreeMap<String, RareCounts>,
-    /// The most updates that a node was kept away for.
+    /// The most updates that a node missed while a fault kept it away.
     pub(crate) backlog: u64,
     /// For how long the clients called, and for how much of that no call completed.
     pub(crate) called_micros: u64,

@@ -30,7 +30,7 @@ pub(crate) struct Cause {
     /// Present if the scenario knows these runs already.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) known: Option<KnownAs>,
-    /// What the runs of a hunt's finding had.
+    /// The settings, faults, workloads and log lines of these runs, in a hunt.
     #[serde(default, skip_serializing_if = "CircumstanceCounts::is_empty")]
     pub(crate) circumstances: CircumstanceCounts,
     /// How many of its runs had a second violation that the scenario does not know.
@@ -95,7 +95,8 @@ pub(crate) struct Found {
 }
 
 impl Cause {
-    /// The cause of one run. Without a `signature`, the words of the run stand for it.
+    /// The cause of one run. Without a `signature`, the first words of the run's reason serve as
+    /// one.
     pub(crate) fn of(outcome: RunOutcome, signature: Option<String>, found: Found) -> Self {
         Cause {
             outcome,
@@ -121,12 +122,13 @@ impl Cause {
         }
     }
 
-    /// Whether no pass of another attempt outweighs its runs.
+    /// Whether these runs still count if another attempt at the shard passes the same seeds.
     pub(super) fn stands(&self) -> bool {
         self.outcome > RunOutcome::Broken || self.open
     }
 
-    /// Joins those with the same key. The worst come first, and of them the most frequent.
+    /// Merges the causes that have the same key. The worst come first, and of them the most
+    /// frequent.
     pub(crate) fn grouped<'a>(causes: impl IntoIterator<Item = &'a Cause>) -> Vec<Cause> {
         let mut groups: BTreeMap<CauseKey<'_>, Cause> = BTreeMap::new();
         for cause in causes {
@@ -143,7 +145,8 @@ impl Cause {
         groups
     }
 
-    /// How many runs they have together. Each shard makes the first runs, which count only once.
+    /// The number of runs of all these causes. Each shard makes the first runs, which count only
+    /// once.
     pub(crate) fn count_all<'a>(causes: impl IntoIterator<Item = &'a Cause>) -> u64 {
         let mut seeds: u64 = 0;
         let mut first_runs = BTreeSet::new();
@@ -163,15 +166,15 @@ impl Cause {
             .with_second_finding
             .saturating_add(other.with_second_finding);
         self.with_second_finding = with_second.min(self.count);
-        if other.smallest.size() < self.smallest.size() {
+        if other.smallest.rank() < self.smallest.rank() {
             self.smallest = other.smallest.clone();
         }
     }
 
-    /// Returns how many it has dropped.
-    pub(super) fn drop_seeds(&mut self, goes: impl Fn(u64) -> bool) -> u64 {
+    /// Removes the seeds for which `should_drop` holds, and returns how many those were.
+    pub(super) fn drop_seeds(&mut self, should_drop: impl Fn(u64) -> bool) -> u64 {
         let before = self.seeds.len();
-        self.seeds.retain(|seed| !goes(*seed));
+        self.seeds.retain(|seed| !should_drop(*seed));
         let dropped = (before - self.seeds.len()) as u64;
         self.count = self.count.saturating_sub(dropped);
         dropped
@@ -187,11 +190,11 @@ impl Found {
         }
     }
 
-    /// The best example has no other finding that shrinking could follow, and is in the hunt's own
-    /// lab, which replays it best.
+    /// A sort key that is least for the best example. That is a run with no other finding that
+    /// shrinking could follow, in the hunt's own lab, and with few operations.
     ///
     /// Older files have no sizes, and of their runs one with a recording is the best example.
-    fn size(&self) -> impl Ord {
+    fn rank(&self) -> impl Ord {
         let operations = self.operations.unwrap_or(u64::MAX);
         let is_unrecorded = self.folder.is_empty();
         (
@@ -203,7 +206,7 @@ impl Found {
         )
     }
 
-    /// The first line of its words, without a full stop.
+    /// The first line of what went wrong, without a full stop.
     pub(crate) fn brief(&self) -> &str {
         let line = self.what.lines().next().unwrap_or_default();
         line.trim_end_matches('.')
@@ -219,7 +222,7 @@ impl fmt::Display for Found {
             write!(f, " (recorded in {})", self.folder)?;
         }
         let shrunk = self.shrunk.as_ref();
-        shrunk.map_or(Ok(()), |it| write!(f, " (shrunk in {it})"))
+        shrunk.map_or(Ok(()), |folder| write!(f, " (shrunk in {folder})"))
     }
 }
 
@@ -256,7 +259,7 @@ mod tests {
             Cause::of(Violation, None, found)
         });
         let groups = Cause::grouped(&Vec::from_iter(causes)).into_iter();
-        let groups = Vec::from_iter(groups.map(|it| (it.seeds, it.smallest.seed)));
+        let groups = Vec::from_iter(groups.map(|group| (group.seeds, group.smallest.seed)));
         assert_eq!(groups, [(vec![0, 1], 1), (vec![2], 2)]);
     }
 }

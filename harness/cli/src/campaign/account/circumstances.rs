@@ -12,7 +12,7 @@ use super::counts::{Counts, add_all, add_to};
 /// With more kinds of log lines than this, the rarer half is forgotten.
 const LINES_MAX: usize = 4_000;
 
-/// What one run had.
+/// The settings, faults, workload and kinds of log lines of one run.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Circumstances {
     pub(crate) settings: BTreeMap<String, String>,
@@ -69,7 +69,8 @@ impl CircumstanceCounts {
         self.forget_rare_lines();
     }
 
-    /// Without this, a log with random words would fill the memory.
+    /// Drops the rarer half of the log lines if there are too many. Otherwise a log with random
+    /// words would fill the memory.
     fn forget_rare_lines(&mut self) {
         if self.lines.len() <= LINES_MAX {
             return;

@@ -4,11 +4,11 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 
-/// Those of one shard, or of all.
+/// The facts about a hunt, from one shard or summed over all.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
 pub(crate) struct HuntFacts {
-    /// When it began, in the form of RFC 3339 and in UTC, so that the texts sort by time.
+    /// When the hunt began, in RFC 3339 and UTC, so that the texts sort by time.
     pub(crate) started: String,
     /// The commit that was checked out. Shards should agree on it, but need not.
     pub(crate) commits: BTreeSet<String>,
@@ -39,7 +39,7 @@ pub(crate) struct NoFailover {
 }
 
 impl HuntFacts {
-    /// Adds those of another shard. What follows from the scenario is the same in both.
+    /// Adds the facts of another shard. What follows from the scenario is the same in both.
     pub(crate) fn add(&mut self, other: &HuntFacts) {
         if other.started < self.started {
             self.started.clone_from(&other.started);

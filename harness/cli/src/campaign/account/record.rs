@@ -1,4 +1,4 @@
-//! The little that later hunts remember of a hunt.
+//! The summary of a hunt that later hunts are compared with.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
@@ -7,27 +7,27 @@ use serde::{Deserialize, Serialize};
 
 use super::counts::Counts;
 
-/// So many earlier hunts are remembered: those of more than a year of nights.
+/// The most earlier hunts that are remembered: more than a year of nightly ones.
 const HUNTS_KEPT: usize = 400;
 
 /// One hunt, with all its shards.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
 pub(crate) struct HuntRecord {
-    /// Empty in the results of older releases.
+    /// When the hunt began. Empty in the results of older releases.
     pub(crate) started: String,
     pub(crate) commit: Option<String>,
     pub(crate) seeds: Range<u64>,
     /// A fingerprint of each key and option that says how it tested.
     pub(crate) scope: BTreeMap<String, String>,
-    /// The scenario and the options as a whole, which is all that older releases say of that.
+    /// The scenario and the options as one text, for older results that have no `scope`.
     pub(crate) subject: String,
     /// How many runs passed or had a finding.
     pub(crate) judged: u64,
     pub(crate) passed: u64,
     /// How many runs were open or undecided.
     pub(crate) open: u64,
-    /// By signature.
+    /// The hunt's findings, by signature.
     pub(crate) findings: BTreeMap<String, Sighting>,
     /// How often each signature showed in runs that count for another finding.
     pub(crate) further_signatures: Counts,
@@ -48,11 +48,12 @@ impl HuntRecord {
     /// The latest of these hunts that judged a run, each once, and the oldest first.
     pub(crate) fn in_order(mut hunts: Vec<HuntRecord>) -> Vec<HuntRecord> {
         hunts.retain(|hunt| hunt.judged > 0);
-        hunts.sort_by(|one, other| one.started.cmp(&other.started));
+        hunts.sort_by(|left, right| left.started.cmp(&right.started));
         let mut distinct: Vec<HuntRecord> = Vec::new();
         for hunt in hunts {
             match distinct.last_mut() {
-                // A hunt's file is also written while the hunt goes on.
+                // A hunt's file is also written while it runs, so keep the version with the most
+                // runs.
                 Some(last) if last.is_same_hunt_as(&hunt) => {
                     if hunt.judged > last.judged {
                         *last = hunt;

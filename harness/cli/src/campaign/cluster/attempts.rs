@@ -11,10 +11,10 @@ use crate::campaign::results::Results;
 /// What an engine says of a shard.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum ShardState {
-    /// With the reason, if that is more than a full cluster.
+    /// The shard has not started. It has a reason unless the cluster is merely full.
     Waiting(Option<String>),
     Running,
-    /// The engine will not run it again, and says no more.
+    /// The engine will not run the shard again, and does not say how it ended.
     Ended,
     /// The engine has seen it end without a finding.
     Passed,
@@ -29,7 +29,7 @@ pub(crate) enum ShardState {
 pub(crate) struct Attempt {
     pub(crate) results: Option<Results>,
     pub(crate) end: Option<ShardEnd>,
-    /// The last line for people.
+    /// The last line of the log that is plain text and not data.
     pub(crate) last_line: String,
 }
 
@@ -42,27 +42,28 @@ pub(crate) struct Attempts(pub(crate) BTreeMap<u32, Attempt>);
 pub(crate) enum Need {
     Nothing,
     Time,
-    /// The attempt with this number.
+    /// Submit another attempt, with this number.
     Retry(u32),
 }
 
 impl Attempt {
     fn has_finding(&self) -> bool {
         let results = self.results.as_ref();
-        results.is_some_and(|it| it.count(RunOutcome::Violation) > 0)
+        results.is_some_and(|results| results.count(RunOutcome::Violation) > 0)
     }
 
     /// Whether another attempt would do no better.
     fn is_final(&self) -> bool {
-        let is_finished = |it: &Results| it.accounts.iter().all(|it| it.finished);
-        let is_broken = |it: &ShardEnd| it.code == RunOutcome::Broken.exit_code();
-        let has_verdict = self.end.as_ref().is_some_and(|it| !is_broken(it));
+        let is_finished =
+            |results: &Results| results.accounts.iter().all(|account| account.finished);
+        let is_broken = |end: &ShardEnd| end.code == RunOutcome::Broken.exit_code();
+        let has_verdict = self.end.as_ref().is_some_and(|end| !is_broken(end));
         self.is_refused() || (has_verdict && self.results.as_ref().is_some_and(is_finished))
     }
 
-    /// Whether its command cannot be carried out.
+    /// Whether the shard ended with a usage error.
     pub(crate) fn is_refused(&self) -> bool {
-        self.end.as_ref().is_some_and(|it| it.code == 2)
+        self.end.as_ref().is_some_and(|end| end.code == 2)
     }
 
     /// What went wrong with an attempt that is over.
@@ -84,13 +85,14 @@ impl Attempt {
 }
 
 impl Attempts {
-    /// How many there have been, as far as is known.
+    /// The number of attempts so far, as far as the logs show.
     pub(crate) fn count(&self) -> u32 {
-        self.0.last_key_value().map_or(0, |it| *it.0)
+        self.0.last_key_value().map_or(0, |(number, _)| *number)
     }
 
     pub(crate) fn need(&self, state: &ShardState) -> Need {
-        // One that never began was cancelled, or cannot reach its log; both would happen again.
+        // A shard without any log was cancelled or cannot write its log, and a retry would fare no
+        // better.
         let may_retry = (1..ATTEMPTS).contains(&self.count());
         match state {
             // The log of an earlier attempt may still be unread.
@@ -98,7 +100,8 @@ impl Attempts {
             _ if self.0.values().any(Attempt::is_final) => Need::Nothing,
             ShardState::Waiting(_) => Need::Time,
             ShardState::Cancelled => Need::Nothing,
-            // Its pod was collected with the log, and another attempt can hide no finding.
+            // The pod was deleted along with its log. It had passed, so a retry can hide no
+            // finding.
             ShardState::Passed if self.count() == 0 => Need::Retry(2),
             _ if may_retry && !self.may_hide_a_finding(state) => Need::Retry(self.count() + 1),
             ShardState::Ended | ShardState::Passed | ShardState::Failed => Need::Nothing,
@@ -108,7 +111,7 @@ impl Attempts {
     /// Whether the engine has seen an end that may be a finding, of which no log tells. A retry
     /// that passed would hide it.
     pub(crate) fn may_hide_a_finding(&self, state: &ShardState) -> bool {
-        let is_explained = |it: &Attempt| it.has_finding() || it.is_final();
+        let is_explained = |attempt: &Attempt| attempt.has_finding() || attempt.is_final();
         *state == ShardState::Failed
             && self.count() < ATTEMPTS
             && !self.0.values().any(is_explained)
@@ -143,7 +146,8 @@ mod tests {
         let attempt = |&(outcome, finished, code): &(RunOutcome, bool, Option<u8>)| {
             let mut results = Results::new(Subject::default(), &Seeds::of(&(0..2), None));
             let mut run = RunResult::lost(RunId::default(), String::new());
-            (run.outcome, results.own().finished) = (outcome, finished);
+            run.outcome = outcome;
+            results.own().finished = finished;
             results.add(&run);
             Attempt {
                 results: Some(results),
@@ -156,10 +160,8 @@ mod tests {
 
     #[test]
     fn a_killed_or_broken_shard_runs_again_at_most_twice() {
-        let (killed, broken) = (
-            (RunOutcome::Pass, false, None),
-            (RunOutcome::Broken, true, Some(4)),
-        );
+        let killed = (RunOutcome::Pass, false, None);
+        let broken = (RunOutcome::Broken, true, Some(4));
         let need = |made: &[_]| attempts(made).need(&ShardState::Ended);
         assert_eq!(need(&[killed]), Need::Retry(2));
         assert_eq!(need(&[killed, broken]), Need::Retry(3));

@@ -7,7 +7,7 @@ use crate::files::disk;
 use crate::files::pack::{self, Contents};
 use crate::files::run_folder::PAGE;
 
-/// What shows a finding and repeats its run, without the history and the logs.
+/// The files that show a finding and repeat its run, without the history and the logs.
 const EVIDENCE: [&str; 7] = [
     "plan.toml",
     PAGE,
@@ -33,8 +33,8 @@ pub(crate) fn pack(run: &Path, extent: Extent) -> Option<Vec<u8>> {
         Extent::Evidence => EVIDENCE.map(PathBuf::from).into(),
         Extent::Plan => vec![EVIDENCE[0].into()],
     };
-    files.retain(|it| run.join(it).is_file());
-    let size: u64 = files.iter().map(|it| disk::size(&run.join(it))).sum();
+    files.retain(|file| run.join(file).is_file());
+    let size: u64 = files.iter().map(|file| disk::size(&run.join(file))).sum();
     if files.is_empty() || size > BYTES_MAX / 2 {
         return None;
     }

@@ -26,13 +26,13 @@ pub(crate) trait Engine {
     /// The command that ends all jobs of the campaign, and removes what they have left.
     fn canceller(&self) -> Vec<String>;
 
-    /// Whether a job that has ended stays until that command is given.
+    /// Whether a finished job stays on the cluster until the cancelling command removes it.
     fn keeps_jobs(&self) -> bool;
 
     /// Whether the engine knows any job of the campaign.
     fn has_jobs(&self) -> Result<bool>;
 
-    /// What the last look has left of the logs of ended tasks.
+    /// Whether the last call of `look` has fetched all logs of ended tasks.
     fn logs(&self) -> Logs {
         Logs::Read
     }
@@ -44,7 +44,7 @@ pub(crate) trait Engine {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Logs {
     Read,
-    /// The next look asks for more of them.
+    /// Some logs are still to be fetched by the next call of `look`.
     Pending,
     /// Some could not be fetched for minutes. They are still on the cluster.
     OutOfReach,
@@ -59,7 +59,8 @@ pub(crate) fn call(words: &[String], input: &str) -> Result<Vec<u8>> {
     Ok(output_of(words, input)?.stdout)
 }
 
-/// The same for a submission, whose warnings may be the only sign that no task will ever start.
+/// Runs a program like [`call`], and prints its standard error. A submission's warnings may be the
+/// only sign that no task will ever start.
 pub(crate) fn call_with_warnings(words: &[String], input: &str) -> Result<Vec<u8>> {
     let output = output_of(words, input)?;
     let warnings = String::from_utf8_lossy(&output.stderr);
@@ -77,14 +78,15 @@ fn output_of(words: &[String], input: &str) -> Result<Output> {
     for (name, _) in std::env::vars_os() {
         if FILTERS
             .iter()
-            .any(|it| name.to_string_lossy().starts_with(it))
+            .any(|prefix| name.to_string_lossy().starts_with(prefix))
         {
             command.env_remove(name);
         }
     }
     let output = command.args(arguments).stdin(stdin).output();
     let output = output.with_context(|| format!("{program} cannot be started; is it on PATH?"))?;
-    let (status, said) = (output.status, String::from_utf8_lossy(&output.stderr));
+    let status = output.status;
+    let said = String::from_utf8_lossy(&output.stderr);
     ensure!(
         status.success(),
         "{program} failed ({status}): {}",

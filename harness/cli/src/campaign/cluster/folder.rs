@@ -43,8 +43,11 @@ impl CampaignFolder {
         let read = || -> Result<Job> { Ok(serde_json::from_slice(&fs::read(path.join(JOB))?)?) };
         let described = || format!("{} is not a campaign's folder: {JOB}", path.display());
         let job = read().with_context(described).map_err(Failure::usage)?;
-        let (path, read) = (path.to_owned(), BTreeMap::new());
-        Ok((CampaignFolder { path, read }, job))
+        let folder = CampaignFolder {
+            path: path.to_owned(),
+            read: BTreeMap::new(),
+        };
+        Ok((folder, job))
     }
 
     /// Keeps other processes from watching for as long as the file is open: each of two would
@@ -68,20 +71,21 @@ impl CampaignFolder {
         disk::write_to(&self.path.join(CANCELLED), |_| Ok(()))
     }
 
-    /// Adds what is new in a log that was fetched. One that was rotated lacks its beginning.
+    /// Adds what is new in a log that was fetched. A rotated log lacks its beginning, and is then
+    /// compared line by line.
     pub(crate) fn store(&self, shard: u64, attempt: u32, fetched: &[u8]) -> Result<()> {
         let path = self.path.join(LOGS).join(format!("{shard}.{attempt}.log"));
         let stored = fs::read(&path).unwrap_or_default();
-        let whole = &fetched[..memchr::memrchr(b'\n', fetched).map_or(0, |it| it + 1)];
+        let whole = &fetched[..memchr::memrchr(b'\n', fetched).map_or(0, |end| end + 1)];
         let mut file = OpenOptions::new().append(true).create(true).open(path)?;
         if let Some(new) = whole.strip_prefix(&stored[..]) {
             return Ok(file.write_all(new)?);
         }
-        let known = BTreeSet::from_iter(stored.split_inclusive(|it| *it == b'\n'));
-        let lines = whole.split_inclusive(|it| *it == b'\n');
+        let known = BTreeSet::from_iter(stored.split_inclusive(|byte| *byte == b'\n'));
+        let lines = whole.split_inclusive(|byte| *byte == b'\n');
         Ok(lines
-            .filter(|it| !known.contains(it))
-            .try_for_each(|it| file.write_all(it))?)
+            .filter(|line| !known.contains(line))
+            .try_for_each(|line| file.write_all(line))?)
     }
 
     /// Reads what the logs have gained, and unpacks the runs in it.
@@ -93,34 +97,39 @@ impl CampaignFolder {
                 let attempt = attempt
                     .parse()
                     .ok()
-                    .filter(|it| (1..=ATTEMPTS).contains(it));
+                    .filter(|number| (1..=ATTEMPTS).contains(number));
                 shard.parse().ok().zip(attempt)
             };
             if let Some((shard, number)) = numbers()
                 && let Some(attempts) = shards.get_mut(&shard)
             {
-                let read = self.read_log(
-                    &path,
-                    (shard, number),
-                    attempts.0.entry(number).or_default(),
-                );
+                let read =
+                    self.read_log(&path, shard, number, attempts.0.entry(number).or_default());
                 let read = read.with_context(|| path.display().to_string());
                 console::warn_on_error(read.map_err(Failure::Broken));
             }
         }
     }
 
-    fn read_log(&mut self, path: &Path, key: (u64, u32), attempt: &mut Attempt) -> Result<()> {
-        let runs = self.runs_of(key.0, key.1);
-        let (mut file, offset) = (File::open(path)?, self.read.entry(key).or_default());
+    fn read_log(
+        &mut self,
+        path: &Path,
+        shard: u64,
+        number: u32,
+        attempt: &mut Attempt,
+    ) -> Result<()> {
+        let runs = self.runs_of(shard, number);
+        let mut file = File::open(path)?;
+        let offset = self.read.entry((shard, number)).or_default();
         file.seek(SeekFrom::Start(*offset))?;
-        let (mut file, mut line) = (BufReader::new(file), Vec::new());
+        let mut file = BufReader::new(file);
+        let mut line = Vec::new();
         while file.read_until(b'\n', &mut line)? > 0 && line.ends_with(b"\n") {
             *offset += line.len() as u64;
             let text = String::from_utf8_lossy(&line);
             match Frame::of_line(&text) {
                 Some(Frame::Results(json)) => attempt.results = Some(Results::from_json(&json)?),
-                // A full disk is to cost neither the results nor the end that follow.
+                // Only warn if unpacking fails, so that the results after it are still read.
                 Some(Frame::Run(run)) => {
                     let unpacked = pack::extract(&mut &run[..], &runs);
                     let described = || format!("a run cannot be unpacked in {}", runs.display());

@@ -28,7 +28,7 @@ pub(crate) const REGRESSIONS_TEXT: &str = "TESTIMONY_REGRESSIONS_TEXT";
 /// A campaign as it was asked for. It holds no secret.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) struct Job {
-    /// Lower-case letters, digits and hyphens.
+    /// The job's name, of lower-case letters, digits and hyphens.
     pub(crate) name: String,
     pub(crate) engine: EngineKind,
     pub(crate) shards: u64,
@@ -36,7 +36,7 @@ pub(crate) struct Job {
     pub(crate) cpus: u16,
     /// The command of every shard, after `testimony`.
     pub(crate) words: Vec<String>,
-    /// The word that names the scenario, and the scenario's text.
+    /// The scenario's path as it was typed, and its text.
     pub(crate) scenario: Option<(String, String)>,
     /// The value of [`REGRESSIONS_TEXT`], where the shards do not see the submitter's folder.
     #[serde(default)]
@@ -57,7 +57,7 @@ pub(crate) struct KubernetesOptions {
     pub(crate) secrets: Vec<String>,
 }
 
-/// Its paths are absolute, and the same on the nodes.
+/// The options for Slurm. The paths are absolute, and the same on the compute nodes.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct SlurmOptions {
     pub(crate) sbatch: Vec<String>,
@@ -80,7 +80,7 @@ impl Job {
         words.extend(
             self.scenario
                 .iter()
-                .map(|it| format!("--scenario={}", it.0)),
+                .map(|(name, _)| format!("--scenario={name}")),
         );
         words.push("--".to_owned());
         words.extend(self.words.iter().cloned());
@@ -93,9 +93,9 @@ impl Job {
         variables.insert(SHARDS.to_owned(), self.shards.to_string());
         variables.insert(CORES_GIVEN.to_owned(), self.cpus.to_string());
         let scenario = self.scenario.iter();
-        variables.extend(scenario.map(|it| (SCENARIO_TEXT.to_owned(), it.1.clone())));
+        variables.extend(scenario.map(|(_, text)| (SCENARIO_TEXT.to_owned(), text.clone())));
         let regressions = self.regressions.clone();
-        variables.extend(regressions.map(|it| (REGRESSIONS_TEXT.to_owned(), it)));
+        variables.extend(regressions.map(|text| (REGRESSIONS_TEXT.to_owned(), text)));
         variables
     }
 }

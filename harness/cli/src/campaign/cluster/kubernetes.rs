@@ -16,20 +16,21 @@ use crate::shell::stopwatch::Stopwatch;
 use crate::shell::{console, interrupts};
 use status::Pod;
 
-/// So many logs of running pods are fetched at one look, each at most once in so many seconds.
-const RUNNING_AT_A_LOOK: usize = 4;
+/// The most logs of running pods that one poll fetches, and the seconds between two fetches of one
+/// such log.
+const RUNNING_PER_POLL: usize = 4;
 const RUNNING_EVERY: f64 = 10.0;
-/// So many logs of pods that have ended are. The rest wait, so that a pod which is being deleted
-/// is seen in time.
-const ENDED_AT_A_LOOK: usize = 20;
-/// The log of a pod that has ended is asked for during so many seconds. It comes through the
-/// kubelet, which may be out of reach while the API server answers.
+/// The most logs of ended pods that one poll fetches. The rest wait, so that a pod which is being
+/// deleted is seen in time.
+const ENDED_PER_POLL: usize = 20;
+/// For how many seconds fetching the log of an ended pod is retried. It comes through the kubelet,
+/// which may be out of reach while the API server answers.
 const LOG_PATIENCE: f64 = 120.0;
 
 pub(crate) struct Kubernetes<'a> {
     job: &'a Job,
     watch: Stopwatch,
-    /// By the name of the pod.
+    /// The state of fetching each pod's log, by the pod's name.
     fetches: BTreeMap<String, Fetches>,
     logs: Logs,
     /// Why the job's first pod was refused.
@@ -42,7 +43,8 @@ struct Fetches {
     due: f64,
     /// When the log of the ended pod first could not be fetched.
     failing_since: Option<f64>,
-    /// Whether it is asked for no more: it is here, or the patience is used up.
+    /// Whether the log is no longer requested, because it is complete or the retries have timed
+    /// out.
     is_over: bool,
 }
 
@@ -52,8 +54,9 @@ impl KubernetesOptions {
     pub(crate) fn pin(&mut self) {
         let ask = |words: &[&str]| {
             let words = ["kubectl", "config"].iter().chain(words);
-            let said = call(&Vec::from_iter(words.map(|it| (*it).to_owned())), "").ok()?;
-            Some(String::from_utf8_lossy(&said).trim().to_owned()).filter(|it| !it.is_empty())
+            let said = call(&Vec::from_iter(words.map(|word| (*word).to_owned())), "").ok()?;
+            Some(String::from_utf8_lossy(&said).trim().to_owned())
+                .filter(|answer| !answer.is_empty())
         };
         self.context = self.context.take().or_else(|| ask(&["current-context"]));
         if let (Some(context), None) = (&self.context, &self.namespace) {
@@ -83,13 +86,18 @@ impl<'a> Kubernetes<'a> {
     fn kubectl(&self, words: &[&str]) -> Vec<String> {
         let options = &self.job.kubernetes;
         let mut all = vec!["kubectl".to_owned()];
-        all.extend(words.iter().map(|it| (*it).to_owned()));
-        all.extend(options.context.iter().map(|it| format!("--context={it}")));
+        all.extend(words.iter().map(|word| (*word).to_owned()));
+        all.extend(
+            options
+                .context
+                .iter()
+                .map(|context| format!("--context={context}")),
+        );
         all.extend(
             options
                 .namespace
                 .iter()
-                .map(|it| format!("--namespace={it}")),
+                .map(|namespace| format!("--namespace={namespace}")),
         );
         all
     }
@@ -105,31 +113,33 @@ impl<'a> Kubernetes<'a> {
     /// The pods whose logs are to be fetched now, the most urgent first.
     fn due<'p>(&self, pods: &'p [Pod]) -> Vec<&'p Pod> {
         let now = self.watch.seconds();
-        let open = || pods.iter().filter(|it| !self.fetches_of(it).is_over);
-        let staying = |state| open().filter(move |it| !it.is_being_deleted && it.state == state);
+        let open = || pods.iter().filter(|pod| !self.fetches_of(pod).is_over);
+        let staying = |state| open().filter(move |pod| !pod.is_being_deleted && pod.state == state);
         let mut running = Vec::from_iter(staying(ShardState::Running));
-        running.retain(|it| self.fetches_of(it).due <= now);
+        running.retain(|pod| self.fetches_of(pod).due <= now);
         running.sort_by(|a, b| self.fetches_of(a).due.total_cmp(&self.fetches_of(b).due));
-        let going = open().filter(|it| it.is_being_deleted);
-        let ended = staying(ShardState::Ended).take(ENDED_AT_A_LOOK);
+        let going = open().filter(|pod| pod.is_being_deleted);
+        let ended = staying(ShardState::Ended).take(ENDED_PER_POLL);
         Vec::from_iter(
             going
                 .chain(ended)
-                .chain(running.into_iter().take(RUNNING_AT_A_LOOK)),
+                .chain(running.into_iter().take(RUNNING_PER_POLL)),
         )
     }
 
     fn fetch(&mut self, pod: &Pod, folder: &CampaignFolder) -> Result<()> {
         let container = format!("--container={}", manifest::CONTAINER);
         let words = ["logs", &pod.name, &container, "--request-timeout=60s"];
-        let (log, now) = (call(&self.kubectl(&words), ""), self.watch.seconds());
+        let log = call(&self.kubectl(&words), "");
+        let now = self.watch.seconds();
         let fetches = self.fetches.entry(pod.name.clone()).or_default();
         let has_ended = pod.state == ShardState::Ended;
         fetches.due = now + RUNNING_EVERY;
         match log {
             Ok(log) => {
                 folder.store(pod.shard, pod.attempt, &log)?;
-                (fetches.is_over, fetches.failing_since) = (has_ended, None);
+                fetches.is_over = has_ended;
+                fetches.failing_since = None;
             }
             Err(error) if has_ended => {
                 if fetches.failing_since.is_none() {
@@ -159,8 +169,8 @@ impl<'a> Kubernetes<'a> {
         Ok(std::mem::take(items))
     }
 
-    /// Admission accepts a job and then refuses its pods, which only an event tells. A user may
-    /// lack the permission to list events.
+    /// Why the cluster refuses the job's pods. Admission accepts the job itself, so only an event
+    /// tells. A user may lack the permission to list events.
     fn find_refusal(&self) -> Option<String> {
         let name = &self.job.name;
         let fields = format!("--field-selector=reason=FailedCreate,involvedObject.name={name}");
@@ -169,19 +179,23 @@ impl<'a> Kubernetes<'a> {
             events
                 .iter()
                 .rev()
-                .find_map(|it| it["message"].as_str())?
+                .find_map(|event| event["message"].as_str())?
                 .to_owned(),
         )
     }
 
-    /// Gives the waiting shards the reason why the job has no pod. A quota may get room again.
+    /// Gives the waiting shards the reason why the job has no pod. Only a refusal by Pod Security
+    /// is an error, since a full quota may get room again.
     fn explain_waiting(&mut self, states: &mut BTreeMap<u64, ShardState>) -> Result<()> {
         let mut waiting = Vec::from_iter(states.values_mut());
-        waiting.retain(|it| **it == ShardState::Waiting(None));
-        if !waiting.is_empty() && self.refusal.is_none() {
+        waiting.retain(|state| **state == ShardState::Waiting(None));
+        if waiting.is_empty() {
+            return Ok(());
+        }
+        if self.refusal.is_none() {
             self.refusal = self.find_refusal();
         }
-        let Some(why) = self.refusal.as_ref().filter(|_| !waiting.is_empty()) else {
+        let Some(why) = &self.refusal else {
             return Ok(());
         };
         ensure!(
@@ -217,15 +231,15 @@ impl Engine for Kubernetes<'_> {
                 self.fetch(pod, folder)?;
             }
         }
-        let ended = || pods.iter().filter(|it| it.state == ShardState::Ended);
-        let unread = Vec::from_iter(ended().filter(|it| !self.fetches_of(it).is_over));
-        let has_failed = ended().any(|it| self.fetches_of(it).failing_since.is_some());
+        let ended = || pods.iter().filter(|pod| pod.state == ShardState::Ended);
+        let unread = Vec::from_iter(ended().filter(|pod| !self.fetches_of(pod).is_over));
+        let has_failed = ended().any(|pod| self.fetches_of(pod).failing_since.is_some());
         self.logs = match (unread.is_empty(), has_failed) {
             (false, _) => Logs::Pending,
             (true, true) => Logs::OutOfReach,
             (true, false) => Logs::Read,
         };
-        states.extend(unread.iter().map(|it| (it.shard, ShardState::Running)));
+        states.extend(unread.iter().map(|pod| (pod.shard, ShardState::Running)));
         if pods.is_empty() {
             self.explain_waiting(&mut states)?;
         }
@@ -234,7 +248,7 @@ impl Engine for Kubernetes<'_> {
 
     fn has_jobs(&self) -> Result<bool> {
         let items = self.get("jobs,pods", &self.selector())?;
-        Ok(items.iter().any(|it| it["kind"] == "Job"))
+        Ok(items.iter().any(|object| object["kind"] == "Job"))
     }
 
     fn canceller(&self) -> Vec<String> {

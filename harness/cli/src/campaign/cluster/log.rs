@@ -9,12 +9,12 @@ use serde::{Deserialize, Serialize};
 use xxhash_rust::xxh64::xxh64;
 
 const MARK: &str = "testimony-data";
-/// Stands before all other text, so that no output of a node can pass for data.
+/// The prefix of every line of plain text, so that no output of a node can pass for data.
 pub(crate) const TEXT: &str = "| ";
 /// No line unpacks to more than this.
 pub(crate) const BYTES_MAX: u64 = 200_000_000;
 
-/// What a line carries.
+/// The data in one line of a shard's log.
 #[derive(Debug, PartialEq)]
 pub(crate) enum Frame {
     /// The shard's results so far, as JSON.
@@ -24,7 +24,7 @@ pub(crate) enum Frame {
     End(ShardEnd),
 }
 
-/// The last thing that a shard says, unless it is killed.
+/// The last frame of a shard's log, unless the shard is killed.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(crate) struct ShardEnd {
     pub(crate) code: u8,
@@ -38,25 +38,29 @@ impl Frame {
         let (kind, bytes) = match self {
             Frame::Results(bytes) => ("results", bytes),
             Frame::Run(bytes) => ("run", bytes),
-            Frame::End(it) => {
-                end = serde_json::to_vec(it).expect("it is words and numbers");
+            Frame::End(shard_end) => {
+                end = serde_json::to_vec(shard_end).expect("it is words and numbers");
                 ("end", &end)
             }
         };
         let packed = zstd::bulk::compress(bytes, 6).expect("memory can be written");
-        let (sum, data) = (xxh64(&packed, 0), STANDARD.encode(&packed));
+        let sum = xxh64(&packed, 0);
+        let data = STANDARD.encode(&packed);
         format!("{MARK} {kind} {sum:016x} {data}\n")
     }
 
-    /// What a line carries, if it is data and whole.
+    /// Decodes a line of the log. `None` if it is plain text or is damaged.
     pub(crate) fn of_line(line: &str) -> Option<Frame> {
         let mut words = line.strip_prefix(MARK)?.trim().splitn(3, ' ');
-        let (kind, sum, data) = (words.next()?, words.next()?, words.next()?);
+        let kind = words.next()?;
+        let sum = words.next()?;
+        let data = words.next()?;
         let packed = STANDARD.decode(data).ok()?;
         if u64::from_str_radix(sum, 16) != Ok(xxh64(&packed, 0)) {
             return None;
         }
-        let (decoder, mut bytes) = (zstd::Decoder::new(&packed[..]).ok()?, Vec::new());
+        let decoder = zstd::Decoder::new(&packed[..]).ok()?;
+        let mut bytes = Vec::new();
         decoder.take(BYTES_MAX).read_to_end(&mut bytes).ok()?;
         match kind {
             "results" => Some(Frame::Results(bytes)),

@@ -26,8 +26,8 @@ impl Slurm<'_> {
         Path::new(&self.0.slurm.logs).with_file_name(IDS)
     }
 
-    /// An option or `SBATCH_JOB_NAME` may rename a job, so only its id finds it for certain. A
-    /// campaign of release 0.1.2 has no ids, and goes by its name.
+    /// The ids of the campaign's jobs. An option or `SBATCH_JOB_NAME` may rename a job, so only its
+    /// id finds it for certain. A campaign of release 0.1.2 has no ids, and goes by its name.
     fn ids(&self) -> Vec<String> {
         let listed = fs::read_to_string(self.file_of_ids()).unwrap_or_default();
         Vec::from_iter(listed.split_whitespace().map(str::to_owned))
@@ -37,24 +37,26 @@ impl Slurm<'_> {
     fn queue(&self) -> Result<String> {
         let ids = self.ids();
         // `--jobs` fails for a job that Slurm has forgotten.
-        let (chosen, format) = match ids.is_empty() {
-            true => (format!("--name={}", self.0.name), "--format=%K %T %r"),
-            false => ("--me".to_owned(), "--format=%F %K %T %r"),
+        let (chosen, format) = if ids.is_empty() {
+            (format!("--name={}", self.0.name), "--format=%K %T %r")
+        } else {
+            ("--me".to_owned(), "--format=%F %K %T %r")
         };
         let words = ["squeue", "--all", "--array", "--noheader", format, &chosen];
         let queue = String::from_utf8_lossy(&call(&words.map(str::to_owned), "")?).into_owned();
         if ids.is_empty() {
             return Ok(queue);
         }
-        let tasks = queue.lines().filter_map(|it| it.trim().split_once(' '));
+        let tasks = queue.lines().filter_map(|line| line.trim().split_once(' '));
         let own = tasks.filter(|(job, _)| ids.iter().any(|id| id == job));
         Ok(own.map(|(_, task)| format!("{task}\n")).collect())
     }
 }
 
 impl Engine for Slurm<'_> {
-    /// Slurm reads `#SBATCH` lines only up to the first command, and the user's text comes later.
-    /// The logs count the attempts, so a task that Slurm requeues goes on with the next.
+    /// The batch script. The user's text comes after the first command, where Slurm no longer reads
+    /// `#SBATCH` lines. The logs count the attempts, so a task that Slurm requeues goes on with the
+    /// next.
     fn text(&self, retry: Option<Retry>) -> String {
         let Slurm(job) = self;
         let tasks = match retry {
@@ -66,10 +68,12 @@ impl Engine for Slurm<'_> {
             let _ = writeln!(exports, "export {}", quoted(&format!("{name}={value}")));
         }
         let words = [vec![job.slurm.program.clone()], job.arguments("auto")].concat();
-        let command = Vec::from_iter(words.iter().map(|it| quoted(it))).join(" ");
-        let attempts = Vec::from_iter((1..=ATTEMPTS).map(|it| it.to_string())).join(" ");
-        let (directory, logs) = (quoted(&job.slurm.directory), quoted(&job.slurm.logs));
-        let (name, cpus) = (&job.name, job.cpus);
+        let command = Vec::from_iter(words.iter().map(|word| quoted(word))).join(" ");
+        let attempts = Vec::from_iter((1..=ATTEMPTS).map(|number| number.to_string())).join(" ");
+        let directory = quoted(&job.slurm.directory);
+        let logs = quoted(&job.slurm.logs);
+        let name = &job.name;
+        let cpus = job.cpus;
         format!(
             r#"#!/bin/sh
 #SBATCH --job-name={name}
@@ -103,21 +107,24 @@ exit 4
 
     fn submit(&self, retry: Option<Retry>) -> Result<()> {
         let said = call_with_warnings(&self.submitter(), &self.text(retry)).map_err(|error| {
-            match error
+            if error
                 .to_string()
                 .contains("Invalid job array specification")
             {
-                true => anyhow!(
+                anyhow!(
                     "{error}\nhint: --shards may be at most MaxArraySize, usually 1001; `scontrol \
                      show config` has it"
-                ),
-                false => error,
+                )
+            } else {
+                error
             }
         })?;
-        // It prints the id, and after a semicolon perhaps the name of the cluster.
+        // sbatch prints the id, and after a semicolon perhaps the name of the cluster.
         let said = String::from_utf8_lossy(&said);
-        let mut printed = said.lines().filter_map(|it| it.trim().split(';').next());
-        let id = printed.rfind(|it| it.parse::<u64>().is_ok());
+        let mut printed = said
+            .lines()
+            .filter_map(|line| line.trim().split(';').next());
+        let id = printed.rfind(|word| word.parse::<u64>().is_ok());
         let ids = [self.ids(), Vec::from_iter(id.map(str::to_owned))].concat();
         Ok(fs::write(self.file_of_ids(), ids.join("\n"))?)
     }
@@ -143,15 +150,16 @@ exit 4
     }
 }
 
-/// A task that has ended is not in the queue.
+/// The state of each shard, from the output of `squeue`. A task that is not listed has ended.
 fn states(shards: u64, queue: &str) -> BTreeMap<u64, ShardState> {
-    let mut states = BTreeMap::from_iter((1..=shards).map(|it| (it, ShardState::Ended)));
+    let mut states = BTreeMap::from_iter((1..=shards).map(|shard| (shard, ShardState::Ended)));
     for line in queue.lines() {
         let mut words = line.trim().splitn(3, ' ');
-        let task = words.next().and_then(|it| it.parse::<u64>().ok());
-        if let Some(state) = task.and_then(|it| states.get_mut(&it.checked_add(1)?)) {
-            let (word, reason) = (words.next(), words.next());
-            let reason = reason.filter(|it| !USUAL_REASONS.contains(it));
+        let task = words.next().and_then(|word| word.parse::<u64>().ok());
+        if let Some(state) = task.and_then(|task| states.get_mut(&task.checked_add(1)?)) {
+            let word = words.next();
+            let reason = words.next();
+            let reason = reason.filter(|reason| !USUAL_REASONS.contains(reason));
             *state = match word {
                 Some("PENDING") => ShardState::Waiting(reason.map(str::to_owned)),
                 _ => ShardState::Running,

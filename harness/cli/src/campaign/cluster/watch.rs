@@ -12,14 +12,14 @@ use crate::campaign::cluster::folder::CampaignFolder;
 use crate::campaign::cluster::job::{Job, Retry};
 use crate::campaign::merging::Merger;
 use crate::campaign::merging::files::run_by_name;
-use crate::campaign::results::Results;
+use crate::campaign::results::{ForcedOutcome, Results};
 use crate::shell::console::{Bar, PROGRESS_SECONDS};
 use crate::shell::failure::Failure;
 use crate::shell::stopwatch::Stopwatch;
 use crate::shell::{console, interrupts};
 
 /// The pause between two looks grows with the campaign's age, within these bounds in seconds. A
-/// shard that is deleted waits for longer than that.
+/// shard that is being deleted waits longer than that, so that its log is still fetched.
 const PAUSE_MIN: f64 = 0.2;
 const PAUSE_MAX: f64 = 5.0;
 /// An engine may fail to answer for so many seconds, as while its controller restarts.
@@ -33,7 +33,7 @@ pub(crate) struct Watch<'a> {
     states: BTreeMap<u64, ShardState>,
     /// The retries that were submitted. One that is cancelled before it begins is not repeated.
     retries: Vec<Retry>,
-    /// What has been said, so that nothing is said twice.
+    /// The messages that have been printed, so that none is printed twice.
     told: BTreeSet<String>,
     clock: Stopwatch,
 }
@@ -43,7 +43,7 @@ impl<'a> Watch<'a> {
         Watch {
             job,
             folder,
-            shards: BTreeMap::from_iter((1..=job.shards).map(|it| (it, Attempts::default()))),
+            shards: BTreeMap::from_iter((1..=job.shards).map(|shard| (shard, Attempts::default()))),
             states: BTreeMap::new(),
             retries: Vec::new(),
             told: BTreeSet::new(),
@@ -54,9 +54,11 @@ impl<'a> Watch<'a> {
     /// Watches until the campaign is over or the user interrupts. Returns whether it is over.
     pub(crate) fn follow(&mut self, engine: &mut dyn Engine) -> Result<bool, Failure> {
         let bar = Bar::of(self.job.shards);
-        let (mut answered_at, mut line_due) = (None, PROGRESS_SECONDS);
+        let mut answered_at = None;
+        let mut line_due = PROGRESS_SECONDS;
         loop {
-            let (looked, now) = (self.look(engine), self.clock.seconds());
+            let looked = self.look(engine);
+            let now = self.clock.seconds();
             match looked {
                 Ok(()) if self.unsettled() == 0 => break Ok(true),
                 _ if interrupts::count() > 0 => break Ok(false),
@@ -69,7 +71,7 @@ impl<'a> Watch<'a> {
             self.show(bar.as_ref(), &mut line_due);
             let until = now + (now / 10.0).clamp(PAUSE_MIN, PAUSE_MAX);
             while self.clock.seconds() < until && interrupts::count() == 0 {
-                std::thread::park_timeout(Duration::from_millis(50));
+                std::thread::sleep(Duration::from_millis(50));
             }
             if interrupts::count() > 0 {
                 break Ok(false);
@@ -79,19 +81,23 @@ impl<'a> Watch<'a> {
 
     /// Asks the engine, reads the logs, and submits the retries that are needed.
     pub(crate) fn look(&mut self, engine: &mut dyn Engine) -> Result<()> {
-        // In this order, the log of a shard that has ended is read to its end.
+        // Ask for the states before reading the logs, so that an ended shard's log is read to its
+        // end.
         let states = engine.look(self.folder);
         self.folder.read_logs(&mut self.shards);
         self.states = states?;
         if self.folder.is_cancelled() {
             use ShardState::{Ended, Failed, Passed};
-            let is_over = |it: &&mut ShardState| matches!(it, Ended | Passed | Failed);
+            let is_over = |state: &&mut ShardState| matches!(state, Ended | Passed | Failed);
             self.states
                 .values_mut()
                 .filter(is_over)
-                .for_each(|it| *it = ShardState::Cancelled);
+                .for_each(|state| *state = ShardState::Cancelled);
         }
-        let is_idle = !self.states.values().any(|it| *it == ShardState::Running);
+        let is_idle = !self
+            .states
+            .values()
+            .any(|state| *state == ShardState::Running);
         for shard in 1..=self.job.shards {
             let need = self.need(shard);
             for trouble in self.shards[&shard].troubles(need != Need::Time) {
@@ -127,7 +133,9 @@ impl<'a> Watch<'a> {
 
     fn unsettled(&self) -> u64 {
         let shards = self.shards.keys();
-        shards.filter(|it| self.need(**it) != Need::Nothing).count() as u64
+        shards
+            .filter(|shard| self.need(**shard) != Need::Nothing)
+            .count() as u64
     }
 
     fn tell_once(&mut self, line: String) {
@@ -138,12 +146,16 @@ impl<'a> Watch<'a> {
     }
 
     fn tell_findings(&mut self) {
-        let attempts = self.shards.values().flat_map(|it| it.0.values());
+        let attempts = self
+            .shards
+            .values()
+            .flat_map(|attempts| attempts.0.values());
         let accounts = attempts
-            .flat_map(|it| &it.results)
-            .flat_map(|it| &it.accounts);
-        for cause in accounts.flat_map(|it| &it.causes) {
-            let (run, key) = (&cause.smallest, format!("{:?}", cause.key()));
+            .flat_map(|attempt| &attempt.results)
+            .flat_map(|results| &results.accounts);
+        for cause in accounts.flat_map(|account| &account.causes) {
+            let run = &cause.smallest;
+            let key = format!("{:?}", cause.key());
             if cause.outcome == RunOutcome::Violation && self.told.insert(key) {
                 console::tell(&format!(
                     "seed {}: {}: {}",
@@ -157,20 +169,26 @@ impl<'a> Watch<'a> {
 
     fn show(&self, bar: Option<&Bar>, line_due: &mut f64) {
         let most = |of: &dyn Fn(&Results) -> u64| -> u64 {
-            let of_shard = |it: &Attempts| it.0.values().flat_map(|it| &it.results).map(of).max();
+            let of_shard = |attempts: &Attempts| {
+                let results = attempts.0.values().flat_map(|attempt| &attempt.results);
+                results.map(of).max()
+            };
             self.shards.values().filter_map(of_shard).sum()
         };
         let settled = self.job.shards - self.unsettled();
         let running = self
             .states
             .values()
-            .filter(|it| **it == ShardState::Running);
+            .filter(|state| **state == ShardState::Running);
         let words = format!(
             "{settled} of {} done, {} running; {}, {}",
             counted(self.job.shards, "shard"),
             running.count(),
             counted(most(&Results::runs), "run"),
-            counted(most(&|it| it.count(RunOutcome::Violation)), "finding"),
+            counted(
+                most(&|results| results.count(RunOutcome::Violation)),
+                "finding"
+            ),
         );
         let now = self.clock.seconds();
         if let Some(bar) = bar {
@@ -183,13 +201,18 @@ impl<'a> Watch<'a> {
 
     /// Whether a shard could not carry out its command.
     pub(crate) fn is_refused(&self) -> bool {
-        let mut attempts = self.shards.values().flat_map(|it| it.0.values());
-        attempts.any(|it| it.is_refused())
+        let mut attempts = self
+            .shards
+            .values()
+            .flat_map(|attempts| attempts.0.values());
+        attempts.any(|attempt| attempt.is_refused())
     }
 
-    /// What all attempts add up to, with the runs where they are on this machine.
+    /// Merges the results of all attempts, with the paths that their runs have on this machine.
     pub(crate) fn results(&self) -> Result<Results> {
-        let (mut merger, mut doubts, mut notes) = (Merger::default(), Vec::new(), Vec::new());
+        let mut merger = Merger::default();
+        let mut doubts = Vec::new();
+        let mut notes = Vec::new();
         for (&shard, attempts) in &self.shards {
             let name = format!("shard {shard}/{}", self.job.shards);
             for (&number, attempt) in &attempts.0 {
@@ -199,24 +222,26 @@ impl<'a> Watch<'a> {
                 let runs = self.folder.runs_of(shard, number);
                 results.relocate(&|folder| run_by_name(folder, &runs));
                 // A hunt may have taken another lab on this node. What it has found still counts.
-                let (outcome, text) = (results.outcome(), results.to_text());
+                let outcome = results.outcome();
+                let text = results.to_text();
                 if let Err(error) = merger.add(results) {
-                    doubts.push((
-                        outcome,
-                        format!("{name} is left out: {error}\n{}", text.trim()),
-                    ));
+                    let why = format!("{name} is left out: {error}\n{}", text.trim());
+                    doubts.push(ForcedOutcome { outcome, why });
                 }
             }
             if self
                 .states
                 .get(&shard)
-                .is_some_and(|it| attempts.may_hide_a_finding(it))
+                .is_some_and(|state| attempts.may_hide_a_finding(state))
             {
                 let why = "may have ended with a finding, but no log tells";
-                doubts.push((RunOutcome::Broken, format!("{name} {why}")));
+                doubts.push(ForcedOutcome {
+                    outcome: RunOutcome::Broken,
+                    why: format!("{name} {why}"),
+                });
             }
             let troubles = attempts.troubles(self.need(shard) != Need::Time);
-            notes.extend(troubles.iter().map(|it| format!("{name}, {it}")));
+            notes.extend(troubles.iter().map(|trouble| format!("{name}, {trouble}")));
         }
         let whole = merger.finish()?;
         Ok(Results {

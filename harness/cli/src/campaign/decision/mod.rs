@@ -22,15 +22,16 @@ pub(crate) struct RunCounts {
     pub(crate) undecided: u64,
     /// The broken runs that a hunt may not forgive.
     pub(crate) open: u64,
-    /// The other broken runs.
+    /// The broken runs that had no symptom, and only tested too little.
     pub(crate) thin: u64,
     /// Whether runs, shards or coverage that the command owes are missing.
     pub(crate) lacks_runs: bool,
-    /// Whether it is a hunt, whose harsh faults leave some runs with too little to judge.
+    /// Whether some thin runs are forgiven. They are in a hunt, whose harsh faults leave some runs
+    /// with too little to judge.
     pub(crate) forgives: bool,
 }
 
-/// What many runs come to.
+/// The decision on many runs together.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Ruling {
     Pass,

@@ -21,13 +21,14 @@ pub(crate) enum Next {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Repeat {
-    /// Whether it has to be in real time, because the virtual lab may have caused the symptom.
+    /// Whether the repeat has to be in real time, because the virtual lab may have caused the
+    /// symptom.
     pub(crate) leaves_the_box: bool,
     /// The proof that is a finding if it stays open again.
     pub(crate) accuses: Option<Proof>,
 }
 
-/// What a run that has no finding, and has not tested all that it should, counts as among many.
+/// How a campaign counts a run that has no finding, but has not tested all that it should.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum Settlement {
     /// A measurement blames the machine, and a repeat has seen the proof.
@@ -42,9 +43,9 @@ pub(crate) enum Settlement {
     CutShort,
     /// A measurement blames the machine, and its plan is run many times anyway.
     Replaced,
-    /// It is one of many runs of a plan, and only completed too few of its listed calls.
+    /// The run is one of many of its plan, and only completed too few of the plan's listed calls.
     Unserved,
-    /// It passed, but could not have shown the failed assertion that is looked for.
+    /// The run passed, but without the SDK it could not have shown the failed assertion.
     LacksSdk,
 }
 
@@ -59,12 +60,14 @@ pub(crate) fn next(runs: &[Proofs], has_control: &dyn Fn(Proof) -> bool) -> Next
     };
     let blames_machine = |open: &OpenProof| open.blame == Blame::Machine;
     let is_disproved = |open: &OpenProof| last_run.seen.contains(&open.proof);
+    // The last run had no symptom, and saw every proof that the earlier ones left open.
     if last_run.open.is_none() && symptoms.iter().all(is_disproved) {
         if symptoms.iter().all(blames_machine) {
             return Next::Settle(Settlement::Forgiven);
         }
         return Next::Settle(Settlement::Unexplained);
     }
+    // A symptom has recurred if two runs left the same proof open, and neither blames the machine.
     let is_alike = |open: &&OpenProof| open.proof == last.proof && !blames_machine(open);
     if symptoms.iter().filter(is_alike).count() > 1 {
         return Next::Settle(Settlement::Recurred);
@@ -80,12 +83,12 @@ pub(crate) fn next(runs: &[Proofs], has_control: &dyn Fn(Proof) -> bool) -> Next
 }
 
 impl Settlement {
-    /// Whether its run's symptom hides no bug.
+    /// Whether the run's symptom is taken to hide no bug.
     pub(crate) fn forgives(self) -> bool {
         matches!(self, Settlement::Forgiven | Settlement::Replaced)
     }
 
-    /// What its run counts as.
+    /// The outcome with which a run that is settled in this way is counted.
     pub(crate) fn outcome(self) -> RunOutcome {
         match self {
             Settlement::Forgiven

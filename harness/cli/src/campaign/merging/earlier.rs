@@ -15,7 +15,8 @@ use crate::campaign::subject::Subject;
 use crate::campaign::views::files::RESULTS;
 use crate::shell::console;
 
-/// Has the results remember the hunts in these files or folders, and all that those remember.
+/// Adds the hunts in these files or folders to `results` as earlier ones, with all hunts that they
+/// remember.
 pub(crate) fn add_to(results: &mut Results, typed: &[PathBuf]) {
     if typed.is_empty() {
         return;
@@ -62,16 +63,16 @@ fn read(file: &Path, own: &Subject) -> Result<Results> {
     Ok(earlier)
 }
 
-/// A shard joins the last hunt if that lacks it.
+/// Appends `earlier` as a new hunt, or merges it into the last one if it is another shard of that.
 fn add_hunt(hunts: &mut Vec<Results>, mut earlier: Results) -> Result<()> {
-    let lacks_it = |hunt: &mut Results| {
+    let lacks_this_shard = |hunt: &mut Results| {
         let is_complement = hunt.accounts.iter().all(|own| {
             let mut others = earlier.accounts.iter().map(|other| other.part);
             others.all(|other| other != own.part && other.is_sibling_of(own.part))
         });
         hunt.subject == earlier.subject && is_complement
     };
-    if let Some(siblings) = hunts.pop_if(lacks_it) {
+    if let Some(siblings) = hunts.pop_if(lacks_this_shard) {
         let mut merger = Merger::default();
         merger.add(siblings)?;
         merger.add(earlier)?;

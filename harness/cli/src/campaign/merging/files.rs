@@ -22,7 +22,8 @@ pub(crate) fn of_shards(folder: &Path) -> Vec<PathBuf> {
     files
 }
 
-/// `None` for the file of a shard that was killed before it had printed its results.
+/// Parses a shard's results, and points them to the recordings near `file`. `None` if the shard was
+/// killed before it had written them whole.
 pub(crate) fn parse(bytes: &[u8], file: &Path) -> Result<Option<Results>> {
     let mut results = match Results::from_json(bytes) {
         Ok(results) => results,
@@ -36,7 +37,7 @@ pub(crate) fn parse(bytes: &[u8], file: &Path) -> Result<Option<Results>> {
         let named = Path::new(folder).parent().unwrap_or(Path::new(""));
         let places = [beside, &beside.join(named), named];
         let found = places.iter().find_map(|place| run_by_name(folder, place));
-        // It may be on the shard's machine still.
+        // Keep the old path, since the recording may still be on the shard's machine.
         found.or_else(|| Some(folder.to_owned()))
     });
     Ok(Some(results))

@@ -29,7 +29,8 @@ impl Results {
         }
     }
 
-    /// Keeps what matters even of a run that is not counted.
+    /// Records a run's interruption, coverage and panics, which matter even if the run is not
+    /// counted.
     fn add_remarks(&mut self, run: &RunResult) {
         let account = self.own();
         account.interrupted |= run.is_interrupted;

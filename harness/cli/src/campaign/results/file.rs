@@ -60,13 +60,18 @@ impl Results {
     pub(crate) fn from_json(json: &[u8]) -> Result<Self> {
         let mut file: ResultsFile = serde_json::from_slice(&as_utf8(json))?;
         ensure!(!file.parts.is_empty(), "it names no seeds");
-        if let Some(part) = file.parts.iter().find(|it| !it.is_valid()) {
+        if let Some(part) = file.parts.iter().find(|part| !part.is_valid()) {
             anyhow::bail!("there is no {part}");
         }
-        let has_accounts = file.shards.iter().map(|it| &it.part).eq(&file.parts);
-        let accounts = match has_accounts {
-            true => std::mem::take(&mut file.shards),
-            false => file.accounts_from_sums(),
+        let has_accounts = file
+            .shards
+            .iter()
+            .map(|account| &account.part)
+            .eq(&file.parts);
+        let accounts = if has_accounts {
+            std::mem::take(&mut file.shards)
+        } else {
+            file.accounts_from_sums()
         };
         if let Some(account) = accounts.iter().find(|account| !account.adds_up()) {
             anyhow::bail!(
@@ -90,27 +95,33 @@ impl Results {
             earlier: file.earlier_hunts,
             ..Results::default()
         };
-        file.findings.into_iter().for_each(|it| results.list(it));
+        file.findings
+            .into_iter()
+            .for_each(|found| results.list(found));
         Ok(results)
     }
 }
 
 impl ResultsFile {
-    /// Older files have only sums over all their parts, and a list of violations.
+    /// Rebuilds the accounts of an older file, which has only sums over its parts and a list of
+    /// violations.
     fn accounts_from_sums(&self) -> Vec<Account> {
         let mut causes: BTreeMap<Part, Vec<Cause>> = BTreeMap::new();
         let mut ranges = self.parts.clone();
-        ranges.dedup_by(|one, other| one.is_sibling_of(*other));
+        ranges.dedup_by(|part, other| part.is_sibling_of(*other));
         let present = BTreeSet::from_iter(&self.parts);
         let owner_of = |seed| {
-            let owner = ranges.iter().find_map(|it| it.owner_of(seed));
+            let owner = ranges.iter().find_map(|range| range.owner_of(seed));
             owner
-                .filter(|it| present.contains(it))
+                .filter(|part| present.contains(part))
                 .unwrap_or(self.parts[0])
         };
         for found in &self.findings {
             let known = causes.entry(owner_of(found.seed)).or_default();
-            match known.last_mut().filter(|it| is_just_one_more(it, found)) {
+            match known
+                .last_mut()
+                .filter(|cause| is_just_one_more(cause, found))
+            {
                 Some(cause) => {
                     cause.count += 1;
                     cause.seeds.push(found.seed);
@@ -129,7 +140,7 @@ impl ResultsFile {
             let planned = part.share_of(part.end - part.first);
             let mut account = Account::new(*part, Some(planned));
             account.causes = Cause::grouped(&causes.remove(part).unwrap_or_default());
-            let failed = account.causes.iter().map(|it| it.count);
+            let failed = account.causes.iter().map(|cause| cause.count);
             let failed = failed.fold(0, u64::saturating_add);
             account.passed = passes.min(planned.saturating_sub(failed));
             passes -= account.passed;
@@ -152,7 +163,8 @@ impl ResultsFile {
             (RunOutcome::Broken, self.broken),
         ];
         for (outcome, mut left) in sums {
-            let (seed, finding) = (self.parts[0].first, outcome.name());
+            let seed = self.parts[0].first;
+            let finding = outcome.name();
             let cause = |seed, what: &str| {
                 let found = Found {
                     seed,
@@ -171,36 +183,41 @@ impl ResultsFile {
             for (seed, why) in &self.troubles {
                 let why = why
                     .strip_prefix(finding)
-                    .and_then(|it| it.strip_prefix(": "));
-                if let Some(why) = why.filter(|_| left > 0) {
+                    .and_then(|rest| rest.strip_prefix(": "));
+                if let Some(why) = why
+                    && left > 0
+                {
                     causes.push(cause(*seed, why));
                     left -= 1;
                 }
             }
-            (rest.count, rest.seeds) = (left, Vec::new());
+            rest.count = left;
+            rest.seeds = Vec::new();
             causes.extend((left > 0).then_some(rest));
         }
         causes
     }
 }
 
-/// Whether a violation belongs to the cause of a property, and is no better an example of it. A
-/// million such violations are not copied.
+/// Whether `found` belongs to this cause and is no better example of it. It is then only counted,
+/// since a file may list a million of them.
 fn is_just_one_more(cause: &Cause, found: &Found) -> bool {
     let is_plain = found.folder.is_empty() && found.operations.is_none();
     is_plain && found.seed > cause.smallest.seed && found.finding == cause.signature
 }
 
-/// All violations of a property have one cause. What was found about nodes goes by its words.
+/// The cause of a violation in an older file. Violations of one property share a cause, while
+/// findings about nodes are grouped by their text.
 fn cause_of(found: &Found) -> Cause {
     use FindingKind::{Crash, Divergence, Invariant, Panic, Stall, TwoLeaders};
     let of_nodes = [Crash, Divergence, Invariant, Panic, Stall, TwoLeaders];
-    let is_of_nodes = of_nodes.iter().any(|it| it.word() == found.finding);
+    let is_of_nodes = of_nodes.iter().any(|kind| kind.word() == found.finding);
     let signature = (!is_of_nodes).then(|| found.finding.clone());
     Cause::of(RunOutcome::Violation, signature, found.clone())
 }
 
-/// PowerShell's `>` writes UTF-16, and some editors put a byte order mark before UTF-8.
+/// Converts a file to plain UTF-8. PowerShell's `>` writes UTF-16, and some editors add a byte
+/// order mark.
 fn as_utf8(bytes: &[u8]) -> std::borrow::Cow<'_, [u8]> {
     let Some(wide) = bytes.strip_prefix(b"\xff\xfe") else {
         return bytes.strip_prefix(b"\xef\xbb\xbf").unwrap_or(bytes).into();

@@ -51,7 +51,7 @@ impl Results {
         })
     }
 
-    /// Says so if the known causes have left no run to pass.
+    /// A reason against a pass, if runs had known causes and no run passed.
     pub(super) fn hidden_by_known(&self) -> Option<String> {
         let is_hidden = self.count(RunOutcome::Pass) == 0 && !self.known().is_empty();
         is_hidden

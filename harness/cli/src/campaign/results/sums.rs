@@ -36,7 +36,8 @@ impl Results {
         self.count_where(|cause| cause.outcome == outcome)
     }
 
-    /// How many runs had such a cause. Those that the scenario knows are not among them.
+    /// How many runs had a cause that `counts` accepts. Those that the scenario knows are not among
+    /// them.
     pub(crate) fn count_where(&self, counts: impl Fn(&&Cause) -> bool) -> u64 {
         let causes = self.accounts.iter().flat_map(|account| &account.causes);
         Cause::count_all(causes.filter(counts))
@@ -81,7 +82,7 @@ impl Results {
         all
     }
 
-    /// How many of a hunt's first runs passed, or else did not.
+    /// How many of a hunt's first runs passed, or did not if `have_passed` is false.
     pub(crate) fn first_runs_that(&self, have_passed: bool) -> u64 {
         let counts = |outcome: &RunOutcome| (*outcome == RunOutcome::Pass) == have_passed;
         self.first_runs().into_values().filter(counts).count() as u64
@@ -93,7 +94,7 @@ impl Results {
         for account in &self.accounts {
             add_all(&mut all, &account.further_signatures);
         }
-        // The accounts do not count the first runs, which every shard makes.
+        // A signature that showed only in first runs has the count 0, and counts as one run.
         for runs in all.values_mut() {
             *runs = 1.max(*runs);
         }
@@ -109,7 +110,7 @@ impl Results {
         self.accounts.iter().any(|account| account.interrupted)
     }
 
-    /// That of all seeds, and of the first runs of one shard.
+    /// The activity of all seeds, and of the first runs of one shard.
     pub(crate) fn activity(&self) -> Activity {
         let mut all = self.first_activity().cloned().unwrap_or_default();
         // A first run has settings of its own, and too few faults to be a test of them.
@@ -120,7 +121,8 @@ impl Results {
         all
     }
 
-    /// A shard that remembers the failover makes fewer first runs than the one that measured it.
+    /// The activity of the first runs, from the shard that made the most. One that remembers the
+    /// failover makes fewer.
     fn first_activity(&self) -> Option<&Activity> {
         let accounts = self.accounts.iter().rev();
         let fullest = accounts.max_by_key(|account| account.first_runs.len())?;
@@ -145,7 +147,7 @@ impl Results {
         self.sum(|account| account.virtual_micros) as f64 / 1e6
     }
 
-    /// `None` unless a shard is that of a hunt, by a release that kept these facts.
+    /// The facts of the hunt, summed over its shards. `None` for other commands and older releases.
     pub(crate) fn hunt_facts(&self) -> Option<HuntFacts> {
         let mut shards = self.accounts.iter().flat_map(|account| &account.hunt);
         let mut all = shards.next()?.clone();

@@ -29,7 +29,7 @@ const COMPARED_MAX: usize = 50;
 /// Results, with all that their text, page and JSON say of them.
 pub(crate) struct Review<'a> {
     pub(crate) results: &'a Results,
-    /// The new ones first, and otherwise in the order of their first runs.
+    /// The findings: the new ones first, and otherwise in the order of their first runs.
     pub(crate) findings: Vec<Group>,
     /// The findings that `hunt.known` covers.
     pub(crate) known: Vec<Group>,
@@ -147,7 +147,7 @@ impl<'a> Review<'a> {
             .sort_by_key(|finding| finding.trend.mark);
     }
 
-    /// What later hunts remember of this one.
+    /// The summary of this hunt that later hunts are compared with.
     pub(crate) fn record(&self) -> HuntRecord {
         let results = self.results;
         let first_seed = results.first_seed();

@@ -69,7 +69,7 @@ impl Reach {
             .collect()
     }
 
-    /// How many judged runs had both.
+    /// How many judged runs had both this workload and this fault.
     pub(crate) fn runs_with(&self, workload: &str, fault: &str) -> u64 {
         let faults = self.activity.pairs.get(workload);
         faults.map_or(0, |faults| count_of(faults, fault))

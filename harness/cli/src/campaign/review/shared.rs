@@ -14,10 +14,11 @@ use crate::campaign::account::circumstances::CircumstanceCounts;
 use crate::campaign::account::counts::{Counts, count_of, total};
 use crate::judge::rate::Rate;
 
-/// The chance that a hunt names anything for any of its findings, if nothing matters.
+/// The accepted chance that a hunt gives any hint although no circumstance matters.
 const FALSE_HINTS: f64 = 0.03;
 const NAMED_MAX: usize = 5;
-/// One event often logs many lines, which would leave no room for anything else.
+/// The most log lines among the hints. One event often logs many lines, which would crowd out the
+/// rest.
 const LINES_NAMED_MAX: usize = 2;
 /// In many runs even a slight difference is beyond chance. To be named, a circumstance must be in
 /// this share of the failing runs, and raise the odds of a failure so many times.
@@ -42,7 +43,7 @@ pub(crate) enum Circumstance {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum ValueSet {
     One(String),
-    /// Both ends belong to it.
+    /// A range of numbers with one unit, including both ends.
     Range {
         low: u64,
         high: u64,
@@ -78,17 +79,17 @@ pub(super) fn find(
     let compared = candidates.into_iter();
     let compared = compared.filter_map(|candidate| compare(candidate, failing, passing));
     let mut clear = Vec::from_iter(compared.filter(|shared| shared.chance <= chance_max));
-    clear.sort_by(|one, other| one.chance.total_cmp(&other.chance));
+    clear.sort_by(|hint, other| hint.chance.total_cmp(&other.chance));
     let mut named = Vec::new();
     for shared in clear {
-        if named.len() < NAMED_MAX && is_news(&shared.circumstance, signature, &named) {
+        if named.len() < NAMED_MAX && adds_information(&shared.circumstance, signature, &named) {
             named.push(shared);
         }
     }
     named
 }
 
-/// The circumstances that divide these runs.
+/// The circumstances that at least two of these runs had, but not all.
 fn candidates(all: &CircumstanceCounts) -> Vec<Circumstance> {
     let mut candidates = Vec::new();
     for (name, values) in &all.settings {
@@ -104,7 +105,8 @@ fn candidates(all: &CircumstanceCounts) -> Vec<Circumstance> {
     candidates
 }
 
-/// Each word and each frequent number of a setting, and its numbers below and above a few cuts.
+/// The sets of a setting's values that are worth testing: each word, each frequent number, and the
+/// numbers below and above a few cuts.
 fn value_sets(values: &Counts) -> Vec<ValueSet> {
     let part = total(values.values().copied()).div_ceil(PARTS);
     let mut sets = Vec::new();
@@ -141,7 +143,8 @@ fn value_sets(values: &Counts) -> Vec<ValueSet> {
     sets
 }
 
-/// `None` if the difference is too small to help, whatever its chance.
+/// Compares how often failing and passing runs had a circumstance. `None` if the difference is too
+/// small to help, even if it is significant.
 fn compare(
     circumstance: Circumstance,
     failing_runs: &CircumstanceCounts,
@@ -157,9 +160,10 @@ fn compare(
     };
     let counted = circumstance.runs_among(passing_runs);
     let passing = Rate::of(counted.saturating_add(uncounted), passing_runs.runs);
-    let for_it = failing.share() * (1.0 - passing.share());
-    let against_it = passing.share() * (1.0 - failing.share());
-    if for_it <= ODDS_MIN * against_it {
+    // The odds ratio is compared without a division, since a share may be 0 or 1.
+    let odds_numerator = failing.share() * (1.0 - passing.share());
+    let odds_denominator = passing.share() * (1.0 - failing.share());
+    if odds_numerator <= ODDS_MIN * odds_denominator {
         return None;
     }
     Some(SharedCircumstance {
@@ -171,8 +175,12 @@ fn compare(
     })
 }
 
-/// Whether it says more than the finding itself and the circumstances that are named already.
-fn is_news(circumstance: &Circumstance, signature: &str, named: &[SharedCircumstance]) -> bool {
+/// Whether a circumstance adds to the finding's signature and to the circumstances already named.
+fn adds_information(
+    circumstance: &Circumstance,
+    signature: &str,
+    named: &[SharedCircumstance],
+) -> bool {
     let mut named = named.iter().map(|shared| &shared.circumstance);
     match circumstance {
         Circumstance::Setting { name, .. } => !named.any(
@@ -244,7 +252,7 @@ impl<'a> Quantity<'a> {
     }
 }
 
-/// As a scenario writes it.
+/// Writes the values in the syntax of a scenario.
 impl fmt::Display for ValueSet {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {

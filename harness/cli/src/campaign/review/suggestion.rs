@@ -33,7 +33,9 @@ impl Suggestion {
         let mut keys = vec![format!("signature = {}", Value::from(&*cause.signature))];
         let mut covers = cause.count;
         let mut candidates = shared.iter().map(|shared| &shared.circumstance);
-        if is_broad && let Some(evidence) = candidates.find(|one| requirement(one).is_some()) {
+        if is_broad
+            && let Some(evidence) = candidates.find(|candidate| requirement(candidate).is_some())
+        {
             keys.extend(requirement(evidence));
             covers = evidence.runs_among(&cause.circumstances);
             is_broad = false;

@@ -14,11 +14,11 @@ use crate::campaign::account::counts::{count_of, total};
 use crate::campaign::account::record::{HuntRecord, Sighting};
 use crate::judge::rate::{RUNS_MAX, Rate};
 
-/// A rate has clearly risen if it is so many times the earlier one, and that has at most this
-/// chance. The chance is small because every finding is tested every night.
+/// A rate counts as risen if it is more than `RISE_MIN` times the earlier one, with a p-value of at
+/// most `RISE_CHANCE`. The chance is small because every finding is tested every night.
 const RISE_MIN: f64 = 1.5;
 const RISE_CHANCE: f64 = 0.002;
-/// A finding that is gone, or no longer tested for, is listed by so many hunts.
+/// For how many hunts a finding stays listed after it is gone or no longer tested for.
 const GONE_LISTED: u64 = 7;
 /// A commit is named by so many of its digits.
 const COMMIT_DIGITS: usize = 10;
@@ -65,12 +65,13 @@ pub(crate) struct Trend {
 pub(super) struct TrackedFinding<'a> {
     signature: &'a str,
     part: RunsOf<'a>,
-    /// When the first hunt began in which an entry of that part covered a run.
+    /// The start of the first hunt in which one of the `hunt.known` entries of `part` covered a
+    /// run.
     known_since: Option<&'a str>,
 }
 
-/// An entry of `hunt.known` divides the runs with one signature among two bugs. The runs from
-/// before the entry are those of the bug that it was written for.
+/// Selects runs with one signature. An entry of `hunt.known` splits them into the known bug and the
+/// rest. Runs from before the entry existed count for the known bug.
 #[derive(Clone, Copy)]
 pub(super) enum RunsOf<'a> {
     All,
@@ -92,12 +93,12 @@ impl RunsOf<'_> {
     }
 }
 
-/// The hunts since a finding last came up.
+/// The hunts since a finding first appeared, or came back after it was gone.
 #[derive(Default)]
 struct Episode<'a> {
-    /// From the first that had it to the last.
+    /// The hunts from the first that had the finding to the last.
     present: Vec<&'a HuntRecord>,
-    /// The later ones that could have shown it.
+    /// The later hunts that could have shown the finding, and did not.
     absent: Vec<&'a HuntRecord>,
     /// For how many hunts it has been gone.
     gone_for: u64,
@@ -119,7 +120,8 @@ impl<'f> TrackedFinding<'f> {
         }
     }
 
-    /// Its trend at the last of these hunts. `None` if none had it, or if it is long gone.
+    /// The finding's trend at the last of these hunts. `None` if none had it, or if it is long
+    /// gone.
     pub(super) fn through(self, hunts: &[&HuntRecord]) -> Option<Trend> {
         let episode = self.last_episode(hunts);
         let latest = *hunts.last()?;
@@ -220,7 +222,8 @@ impl<'f> TrackedFinding<'f> {
         rates.fold(Rate::default(), Rate::and)
     }
 
-    /// The finding has shown at least once, if only in a hunt that is left out.
+    /// The rate that later passes have to disprove. It has at least one hit, even if the hunt with
+    /// that hit is left out for sharing seeds.
     fn rate_to_beat(self, episode: &Episode<'_>) -> Rate {
         let rate = self.rate_over(&independent(&episode.present));
         Rate::of(rate.hits.max(1), rate.runs)
@@ -281,7 +284,7 @@ pub(crate) fn short_commit(commits: &str) -> String {
     Vec::from_iter(commits.split(' ').map(short)).join(" or ")
 }
 
-/// All but its mark.
+/// Describes the trend, without its mark.
 impl fmt::Display for Trend {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let runs = counted(self.rate.runs, "run");

@@ -1,6 +1,6 @@
 //! `--shard`: which part of a campaign this is, as it was typed or as a scheduler tells it.
 
-/// The number of shards, for a scheduler that does not tell it.
+/// The environment variable with the number of shards, for a scheduler that does not give it.
 pub(crate) const SHARDS: &str = "TESTIMONY_SHARDS";
 
 /// One part of a campaign.
@@ -8,7 +8,7 @@ pub(crate) const SHARDS: &str = "TESTIMONY_SHARDS";
 pub(crate) struct Shard {
     /// Which part, counted from 0.
     pub(crate) part: u64,
-    /// Of how many.
+    /// The number of parts.
     pub(crate) parts: u64,
 }
 
@@ -75,14 +75,14 @@ impl std::fmt::Display for Shard {
 
 pub(crate) fn parse_shard(text: &str) -> Result<Shard, String> {
     if text == "auto" {
-        return told(&|name| std::env::var(name).ok().filter(|it| !it.is_empty()));
+        return from_environment(&|name| {
+            std::env::var(name).ok().filter(|value| !value.is_empty())
+        });
     }
     let shape = || format!("{text:?} is neither `auto` nor of the form K/N with K from 1 to N");
     let (part, parts) = text.split_once('/').ok_or_else(shape)?;
-    let (part, parts): (u64, u64) = (
-        part.parse().map_err(|_| shape())?,
-        parts.parse().map_err(|_| shape())?,
-    );
+    let part: u64 = part.parse().map_err(|_| shape())?;
+    let parts: u64 = parts.parse().map_err(|_| shape())?;
     match part.checked_sub(1) {
         Some(part) if part < parts => Ok(Shard { part, parts }),
         _ => Err(shape()),
@@ -90,7 +90,7 @@ pub(crate) fn parse_shard(text: &str) -> Result<Shard, String> {
 }
 
 /// The shard that the environment names.
-fn told(variable: &dyn Fn(&str) -> Option<String>) -> Result<Shard, String> {
+fn from_environment(variable: &dyn Fn(&str) -> Option<String>) -> Result<Shard, String> {
     let number = |name: &str| {
         let parse = |text: String| {
             let number = text.trim().parse::<u64>();
@@ -102,25 +102,28 @@ fn told(variable: &dyn Fn(&str) -> Option<String>) -> Result<Shard, String> {
         let Some(index) = number(scheduler.index)? else {
             continue;
         };
-        let (mut count, mut first, mut step) = (scheduler.count, scheduler.first, 1);
-        // An array is numbered as its author likes. One that repeats a few tasks has only their
-        // numbers, so its author has to say how many shards there are.
+        let mut count = scheduler.count;
+        let mut first = scheduler.first;
+        let mut step = 1;
+        // A Slurm array may have any first index and step. One that reruns a few tasks does not
+        // show the number of shards, so `TESTIMONY_SHARDS` has to give it.
         if scheduler.name == "Slurm" && variable(SHARDS).is_some() {
             count = SHARDS;
         } else if scheduler.name == "Slurm" {
             first = number("SLURM_ARRAY_TASK_MIN")?.unwrap_or(first);
             step = number("SLURM_ARRAY_TASK_STEP")?.unwrap_or(step).max(1);
         }
-        let (name, place) = (scheduler.name, scheduler.index);
+        let name = scheduler.name;
+        let place = scheduler.index;
         let lacking = || format!("{place} is set, as under {name}, but {count} is not");
         let parts = number(count)?.ok_or_else(lacking)?;
-        let part = index.checked_sub(first).map(|it| it / step);
+        let part = index.checked_sub(first).map(|offset| offset / step);
         let part = part.filter(|part| *part < parts).ok_or_else(|| {
             format!("{place} is {index} and {count} is {parts}, but the first job has {first}")
         })?;
         return Ok(Shard { part, parts });
     }
-    let names = Vec::from_iter(SCHEDULERS.iter().map(|it| it.index)).join(", ");
+    let names = Vec::from_iter(SCHEDULERS.iter().map(|scheduler| scheduler.index)).join(", ");
     Err(format!(
         "no scheduler says which shard this is: none of {names} is set; give K/N instead"
     ))
@@ -130,12 +133,14 @@ fn told(variable: &dyn Fn(&str) -> Option<String>) -> Result<Shard, String> {
 mod tests {
     use super::*;
 
-    fn told_by(variables: &str) -> Result<String, String> {
+    fn shard_from(variables: &str) -> Result<String, String> {
         let variable = |name: &str| {
-            let mut pairs = variables.split(' ').filter_map(|it| it.split_once('='));
-            pairs.find(|it| it.0 == name).map(|it| it.1.to_owned())
+            let mut pairs = variables.split(' ').filter_map(|pair| pair.split_once('='));
+            pairs
+                .find(|(key, _)| *key == name)
+                .map(|(_, value)| value.to_owned())
         };
-        told(&variable).map(|it| it.to_string())
+        from_environment(&variable).map(|shard| shard.to_string())
     }
 
     #[test]
@@ -150,7 +155,7 @@ mod tests {
             "BUILDKITE_PARALLEL_JOB=2 BUILDKITE_PARALLEL_JOB_COUNT=4",
             "CIRCLE_NODE_INDEX=2 CIRCLE_NODE_TOTAL=4",
         ] {
-            assert_eq!(told_by(variables).as_deref(), Ok("3/4"), "{variables}");
+            assert_eq!(shard_from(variables).as_deref(), Ok("3/4"), "{variables}");
         }
     }
 
@@ -163,8 +168,8 @@ mod tests {
             ("CIRCLE_NODE_INDEX=4 CIRCLE_NODE_TOTAL=4", "is 4 and"),
             ("CIRCLE_NODE_INDEX=x CIRCLE_NODE_TOTAL=4", "not a number"),
         ] {
-            let told = told_by(variables).unwrap_err();
-            assert!(told.contains(why), "{told}");
+            let error = shard_from(variables).unwrap_err();
+            assert!(error.contains(why), "{error}");
         }
     }
 }

@@ -1,4 +1,4 @@
-//! The words of hints, which name the options that their reader has.
+//! Words hints for their reader: with command-line options, or with the methods of a Rust test.
 
 use testimony_engine::RunSpec;
 use testimony_sim::Simulator;

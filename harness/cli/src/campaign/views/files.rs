@@ -55,7 +55,8 @@ impl ResultFiles {
         of_shard.unwrap_or_else(|| out.join(INDEX))
     }
 
-    /// These names are common, so a file that has one is replaced only if it is ours.
+    /// The files `results.json` and `index.html` in `out`. These names are common, so an existing
+    /// file is replaced only if it is ours.
     pub(crate) fn of_whole(out: &Path) -> Self {
         let is_results = |bytes: &[u8]| Results::from_json(bytes).is_ok();
         let is_page = |bytes: &[u8]| CampaignPage::is_one(&String::from_utf8_lossy(bytes));
@@ -100,7 +101,8 @@ fn unless_taken(path: PathBuf, is_ours: fn(&[u8]) -> bool) -> Option<PathBuf> {
     Some(path)
 }
 
-/// Writes the text that is made for the file's folder. Several hunts may do that at once.
+/// Replaces a file atomically, since several hunts may write it at once. `text_for` gets the file's
+/// folder, for relative links.
 fn replace(path: &Path, text_for: &dyn Fn(&Path) -> String) -> Result<(), Failure> {
     let folder = path.parent().unwrap_or(Path::new(""));
     let scratch = fs::create_dir_all(folder).and_then(|()| tempfile::tempdir_in(folder));

@@ -225,7 +225,8 @@ enum TroubleList<'a> {
     Causes(Vec<ListedCause<'a>>),
 }
 
-/// It also has the fields by which its smallest run can be read back.
+/// A cause as a hunt without `--shard` lists it. It has the fields of its smallest run too, so that
+/// it can be read back as one.
 #[derive(Serialize)]
 struct ListedCause<'a> {
     kind: &'a str,
@@ -247,7 +248,7 @@ struct ListedCause<'a> {
 }
 
 impl Results {
-    /// The object of results that are kept in no file.
+    /// The results as JSON, without the paths of result files.
     pub(crate) fn to_json(&self) -> String {
         Review::of(self).to_json(Lists::OfRuns, &ResultFiles::default())
     }

@@ -29,7 +29,10 @@ impl Results {
                 count => writeln!(text, "{count} runs, the smallest is {}", cause.smallest),
             };
         }
-        text.extend(self.known_in_words().map(|it| format!("known: {it}\n")));
+        text.extend(
+            self.known_in_words()
+                .map(|words| format!("known: {words}\n")),
+        );
         for assertion in self.coverage().assertions.unmet() {
             let _ = writeln!(text, "never met: {assertion}");
         }
@@ -45,7 +48,8 @@ impl Results {
     }
 
     pub(super) fn headline(&self) -> String {
-        let (seconds, virtual_seconds) = (self.seconds, self.virtual_seconds());
+        let seconds = self.seconds;
+        let virtual_seconds = self.virtual_seconds();
         let (unit, effort) = match self.subject.method {
             Method::Simulate => (
                 "seed",
@@ -56,7 +60,8 @@ impl Results {
                 ),
             ),
             Method::Run | Method::Hunt => {
-                let (faults, lab) = (counted(self.faults(), "fault"), &self.subject.lab);
+                let faults = counted(self.faults(), "fault");
+                let lab = &self.subject.lab;
                 (
                     "run",
                     format!("and {faults} in the {lab} lab, {seconds:.1} s"),

@@ -275,15 +275,13 @@ fn run_entry(found: &Found, out: &Path) -> RunEntry {
     entry
 }
 
-/// The way from the page's folder to the report of a run, if it has one.
+/// The relative path from the page's folder to the report of a run, if it has one.
 fn link(out: &Path, run: &str) -> Option<String> {
     if run.is_empty() {
         return None;
     }
-    let (from, to) = (
-        out.canonicalize().ok()?,
-        Path::new(run).join(PAGE).canonicalize().ok()?,
-    );
+    let from = out.canonicalize().ok()?;
+    let to = Path::new(run).join(PAGE).canonicalize().ok()?;
     let shared = from.components().zip(to.components());
     let shared = shared.take_while(|(a, b)| a == b).count();
     let up = from.components().skip(shared).map(|_| Component::ParentDir);

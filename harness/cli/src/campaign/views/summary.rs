@@ -16,9 +16,9 @@ use crate::campaign::schedule::FirstRun;
 use crate::campaign::subject::Method;
 use crate::campaign::subject::caller::Caller;
 
-/// So many reasons for broken runs, and seeds of a cause, are shown.
+/// The most reasons for broken runs, and the most seeds of a cause, that the summary shows.
 const SHOWN: usize = 5;
-/// So many assertions that no run has met are shown.
+/// The most unmet assertions that the summary shows.
 const UNMET_SHOWN: usize = 30;
 
 pub(super) struct SummaryRow {
@@ -371,7 +371,7 @@ fn never_rows(reach: &Reach, caller: Caller) -> Vec<SummaryRow> {
     rows
 }
 
-/// `None` if the list is empty.
+/// A row that joins the items with `separator`. `None` if there are none.
 fn list_row(
     label: &'static str,
     items: impl IntoIterator<Item = impl Into<String>>,

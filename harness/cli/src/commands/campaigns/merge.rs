@@ -8,7 +8,7 @@ use testimony_report::RunOutcome;
 
 use crate::answer::NextStep;
 use crate::campaign::merging::{Merger, earlier, files};
-use crate::campaign::results::Results;
+use crate::campaign::results::{ForcedOutcome, Results};
 use crate::campaign::review::Review;
 use crate::campaign::subject::Method;
 use crate::campaign::views::files::ResultFiles;
@@ -21,13 +21,16 @@ use crate::shell::failure::Failure;
 
 const HINT: &str = "name a hunt's results.json, or what `run` or `hunt` wrote with --shard K/N";
 
-/// Reads one file at a time, so that only the largest has to fit into memory.
+/// Merges the results of shards. It reads one file at a time, so that only the largest has to fit
+/// into memory.
 pub(crate) fn run(arguments: &MergeArguments) -> Result<RunOutcome, Failure> {
-    let (mut merger, mut unreadable) = (Merger::default(), Vec::new());
+    let mut merger = Merger::default();
+    let mut unreadable = Vec::new();
     for typed in &arguments.files {
-        let files = match typed.is_dir() {
-            true => files::of_shards(typed),
-            false => vec![typed.clone()],
+        let files = if typed.is_dir() {
+            files::of_shards(typed)
+        } else {
+            vec![typed.clone()]
         };
         for file in files {
             let name = file.display().to_string();
@@ -43,9 +46,14 @@ pub(crate) fn run(arguments: &MergeArguments) -> Result<RunOutcome, Failure> {
         None => Failure::usage_with_hint(error, Some(HINT)),
     });
     let mut whole = whole?;
-    // Unless the other shards say which one that is, it may have had seeds of its own.
-    if whole.missing().is_empty() && whole.accounts.iter().any(|it| it.part.of == 1) {
-        whole.doubts = Vec::from_iter(unreadable.into_iter().map(|it| (RunOutcome::Broken, it)));
+    // Among shards, an unreadable file shows as a missing one. Among unsharded results it would go
+    // unnoticed, so it prevents a pass.
+    if whole.missing().is_empty() && whole.accounts.iter().any(|account| account.part.of == 1) {
+        let broken = |why| ForcedOutcome {
+            outcome: RunOutcome::Broken,
+            why,
+        };
+        whole.doubts = unreadable.into_iter().map(broken).collect();
     } else {
         whole.notes = unreadable;
     }

@@ -1,4 +1,5 @@
-//! The Indexed Job of a campaign. It is JSON, in which no text of the user's can be anything else.
+//! The Indexed Job of a campaign. It is written as JSON, so that no text of the user's can be taken
+//! for syntax.
 //!
 //! The fields are those of <https://kubernetes.io/docs/concepts/workloads/controllers/job/>.
 
@@ -13,12 +14,13 @@ pub(super) const FIRST_ATTEMPT: &str = "testimony-attempt";
 /// The name of the container that runs the shard.
 pub(super) const CONTAINER: &str = "shard";
 
-/// A shard that is told to end heals its cluster, judges its runs, and lets its log be read.
+/// The time that a terminated shard gets to heal its cluster, judge its runs and have its log read.
 const GRACE_SECONDS: u32 = 90;
 
 pub(super) fn of(job: &Job, retry: Option<Retry>) -> Value {
     let mut labels = json!({ CAMPAIGN: job.name });
-    let (mut name, mut shard) = (job.name.clone(), "auto".to_owned());
+    let mut name = job.name.clone();
+    let mut shard = "auto".to_owned();
     if let Some(retry) = retry {
         name = format!("{name}-{}-{}", retry.shard, retry.attempt);
         shard = format!("{}/{}", retry.shard, job.shards);
@@ -33,7 +35,7 @@ pub(super) fn of(job: &Job, retry: Option<Retry>) -> Value {
             "completionMode": "Indexed",
             "completions": retry.map_or(job.shards, |_| 1),
             "parallelism": retry.map_or(job.parallel, |_| 1),
-            "backoffLimitPerIndex": ATTEMPTS - retry.map_or(1, |it| it.attempt),
+            "backoffLimitPerIndex": ATTEMPTS - retry.map_or(1, |retry| retry.attempt),
             // A violation, a usage error and an undecided run are not retried.
             "podFailurePolicy": { "rules": [{
                 "action": "FailIndex",
@@ -61,9 +63,9 @@ fn container(job: &Job, shard: &str) -> Value {
         "name": CONTAINER,
         "image": options.image,
         "command": ["testimony"],
-        "args": Vec::from_iter(job.arguments(shard).iter().map(|it| literal(it))),
+        "args": Vec::from_iter(job.arguments(shard).iter().map(|word| literal(word))),
         "env": Vec::from_iter(job.environment().into_iter().map(variable)),
-        // A limit would stop the nodes for tens of milliseconds at a time, which is a fault.
+        // There is no CPU limit, since throttling would pause the nodes like an injected fault.
         "resources": { "requests": { "cpu": job.cpus.to_string() } },
     });
     // An image without a tag is otherwise always pulled, and no registry has ours by this name.
@@ -80,7 +82,8 @@ fn container(job: &Job, shard: &str) -> Value {
     container
 }
 
-/// In arguments and variables, Kubernetes replaces `$(NAME)` by a value and `$$` by `$`.
+/// Escapes text for arguments and variables, in which Kubernetes replaces `$(NAME)` by a value and
+/// `$$` by `$`.
 fn literal(text: &str) -> String {
     let mut escaped = String::new();
     for (at, character) in text.char_indices() {

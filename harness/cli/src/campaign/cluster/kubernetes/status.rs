@@ -16,7 +16,7 @@ pub(super) struct Pod {
     pub(super) name: String,
     pub(super) shard: u64,
     pub(super) attempt: u32,
-    /// It waits, runs or has ended.
+    /// The pod's state, which is only ever waiting, running or ended.
     pub(super) state: ShardState,
     /// Whether it is being deleted, and its log with it.
     pub(super) is_being_deleted: bool,
@@ -27,8 +27,8 @@ pub(super) struct Pod {
 
 /// The states of the shards, and the pods, from what `kubectl get jobs,pods` has listed.
 pub(super) fn of(shards: u64, items: &[Value]) -> (BTreeMap<u64, ShardState>, Vec<Pod>) {
-    let of_kind = |kind: &'static str| items.iter().filter(move |it| it["kind"] == kind);
-    let mut states = BTreeMap::from_iter((1..=shards).map(|it| (it, ShardState::Cancelled)));
+    let of_kind = |kind: &'static str| items.iter().filter(move |object| object["kind"] == kind);
+    let mut states = BTreeMap::from_iter((1..=shards).map(|shard| (shard, ShardState::Cancelled)));
     // A retry overrides what the earlier jobs say of its shard.
     let mut jobs = Vec::from_iter(of_kind("Job"));
     jobs.sort_by_key(|job| number(&job["metadata"]["labels"][FIRST_ATTEMPT]));
@@ -36,31 +36,35 @@ pub(super) fn of(shards: u64, items: &[Value]) -> (BTreeMap<u64, ShardState>, Ve
     for job in jobs {
         let labels = &job["metadata"]["labels"];
         let Some(shard) = number(&labels[SHARD]) else {
-            states.extend((1..=shards).map(|it| (it, state_in(job, it - 1))));
+            states.extend((1..=shards).map(|shard| (shard, state_in(job, shard - 1))));
             continue;
         };
         first_attempts.insert(shard, number(&labels[FIRST_ATTEMPT]));
         // A retry whose pod is gone too is not repeated, since its name is taken.
-        let state = Some(state_in(job, 0)).filter(|it| *it != ShardState::Passed);
-        states.insert(shard, state.unwrap_or(ShardState::Ended));
+        let state = match state_in(job, 0) {
+            ShardState::Passed => ShardState::Ended,
+            state => state,
+        };
+        states.insert(shard, state);
     }
     let pods = Vec::from_iter(of_kind("Pod").filter_map(pod));
     for pod in &pods {
         let first = first_attempts.get(&pod.shard).copied().flatten();
-        let exit = pod
-            .unnoticed_exit
-            .filter(|_| first <= Some(pod.attempt.into()));
-        if let Some((code, state)) = exit.zip(states.get_mut(&pod.shard)) {
+        let is_of_latest_job = first <= Some(pod.attempt.into());
+        if is_of_latest_job
+            && let Some(code) = pod.unnoticed_exit
+            && let Some(state) = states.get_mut(&pod.shard)
+        {
             *state = match code {
                 1..=3 => ShardState::Failed,
                 _ => ShardState::Ended,
             };
         }
     }
-    for pod in pods.iter().filter(|it| it.state != ShardState::Ended) {
+    for pod in pods.iter().filter(|pod| pod.state != ShardState::Ended) {
         let state = states.get_mut(&pod.shard);
-        // A pod of a deleted job may still have something to say.
-        if let Some(state) = state.filter(|it| **it != ShardState::Running) {
+        // A pod of a deleted job may still be running and writing its log.
+        if let Some(state) = state.filter(|state| **state != ShardState::Running) {
             *state = pod.state.clone();
         }
     }
@@ -70,8 +74,10 @@ pub(super) fn of(shards: u64, items: &[Value]) -> (BTreeMap<u64, ShardState>, Ve
 fn state_in(job: &Value, index: u64) -> ShardState {
     let status = &job["status"];
     let conditions = status["conditions"].as_array().into_iter().flatten();
-    let is_over =
-        |it: &Value| it["status"] == "True" && (it["type"] == "Failed" || it["type"] == "Complete");
+    let is_over = |condition: &Value| {
+        condition["status"] == "True"
+            && (condition["type"] == "Failed" || condition["type"] == "Complete")
+    };
     if lists(&status["completedIndexes"], index) {
         ShardState::Passed
     } else if lists(&status["failedIndexes"], index) {
@@ -93,14 +99,17 @@ fn lists(list: &Value, index: u64) -> bool {
 }
 
 fn pod(pod: &Value) -> Option<Pod> {
-    let (metadata, status) = (&pod["metadata"], &pod["status"]);
-    let (labels, annotations) = (&metadata["labels"], &metadata["annotations"]);
+    let metadata = &pod["metadata"];
+    let status = &pod["status"];
+    let labels = &metadata["labels"];
+    let annotations = &metadata["annotations"];
     let first_attempt = number(&labels[FIRST_ATTEMPT]).unwrap_or(1);
     let attempt = first_attempt.checked_add(number(&annotations[EARLIER_FAILURES]).unwrap_or(0))?;
     let containers = status["containerStatuses"].as_array();
-    let shared = containers.filter(|it| it.len() > 1 && status["phase"] == "Running");
-    let own = shared.and_then(|all| all.iter().find(|it| it["name"] == CONTAINER));
-    let unnoticed_exit = own.and_then(|it| it["state"]["terminated"]["exitCode"].as_u64());
+    let shared = containers.filter(|all| all.len() > 1 && status["phase"] == "Running");
+    let own = shared.and_then(|all| all.iter().find(|container| container["name"] == CONTAINER));
+    let unnoticed_exit =
+        own.and_then(|container| container["state"]["terminated"]["exitCode"].as_u64());
     Some(Pod {
         unnoticed_exit,
         name: metadata["name"].as_str()?.to_owned(),
@@ -120,9 +129,11 @@ fn pod(pod: &Value) -> Option<Pod> {
 fn obstacle(status: &Value) -> Option<String> {
     let waiting = &status["containerStatuses"][0]["state"]["waiting"];
     let mut conditions = status["conditions"].as_array().into_iter().flatten();
-    let unscheduled = conditions.find(|it| it["type"] == "PodScheduled" && it["status"] == "False");
+    let unscheduled = conditions
+        .find(|condition| condition["type"] == "PodScheduled" && condition["status"] == "False");
     let cause = unscheduled.unwrap_or(waiting);
-    let (reason, message) = (cause["reason"].as_str()?, cause["message"].as_str()?);
+    let reason = cause["reason"].as_str()?;
+    let message = cause["message"].as_str()?;
     Some(format!("{reason}: {message}"))
 }
 
@@ -135,6 +146,11 @@ mod tests {
     use serde_json::json;
 
     use super::*;
+
+    fn state_of_only_shard(items: &[Value]) -> ShardState {
+        let (states, _) = of(1, items);
+        states[&1].clone()
+    }
 
     #[test]
     fn jobs_retries_and_pods_tell_what_each_shard_is_doing() {
@@ -163,9 +179,9 @@ mod tests {
             ShardState::Waiting(None),
         ];
         assert_eq!(Vec::from_iter(states.into_values()), expected);
-        let attempts = Vec::from_iter(pods.iter().map(|it| (it.shard, it.attempt)));
+        let attempts = Vec::from_iter(pods.iter().map(|pod| (pod.shard, pod.attempt)));
         assert_eq!(attempts, [(4, 3), (5, 1)]);
-        assert_eq!(of(1, &[]).0[&1], ShardState::Cancelled);
+        assert_eq!(state_of_only_shard(&[]), ShardState::Cancelled);
     }
 
     #[test]
@@ -182,9 +198,9 @@ mod tests {
                 "status": { "phase": "Running", "containerStatuses": containers },
             }),
         ];
-        assert_eq!(of(1, &items).0[&1], ShardState::Ended);
+        assert_eq!(state_of_only_shard(&items), ShardState::Ended);
         let retry = json!({ SHARD: "1", FIRST_ATTEMPT: "2" });
         items.push(json!({ "kind": "Job", "metadata": { "labels": retry } }));
-        assert_eq!(of(1, &items).0[&1], ShardState::Waiting(None));
+        assert_eq!(state_of_only_shard(&items), ShardState::Waiting(None));
     }
 }
