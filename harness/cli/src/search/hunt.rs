@@ -42,7 +42,8 @@ use setup::{HuntOptions, HuntSetup};
 /// In the simulator, the smallest runs of so many causes get a recording.
 const CAUSES_KEPT: usize = 10;
 const USUAL_DURATION: Duration = Duration::from_secs(600);
-/// Clusters in real time mostly wait, but each needs its memory.
+/// The most runs in real time that go on at once. Their clusters mostly wait, but each needs
+/// memory.
 const REAL_TIME_JOBS_MAX: usize = 8;
 
 /// A hunt and what it has come to.
@@ -64,7 +65,7 @@ impl Hunted {
     pub(crate) fn new(setup: &HuntSetup<'_>, files: ResultFiles) -> Result<Self, Failure> {
         evidence::check_known(setup)?;
         let options = setup.options;
-        // Shards that each drew a seed would not be of one campaign.
+        // Shards start from seed 0 and not from a random one, so that they belong to one campaign.
         let drawn = || options.shard.map_or_else(chance::seed, |_| 0) / Hunt::ROUND * Hunt::ROUND;
         let seeds = Seeds {
             first: setup.first_seed.unwrap_or_else(drawn),
@@ -94,7 +95,7 @@ impl Hunted {
     ) -> Result<(), Failure> {
         let runs = HuntRuns::new(setup.options, &self.sweep, real_time);
         self.sweep.listen_for_interrupts();
-        // If the hunt is killed, its files must not be those of an earlier one that passed.
+        // Write the files now, so that a killed hunt does not leave those of an earlier pass.
         self.sweep.save();
         self.try_regressions(setup)?;
         if setup.options.method == Method::Hunt {
@@ -143,7 +144,7 @@ impl Hunted {
         let smallest = Vec::from_iter(groups.take(CAUSES_KEPT).map(|group| group.cause.smallest));
         let mut runner = options.runner();
         let mut first = None;
-        // The first comes last, so that no other makes room for itself by removing it.
+        // Record the first finding last, so that pruning for the others cannot remove it.
         for found in smallest.into_iter().rev() {
             first = self
                 .record(&found, &mut runner)
@@ -273,7 +274,7 @@ fn tell(setup: &HuntSetup<'_>, results: &Results, run: &RunResult) {
     let own_pass = u64::from(run.outcome == RunOutcome::Pass);
     let has_passed_before = results.count(RunOutcome::Pass) > own_pass;
     if run.counts_as() == RunOutcome::Violation && alike == 1 {
-        // A hunt may take hours and be killed: what it has found by then is known.
+        // Print each new finding at once, since a long hunt may be killed before its summary.
         console::tell(&line);
     } else if run.rendered.is_some() || (is_seed && !has_passed_before) {
         console::progress(&line);

@@ -40,7 +40,7 @@ pub(crate) const SHRINK_TRIES: u64 = 20_000;
 pub(crate) struct ShrinkOptions {
     pub(crate) input: PathBuf,
     pub(crate) tries: u64,
-    /// Without it, the lab decides.
+    /// The time limit. Its default depends on the lab.
     pub(crate) within: Option<Duration>,
     /// The rest of the time of a command that shrinks as its last step.
     pub(crate) time_left: Option<Duration>,
@@ -52,7 +52,7 @@ pub(crate) struct ShrinkOptions {
 }
 
 impl ShrinkOptions {
-    /// Those of `testimony shrink --plan RUN`.
+    /// The default options of `testimony shrink --plan RUN`.
     pub(crate) fn of(run: &Path, out: &Path, limits: &Limits) -> Self {
         ShrinkOptions {
             input: run.to_owned(),
@@ -71,9 +71,9 @@ impl ShrinkOptions {
 /// The run of the smallest plan that was found.
 pub(crate) struct Shrunk {
     pub(crate) folder: PathBuf,
-    /// How much smaller it is, and its story.
+    /// The text that says how much smaller the plan is, and tells the run's story.
     pub(crate) text: String,
-    /// Its finding.
+    /// The finding of the shrunk run, in one sentence.
     pub(crate) what: String,
     /// How many calls it has made, and how many of its faults took effect.
     pub(crate) operations: u64,
@@ -82,7 +82,7 @@ pub(crate) struct Shrunk {
 
 pub(crate) fn shrink(options: &ShrinkOptions) -> Result<Shrunk, Failure> {
     let earlier = RunFolder::open(&options.input)?;
-    let shrunk = match earlier.plan().ok().map(|it| it.lab_kind().row()) {
+    let shrunk = match earlier.plan().ok().map(|plan| plan.lab_kind().row()) {
         Some(lab) if lab.nodes == NodeSource::Running => Err(Failure::usage(anyhow!(
             "an external cluster keeps its state from one try to the next, so its plans are not \
              shrunk"
@@ -113,17 +113,17 @@ fn conclude(
         );
         return Err(Failure::Broken(why));
     }
-    Ok(told(text, &again))
+    Ok(with_story(text, &again))
 }
 
 /// The `text`, and then the folder, the story and the finding of the smallest plan's run.
-fn told(mut text: String, again: &JudgedRun) -> Shrunk {
+fn with_story(mut text: String, again: &JudgedRun) -> Shrunk {
     let _ = writeln!(text, "  recorded in {}\n", again.folder().display());
     let report = again.report();
     let finding = report
         .finding()
-        .filter(|it| it.kind != FindingKind::Invariant);
-    let finding = finding.map(|it| format!("  {}", it.text));
+        .filter(|finding| finding.kind != FindingKind::Invariant);
+    let finding = finding.map(|finding| format!("  {}", finding.text));
     // An empty line, the page and the next command follow.
     let other_lines =
         text.lines().count() + finding.iter().flat_map(|text| text.lines()).count() + 3;
@@ -150,17 +150,25 @@ fn with_strikes(plan: &RunSpec, strikes: Option<&StrikeLog>) -> Plan {
     pinned.unwrap_or_else(|| Plan::clone(plan))
 }
 
-/// Shrinks with a judge that also says whether its allowance is spent.
+/// The result of trying one smaller plan.
+struct TryResult {
+    /// The plan as it was run, if it has reproduced the finding.
+    reproducing: Option<Plan>,
+    /// Whether the allowance of tries is spent.
+    is_last: bool,
+}
+
+/// Shrinks `start` until no smaller plan reproduces the finding, or `judge` has no tries left.
 fn smallest(
     start: Plan,
     guesses: &[Vec<usize>],
-    mut judge: impl FnMut(&Plan, &'static str) -> (Option<Plan>, bool),
+    mut judge: impl FnMut(&Plan, &'static str) -> TryResult,
 ) -> Plan {
     let is_spent = Cell::new(false);
     let mut shows = |plan: &Plan, what| {
-        let (shown, is_last) = judge(plan, what);
-        is_spent.set(is_last);
-        shown
+        let tried = judge(plan, what);
+        is_spent.set(tried.is_last);
+        tried.reproducing
     };
     let is_over = || is_spent.get();
     Shrinker::new(start, &mut shows)
@@ -210,7 +218,8 @@ impl Allowance {
     }
 
     fn summary(&self, finding: &str, before: &Size, after: &Size) -> String {
-        let (made, seconds) = (self.made, self.watch.seconds());
+        let made = self.made;
+        let seconds = self.watch.seconds();
         let bound = if !self.is_spent() {
             String::new()
         } else if interrupts::count() > 0 {
@@ -266,7 +275,7 @@ impl Size {
     }
 }
 
-/// To the next millisecond.
+/// Rounds up to a whole millisecond.
 fn rounded(length: Duration) -> Duration {
     Duration::from_millis(u64::try_from(length.as_micros().div_ceil(1_000)).unwrap_or(u64::MAX))
 }
@@ -288,7 +297,8 @@ impl std::fmt::Display for Size {
     }
 }
 
-/// The operations that may be all it takes: those of the counterexample, or of its key.
+/// Sets of operations that may suffice for the finding, as positions among the calls: those of the
+/// counterexample, and all on its key.
 fn guesses(found: Option<&Counterexample>, events: &[Event]) -> Vec<Vec<usize>> {
     let Some(found) = found else {
         return Vec::new();

@@ -134,6 +134,6 @@ fn read_logs(run: &RunResult, plan: &RunSpec, take: &mut dyn FnMut(&str)) -> io:
             line.clear();
         }
     }
-    // A run that ended later may have made room for itself meanwhile.
+    // Fail if the folder is gone: it may have been pruned meanwhile to make room for a later run.
     folder.metadata().map(drop)
 }

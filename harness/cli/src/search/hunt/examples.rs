@@ -15,7 +15,8 @@ const HOPELESS_RUNS: u64 = 12;
 #[derive(Default)]
 pub(super) struct Examples {
     smallest: BTreeMap<RunId, RunResult>,
-    /// A regression may have the same seed as one of the hunt's own runs.
+    /// The regression that failed. It is kept apart, since it may have the seed of one of the
+    /// hunt's own runs.
     pub(super) regression: Option<RunResult>,
     /// Whether the system has answered a call in any run, also in one that was cut short.
     has_answered: bool,

@@ -55,7 +55,7 @@ impl Hunted {
             setup.hunt.set_failover(failover);
             return Ok(());
         }
-        let mut in_vain = None;
+        let mut no_failover = None;
         for (draft, name) in drafts.into_iter().zip(FirstRun::MEASURING) {
             let faults = draft.injections.iter().flatten();
             let waited = faults.map(|fault| fault.duration).max();
@@ -64,7 +64,7 @@ impl Hunted {
             };
             let failover = run.failover;
             let has_waited = run.summary.all_injections().healed > 0 && !run.is_unfinished;
-            in_vain = has_waited.then(|| NoFailover {
+            no_failover = has_waited.then(|| NoFailover {
                 within: span::format(waited.unwrap_or(Duration::ZERO)),
                 folder: run.folder().map(str::to_owned),
             });
@@ -75,13 +75,13 @@ impl Hunted {
                 return Ok(());
             }
         }
-        if in_vain.is_some() && self.sweep.results.count(RunOutcome::Violation) == 0 {
+        if no_failover.is_some() && self.sweep.results.count(RunOutcome::Violation) == 0 {
             console::progress(&format!(
                 "no other node was seen to take over, so the hunt assumes a failover of {}; set \
                  `hunt.failover` to give that time and to skip the measuring",
                 span::format(setup.hunt.failover())
             ));
-            self.facts().no_failover = in_vain;
+            self.facts().no_failover = no_failover;
         }
         Ok(())
     }
@@ -110,14 +110,14 @@ impl Hunted {
                 self.count(setup, run);
                 return Ok(());
             }
-            let why = run.cause.map(|cause| cause.1).unwrap_or_default();
+            let why = run.cause.map(|(_, why)| why).unwrap_or_default();
             let name = lab.setup.lab;
             console::tell(&format!("the system does not run in the {name} lab: {why}"));
         }
         Ok(())
     }
 
-    /// `None` if the hunt is decided, or its time is over.
+    /// Makes one of the first runs. `None` if the hunt is already decided, or its time is over.
     fn make_first_run(
         &self,
         setup: &HuntSetup<'_>,

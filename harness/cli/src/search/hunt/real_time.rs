@@ -48,7 +48,7 @@ impl<'a, 'b> RealTimeLabs<'a, 'b> {
             .get_or_init(|| (self.find)().into_iter().map(lab).collect())
     }
 
-    /// The lab of this seed, if it is one in real time and the system was seen to run there.
+    /// The lab in real time for this seed, if the seed is due for one and the system runs there.
     pub(super) fn of_seed(&self, seed: u64) -> Option<&RealTimeLab<'a>> {
         if seed % SEEDS_APART != SEEDS_APART / 2 {
             return None;
@@ -59,7 +59,7 @@ impl<'a, 'b> RealTimeLabs<'a, 'b> {
 }
 
 impl RealTimeLab<'_> {
-    /// Keeps other runs out of this lab if they could meet, for as long as the result lives.
+    /// Locks this lab if concurrent runs could disturb each other, as through fixed ports.
     pub(super) fn take_turn(&self) -> Option<MutexGuard<'_, ()>> {
         let lock = || self.turn.lock().unwrap_or_else(PoisonError::into_inner);
         (!self.setup.can_share_real_time()).then(lock)

@@ -9,14 +9,16 @@ use xxhash_rust::xxh64::xxh64;
 
 use super::setup::HuntSetup;
 
-/// A server may get other time-outs without a change of its scenario.
+/// How long a measured failover is reused. A server's timeouts may change without a change of its
+/// scenario.
 const AGE_MAX: Duration = Duration::from_secs(24 * 3_600);
 
 /// The file beside the runs that holds the failover of one plan.
 pub(super) struct RememberedFailover(PathBuf);
 
 impl RememberedFailover {
-    /// `None` for a simulation, which measures its failover in a moment and leaves no files.
+    /// The file for this hunt's scenario. `None` for a simulation, which measures its failover
+    /// quickly.
     pub(super) fn of(setup: &HuntSetup<'_>) -> Option<Self> {
         let name = format!(
             ".failover-{:016x}",
@@ -50,10 +52,8 @@ mod tests {
     #[test]
     fn a_failover_is_remembered_unless_its_file_is_old_or_damaged() {
         let folder = tempfile::tempdir().unwrap();
-        let (memory, failover) = (
-            RememberedFailover(folder.path().join("f")),
-            Duration::from_millis(1_250),
-        );
+        let memory = RememberedFailover(folder.path().join("f"));
+        let failover = Duration::from_millis(1_250);
         assert_eq!(memory.read(), None);
         memory.write(failover);
         assert_eq!(memory.read(), Some(failover));

@@ -21,7 +21,8 @@ pub(super) const FIRST_RUNS_SEED: u64 = 0;
 const MORE_EVENTS: u64 = 4;
 
 impl HuntRuns<'_, '_> {
-    /// The repeat that is a violation, or else the `first` run with what its repeats have settled.
+    /// Repeats a run with an open proof. Returns a repeat that is a violation, or else `first` with
+    /// its settlement.
     pub(super) fn settled(
         &self,
         setup: &HuntSetup<'_>,
@@ -60,7 +61,7 @@ impl HuntRuns<'_, '_> {
         Ok(first)
     }
 
-    /// `None` if the repeat needs a lab in real time, and the system runs in none.
+    /// Makes one repeat. `None` if it needs a lab in real time, and the system runs in none.
     fn repeat(
         &self,
         setup: &HuntSetup<'_>,
@@ -69,7 +70,7 @@ impl HuntRuns<'_, '_> {
         repeat: Repeat,
     ) -> Result<Option<RunResult>, Failure> {
         if !repeat.leaves_the_box {
-            let plan = first.plan.clone().map(|plan| accusing(plan, repeat));
+            let plan = first.plan.clone().map(|plan| plan_of_repeat(plan, repeat));
             return plan.map(|plan| self.run(setup, first.id, plan)).transpose();
         }
         let labs = self.real_time.all(setup.hunt.failover());
@@ -89,7 +90,7 @@ impl HuntRuns<'_, '_> {
             {
                 let _turn = lab.take_turn();
                 return self
-                    .run(&lab.setup, first.id, accusing(plan, repeat))
+                    .run(&lab.setup, first.id, plan_of_repeat(plan, repeat))
                     .map(Some);
             }
         }
@@ -122,13 +123,14 @@ impl HuntRuns<'_, '_> {
 
 /// The plan of a repeat. It carries what the earlier run has shown, so that a replay, a shrunk plan
 /// and a regression are decided as the repeat is.
-fn accusing(mut plan: RunSpec, repeat: Repeat) -> RunSpec {
+fn plan_of_repeat(mut plan: RunSpec, repeat: Repeat) -> RunSpec {
     let Some(proof) = repeat.accuses else {
         return plan;
     };
     plan.change_keys(|keys| {
         keys.findings.recurred.push(proof);
-        // A protocol may only be talkative, and a loop of messages passes any limit.
+        // Raise the limit of events: a protocol that only sends much then finishes, and an endless
+        // loop still does not.
         if let (Proof::Recording, Some(events)) = (proof, &mut keys.sim.events) {
             *events = events.saturating_mul(MORE_EVENTS);
         }
@@ -136,7 +138,7 @@ fn accusing(mut plan: RunSpec, repeat: Repeat) -> RunSpec {
     if proof != Proof::Keys {
         return plan;
     }
-    // A key may only be slow to come back, so it gets the patience that a silent node gets.
+    // A key may only be slow to come back, so the final reads wait as long as for a silent node.
     let mut patient = plan.clone().into_plan();
     let patience = plan.keys().findings.patience.unwrap_or(PATIENCE);
     patient.final_reads = patient.final_reads.max(patience);

@@ -54,7 +54,7 @@ impl<'a, 'b> HuntRuns<'a, 'b> {
             has_answered: AtomicBool::new(false),
             workers: Workers::apart(options.runner(), None, sweep.jobs.count),
             watch: sweep.watch,
-            time_limit: sweep.stop.duration.map(|it| it.saturating_add(GRACE)),
+            time_limit: sweep.stop.duration.map(|limit| limit.saturating_add(GRACE)),
             stopped_at: OnceLock::new(),
             effects: Mutex::default(),
             refuses_large_values: AtomicBool::new(false),
@@ -63,20 +63,21 @@ impl<'a, 'b> HuntRuns<'a, 'b> {
 
     /// When the runs in progress have to end.
     fn end(&self) -> Option<Duration> {
-        let after_finding = self.stopped_at.get().map(|it| *it + AFTER_FINDING);
+        let after_finding = self.stopped_at.get().map(|time| *time + AFTER_FINDING);
         after_finding.into_iter().chain(self.time_limit).min()
     }
 
     /// Whether a run that began now would be ended at once.
     pub(super) fn is_too_late(&self) -> bool {
         self.end()
-            .is_some_and(|it| self.watch.left_of(it).is_zero())
+            .is_some_and(|end| self.watch.left_of(end).is_zero())
     }
 
     /// The kinds of faults that the hunt has given up.
     pub(super) fn dropped(&self) -> BTreeSet<FaultKind> {
         let effects = self.effects();
-        effects.iter().filter(|it| !it.1).map(|it| *it.0).collect()
+        let without_effect = effects.iter().filter(|(_, took_effect)| !**took_effect);
+        without_effect.map(|(kind, _)| *kind).collect()
     }
 
     /// Makes the run of a seed, in the hunt's lab or in real time.
@@ -128,8 +129,8 @@ impl<'a, 'b> HuntRuns<'a, 'b> {
         Ok(run)
     }
 
-    /// A run that the end of the hunt has cut short is none of its seeds, unless it had a symptom.
-    /// After a finding no such symptom matters.
+    /// Marks a run that the end of the hunt has cut short. It is not counted, unless it had a
+    /// symptom and no finding has stopped the hunt.
     fn note_end_of_time(&self, run: &mut RunResult) {
         let is_cut_short = std::mem::take(&mut run.is_interrupted) || run.rendered.is_none();
         if !is_cut_short || run.outcome != RunOutcome::Broken {
@@ -145,7 +146,8 @@ impl<'a, 'b> HuntRuns<'a, 'b> {
     fn needs_repeat(&self, setup: &HuntSetup<'_>, run: &RunResult) -> bool {
         let has_answered = run.has_answered();
         let had_answered = self.has_answered.fetch_or(has_answered, Ordering::Relaxed);
-        // A system that does not run in this lab at all would only make the user wait again.
+        // Do not repeat the run if the system has not answered in this lab: that would only cost
+        // time.
         let is_trial = run.id.first_run.is_some_and(FirstRun::is_without_faults);
         let runs_here = has_answered || (had_answered && !is_trial);
         let has_ended = !run.is_interrupted && !run.is_unfinished && run.settlement.is_none();
@@ -189,7 +191,8 @@ impl<'a, 'b> HuntRuns<'a, 'b> {
         Ok(run)
     }
 
-    /// A server need not store large values. A run that finds that out is made again without them.
+    /// Runs a plan on real servers. If they refuse the drawn `value_size`, this and all later runs
+    /// use the scenario's own.
     fn on_servers(
         &self,
         setup: &HuntSetup<'_>,
@@ -218,8 +221,9 @@ impl<'a, 'b> HuntRuns<'a, 'b> {
 
     fn note_effects(&self, run: &RunResult) {
         let faults = run.summary.injections.iter();
-        let faults =
-            faults.filter(|(kind, it)| kind.depends_on_the_server() && it.verified + it.failed > 0);
+        let faults = faults.filter(|(kind, counts)| {
+            kind.depends_on_the_server() && counts.verified + counts.failed > 0
+        });
         for (kind, counts) in faults {
             let mut effects = self.effects();
             if counts.verified == 0 && !effects.contains_key(kind) {

@@ -22,7 +22,8 @@ const NOT_OF_THE_TEST: [&str; 9] = [
     "version",
 ];
 
-/// The table of a lab says where its servers are, but the simulator's table shapes the faults.
+/// Whether a key of the plan affects how the system is tested. A lab's table only says where its
+/// servers are, but the simulator's shapes the faults.
 fn is_of_the_test(key: &str) -> bool {
     match LabKind::from_name(key) {
         Some(lab) => lab.is_simulated(),

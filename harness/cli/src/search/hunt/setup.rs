@@ -19,7 +19,7 @@ use crate::shell::console;
 use crate::shell::failure::Failure;
 use crate::shell::limits::Limits;
 
-/// A field without a comment is the option of that name in `testimony hunt --help`.
+/// The options of a hunt. Those without a comment are explained in `testimony hunt --help`.
 #[derive(Clone, Copy)]
 pub(crate) struct HuntOptions<'a> {
     /// With [`Method::Run`] a seed draws only its faults and operations.
@@ -44,7 +44,7 @@ pub(crate) struct HuntSetup<'a> {
     pub(crate) options: HuntOptions<'a>,
     pub(crate) lab: LabKind,
     pub(crate) hunt: Hunt,
-    /// The plan of a usual run, for what is the same in all.
+    /// The scenario's plan without a hunt's draws, for what all runs have in common.
     pub(crate) usual: RunSpec,
     /// The settings that a hunt might vary, with their values in that plan.
     pub(super) usual_settings: BTreeMap<String, String>,
@@ -61,7 +61,7 @@ pub(crate) struct HuntSetup<'a> {
 }
 
 impl<'a> HuntOptions<'a> {
-    /// Records the hunt's runs.
+    /// A runner that records the hunt's runs.
     pub(crate) fn runner(&self) -> Runner<'a> {
         Runner {
             announces: false,
@@ -72,7 +72,8 @@ impl<'a> HuntOptions<'a> {
 }
 
 impl<'a> HuntSetup<'a> {
-    /// The target declares `choices` for its settings.
+    /// Prepares a hunt of `draft`. `choices` are the values that the target offers for its
+    /// settings.
     pub(crate) fn new(
         options: HuntOptions<'a>,
         scenario: Option<PathBuf>,
@@ -82,7 +83,7 @@ impl<'a> HuntSetup<'a> {
     ) -> Result<Self, Failure> {
         Hunt::blind(&mut info);
         let first_seed = draft.seed.replace(0);
-        // This tells a mistake of the scenario with its line.
+        // Resolving the draft first reports a mistake in the scenario with its line.
         let usual = planning::resolved(draft.clone(), &info, scenario.as_deref())?;
         let usual = planning::overridden(usual, options.overrides)?;
         let names_a_system = scenario_file::names_a_system(&draft);
@@ -113,16 +114,17 @@ impl<'a> HuntSetup<'a> {
             console::tell(&format!("warning: {sentence}"));
         }
         let file = self.scenario.as_ref();
-        let file = file.map_or_else(String::new, |it| format!(" of {}", it.display()));
-        let (name, lab) = (self.usual.system_name(), self.lab);
+        let file = file.map_or_else(String::new, |path| format!(" of {}", path.display()));
+        let name = self.usual.system_name();
+        let lab = self.lab;
         console::progress(&format!("hunting {name}{file} in the {lab} lab"));
         for sentence in &self.weaker_lab {
             console::tell(&format!("warning: {sentence}"));
         }
     }
 
-    /// Whether its runs are in real time, and cannot meet if they go on at once. Outside of
-    /// namespaces, a user's servers may have fixed ports.
+    /// Whether the runs are in real time, and can go on at once without disturbing each other.
+    /// Outside of namespaces, a user's servers may have fixed ports.
     pub(super) fn can_share_real_time(&self) -> bool {
         let lab = self.lab.row();
         let is_apart = lab.has_addresses || self.usual.system.is_none();

@@ -9,8 +9,8 @@ use testimony_engine::{Plan, Recovery, RunSpec, RunSummary};
 
 use crate::judge::judged_run::proofs::Proofs;
 
-/// A key by which a scenario demands service. It does so for its own load: under a single call
-/// that meets a dead node, no system is available.
+/// A key by which a scenario demands service. The demand is meant for the scenario's own load: with
+/// a single call that meets a dead node, no system is available.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Requirement {
     Availability,
@@ -106,8 +106,8 @@ fn without(requirement: Requirement, mut plan: RunSpec) -> Option<RunSpec> {
     Some(plan)
 }
 
-/// Whether the red run of a smaller plan would pass without its finding, which the plan's own calls
-/// and faults have brought about.
+/// Whether a fixed system could pass this smaller plan: its run has missed no proof, and has made
+/// no probes that the plan leaves out.
 pub(super) fn could_pass(plan: &Plan, proofs: &Proofs, summary: &RunSummary) -> bool {
     // Otherwise the shrinker would leave out every call, and let the drawn probes find the bug.
     let lists_all_calls = plan.script.as_ref().is_some_and(|script| !script.probes);

@@ -6,7 +6,8 @@
 use testimony_engine::trigger::{EventPattern, Trigger};
 use testimony_engine::{Plan, RunSpec};
 
-/// For each such trigger, the plan with that trigger alone: first with one strike, then with all.
+/// For each trigger before a system call, the plan with that trigger alone: first with one strike,
+/// then with all.
 pub(super) fn cuts(plan: &RunSpec) -> Vec<(&'static str, Plan)> {
     let alone = |trigger: Trigger| {
         let mut spec = plan.clone();
@@ -16,12 +17,13 @@ pub(super) fn cuts(plan: &RunSpec) -> Vec<(&'static str, Plan)> {
             ..spec.into_plan()
         }
     };
-    let holds = |it: &&Trigger| matches!(it.on, EventPattern::Before(_));
+    let holds = |trigger: &&Trigger| matches!(trigger.on, EventPattern::Before(_));
     let holding = plan.keys().triggers.iter().filter(holds).cloned();
     let once = holding.clone().map(|mut trigger| {
-        (trigger.times, trigger.percent) = (Some(1), 100);
+        trigger.times = Some(1);
+        trigger.percent = 100;
         trigger
     });
-    let smaller = once.chain(holding).map(alone).filter(|it| *it != **plan);
-    smaller.map(|it| ("injections", it)).collect()
+    let smaller = once.chain(holding).map(alone).filter(|cut| *cut != **plan);
+    smaller.map(|cut| ("injections", cut)).collect()
 }

@@ -13,12 +13,13 @@ use testimony_engine::{Plan, RunSpec};
 use super::symptom::Symptom;
 use super::tries::Tries;
 use super::{
-    Allowance, ShrinkOptions, Shrunk, Size, conclude, guesses, held_calls, smallest, told,
-    with_strikes,
+    Allowance, ShrinkOptions, Shrunk, Size, TryResult, conclude, guesses, held_calls, smallest,
+    with_story, with_strikes,
 };
 use crate::files::disk;
 use crate::files::run_folder::RunFolder;
 use crate::judge::judged_run::JudgedRun;
+use crate::judge::rate::Rate;
 use crate::shell::failure::Failure;
 use crate::shell::{console, interrupts};
 
@@ -36,7 +37,8 @@ pub(super) fn run(options: &ShrinkOptions, earlier: &RunFolder) -> Result<Shrunk
     let allowance = Allowance::new(options, WITHIN);
     let judged = JudgedRun::of(earlier.clone(), &options.limits)?;
     let symptom = Symptom::of(&judged)?;
-    let (before, is_virtual) = (size_of(&judged), judged.plan().lab_kind().row().repeatable);
+    let before = size_of(&judged);
+    let is_virtual = judged.plan().lab_kind().row().repeatable;
     let start = resumed(earlier, &symptom, options).unwrap_or(judged);
     let mut tries = Tries::new(options, earlier, symptom, start, allowance)?;
     let mut remark = String::new();
@@ -56,12 +58,12 @@ pub(super) fn run(options: &ShrinkOptions, earlier: &RunFolder) -> Result<Shrunk
         .summary(&tries.symptom.signature, &before, &after)
         + &remark;
     if !tries.has_shrunk {
-        return Ok(told(text, &tries.best));
+        return Ok(with_story(text, &tries.best));
     }
     if !is_virtual || interrupts::count() > 0 {
         tries.best.write();
         tries.best_folder()?.point_latest_here(&options.out);
-        return Ok(told(text, &tries.best));
+        return Ok(with_story(text, &tries.best));
     }
     // Its second run shows whether the smallest plan is repeatable.
     let shrunk = conclude(options, &tries.best_folder()?, tries.best.plan(), text)?;
@@ -69,7 +71,7 @@ pub(super) fn run(options: &ShrinkOptions, earlier: &RunFolder) -> Result<Shrunk
     Ok(shrunk)
 }
 
-/// The run at which an earlier call has stopped.
+/// The smallest run of an earlier `shrink`, from which this one can go on.
 fn resumed(earlier: &RunFolder, symptom: &Symptom, options: &ShrinkOptions) -> Option<JudgedRun> {
     let path = earlier.shrunk()?;
     let run = JudgedRun::of(RunFolder::open(&path).ok()?, &options.limits).ok()?;
@@ -88,7 +90,9 @@ pub(super) fn size_of(run: &JudgedRun) -> Size {
 /// Takes likely cuts until none shows the finding in the last of the `rounds`.
 fn cut(tries: &mut Tries<'_>, rounds: &[u64]) -> Result<(), Failure> {
     let mut round = 0;
-    while let Some(times) = rounds.get(round).filter(|_| !tries.is_over()) {
+    while let Some(times) = rounds.get(round)
+        && !tries.is_over()
+    {
         let best = Plan::clone(tries.best.plan());
         let end = tries.symptom.end_in(&tries.best);
         let brief = end.map_or(best.clone(), |end| best.until(end));
@@ -98,9 +102,10 @@ fn cut(tries: &mut Tries<'_>, rounds: &[u64]) -> Result<(), Failure> {
         cuts.extend(likely_cuts(&listed));
         cuts.extend((listed != brief).then_some(("triggers", listed)));
         cuts.extend((brief.time + best.call_timeout < best.time).then_some(("time", brief)));
-        match tries.first_of(&cuts, *times)? {
-            true => round = round.saturating_sub(1),
-            false => round += 1,
+        if tries.first_of(&cuts, *times)? {
+            round = round.saturating_sub(1);
+        } else {
+            round += 1;
         }
     }
     Ok(())
@@ -121,15 +126,17 @@ fn without_failed_faults(plan: &Plan, run: &JudgedRun) -> Option<Plan> {
 
 /// Leaves out single operations. Returns a line about the rate.
 fn shrink_operations(tries: &mut Tries<'_>) -> Result<String, Failure> {
-    let (hits, samples) = tries.rate(HITS, SAMPLES)?;
+    let Rate {
+        hits,
+        runs: samples,
+    } = tries.rate(HITS, SAMPLES)?;
     let remark = format!("  {hits} of {samples} other interleavings showed it");
     if hits == 0 {
-        return Ok(match tries.is_over() {
-            true => String::new(),
-            false => {
-                remark
-                    + ": that rate is too low to go on, since a smaller plan would not show it either\n"
-            }
+        return Ok(if tries.is_over() {
+            String::new()
+        } else {
+            remark
+                + ": that rate is too low to go on, since a smaller plan would not show it either\n"
         });
     }
     let times = (EXPECTED_HITS * samples).div_ceil(hits);
@@ -139,14 +146,21 @@ fn shrink_operations(tries: &mut Tries<'_>) -> Result<String, Failure> {
     let guesses = guesses(report.counterexample(), events);
     let listed = tries.symptom.listing(tries.best.plan(), events);
     tries.first_of(&[("list of operations", listed)], times)?;
-    let (start, mut failure) = (Plan::clone(tries.best.plan()), None);
+    let start = Plan::clone(tries.best.plan());
+    let mut failure = None;
     smallest(start, &guesses, |plan, what| {
         let shown = tries.first_of(&[(what, plan.clone())], times);
-        let shown = shown.map_err(|it| failure = Some(it)).unwrap_or(false);
-        (
-            shown.then(|| Plan::clone(tries.best.plan())),
-            tries.is_over(),
-        )
+        let shown = match shown {
+            Ok(shown) => shown,
+            Err(error) => {
+                failure = Some(error);
+                false
+            }
+        };
+        TryResult {
+            reproducing: shown.then(|| Plan::clone(tries.best.plan())),
+            is_last: tries.is_over(),
+        }
     });
     let remark = format!("{remark}, so each plan was tried with up to {times}\n");
     failure.map_or(Ok(remark), Err)

@@ -15,7 +15,9 @@ use testimony_sim::{SimOptions, SimRun, Simulator};
 
 use super::fairness;
 use super::symptom::Symptom;
-use super::{Allowance, ShrinkOptions, Shrunk, Size, conclude, guesses, smallest, with_strikes};
+use super::{
+    Allowance, ShrinkOptions, Shrunk, Size, TryResult, conclude, guesses, smallest, with_strikes,
+};
 use crate::files::run_folder::RunFolder;
 use crate::judge::judged_run::JudgedRun;
 use crate::judge::simulated;
@@ -29,18 +31,19 @@ use crate::shell::stopwatch::Stopwatch;
 /// Seeds tried with a plan that has few operations, and with any other.
 const SEEDS_OF_SMALL: u64 = 8;
 const SEEDS: u64 = 2;
-/// Few operations.
+/// The most operations with which a plan counts as small.
 const SMALL: usize = 64;
-/// A plan with a fraction of the operations is worth as many times more seeds, up to so many.
+/// The most seeds for one plan. A plan with n times fewer operations than the best gets n seeds.
 const SEEDS_MAX: u64 = 64;
-/// So many excerpts in a row may fail to show the finding after fewer faults.
+/// The search for a briefer run gives up after this many failed excerpts in a row.
 const MISSES_MAX: u32 = 1_500;
 const WITHIN: Duration = Duration::from_secs(120);
 
 pub(super) fn run(options: &ShrinkOptions, earlier: &RunFolder) -> Result<Shrunk, Failure> {
     let mut judged = JudgedRun::of(earlier.clone(), &options.limits)?;
     judged.recall_all()?;
-    let (plan, report) = (judged.plan(), judged.report());
+    let plan = judged.plan();
+    let report = judged.report();
     let events = report.recording.events.as_slice();
     let pinned = with_strikes(plan, earlier.strikes().as_ref());
     let before = Size::of(&pinned.scripted(events));
@@ -62,8 +65,9 @@ pub(super) fn run(options: &ShrinkOptions, earlier: &RunFolder) -> Result<Shrunk
             (listed.unwrap_or_else(|| Plan::clone(plan)), guesses)
         }
     };
-    let shrunk = smallest(start, &guesses, |plan, what| {
-        (trials.shows(plan, what), trials.allowance.is_spent())
+    let shrunk = smallest(start, &guesses, |plan, what| TryResult {
+        reproducing: trials.shows(plan, what),
+        is_last: trials.allowance.is_spent(),
     });
     let shrunk = RunSpec::try_from(shrunk)?;
     let after = Size::of(&trials.pinned(&shrunk));
@@ -71,12 +75,12 @@ pub(super) fn run(options: &ShrinkOptions, earlier: &RunFolder) -> Result<Shrunk
     conclude(options, earlier, &shrunk, summary)
 }
 
-/// Carries plans out and looks whether they show what was found; a limited number of times.
+/// Simulates smaller plans, within an allowance, to see whether they show the finding.
 struct SimulatedTrials<'a> {
     limits: &'a Limits,
     simulator: Simulator,
     symptom: Symptom,
-    /// How many operations the last plan has that showed it, and how large it is.
+    /// The number of operations, and the size in words, of the last plan that showed the finding.
     calls: usize,
     size: String,
     allowance: Allowance,
@@ -88,7 +92,8 @@ impl SimulatedTrials<'_> {
     /// search takes a third of the time at most.
     fn briefest(&mut self, plan: &Plan, mut best: Plan) -> Option<Plan> {
         let mut chance = Chance::new(plan.seed, "excerpts");
-        let (mut missed, mut has_shrunk) = (0, false);
+        let mut missed = 0;
+        let mut has_shrunk = false;
         while best.injections.len() > FOLLOWED
             && missed < MISSES_MAX
             && !self.allowance.is_spent()
@@ -99,12 +104,16 @@ impl SimulatedTrials<'_> {
                 let part = self.symptom.original.fit(&part)?;
                 let run = self.try_once(&part, "time")?;
                 let pinned = with_strikes(&part, run.strikes.as_ref());
-                let is_fewer = pinned.injections.len() < best.injections.len();
-                let events = is_fewer.then(|| simulated::events(&part, &run.simulated))??;
+                if pinned.injections.len() >= best.injections.len() {
+                    return None;
+                }
+                let events = simulated::events(&part, &run.simulated)?;
                 self.listed(&pinned, &events)
             });
             if let Some(listed) = listed {
-                (best, missed, has_shrunk) = (listed, 0, true);
+                best = listed;
+                missed = 0;
+                has_shrunk = true;
             }
         }
         has_shrunk.then_some(best)
@@ -119,10 +128,10 @@ impl SimulatedTrials<'_> {
     /// The plan with the strikes of its run, if it has kept its triggers.
     fn pinned(&self, plan: &RunSpec) -> Plan {
         let run = self.simulator.run(plan, SimOptions::default()).ok();
-        with_strikes(plan, run.and_then(|it| it.strikes).as_ref())
+        with_strikes(plan, run.and_then(|run| run.strikes).as_ref())
     }
 
-    /// The plan, with another seed perhaps, if it shows what was found.
+    /// Tries the plan under a few seeds, and returns the first variant that shows the finding.
     fn shows(&mut self, plan: &Plan, what: &'static str) -> Option<Plan> {
         let calls = plan
             .script
@@ -143,7 +152,8 @@ impl SimulatedTrials<'_> {
             self.try_once(&plan, what).map(|_| plan.into_plan())
         });
         if let Some(shown) = &shown {
-            (self.calls, self.size) = (calls, Size::of(shown).to_string());
+            self.calls = calls;
+            self.size = Size::of(shown).to_string();
         }
         shown
     }
@@ -154,7 +164,8 @@ impl SimulatedTrials<'_> {
             return None;
         }
         if self.silence.seconds() > PROGRESS_SECONDS {
-            let (made, size) = (self.allowance.made, &self.size);
+            let made = self.allowance.made;
+            let size = &self.size;
             console::progress(&format!("{made} tries: {size}; trying less: {what}"));
             self.silence = Stopwatch::start();
         }

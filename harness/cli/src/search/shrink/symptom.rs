@@ -1,4 +1,4 @@
-//! What every smaller plan has to show.
+//! The finding that every smaller plan has to reproduce.
 //!
 //! The earliest finding of a run is nearest to its cause, and needs the least of the plan: two
 //! leaders at 13 s explain a wrong read at 30 s.
@@ -29,11 +29,13 @@ impl Symptom {
     pub(super) fn of(run: &JudgedRun) -> Result<Self, Failure> {
         let report = run.report();
         let finding = earliest_finding(&report);
-        let signature = finding.map(|it| it.cause.clone()).or(report.signature());
+        let signature = finding
+            .map(|finding| finding.cause.clone())
+            .or(report.signature());
         let nothing = "this run found nothing, so nothing can be shrunk";
         Ok(Symptom {
             signature: signature.ok_or_else(|| Failure::usage(anyhow!(nothing)))?,
-            kind: finding.map(|it| it.kind),
+            kind: finding.map(|finding| finding.kind),
             harm: report.harm(),
             original: Original::new(run.plan(), finding),
         })
@@ -46,10 +48,12 @@ impl Symptom {
         findings: &[Finding],
         harm: impl FnOnce() -> Option<HarmKind>,
     ) -> bool {
-        let is_found = findings.iter().any(|it| it.cause == self.signature);
-        let has_it = signature == Some(&self.signature) || (signature.is_some() && is_found);
+        let is_found = findings
+            .iter()
+            .any(|finding| finding.cause == self.signature);
+        let has_signature = signature == Some(&self.signature) || (signature.is_some() && is_found);
         let is_same = |harm: Option<_>| harm == self.harm || (harm.is_none() && is_found);
-        has_it && (self.harm.is_none() || is_same(harm()))
+        has_signature && (self.harm.is_none() || is_same(harm()))
     }
 
     /// The plan that lists the calls of a run. A stall shows only in probes, and without them a
@@ -67,16 +71,16 @@ impl Symptom {
 
     pub(super) fn is_shown_by(&self, run: &JudgedRun) -> bool {
         let report = run.report();
-        let findings = report.run.as_ref().map_or(&[][..], |it| &it.findings);
+        let findings = report.run.as_ref().map_or(&[][..], |run| &run.findings);
         self.is_shown(report.signature().as_deref(), findings, || report.harm())
     }
 
     /// How long after the first call the run has shown the symptom.
     pub(super) fn end_in(&self, run: &JudgedRun) -> Option<Duration> {
         let report = run.report();
-        let mut findings = report.run.iter().flat_map(|it| &it.findings);
-        let found = findings.find(|it| it.cause == self.signature);
-        let last = found.map(|it| it.time.0).or(last_call(&report))?;
+        let mut findings = report.run.iter().flat_map(|run| &run.findings);
+        let found = findings.find(|finding| finding.cause == self.signature);
+        let last = found.map(|finding| finding.time.0).or(last_call(&report))?;
         // The first event of a workload program may come long after its start.
         let first = match run.plan().workload_program() {
             Some(_) => 0,
@@ -93,11 +97,11 @@ fn earliest_finding<'a>(report: &'a Report<'_>) -> Option<&'a Finding> {
     let Some(wrong_answer) = last_call(report) else {
         return report.finding();
     };
-    let findings = report.run.iter().flat_map(|it| &it.findings);
+    let findings = report.run.iter().flat_map(|run| &run.findings);
     findings
-        .filter(|it| it.is_violation() && it.kind != FindingKind::Invariant)
-        .filter(|it| it.time.0 < wrong_answer)
-        .min_by_key(|it| it.time.0)
+        .filter(|finding| finding.is_violation() && finding.kind != FindingKind::Invariant)
+        .filter(|finding| finding.time.0 < wrong_answer)
+        .min_by_key(|finding| finding.time.0)
 }
 
 /// When the last operation of the counterexample was called.
@@ -106,6 +110,6 @@ fn last_call(report: &Report<'_>) -> Option<u64> {
     let time = |index: u64| events.iter().find(|event| event.index == index)?.time;
     let operations = report.counterexample()?.operations.operations().iter();
     // The counterexample of transactions names no operations: then all of the run counts.
-    let called = operations.map(|it| it.call.index).max();
+    let called = operations.map(|operation| operation.call.index).max();
     called.and_then(time).or(events.last()?.time)
 }

@@ -18,6 +18,7 @@ use crate::files::disk;
 use crate::files::run_folder::RunFolder;
 use crate::files::runs::{Hold, Runs};
 use crate::judge::judged_run::JudgedRun;
+use crate::judge::rate::Rate;
 use crate::running::runner::Runner;
 use crate::shell::console::PROGRESS_SECONDS;
 use crate::shell::failure::Failure;
@@ -31,7 +32,7 @@ pub(super) struct Tries<'a> {
     original: &'a RunFolder,
     pub(super) symptom: Symptom,
     pub(super) best: JudgedRun,
-    /// Whether that run is one of these tries.
+    /// Whether a try has replaced the run that `best` started as.
     pub(super) has_shrunk: bool,
     pub(super) allowance: Allowance,
     /// The seconds that are kept back for a second run of the best plan.
@@ -53,6 +54,14 @@ struct Hit {
     seconds: f64,
 }
 
+/// The state that the threads share while they try a list of plans.
+struct Batch<'a, P> {
+    plans: P,
+    allowance: &'a mut Allowance,
+    hits: Vec<Hit>,
+    failure: Option<Failure>,
+}
+
 impl<'a> Tries<'a> {
     pub(super) fn new(
         options: &'a ShrinkOptions,
@@ -66,10 +75,11 @@ impl<'a> Tries<'a> {
         let scratch = tempfile::tempdir_in(&options.out)?;
         let mut runner = Runner::new(Runs::unlimited(scratch.path()), &options.limits);
         runner.repeats_findings = false;
-        // Real time does not wait for a busy core, so there each node gets one.
-        let cores_each = match best.plan().lab_kind().row().repeatable {
-            true => 1,
-            false => best.plan().nodes as usize,
+        // A busy machine disturbs runs in real time, so there each node gets a core.
+        let cores_each = if best.plan().lab_kind().row().repeatable {
+            1
+        } else {
+            best.plan().nodes as usize
         };
         let jobs = options
             .jobs
@@ -103,7 +113,7 @@ impl<'a> Tries<'a> {
     /// Returns whether one did.
     pub(super) fn first_of(&mut self, plans: &[(&str, Plan)], times: u64) -> Result<bool, Failure> {
         let first = self.more_interleavings(times);
-        // A run in its own interleaving is the same up to the first change.
+        // Try the plan's own interleaving first, which repeats the run up to the first change.
         let varied = |plan: &RunSpec, time| match time {
             0 => plan.clone(),
             _ => interleaved(plan, first + time),
@@ -141,15 +151,20 @@ impl<'a> Tries<'a> {
         Ok(true)
     }
 
-    /// How many other interleavings of the best plan show the finding, of how many.
-    pub(super) fn rate(&mut self, enough: u64, most: u64) -> Result<(u64, u64), Failure> {
-        let (first, made) = (self.more_interleavings(most), self.allowance.made);
+    /// Measures how often other interleavings of the best plan show the finding. Stops after
+    /// `enough` hits or `most` runs.
+    pub(super) fn rate(&mut self, enough: u64, most: u64) -> Result<Rate, Failure> {
+        let first = self.more_interleavings(most);
+        let made = self.allowance.made;
         let best = self.best.plan().clone();
         let plans = (1..=most).map(|more| interleaved(&best, first + more));
         let hits = self.run(plans, usize::try_from(enough).unwrap_or(usize::MAX))?;
         hits.iter()
             .try_for_each(|hit| disk::remove(hit.folder.path()))?;
-        Ok((hits.len() as u64, self.allowance.made - made))
+        Ok(Rate {
+            hits: hits.len() as u64,
+            runs: self.allowance.made - made,
+        })
     }
 
     fn more_interleavings(&mut self, count: u64) -> u64 {
@@ -163,10 +178,8 @@ impl<'a> Tries<'a> {
         plans: impl Iterator<Item = RunSpec> + Send,
         enough: usize,
     ) -> Result<Vec<Hit>, Failure> {
-        let (watch, seconds) = (
-            self.allowance.watch,
-            self.allowance.seconds_max - self.reserve,
-        );
+        let watch = self.allowance.watch;
+        let seconds = self.allowance.seconds_max - self.reserve;
         let is_late = || watch.seconds() > seconds || interrupts::count() > 0;
         let stop_request = || {
             if is_late() {
@@ -175,15 +188,22 @@ impl<'a> Tries<'a> {
                 StopRequest::None
             }
         };
-        let (workers, symptom) = (&self.workers, &self.symptom);
-        let state = Mutex::new((plans.enumerate(), &mut self.allowance, Vec::new(), Ok(())));
+        let workers = &self.workers;
+        let symptom = &self.symptom;
+        let state = Mutex::new(Batch {
+            plans: plans.enumerate(),
+            allowance: &mut self.allowance,
+            hits: Vec::new(),
+            failure: None,
+        });
         let lock = || state.lock().unwrap_or_else(PoisonError::into_inner);
         let next = || {
-            let (plans, allowance, hits, worked) = &mut *lock();
-            let next = plans
-                .next()
-                .filter(|_| hits.len() < enough && worked.is_ok())?;
-            (!is_late() && allowance.take()).then_some(next)
+            let mut batch = lock();
+            let next = batch.plans.next()?;
+            if batch.hits.len() >= enough || batch.failure.is_some() || is_late() {
+                return None;
+            }
+            batch.allowance.take().then_some(next)
         };
         let try_one = |place, plan: RunSpec| {
             let watch = Stopwatch::start();
@@ -191,11 +211,12 @@ impl<'a> Tries<'a> {
             let Some(folder) = run.folder().map(Path::new) else {
                 return Ok(());
             };
-            let findings = RunFolder::open(folder).map(|it| it.findings().unwrap_or_default());
+            let findings =
+                RunFolder::open(folder).map(|folder| folder.findings().unwrap_or_default());
             let findings = findings.unwrap_or_default();
             let is_shown = symptom.is_shown(run.signature.as_deref(), &findings, || run.harm);
             if is_shown && fairness::could_pass(&plan, &run.proofs, &run.summary) {
-                lock().2.push(Hit {
+                lock().hits.push(Hit {
                     place,
                     folder: RunFolder::open(folder)?,
                     seconds: watch.seconds(),
@@ -208,26 +229,32 @@ impl<'a> Tries<'a> {
         let work = || {
             while let Some((place, plan)) = next() {
                 if let Err(failure) = try_one(place, plan) {
-                    lock().3 = Err(failure);
+                    lock().failure = Some(failure);
                 }
             }
         };
-        let (silence, best) = (&mut self.silence, size_of(&self.best));
+        let silence = &mut self.silence;
+        let best = size_of(&self.best);
         pool::run_on_threads(self.jobs, &work, &mut || {
             if silence.seconds() > PROGRESS_SECONDS {
-                let (made, now) = (lock().1.made, watch.seconds());
+                let made = lock().allowance.made;
+                let now = watch.seconds();
                 console::progress(&format!(
                     "{now:.0} s: {made} tries; the smallest so far has {best}"
                 ));
                 *silence = Stopwatch::start();
             }
         });
-        let (_, allowance, mut hits, worked) =
-            state.into_inner().unwrap_or_else(PoisonError::into_inner);
-        if worked.is_err() || is_late() {
+        let Batch {
+            allowance,
+            mut hits,
+            failure,
+            ..
+        } = state.into_inner().unwrap_or_else(PoisonError::into_inner);
+        if failure.is_some() || is_late() {
             allowance.give_up();
         }
         hits.sort_by_key(|hit| hit.place);
-        worked.map(|()| hits)
+        failure.map_or(Ok(hits), Err)
     }
 }
