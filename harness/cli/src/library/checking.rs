@@ -13,7 +13,7 @@ use crate::shell::console;
 use crate::shell::failure::Failure;
 use crate::shell::limits::Limits;
 
-/// How [`check`] reads and judges a history. By default the file says all that.
+/// How [`check`] reads and judges a history. By default, all of this is taken from the file.
 #[derive(Clone, Debug, Default)]
 pub struct CheckOptions {
     reading: Reading,
@@ -75,12 +75,12 @@ fn judge(path: &Path, options: &CheckOptions) -> Result<Report, Failure> {
     };
     let checked = Checked::load(path, &reading, None, &options.limits)?;
     let report = checked.report();
-    let of_history = (
-        report.outcome(),
-        report.to_text(console::installed().layout()),
-    );
-    let (outcome, text) = JudgedRun::objection(path, checked)
-        .map_or(of_history, |run| (run.case.outcome, run.case.text));
+    let mut outcome = report.outcome();
+    let mut text = report.to_text(console::installed().layout());
+    if let Some(run) = JudgedRun::objection(path, checked) {
+        outcome = run.case.outcome;
+        text = run.case.text;
+    }
     Ok(Report {
         outcome,
         text,

@@ -62,7 +62,7 @@ impl Options {
 
     /// Begins no run after this time. Alone, it takes the place of the default number of runs.
     ///
-    /// A test that it ends before 64 runs does not pass, unless it was asked for so few.
+    /// A test whose time is up before 64 runs does not pass, unless fewer runs were asked for.
     #[must_use]
     pub fn duration(mut self, duration: Duration) -> Self {
         self.duration = Some(duration);
@@ -78,12 +78,12 @@ impl Options {
 
     pub(super) fn out_folder(&self) -> PathBuf {
         self.out.clone().unwrap_or_else(|| {
-            // Cargo tells a running test neither that folder nor the workspace, but marks the
-            // folder.
+            // Cargo does not tell a running test where `target` is, but marks it with
+            // `CACHEDIR.TAG`.
             let test = std::env::current_exe().unwrap_or_default();
             let target = test
                 .ancestors()
-                .find(|it| it.join("CACHEDIR.TAG").is_file());
+                .find(|folder| folder.join("CACHEDIR.TAG").is_file());
             target.unwrap_or(Path::new("target")).join("testimony")
         })
     }

@@ -26,8 +26,8 @@ const UNSEEDED_TOKIO: &str = ". First put `build.rustflags = [\"--cfg\", \"tokio
     .cargo/config.toml, without which `tokio::select!` and `watch` channels choose at random";
 const UNSEEDED_FUTURES: &str =
     ". `futures::select!` chooses at random too, unlike `select_biased!`";
-/// The search knows no shortcuts for a test's own model. At the usual limit, operations without
-/// keys would take minutes for each undecided run.
+/// The step limit for a test's own model, for which the search knows no shortcuts. At the usual
+/// limit, operations without keys would take minutes for each undecided run.
 const MODEL_STEPS_MAX: u64 = 10_000_000;
 /// The start of an async node may wait for so many saves in a row before it shows its role.
 const STARTING_SAVES_MAX: u32 = 10;
@@ -65,7 +65,7 @@ impl Protocol {
         }
     }
 
-    /// Says that its runs do not repeat, and where to look.
+    /// The message for a protocol that is not deterministic, with hints on where to look.
     pub(super) fn not_deterministic(self) -> String {
         let hint = if !self.is_async {
             ""
@@ -113,7 +113,7 @@ impl Protocol {
             return Err(Failure::usage(anyhow!(why)));
         }
         let settings = own_settings(&draft, &options.scenario)?;
-        let nodes = (1..=draft.nodes.unwrap_or(3).clamp(1, 99)).map(|it| NodeId(it.into()));
+        let nodes = (1..=draft.nodes.unwrap_or(3).clamp(1, 99)).map(|number| NodeId(number.into()));
         let setup = Setup {
             mode: draft.mode.clone(),
             settings: settings.clone(),
@@ -142,10 +142,10 @@ impl Protocol {
     pub(super) fn repeats(self, plan: &RunSpec) -> Result<bool, Failure> {
         let run = || {
             let run = self.simulator.run(plan, SimOptions::default());
-            let it = run
+            let simulated = run
                 .map_err(|error| Failure::Broken(error.into()))?
                 .simulated;
-            Ok::<_, Failure>((it.history, it.status, it.injections))
+            Ok::<_, Failure>((simulated.history, simulated.status, simulated.injections))
         };
         Ok(run()? == run()?)
     }
@@ -165,7 +165,8 @@ fn first_role<R: Replica>(setup: &Setup) -> Option<Role> {
     Some(node.view().role)
 }
 
-/// The `[settings]` of a scenario. Its draft keeps other keys among them.
+/// The `[settings]` of a scenario. They are picked out by name, because `draft.settings` also holds
+/// Testimony's own keys.
 fn own_settings(draft: &Draft, scenario: &str) -> Result<BTreeMap<String, String>, Failure> {
     let written = scenario.parse::<toml::Table>().unwrap_or_default();
     let defaults = written.get("settings");
@@ -184,15 +185,19 @@ fn own_settings(draft: &Draft, scenario: &str) -> Result<BTreeMap<String, String
     Ok(settings)
 }
 
-/// The faults that ask nothing of a protocol, and the `further` ones.
+/// The faults that need no support from a protocol, and those named in `further`.
 fn faults(leaderless: bool, further: &str) -> Result<BTreeSet<FaultKind>, Failure> {
     use FaultKind::{IsolateLeader, KillLeader, PauseLeader};
     let mut faults =
-        BTreeSet::from_iter(FaultKind::of_crashes().filter(|it| !it.asks_an_operator()));
-    faults.retain(|it| !(leaderless && matches!(it, IsolateLeader | KillLeader | PauseLeader)));
+        BTreeSet::from_iter(FaultKind::of_crashes().filter(|kind| !kind.asks_an_operator()));
+    faults.retain(|kind| !(leaderless && matches!(kind, IsolateLeader | KillLeader | PauseLeader)));
     let named = (!further.is_empty()).then(|| NemesisDraft::from_words(further));
     let named = named.transpose().map_err(Failure::usage)?;
-    for kind in named.into_iter().flat_map(|it| it.kinds).flatten() {
+    for kind in named
+        .into_iter()
+        .flat_map(|nemesis| nemesis.kinds)
+        .flatten()
+    {
         if !kind.is_possible_in(LabKind::Sim.name()) {
             let others = FaultKind::known().filter(|other| {
                 other.is_possible_in(LabKind::Sim.name()) && !faults.contains(other)

@@ -70,7 +70,8 @@ impl fmt::Display for Error {
     }
 }
 
-// `unwrap` and a test that returns an error print these forms, behind words of their own.
+// `unwrap` and a failing test print the `Debug` form after their own words, so it starts on a new
+// line.
 impl fmt::Debug for Report {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "\n\n{self}")

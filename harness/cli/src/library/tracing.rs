@@ -11,11 +11,12 @@ use std::time::Duration;
 use testimony_engine::RunSpec;
 use testimony_sim::{Activity, NodeActivity, Simulator};
 
-/// A protocol that is not deterministic may get stuck earlier in its second run.
-const PATIENCE: Duration = Duration::from_secs(60);
+/// How long to wait for the second run, which may get stuck earlier if the protocol is not
+/// deterministic.
+const TIMEOUT: Duration = Duration::from_secs(60);
 /// How many characters of an input are shown.
 const SHOWN_MAX: usize = 1_000;
-/// That of a program's main thread, on which the caller may be.
+/// The least stack size for a run: that of a main thread, on which the caller may be.
 const STACK_BYTES: usize = 8 << 20;
 
 /// The activity with this number, from 1, in words. The run ends before that activity begins.
@@ -65,7 +66,7 @@ fn first_found(
         .stack_size(stack_bytes())
         .spawn(run)
         .ok()?;
-    let mut words: String = found.recv_timeout(PATIENCE).ok()?;
+    let mut words: String = found.recv_timeout(TIMEOUT).ok()?;
     if let Some((end, _)) = words.char_indices().nth(SHOWN_MAX) {
         words.replace_range(end.., "…");
     }
@@ -73,7 +74,7 @@ fn first_found(
 }
 
 fn end_run_with(sender: &Sender<String>, words: String) -> ! {
-    // The receiver may have lost its patience.
+    // The receiver may have timed out.
     let _ = sender.send(words);
     // Unlike a panic, this prints nothing.
     resume_unwind(Box::new(()))

@@ -57,14 +57,14 @@ struct FollowedRun {
     _fault_guard: FaultGuard,
 }
 
-/// Tells the watchdog of its run if a panic drops it.
+/// Reports its run to the watchdog if it is dropped during a panic.
 #[derive(Clone)]
 struct PanicReporter {
     pulse: Arc<Pulse>,
     panicked: Arc<OnceLock<Arc<Pulse>>>,
 }
 
-/// What the simulator holds during a run.
+/// The handle through which the simulator reports a run's activities to the watchdog.
 struct RunHandle {
     reporter: PanicReporter,
     is_traced: bool,
@@ -93,7 +93,7 @@ pub(super) fn guard<T: Send + 'static>(
     out: &Path,
     work: impl FnOnce(&'static Watchdog) -> Result<T, Failure> + Send + 'static,
 ) -> Result<T, Failure> {
-    // The threads that are left behind go on using it.
+    // The watchdog is leaked, because stuck threads that are left behind go on using it.
     let watchdog: &'static Watchdog = Box::leak(Box::default());
     let (alive, ended) = channel::<()>();
     // The name of a test's thread shows in the message of a panic.
@@ -141,7 +141,8 @@ pub(super) fn during<T>(call: OwnCall, work: impl FnOnce() -> T) -> T {
     let Some(PanicReporter { pulse, .. }) = &reporter else {
         return work();
     };
-    // During a run, this count is the number of an activity of the nodes.
+    // Count this call as progress only after the simulation. During it, the count must match the
+    // numbering of the nodes' activities.
     if !pulse.is_simulating.load(Relaxed) {
         pulse.activities.fetch_add(1, Relaxed);
     }
@@ -187,7 +188,7 @@ impl Watchdog {
         self.traces_next_run.store(true, Relaxed);
     }
 
-    /// Returns the run that is worst off.
+    /// Samples all runs, and returns the one in the worst state, such as the one stuck longest.
     fn look(&self) -> Option<HaltedRun> {
         if let Some(pulse) = self.panicked.get() {
             return Some(HaltedRun {

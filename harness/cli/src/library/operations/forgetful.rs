@@ -1,4 +1,5 @@
-//! Tests the test: its operations and its model have to expose a machine that keeps nothing.
+//! Checks that a test's operations and model would catch a state machine that forgets every
+//! command.
 
 use std::collections::HashMap;
 

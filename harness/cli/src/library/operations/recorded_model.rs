@@ -55,7 +55,7 @@ impl<M: Model> RecordedModel<M> {
         budget: &Budget,
         take: &mut dyn FnMut(Decision<'_>),
     ) {
-        // The watchdog follows only this thread.
+        // Search on this thread alone, since the watchdog follows no other.
         let budget = Budget {
             threads: 1,
             ..budget.clone()
@@ -118,7 +118,7 @@ impl<M: Model> Model for RecordedModel<M> {
         self.model.describe(&self.inputs[call], self.output(seen))
     }
 
-    /// The simulator has asked the model for it.
+    /// The recorded key, which the simulator got from the test's model.
     fn key(&self, call: &Call) -> Option<Value> {
         call.key.clone()
     }

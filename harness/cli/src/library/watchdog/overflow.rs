@@ -14,15 +14,17 @@ use std::{mem, ptr};
 
 use libc::{c_int, c_void, siginfo_t};
 
-/// Linux sends the first, and macOS either.
+/// The signals of a stack overflow. Linux sends the first, and macOS either.
 const SIGNALS: [c_int; 2] = [libc::SIGSEGV, libc::SIGBUS];
-/// The watchdog may itself wait for a lock of the held thread.
+/// The longest that a faulting thread is held, since the watchdog may be waiting for one of its
+/// locks.
 const HELD_SECONDS_MAX: u32 = 70;
 
 static EARLIER_HANDLERS: OnceLock<[libc::sigaction; 2]> = OnceLock::new();
 
 thread_local! {
-    /// It has no destructor and no lazy start, so a signal handler may read it.
+    /// The fault flags of this thread's run. It has no destructor and no lazy initialiser, so a
+    /// signal handler may read it.
     static FAULT: Cell<*const MemoryFault> = const { Cell::new(ptr::null()) };
 }
 
@@ -33,7 +35,7 @@ pub(super) struct MemoryFault {
     pub(super) is_reported: AtomicBool,
 }
 
-/// While it lives, a memory fault of this thread is held.
+/// While this guard lives, a memory fault blocks its thread until the watchdog has reported it.
 pub(super) struct FaultGuard {
     _fault: Arc<MemoryFault>,
     _of_this_thread: PhantomData<*const ()>,

@@ -1,4 +1,4 @@
-//! What a run shows the watchdog of itself, and the words for a run that cannot go on.
+//! The signs of life that a run gives the watchdog, and the messages for a run that cannot go on.
 
 use std::path::Path;
 use std::sync::atomic::Ordering::Relaxed;
@@ -20,10 +20,11 @@ use crate::judge::judged_run::REPLAY;
 use crate::library::tracing;
 use crate::shell::failure::Failure;
 
-/// It lives until its thread begins another run, because that thread also checks the history.
+/// The state that a run shares with the watchdog. It lives until its thread begins another run,
+/// because that thread also checks the history.
 #[derive(Debug)]
 pub(super) struct Pulse {
-    /// Absent for the start of a node that precedes all plans.
+    /// The run's plan. `None` during the trial start of a node, before any plan exists.
     plan: Option<RunSpec>,
     pub(super) thread: ObservedThread,
     pub(super) activities: AtomicU64,
@@ -40,7 +41,7 @@ pub(in crate::library) enum OwnCall {
         key: u64,
     },
     Model(Call),
-    /// The trial of both on a machine that keeps nothing.
+    /// The trial of the generator and the model on a state machine that forgets every command.
     Forgetful,
 }
 

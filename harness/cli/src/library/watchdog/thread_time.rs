@@ -1,4 +1,5 @@
-//! Tells the time that a thread has used from the time that the machine has kept from it.
+//! Measures how long a thread has computed or slept, without the time it has waited for a
+//! processor.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -10,7 +11,7 @@ const CLOCK_TICK: Duration = Duration::from_millis(10);
 /// A thread of this process, which another thread observes.
 #[derive(Debug)]
 pub(super) struct ObservedThread {
-    /// Its file in proc_pid_stat(5). Only Linux has one.
+    /// The thread's `stat` file; see proc_pid_stat(5). Only Linux has one.
     stat: Option<PathBuf>,
 }
 
