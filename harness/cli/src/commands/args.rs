@@ -184,16 +184,16 @@ impl Command {
     pub(crate) fn runs_mut(&mut self) -> (&mut [PathBuf], &Path) {
         let usual = Path::new("runs");
         let (run, out) = match self {
-            Command::Check(it) => return (&mut it.files, usual),
-            Command::Replay(it) => (&mut it.run, it.storage.out.as_path()),
-            Command::Shrink(it) => (&mut it.input, it.out.as_path()),
-            Command::Confirm(it) => (&mut it.run, it.repeating.out.as_path()),
-            Command::Bisect(it) => (&mut it.run, it.repeating.out.as_path()),
-            Command::Keep(it) => (&mut it.run, it.out.as_path()),
-            Command::Pack(it) => (&mut it.run, usual),
-            Command::Explain(it) => (&mut it.input, usual),
-            Command::Report(it) => (&mut it.run, usual),
-            Command::Convert(it) => (&mut it.input, usual),
+            Command::Check(args) => return (&mut args.files, usual),
+            Command::Replay(args) => (&mut args.run, args.storage.out.as_path()),
+            Command::Shrink(args) => (&mut args.input, args.out.as_path()),
+            Command::Confirm(args) => (&mut args.run, args.repeating.out.as_path()),
+            Command::Bisect(args) => (&mut args.run, args.repeating.out.as_path()),
+            Command::Keep(args) => (&mut args.run, args.out.as_path()),
+            Command::Pack(args) => (&mut args.run, usual),
+            Command::Explain(args) => (&mut args.input, usual),
+            Command::Report(args) => (&mut args.run, usual),
+            Command::Convert(args) => (&mut args.input, usual),
             _ => return (&mut [], usual),
         };
         (std::slice::from_mut(run), out)
@@ -410,7 +410,10 @@ mod tests {
     fn the_help_lists_twelve_commands_and_the_rest_on_one_line() {
         let help = grouped(Arguments::command()).render_help().to_string();
         let (groups, rest) = help.split_once("More: ").unwrap();
-        assert_eq!(groups.lines().filter(|it| it.starts_with("  ")).count(), 12);
+        assert_eq!(
+            groups.lines().filter(|line| line.starts_with("  ")).count(),
+            12
+        );
         assert!(
             rest.starts_with("campaign, ") && !help.contains("simulate"),
             "{help}"
@@ -429,7 +432,10 @@ mod tests {
     #[test]
     fn the_common_options_of_every_command_fit_on_one_screen() {
         let program = Arguments::command().term_width(100);
-        for command in program.get_subcommands().filter(|it| !it.is_hide_set()) {
+        for command in program
+            .get_subcommands()
+            .filter(|command| !command.is_hide_set())
+        {
             let words = ["testimony", command.get_name(), "--help"];
             let help = program.clone().try_get_matches_from(words);
             let help = help.unwrap_err().to_string();
@@ -450,7 +456,7 @@ mod tests {
         let program = Arguments::command();
         let commands = program.get_subcommands().chain([&program]);
         let help: String = commands
-            .filter_map(|it| Some(format!("{}\n", it.get_after_help()?)))
+            .filter_map(|command| Some(format!("{}\n", command.get_after_help()?)))
             .collect();
         let examples: Vec<&str> = help.lines().filter(|line| line.starts_with("  ")).collect();
         assert!(examples.len() > 20, "{help}");

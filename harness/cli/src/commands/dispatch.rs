@@ -86,13 +86,14 @@ pub fn main() -> ExitCode {
     }
 }
 
-/// Where the copy of this program that started this one expects a failure, if one did.
+/// The file in which the parent process expects this one's failure, if it expects one.
 fn failure_file(arguments: &Arguments) -> Option<PathBuf> {
     let words = match &arguments.command {
-        // Another word in this command line would change the runs of stored plans.
+        // The harness in the box uses a fixed path, since a further argument would change the runs
+        // of stored plans.
         Command::Virtual => return Some(Path::new(paths::FOLDER).join(stored::FILE)),
-        Command::Enter(on_the_way) => &on_the_way.words,
-        Command::First(on_the_way) => &on_the_way.words,
+        Command::Enter(wrapper) => &wrapper.words,
+        Command::First(wrapper) => &wrapper.words,
         _ => return arguments.failure_file.clone(),
     };
     let name = OsString::from("testimony");
@@ -101,7 +102,7 @@ fn failure_file(arguments: &Arguments) -> Option<PathBuf> {
         .failure_file
 }
 
-/// The exit code: of the command, or of this program in the place where its lab is.
+/// Runs the command, in new namespaces if its lab needs them, and returns the exit code.
 fn dispatch(arguments: &Arguments) -> Result<u8, Failure> {
     match &arguments.command {
         Command::Exec(arguments) => exec(arguments),
@@ -120,7 +121,9 @@ fn dispatch(arguments: &Arguments) -> Result<u8, Failure> {
         Command::Shard(arguments) => shard::run(arguments),
         Command::Try if arguments.inside => doctor::try_out(),
         Command::Hunt(hunt) => hunt::run(hunt, arguments.inside),
-        command if !arguments.inside && namespaces::is_elsewhere(command) => namespaces::enter(),
+        command if !arguments.inside && namespaces::needs_namespaces(command) => {
+            namespaces::enter()
+        }
         command => carry_out(command).map(RunOutcome::exit_code),
     }
 }

@@ -18,7 +18,7 @@ use crate::running::virtual_lab;
 use crate::shell::failure::Failure;
 use crate::shell::program;
 
-/// One thing that is there, or what to do about it.
+/// Something that a lab or a system needs, with advice if it is missing.
 #[derive(Serialize)]
 struct Prerequisite {
     /// Its name.
@@ -55,7 +55,8 @@ struct LabJson<'a> {
     faults: &'a BTreeSet<FaultKind>,
 }
 
-/// Looks, and says what it saw. Without the process lab it exits 4: nothing else needs less.
+/// Prints which labs and systems work on this machine. Exits with 4 if even the process lab does
+/// not.
 pub(crate) fn run(format: FormatArgs) -> Result<RunOutcome, Failure> {
     let labs = [
         process_lab(),
@@ -100,7 +101,8 @@ pub(crate) fn run(format: FormatArgs) -> Result<RunOutcome, Failure> {
     Ok(outcome)
 }
 
-/// What `netns::try_from_outside` calls this program for.
+/// `__try`: tests what the new namespaces allow, and prints that as JSON for
+/// `netns::try_from_outside`.
 pub(crate) fn try_out() -> Result<u8, Failure> {
     let runtime = tokio::runtime::Builder::new_current_thread()
         .enable_all()
@@ -132,7 +134,11 @@ fn process_lab() -> Examined {
     let works = needs.iter().all(|need| need.missing.is_none());
     Examined {
         kind: LabKind::Process,
-        faults: possible(LabKind::Process).filter(|_| works).collect(),
+        faults: if works {
+            possible(LabKind::Process).collect()
+        } else {
+            BTreeSet::new()
+        },
         needs,
         works,
     }
@@ -151,7 +157,8 @@ fn virtual_lab() -> Examined {
     }
 }
 
-/// It is there if a network can be made; what else is missing takes kinds of faults away.
+/// Examines the netns lab. It works if a network can be made, and anything else that is missing
+/// only removes kinds of faults.
 fn netns_lab() -> Examined {
     let tried = netns::try_from_outside();
     let supports = tried.unwrap_or_else(|missing| {
@@ -207,7 +214,7 @@ fn possible(lab: LabKind) -> impl Iterator<Item = FaultKind> {
     FaultKind::known().filter(move |kind| kind.is_possible_in(lab.name()))
 }
 
-/// Those that others wrote, and their distributions pack.
+/// The third-party systems, and whether each is installed.
 fn systems() -> Vec<Prerequisite> {
     let foreign = |info: &TargetInfo| {
         let labs = || info.labs.iter().map(|lab| LabKind::of(lab));

@@ -15,25 +15,25 @@ use crate::commands::terminal;
 use crate::shell::console;
 use crate::shell::failure::Failure;
 
-/// For the bundled target; every line that is not a comment is the default.
+/// The template for the bundled Raft. Every line that is not a comment is the default.
 const RAFT: &str = include_str!("init/raft.toml");
-/// How a system of one's own is started.
+/// The template that starts a system of the user's own.
 const OWN: &str = include_str!("init/own.toml");
-/// Where a cluster is that already runs.
+/// The template for a cluster that already runs.
 const EXTERNAL: &str = include_str!("init/external.toml");
-/// Which services of a compose file are the nodes.
+/// The template that takes the nodes from a Compose file.
 const CONTAINERS: &str = include_str!("init/compose.toml");
 /// The port that is written if the compose file names none.
 const SOME_PORT: u16 = 8080;
-/// The letters of a scenario's `name`.
+/// The most characters in a scenario's `name`.
 const NAME_MAX: usize = 80;
-/// What clients may ask of any of them.
+/// The template for calls over HTTP.
 const HTTP: &str = include_str!("init/http.toml");
-/// How a started node shows over HTTP that it serves.
+/// The template for the HTTP check that a node is ready.
 const READY: &str = include_str!("init/ready.toml");
-/// The program that calls a system instead.
+/// The template for calls through a client program.
 const CLIENT: &str = include_str!("init/client.toml");
-/// The outline of that program, and its name.
+/// The outline of a client program, and its file name.
 const PROGRAM: &str = include_str!("init/client.py");
 const PROGRAM_FILE: &str = "client.py";
 
@@ -43,9 +43,10 @@ struct InitJson {
     files: Vec<String>,
 }
 
-/// Writes the file, and never over one that is there.
+/// Writes the scenario, and never overwrites a file.
 pub(crate) fn run(arguments: &InitArguments) -> Result<RunOutcome, Failure> {
-    let (path, kind) = (&arguments.file, arguments.target);
+    let path = &arguments.file;
+    let kind = arguments.target;
     let (text, first) = match &arguments.from[..] {
         [] => (scenario(kind), first_step(kind).to_owned()),
         files => from_compose_files(files, kind)?,
@@ -110,11 +111,10 @@ fn from_compose_files(files: &[String], kind: InitKind) -> Result<(String, Strin
     if !others.is_empty() {
         first += &format!(", and beside them run {}", others.join(", "));
     }
-    first += match ports.is_empty() {
-        true => {
-            ". Nothing names their port, so correct `port`; a run says where they listen. Fill in"
-        }
-        false => ". Check that and `port`, and fill in",
+    first += if ports.is_empty() {
+        ". Nothing names their port, so correct `port`; a run says where they listen. Fill in"
+    } else {
+        ". Check that and `port`, and fill in"
     };
     if ports.iter().all(|port| *port == ports[0]) {
         ports = vec![ports.first().copied().unwrap_or(SOME_PORT)];
@@ -131,8 +131,8 @@ fn containers(files: &[String], nodes: &[String], ports: &[u16], others: &[Vec<S
         Ok([only]) => only,
         Err(values) => toml::Value::Array(values),
     };
-    let file = list(files.iter().map(|it| it.as_str().into()).collect());
-    let port = list(ports.iter().map(|it| i64::from(*it).into()).collect());
+    let file = list(files.iter().map(|file| file.as_str().into()).collect());
+    let port = list(ports.iter().map(|port| i64::from(*port).into()).collect());
     let nodes = toml::Value::from(nodes.to_vec());
     let mut table = format!("[compose]\nfile = {file}\nnodes = {nodes}\nport = {port}\n");
     if !others.is_empty() {
@@ -172,7 +172,7 @@ mod tests {
         scenario::info_in(&draft.description().unwrap(), draft.external.as_ref(), None)
     }
 
-    /// What is commented out put to use.
+    /// The template with its commented-out settings enabled.
     fn uncommented(text: &str) -> String {
         let setting = |line: &str| {
             let rest = line.strip_prefix("# ")?;
@@ -217,12 +217,10 @@ mod tests {
 
     #[test]
     fn the_scenario_of_a_compose_file_can_be_run_with_all_its_options() {
-        let (files, nodes) = (
-            ["my \"app\".yaml".to_owned()],
-            ["a", "b"].map(str::to_owned),
-        );
-        for text in
-            [HTTP, CLIENT].map(|it| containers(&files, &nodes, &[80, 81], &[nodes.to_vec()]) + it)
+        let files = ["my \"app\".yaml".to_owned()];
+        let nodes = ["a", "b"].map(str::to_owned);
+        for text in [HTTP, CLIENT]
+            .map(|calls| containers(&files, &nodes, &[80, 81], &[nodes.to_vec()]) + calls)
         {
             for draft in [seeded(&text), seeded(&uncommented(&text))] {
                 let info = crate::running::planning::targets::info(&draft).unwrap();
@@ -231,7 +229,7 @@ mod tests {
         }
     }
 
-    /// Whoever copies a sample should not have to mend it.
+    /// A sample must work as it is copied from the manual.
     #[test]
     fn every_sample_of_the_manual_can_be_read() {
         let docs = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/guides");
@@ -241,12 +239,15 @@ mod tests {
             .concat();
         let cas = "[system.http.cas]\npath = \"/{key}\"\nbody = \"[{old}, {new}]\"\n";
         let samples = page.split("```toml\n").skip(1);
-        for sample in samples.map(|rest| rest.split_once("```").unwrap().0) {
-            // Some leave out what another one shows.
+        for rest in samples {
+            let (sample, _) = rest.split_once("```").unwrap();
+            // Some samples are fragments, which are completed here.
             let before = if sample.starts_with("ok = ") { cas } else { "" };
-            let after = match sample.contains("[system.http.") {
-                true if !sample.contains("\nok = ") => "ok = 200\nno_match = 409",
-                _ => "",
+            let lacks_status = sample.contains("[system.http.") && !sample.contains("\nok = ");
+            let after = if lacks_status {
+                "ok = 200\nno_match = 409"
+            } else {
+                ""
             };
             let whole = [before, sample, after].concat();
             Draft::from_toml(&whole).unwrap_or_else(|error| panic!("{error}\n{whole}"));

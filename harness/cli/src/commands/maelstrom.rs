@@ -26,11 +26,13 @@ const QUIET_TIME: &str = "10s";
 
 pub(crate) fn test(arguments: &MaelstromTest) -> Result<RunOutcome, Failure> {
     remarks(arguments).for_each(|remark| console::tell(&format!("note: {remark}")));
-    let (draft, run) = (draft(arguments)?, run_arguments(arguments)?);
+    let draft = draft(arguments)?;
+    let run = run_arguments(arguments)?;
     run::sweep(&run, &draft, None, &mut Output::new("run", &run))
 }
 
-/// Maelstrom's `--time-limit` is that of the run, so the checker keeps its defaults.
+/// The equivalent arguments of `testimony run`. Maelstrom's `--time-limit` is the length of the
+/// run, so the checker keeps its default limits.
 fn run_arguments(arguments: &MaelstromTest) -> Result<RunArguments, Failure> {
     let usual = RunArguments::augment_args(clap::Command::new("run")).get_matches_from(["run"]);
     let first = arguments.seed.unwrap_or_else(chance::seed);
@@ -49,7 +51,8 @@ fn run_arguments(arguments: &MaelstromTest) -> Result<RunArguments, Failure> {
 
 /// Where the run differs from what the options ask of Maelstrom.
 fn remarks(arguments: &MaelstromTest) -> impl Iterator<Item = String> {
-    let (numbers, rate) = (node_numbers(arguments), rate(arguments));
+    let numbers = node_numbers(arguments);
+    let rate = rate(arguments);
     let names = numbers.clone().map(|number| format!("n{number}"));
     let is_listed = arguments.node_count.is_none() && !arguments.nodes.is_empty();
     let remarks = [
@@ -74,7 +77,7 @@ fn node_numbers(arguments: &MaelstromTest) -> Range<u32> {
     }
 }
 
-/// A run without requests would test nothing.
+/// The rate, rounded up to at least 1, since a run without requests would test nothing.
 #[expect(
     clippy::cast_possible_truncation,
     clippy::cast_sign_loss,
@@ -91,18 +94,19 @@ fn draft(arguments: &MaelstromTest) -> Result<Draft, Failure> {
     let program = program.with_context(|| format!("--bin {}", arguments.bin.display()));
     let program = program.map_err(Failure::usage)?.display().to_string();
     let latency = Duration::from_millis(arguments.latency.into());
+    let mut clients = arguments.concurrency.clients;
+    if arguments.concurrency.is_per_node {
+        clients = clients.saturating_mul(nodes);
+    }
     let mut draft = Draft {
         lab: maelstrom::info().labs.pop(),
         program: Some([vec![program], arguments.arguments.clone()].concat()),
         nodes: Some(nodes),
-        clients: Some(match arguments.concurrency {
-            (each, true) => each.saturating_mul(nodes),
-            (all, false) => all,
-        }),
+        clients: Some(clients),
         rate: Some(rate(arguments)),
         warm_up: Some(Duration::ZERO),
         time: Some(arguments.time_limit),
-        // Maelstrom's `client.clj` and `workload/lin_kv.clj` have these.
+        // These timeouts are those of Maelstrom's `client.clj` and `workload/lin_kv.clj`.
         call_timeout: Some(match arguments.workload {
             WorkloadKind::CasRegister => (latency * 10).max(Duration::from_secs(1)),
             _ => Duration::from_secs(5),
@@ -149,8 +153,11 @@ fn settings(arguments: &MaelstromTest) -> BTreeMap<String, String> {
         Stream => Some(format!("stream {QUIET_TIME}")),
         _ => None,
     };
-    let level = arguments.consistency_models;
-    let level = level.filter(|_| arguments.workload.is_transactional());
+    let level = if arguments.workload.is_transactional() {
+        arguments.consistency_models
+    } else {
+        None
+    };
     let settings = [
         ("latency", Some(format!("{}ms", arguments.latency))),
         ("latency-dist", Some(arguments.latency_dist.clone())),
@@ -160,7 +167,7 @@ fn settings(arguments: &MaelstromTest) -> BTreeMap<String, String> {
             Some(format!("n{}", node_numbers(arguments).start)),
         ),
         (PROMISE, promise),
-        (LEVEL, level.map(|it| it.to_string())),
+        (LEVEL, level.map(|level| level.to_string())),
     ];
     let given = settings.into_iter();
     let given = given.filter_map(|(name, value)| Some((name.to_owned(), value?)));

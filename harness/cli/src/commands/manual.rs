@@ -216,12 +216,15 @@ fn contents() -> String {
 
 /// Prints the script for a shell.
 pub(crate) fn completions(arguments: &CompletionsArguments) -> Result<RunOutcome, Failure> {
-    // The generator would offer what is hidden, too.
+    // Leave out hidden commands and options, which the generator would otherwise offer.
     let all = Arguments::command();
     let mut shown = clap::Command::new("testimony")
         .version(env!("CARGO_PKG_VERSION"))
-        .args(all.get_arguments().filter(|it| !it.is_hide_set()))
-        .subcommands(all.get_subcommands().filter(|it| !it.is_hide_set()));
+        .args(all.get_arguments().filter(|option| !option.is_hide_set()))
+        .subcommands(
+            all.get_subcommands()
+                .filter(|command| !command.is_hide_set()),
+        );
     let mut script = Vec::new();
     clap_complete::generate(arguments.shell, &mut shown, "testimony", &mut script);
     print(arguments.format, &String::from_utf8_lossy(&script))
@@ -257,22 +260,25 @@ mod tests {
     }
 
     fn text_of(name: &str) -> &'static str {
-        all_pages().find(|it| stem(it.0) == name).expect(name).1
+        let (_, text) = all_pages()
+            .find(|(path, _)| stem(path) == name)
+            .expect(name);
+        text
     }
 
     /// The words of a line from `testimony` on, as a shell would pass them.
     fn command_in(line: &str) -> Option<Vec<&str>> {
         let mut words = Vec::new();
-        let quote = line.chars().find(|it| ['"', '\''].contains(it));
+        let quote = line.chars().find(|letter| ['"', '\''].contains(letter));
         for (index, piece) in line.split(quote.unwrap_or('"')).enumerate() {
             match index % 2 {
                 0 => words.extend(piece.split_whitespace()),
                 _ => words.push(piece),
             }
         }
-        let mut commands = words.split(|it| ["$", "|", "&&", "#", ">", "<"].contains(it));
+        let mut commands = words.split(|word| ["$", "|", "&&", "#", ">", "<"].contains(word));
         let ours = commands.find(
-            |it| matches!(it, ["testimony", next, ..] if next.starts_with(char::is_lowercase)),
+            |words| matches!(words, ["testimony", next, ..] if next.starts_with(char::is_lowercase)),
         );
         ours.map(<[_]>::to_vec)
     }
@@ -280,16 +286,19 @@ mod tests {
     #[test]
     fn every_command_can_be_typed() {
         let readme = readme();
-        let (mut parsed, mut refused) = (0, Vec::new());
-        for text in all_pages().map(|it| it.1).chain([readme.as_str()]) {
+        let mut parsed = 0;
+        let mut refused = Vec::new();
+        for text in all_pages().map(|(_, text)| *text).chain([readme.as_str()]) {
             let blocks = text.split("```").skip(1).step_by(2).flat_map(str::lines);
             let prose = text.split("```").step_by(2);
-            let inline = prose.flat_map(|it| it.split('`').skip(1).step_by(2));
+            let inline = prose.flat_map(|part| part.split('`').skip(1).step_by(2));
             // A sentence may name a command without its arguments.
-            let inline = inline.filter_map(command_in).filter(|it| it.len() > 3);
+            let inline = inline
+                .filter_map(command_in)
+                .filter(|words| words.len() > 3);
             for words in blocks.filter_map(command_in).chain(inline) {
                 let error = Arguments::try_parse_from(&words).err();
-                refused.extend(error.map(|it| format!("{}: {it}", words.join(" "))));
+                refused.extend(error.map(|error| format!("{}: {error}", words.join(" "))));
                 parsed += 1;
             }
         }
@@ -300,7 +309,7 @@ mod tests {
     fn every_scenario_of_the_guide_can_be_read() {
         // These have a reading, a Cargo.toml, and fragments that the tests of `init` complete.
         let others = ["histories", "recording", "http"];
-        for (path, text) in guide().filter(|it| !others.contains(&stem(it.0))) {
+        for (path, text) in guide().filter(|(path, _)| !others.contains(&stem(path))) {
             for rest in text.split("```toml\n").skip(1) {
                 let (sample, _) = rest.split_once("```").unwrap();
                 Draft::from_toml(sample).unwrap_or_else(|error| panic!("{path}: {error}"));
@@ -327,7 +336,9 @@ mod tests {
 
     #[test]
     fn the_guide_can_be_read_in_an_evening() {
-        let words = guide().flat_map(|it| it.1.split_whitespace()).count();
+        let words = guide()
+            .flat_map(|(_, text)| text.split_whitespace())
+            .count();
         assert!(
             words <= 35_000,
             "{words} words; move exact rules to the appendix"
@@ -345,10 +356,10 @@ mod tests {
         for (part, pages) in GUIDE {
             let row = readme
                 .lines()
-                .find(|it| it.starts_with(&format!("| {part} |")));
+                .find(|line| line.starts_with(&format!("| {part} |")));
             let listed = row.expect(part).split("](docs/").skip(1);
-            let listed = Vec::from_iter(listed.filter_map(|it| it.split(".md").next()));
-            assert_eq!(listed, Vec::from_iter(pages.iter().map(|it| it.0)));
+            let listed = Vec::from_iter(listed.filter_map(|link| link.split(".md").next()));
+            assert_eq!(listed, Vec::from_iter(pages.iter().map(|(path, _)| *path)));
         }
         let lists = [readme.as_str(), text_of("appendix"), text_of("systems")].concat();
         for (path, _) in all_pages() {

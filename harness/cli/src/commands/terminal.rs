@@ -20,9 +20,9 @@ use crate::shell::escaping::{Destination, escaped};
 use crate::shell::failure::Failure;
 
 static GLOBAL_ARGS: OnceLock<GlobalArgs> = OnceLock::new();
-static SOLE_BAR: Mutex<Option<ProgressBar>> = Mutex::new(None);
+static CURRENT_BAR: Mutex<Option<ProgressBar>> = Mutex::new(None);
 
-/// From now on the program talks as was typed.
+/// Installs the terminal as the console, with the user's options for colour and verbosity.
 pub(crate) fn adopt(global_args: GlobalArgs) {
     GLOBAL_ARGS.get_or_init(|| global_args);
     console::install(&Terminal);
@@ -31,7 +31,7 @@ pub(crate) fn adopt(global_args: GlobalArgs) {
 struct Terminal;
 
 impl Console for Terminal {
-    /// A closed stderr is no failure.
+    /// Prints the line to stderr if the verbosity allows it, and ignores a closed stderr.
     fn say(&self, importance: Importance, line: &str) {
         let is_shown = match importance {
             Importance::Detail => global_args().verbose,
@@ -58,7 +58,7 @@ impl Console for Terminal {
     }
 
     fn begin_bar(&self, length: u64) -> bool {
-        let mut bar = sole();
+        let mut bar = lock_bar();
         let is_shown = io::stderr().is_terminal() && !global_args().quiet && bar.is_none();
         if is_shown {
             let style = bar_style(is_coloured(&io::stderr()));
@@ -68,14 +68,14 @@ impl Console for Terminal {
     }
 
     fn move_bar(&self, position: u64, words: String) {
-        if let Some(bar) = &*sole() {
+        if let Some(bar) = &*lock_bar() {
             bar.set_position(position.min(bar.length().unwrap_or(position)));
             bar.set_message(words);
         }
     }
 
     fn end_bar(&self) {
-        sole().take().inspect(ProgressBar::finish_and_clear);
+        lock_bar().take().inspect(ProgressBar::finish_and_clear);
     }
 }
 
@@ -110,7 +110,7 @@ pub(crate) fn answer_with(
     verbatim(|out| out.write_all(escaped(&text, to).as_bytes()))
 }
 
-/// What would have been written.
+/// Collects the output of `write` in a string.
 pub(crate) fn text_of(
     write: impl FnOnce(&mut dyn Write) -> io::Result<()>,
 ) -> Result<String, Failure> {
@@ -138,7 +138,7 @@ pub(crate) fn verdict(text: &str) {
     console::warn_on_error(answer(text));
 }
 
-/// Writes the text or the object, as was typed, and returns the outcome.
+/// Prints the JSON object with `--json`, or else the text. Returns the outcome.
 pub(crate) fn conclude(
     format: FormatArgs,
     text: &str,
@@ -164,12 +164,12 @@ pub(crate) fn is_coloured(stream: &impl IsTerminal) -> bool {
     }
 }
 
-fn sole() -> MutexGuard<'static, Option<ProgressBar>> {
-    SOLE_BAR.lock().unwrap_or_else(PoisonError::into_inner)
+fn lock_bar() -> MutexGuard<'static, Option<ProgressBar>> {
+    CURRENT_BAR.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 fn beside_the_bar<T>(write: impl FnOnce() -> T) -> T {
-    let bar = sole().clone();
+    let bar = lock_bar().clone();
     match bar {
         Some(bar) => bar.suspend(write),
         None => write(),
@@ -196,7 +196,7 @@ impl Write for Diagnostics {
 
 /// One of our own commands to GitHub's runner, on stderr.
 pub(crate) fn workflow_command(line: &str) {
-    // Only the command's own start is spared.
+    // Everything after the leading `::` is escaped.
     let rest = escaped(line.trim_start_matches(':'), Destination::here(false));
     let _ = writeln!(io::stderr().lock(), "::{rest}");
 }

@@ -44,7 +44,7 @@ macro_rules! choice {
     };
 }
 
-choice!(SharedArguments, |it| &it.program);
+choice!(SharedArguments, |arguments| &arguments.program);
 choice!(SimulateArguments, |_| &[]);
 
 impl SharedArguments {
@@ -63,7 +63,7 @@ impl SharedArguments {
 }
 
 impl RunArguments {
-    /// In Jepsen, `--time-limit` is the length of the test.
+    /// Warns if `--time-limit` seems meant as the length of the run, which it is in Jepsen.
     pub(crate) fn warn_of_time_limit(&self) {
         let scenario = self.choice().scenario();
         let is_plan = scenario.as_deref().is_some_and(scenario_file::is_plan);
@@ -91,11 +91,12 @@ impl RunArguments {
 
 impl Choice<'_> {
     /// The scenario that was typed, or the usual one if it is here and nothing typed names another
-    /// system. A lab does not: the scenario runs there, or the run is refused.
+    /// system. `--lab` names no system, so the scenario then runs in that lab or is refused.
     pub(crate) fn scenario(&self) -> Option<PathBuf> {
-        match self.target.is_some() || self.bug.is_some() || !self.program.is_empty() {
-            true => self.scenario.map(Path::to_owned),
-            false => scenario_file::or_usual(self.scenario),
+        if self.target.is_some() || self.bug.is_some() || !self.program.is_empty() {
+            self.scenario.map(Path::to_owned)
+        } else {
+            scenario_file::or_usual(self.scenario)
         }
     }
 

@@ -72,6 +72,6 @@ fn level_against(word: &str) -> Result<Level, String> {
         _ => None,
     };
     let mut levels = Level::all().iter().copied();
-    let level = levels.find(|it| Some(it.rule()) == rule && it.precedence() == precedence);
+    let level = levels.find(|level| Some(level.rule()) == rule && level.precedence() == precedence);
     level.ok_or_else(|| "use one of Elle's anomalies, such as G1c, G-single or G2-item".to_owned())
 }

@@ -15,15 +15,14 @@ const GROUPS: [(&str, &[&str]); 3] = [
     ),
 ];
 
-/// These keep working, but other commands do their jobs.
-const DOUBLES: [&str; 3] = ["simulate", "explain", "report"];
+/// Commands that still work, but that the help leaves out because others do their jobs.
+const SUPERSEDED: [&str; 3] = ["simulate", "explain", "report"];
 
-/// The program with that help. The commands of no group stand on one line.
+/// Gives the program a help text with its commands in groups. The commands of no group stand on one
+/// line.
 pub(crate) fn grouped(program: Command) -> Command {
-    let (header, literal) = (
-        program.get_styles().get_header(),
-        program.get_styles().get_literal(),
-    );
+    let header = program.get_styles().get_header();
+    let literal = program.get_styles().get_literal();
     let mut text = "{about-with-newline}\n{usage-heading} {usage}\n".to_owned();
     for (group, names) in GROUPS {
         let _ = writeln!(text, "\n{header}{group}:{header:#}");
@@ -33,9 +32,12 @@ pub(crate) fn grouped(program: Command) -> Command {
             let _ = writeln!(text, "  {literal}{name:8}{literal:#} {about}");
         }
     }
-    let shown = program.get_subcommands().filter(|it| !it.is_hide_set());
-    let is_left =
-        |name: &&str| !DOUBLES.contains(name) && GROUPS.iter().all(|it| !it.1.contains(name));
+    let shown = program
+        .get_subcommands()
+        .filter(|command| !command.is_hide_set());
+    let is_left = |name: &&str| {
+        !SUPERSEDED.contains(name) && GROUPS.iter().all(|(_, names)| !names.contains(name))
+    };
     let more = Vec::from_iter(shown.map(Command::get_name).filter(is_left)).join(", ");
     let _ = writeln!(
         text,

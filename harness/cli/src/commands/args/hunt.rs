@@ -37,12 +37,23 @@ pub(crate) struct HuntArguments {
     pub(crate) shared: SharedArguments,
 }
 
+/// The seeds that the command line asks for. The hunt chooses what is absent.
+pub(crate) struct SeedRange {
+    pub(crate) first: Option<u64>,
+    pub(crate) count: Option<u64>,
+}
+
 impl HuntArguments {
-    /// The first seed and the number of seeds, as far as they were typed.
-    pub(crate) fn seed_range(&self) -> (Option<u64>, Option<u64>) {
+    pub(crate) fn seed_range(&self) -> SeedRange {
         match &self.seeds {
-            Some(seeds) => (Some(seeds.start), Some(seeds.end - seeds.start)),
-            None => (self.seed, self.runs),
+            Some(seeds) => SeedRange {
+                first: Some(seeds.start),
+                count: Some(seeds.end - seeds.start),
+            },
+            None => SeedRange {
+                first: self.seed,
+                count: self.runs,
+            },
         }
     }
 }
@@ -55,7 +66,8 @@ impl Deref for HuntArguments {
     }
 }
 
-/// A hunt draws much that has a default in a run.
+/// Replaces the help of an option shared with `run`, since a hunt draws much that has a default
+/// there.
 fn with_help_of_hunt(option: Arg) -> Arg {
     let help = match option.get_id().as_str() {
         "scenario" => {

@@ -48,7 +48,7 @@ pub(crate) struct MaelstromTest {
     pub(crate) rate: f64,
     /// How many clients; `2n` is two for each node.
     #[arg(long, value_name = "NUMBER", default_value = "1n", value_parser = parse_concurrency)]
-    pub(crate) concurrency: (u32, bool),
+    pub(crate) concurrency: Concurrency,
     /// The faults. Maelstrom has only `partition`.
     #[arg(long, value_name = "FAULTS", value_delimiter = ',', value_parser = ["partition"])]
     pub(crate) nemesis: Vec<String>,
@@ -106,23 +106,33 @@ pub(crate) struct MaelstromTest {
     pub(crate) arguments: Vec<String>,
 }
 
+/// The number of clients that `--concurrency` asks for.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Concurrency {
+    pub(crate) clients: u32,
+    pub(crate) is_per_node: bool,
+}
+
 fn parse_seconds(text: &str) -> Result<Duration, String> {
     let seconds = text.parse().ok();
-    let span = seconds.and_then(|it| Duration::try_from_secs_f64(it).ok());
-    let span = span.filter(|it| (1..=604_800_000).contains(&it.as_millis()));
+    let span = seconds.and_then(|seconds| Duration::try_from_secs_f64(seconds).ok());
+    let span = span.filter(|span| (1..=604_800_000).contains(&span.as_millis()));
     span.ok_or_else(|| "give a number of seconds above zero, and at most one week".to_owned())
 }
 
 fn parse_rate(text: &str) -> Result<f64, String> {
-    let rate = text.parse().ok().filter(|it| *it >= 0.0);
+    let rate = text.parse().ok().filter(|rate| *rate >= 0.0);
     rate.ok_or_else(|| "give a number of requests a second".to_owned())
 }
 
-/// The number, and whether it is for each node.
-fn parse_concurrency(text: &str) -> Result<(u32, bool), String> {
+/// Parses a number of clients such as `10`, or `2n` for two on each node.
+fn parse_concurrency(text: &str) -> Result<Concurrency, String> {
     let number = text.strip_suffix('n').unwrap_or(text).parse();
     let number = number.map_err(|_| "give a number such as 10, or a multiple such as 2n")?;
-    Ok((number, text.ends_with('n')))
+    Ok(Concurrency {
+        clients: number,
+        is_per_node: text.ends_with('n'),
+    })
 }
 
 fn parse_availability(text: &str) -> Result<f64, String> {

@@ -34,7 +34,7 @@ macro_rules! options {
             }
 
             fn update_from_arg_matches(&mut self, matches: &ArgMatches) -> Result<(), clap::Error> {
-                Self::from_arg_matches(matches).map(|it| *self = it)
+                Self::from_arg_matches(matches).map(|parsed| *self = parsed)
             }
         }
     };

@@ -113,8 +113,8 @@ pub(crate) struct SharedArguments {
 
 #[derive(Debug, Args)]
 #[command(group(ArgGroup::new("several").args(["seeds", "interleavings"]).multiple(true)))]
-#[command(mut_arg("keep_going", |it| it.requires("several")))]
-#[command(mut_arg("shard", |it| it.requires("several")))]
+#[command(mut_arg("keep_going", |option| option.requires("several")))]
+#[command(mut_arg("shard", |option| option.requires("several")))]
 pub(crate) struct RunArguments {
     #[command(flatten)]
     pub(crate) shared: SharedArguments,

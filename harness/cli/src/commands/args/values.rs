@@ -54,7 +54,7 @@ pub(super) fn parse_bytes(text: &str) -> Result<u64, String> {
 )]
 pub(super) fn parse_share(text: &str) -> Result<u32, String> {
     let share = match text.trim().strip_suffix('%') {
-        Some(percent) => percent.trim().parse::<f64>().map(|it| it / 100.0),
+        Some(percent) => percent.trim().parse::<f64>().map(|number| number / 100.0),
         None => text.trim().parse(),
     };
     match share {

@@ -32,15 +32,16 @@ use crate::shell::stopwatch::Stopwatch;
 const OTHER_RUNS_UP_TO: usize = 3_000_000;
 const SMALLEST_RUNS_UP_TO: usize = 7_000_000;
 const PLANS_UP_TO: usize = 8_000_000;
-/// One run takes at most so many bytes, and all text for people so many.
+/// The most bytes of the log for one run, and for all plain text together.
 const RUN_BYTES_MAX: usize = 2_000_000;
 const TEXT_BYTES_MAX: usize = 300_000;
-/// The end of a shard quotes about so much of an error.
+/// About how many bytes of an error the shard's last frame quotes.
 const ERROR_BYTES_MAX: usize = 2_000;
-/// So many violations are sent one by one, and each at once. The causes have the seeds of all.
+/// The most violations that the results in the log list one by one. The causes have the seeds of
+/// all.
 const LISTED: usize = 200;
-/// A pod's log is deleted with the pod. If that has a finding, it stays for so many seconds after
-/// it was told to end, in which a campaign that is attached reads the log.
+/// For how many seconds a terminated pod with a finding stays alive. Its log is deleted with it,
+/// and an attached campaign needs time to read it.
 const LINGER: f64 = 15.0;
 const POLL: Duration = Duration::from_millis(200);
 
@@ -64,7 +65,7 @@ struct Relay<'a> {
     due: f64,
 }
 
-/// Returns the exit code that tells the engine whether to run the shard again: 4 asks for that.
+/// Runs one attempt at a shard, and returns its exit code. The code 4 asks the engine for a retry.
 pub(crate) fn run(arguments: &ShardArguments) -> Result<u8, Failure> {
     interrupts::listen(OnSecondInterrupt::Count);
     let scratch = tempfile::Builder::new().prefix("testimony-").tempdir()?;
@@ -92,7 +93,7 @@ pub(crate) fn run(arguments: &ShardArguments) -> Result<u8, Failure> {
     if is_pod && interrupts::count() > 0 && end.code == RunOutcome::Violation.exit_code() {
         let clock = Stopwatch::start();
         while clock.seconds() < LINGER {
-            std::thread::park_timeout(POLL);
+            std::thread::sleep(POLL);
         }
     }
     Ok(end.code)
@@ -104,7 +105,7 @@ fn start(arguments: &ShardArguments, scratch: &Path, output: File) -> Result<Chi
         let text = std::env::var(SCENARIO_TEXT);
         let text = text.map_err(|_| Failure::usage(anyhow!("{SCENARIO_TEXT} is not set")))?;
         fs::write(scenario_in(scratch), text)?;
-        if let Some(word) = words.iter_mut().skip(1).find(|it| *it == name) {
+        if let Some(word) = words.iter_mut().skip(1).find(|word| *word == name) {
             *word = scenario_in(scratch);
         }
     }
@@ -124,11 +125,13 @@ fn start(arguments: &ShardArguments, scratch: &Path, output: File) -> Result<Chi
         command.env(regressions::CARRIED, folder);
         command.env_remove(REGRESSIONS_TEXT);
     }
-    // With `--out`, `simulate` would keep every run. It needs no file of the user's.
-    match words[0] == Method::Simulate.name() {
-        true => command.current_dir(scratch),
-        false => command.arg("--out").arg(scratch.join("runs")),
-    };
+    // With `--out`, `simulate` would keep every run. So it runs in the scratch folder instead,
+    // since it needs no file of the user's.
+    if words[0] == Method::Simulate.name() {
+        command.current_dir(scratch);
+    } else {
+        command.arg("--out").arg(scratch.join("runs"));
+    }
     command.args(&words[1..]).env_remove(SCENARIO_TEXT);
     // A job that is submitted from GitHub inherits this, and has no step to annotate.
     command.env_remove("GITHUB_ACTIONS");
@@ -142,7 +145,8 @@ fn scenario_in(scratch: &Path) -> String {
 impl Relay<'_> {
     /// Relays until the command has ended. Returns its exit code, unless it was killed.
     fn follow(&mut self, child: &Child) -> Result<Option<i32>, Failure> {
-        let (pid, mut passed_on) = (Pid::from_child(child), 0);
+        let pid = Pid::from_child(child);
+        let mut passed_on = 0;
         loop {
             // In a pod this is process 1, which inherits every orphan.
             while let Ok(Some((ended, status))) = wait(WaitOptions::NOHANG) {
@@ -156,7 +160,7 @@ impl Relay<'_> {
                 let _ = kill_process(pid, Signal::TERM);
             }
             self.relay(false)?;
-            std::thread::park_timeout(POLL);
+            std::thread::sleep(POLL);
         }
     }
 
@@ -173,15 +177,16 @@ impl Relay<'_> {
         if file != self.file
             && let Ok(results) = self.read(&file)
         {
-            let found = |it: &Results| (it.causes().len(), it.findings.len());
+            let found = |results: &Results| (results.causes().len(), results.findings.len());
             has_news |= self.results.as_ref().map(found) != Some(found(&results));
-            (self.file, self.results) = (file, Some(results));
+            self.file = file;
+            self.results = Some(results);
         }
         let now = self.clock.seconds();
         let is_due = (has_news || now >= self.due) && (is_last || self.bytes < PLANS_UP_TO);
         if is_due && let Some(mut results) = self.results.clone() {
             if !is_last {
-                // Hundreds of copies of these would leave no room in the log for the runs.
+                // Only the last results have the circumstances, which would otherwise fill the log.
                 results
                     .accounts
                     .iter_mut()
@@ -261,17 +266,19 @@ impl Relay<'_> {
                 _ => OTHER_RUNS_UP_TO,
             };
             let folders = cause.smallest.shrunk.iter().chain([&cause.smallest.folder]);
-            folders.map(move |it| (it, room))
+            folders.map(move |folder| (folder, room))
         });
         let others = results
             .findings
             .values()
-            .map(|it| (&it.folder, OTHER_RUNS_UP_TO));
+            .map(|found| (&found.folder, OTHER_RUNS_UP_TO));
         for (folder, room) in smallest.chain(others) {
-            let name = Path::new(folder).file_name();
-            let Some(name) = name.filter(|_| self.runs_sent.insert(folder.clone())) else {
+            let Some(name) = Path::new(folder).file_name() else {
                 continue;
             };
+            if !self.runs_sent.insert(folder.clone()) {
+                continue;
+            }
             let fitting = |extent| {
                 let room = if extent == Extent::Plan {
                     PLANS_UP_TO
@@ -290,15 +297,16 @@ impl Relay<'_> {
         Ok(())
     }
 
-    /// A shard with a finding never asks for a retry: the log that tells the finding may be deleted
-    /// before it is read. The campaign submits the rest of its seeds once it has the finding.
+    /// The exit code and the error of this attempt. A shard with a finding never asks for a retry,
+    /// since the log with the finding might be deleted before it is read. The campaign submits the
+    /// rest of its seeds once it has the finding.
     fn end(&self, code: Option<i32>) -> ShardEnd {
         let results = self.results.as_ref();
         let outcome = results.map_or(RunOutcome::Broken, Results::outcome);
-        let is_finished = results.is_some_and(|it| it.missing().is_empty());
-        let trouble = results.and_then(|it| it.causes().into_iter().next());
-        let trouble =
-            trouble.map(|it| format!("seed {}: {}", it.smallest.seed, it.smallest.brief()));
+        let is_finished = results.is_some_and(|results| results.missing().is_empty());
+        let trouble = results.and_then(|results| results.causes().into_iter().next());
+        let trouble = trouble
+            .map(|cause| format!("seed {}: {}", cause.smallest.seed, cause.smallest.brief()));
         let error = match code {
             _ if is_finished && outcome != RunOutcome::Broken => None,
             None => Some("it was killed".to_owned()),

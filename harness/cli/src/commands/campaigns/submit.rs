@@ -23,9 +23,9 @@ use crate::shell::console;
 use crate::shell::failure::Failure;
 use crate::shell::interrupts::{self, OnSecondInterrupt};
 
-/// How often `--cancel` looks again after a look has failed, and after how long.
-const LOOKS_REPEATED: u32 = 2;
-const LOOK_PAUSE: Duration = Duration::from_secs(1);
+/// How often `--cancel` retries a failed query of the engine, and the pause between queries.
+const POLL_RETRIES: u32 = 2;
+const POLL_PAUSE: Duration = Duration::from_secs(1);
 
 pub(crate) fn run(arguments: &CampaignArguments) -> Result<RunOutcome, Failure> {
     if let Some(path) = &arguments.cancel {
@@ -39,7 +39,7 @@ pub(crate) fn run(arguments: &CampaignArguments) -> Result<RunOutcome, Failure> 
     let (job, path) = request::job(arguments)?;
     let engine = engine_of(&job);
     if arguments.print {
-        // Escapes would change the job.
+        // Print the job as data, since escaping would change it.
         terminal::answer_with(|out| out.write_all(engine.text(None).as_bytes()))?;
         console::progress(&format!("not submitted: {}", typed(&engine.submitter())));
         return Ok(RunOutcome::Pass);
@@ -54,7 +54,8 @@ pub(crate) fn run(arguments: &CampaignArguments) -> Result<RunOutcome, Failure> 
         }
         return Err(Failure::Broken(error));
     }
-    let (shards, path) = (counted(job.shards, "shard"), folder.path.display());
+    let shards = counted(job.shards, "shard");
+    let path = folder.path.display();
     console::progress(&format!(
         "submitted {} with {shards}: {}",
         job.name,
@@ -72,20 +73,25 @@ fn engine_of(job: &Job) -> Box<dyn Engine + '_> {
 }
 
 fn attach(job: &Job, folder: &mut CampaignFolder, json: bool) -> Result<RunOutcome, Failure> {
-    let (_lock, path, mut engine) = (folder.lock()?, folder.path.clone(), engine_of(job));
+    let _lock = folder.lock()?;
+    let path = folder.path.clone();
+    let mut engine = engine_of(job);
     let mut watch = Watch::new(job, folder);
     let is_over = watch.follow(&mut *engine);
     if !matches!(is_over, Ok(true)) {
         say_how_to_go_on(&path);
         let is_red = watch
             .results()
-            .is_ok_and(|it| it.outcome() == RunOutcome::Violation);
+            .is_ok_and(|results| results.outcome() == RunOutcome::Violation);
         let outcome = if is_red {
             RunOutcome::Violation
         } else {
             RunOutcome::Broken
         };
-        return is_over.map_or_else(|it| console::unless_violation(it, outcome), |_| Ok(outcome));
+        return is_over.map_or_else(
+            |failure| console::unless_violation(failure, outcome),
+            |_| Ok(outcome),
+        );
     }
     let outcome = conclude(&watch, &path, json);
     if engine.logs() == Logs::OutOfReach {
@@ -101,12 +107,14 @@ fn attach(job: &Job, folder: &mut CampaignFolder, json: bool) -> Result<RunOutco
     outcome
 }
 
-/// A process that is attached sees the mark, and submits no retries.
+/// Cancels a campaign, and merges what it has found. The folder is marked first, so that an
+/// attached process submits no retries.
 fn cancel(path: &Path, json: bool) -> Result<RunOutcome, Failure> {
     let (mut folder, job) = CampaignFolder::open(path)?;
     folder.mark_cancelled()?;
     let lock = folder.lock();
-    let (mut engine, mut watch) = (engine_of(&job), Watch::new(&job, &mut folder));
+    let mut engine = engine_of(&job);
+    let mut watch = Watch::new(&job, &mut folder);
     if lock.is_ok() && engine.keeps_jobs() {
         read_all_logs(&mut watch, &mut *engine)?;
     }
@@ -128,7 +136,8 @@ fn cancel(path: &Path, json: bool) -> Result<RunOutcome, Failure> {
     conclude(&watch, path, json)
 }
 
-/// The logs of pods that have ended go with the job, and with them their findings.
+/// Fetches the logs of all ended pods. Deleting the job would delete them, with any findings in
+/// them.
 fn read_all_logs(watch: &mut Watch<'_>, engine: &mut dyn Engine) -> Result<(), Failure> {
     let mut failures = 0;
     loop {
@@ -137,12 +146,12 @@ fn read_all_logs(watch: &mut Watch<'_>, engine: &mut dyn Engine) -> Result<(), F
             logs => Ok(logs),
         });
         match looked {
-            Ok(Logs::Pending) => std::thread::park_timeout(LOOK_PAUSE),
+            Ok(Logs::Pending) => std::thread::sleep(POLL_PAUSE),
             Ok(_) => return Ok(()),
-            Err(error) if failures < LOOKS_REPEATED => {
+            Err(error) if failures < POLL_RETRIES => {
                 failures += 1;
                 console::tell(&format!("warning: {error:#}"));
-                std::thread::park_timeout(LOOK_PAUSE);
+                std::thread::sleep(POLL_PAUSE);
             }
             Err(error) => {
                 return Err(Failure::Broken(anyhow!(
@@ -161,18 +170,22 @@ fn conclude(watch: &Watch<'_>, path: &Path, json: bool) -> Result<RunOutcome, Fa
         let why = "the shards cannot carry out their command";
         Failure::usage(anyhow!("{why}; their logs are in {}", logs.display()))
     };
-    let results = watch.results().map_err(|_| match watch.is_refused() {
-        true => refusal(),
-        false => Failure::Broken(anyhow!(
-            "no shard has sent results; the logs, if there are any, are in {}. Was the job \
+    let results = watch.results().map_err(|_| {
+        if watch.is_refused() {
+            refusal()
+        } else {
+            Failure::Broken(anyhow!(
+                "no shard has sent results; the logs, if there are any, are in {}. Was the job \
              cancelled, or is it on another cluster? Under Slurm, do the nodes see that folder?",
-            logs.display()
-        )),
+                logs.display()
+            ))
+        }
     })?;
     let outcome = merge::present(&results, path, json);
-    match watch.is_refused() {
-        true => console::unless_violation(refusal(), outcome),
-        false => Ok(outcome),
+    if watch.is_refused() {
+        console::unless_violation(refusal(), outcome)
+    } else {
+        Ok(outcome)
     }
 }
 
@@ -185,5 +198,5 @@ fn say_how_to_go_on(folder: &Path) {
 }
 
 fn typed(words: &[String]) -> String {
-    Vec::from_iter(words.iter().map(|it| quoted(it))).join(" ")
+    Vec::from_iter(words.iter().map(|word| quoted(word))).join(" ")
 }

@@ -1,4 +1,5 @@
-//! `testimony client --check`: finds a client program's lies before they accuse a system.
+//! `testimony client --check`: finds outcomes that a client program misreports, before they cause
+//! false violations.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -36,7 +37,8 @@ struct TrialJson<'a> {
     failure: Option<&'a str>,
 }
 
-/// A client that lies is a broken harness, not a violation.
+/// Checks the client program. If it misreports an outcome, the result is broken, and not a
+/// violation.
 pub(crate) fn run(arguments: &ClientArguments) -> Result<RunOutcome, Failure> {
     let path = scenario_file::or_usual(arguments.scenario.as_deref());
     let mut draft = match &path {
@@ -95,7 +97,8 @@ fn practice() -> Result<Draft, Failure> {
     Draft::from_toml(&text).map_err(Failure::usage)
 }
 
-/// To the lab, the examination is a part of the set-up.
+/// Rewords a failed set-up as an unfinished check, because the lab runs the check as part of the
+/// set-up.
 fn unexamined(failure: Failure) -> Failure {
     if let Failure::Broken(error) = &failure
         && let Some(LabError::SetUp(why)) = error.downcast_ref()
@@ -111,15 +114,16 @@ fn show(
     scenario: Option<&Path>,
 ) -> Result<RunOutcome, Failure> {
     let is_honest = findings.iter().all(|finding| finding.lie.is_none());
-    let (outcome, title) = match is_honest {
-        true => (
+    let (outcome, title) = if is_honest {
+        (
             RunOutcome::Pass,
             "PASS  the client program passed every trial",
-        ),
-        false => (
+        )
+    } else {
+        (
             RunOutcome::Broken,
             "BROKEN  the client program could accuse a correct system",
-        ),
+        )
     };
     if arguments.format.json {
         let trials = findings.iter().map(|finding| TrialJson {

@@ -45,10 +45,14 @@ pub(super) fn describe(mut plan: RunSpec) -> Result<RunOutcome, Failure> {
 
 fn show(plan: &RunSpec) -> Result<RunOutcome, Failure> {
     let cluster = sample_cluster(plan);
-    let words = |words: &[String]| Vec::from_iter(words.iter().map(|it| quoted(it))).join(" ");
+    let words = |words: &[String]| Vec::from_iter(words.iter().map(|word| quoted(word))).join(" ");
     let secrets = secrets::of(plan)?;
     let mut lines = inputs(plan);
-    lines.extend(plan.program.iter().map(|it| ("nodes".into(), words(it))));
+    lines.extend(
+        plan.program
+            .iter()
+            .map(|program| ("nodes".into(), words(program))),
+    );
     if plan.keys().compose.is_some() {
         let notes = ResolvedFile::of(plan)?.notes();
         lines.push(("containers".into(), notes.join("\n")));
@@ -57,10 +61,10 @@ fn show(plan: &RunSpec) -> Result<RunOutcome, Failure> {
         let target = own_target(plan)?;
         let asked = target.preview(&cluster);
         lines.extend(nodes(&target, &cluster));
-        lines.extend(system.client.as_ref().map(|it| {
+        lines.extend(system.client.as_ref().map(|client| {
             (
                 "client".into(),
-                words(&it.command_with(&plan.variables_with(&secrets))),
+                words(&client.command_with(&plan.variables_with(&secrets))),
             )
         }));
         lines.extend(asked);
@@ -76,22 +80,26 @@ fn show(plan: &RunSpec) -> Result<RunOutcome, Failure> {
                 .collect(),
         ));
     }
-    let command = |it: &TestProgram| words(&it.command_with(&plan.variables_with(&secrets)));
-    let workload = match plan.workload_program().and_then(|it| it.program()) {
+    let command =
+        |program: &TestProgram| words(&program.command_with(&plan.variables_with(&secrets)));
+    let workload = match plan
+        .workload_program()
+        .and_then(|workload| workload.program())
+    {
         Some(program) => command(&program),
         None => format!("{}: {}", plan.workload.name, plan.operations().join(", ")),
     };
     lines.push(("workload".into(), workload));
     lines.extend(
         plan.model_program()
-            .map(|it| ("model".into(), it.to_owned())),
+            .map(|model| ("model".into(), model.to_owned())),
     );
     lines.extend(
         plan.keys()
             .own_test
             .check
             .iter()
-            .map(|it| ("check".into(), command(it))),
+            .map(|check| ("check".into(), command(check))),
     );
     lines.extend(faults(plan));
     let mut text = format!(
@@ -110,9 +118,12 @@ fn show(plan: &RunSpec) -> Result<RunOutcome, Failure> {
 
 fn faults(plan: &RunSpec) -> Lines {
     let planned = plan.injections.iter();
-    let mut lines = Lines::from_iter(
-        planned.map(|it| (format!("at {}", span::format(it.at)), it.name().to_owned())),
-    );
+    let mut lines = Lines::from_iter(planned.map(|fault| {
+        (
+            format!("at {}", span::format(fault.at)),
+            fault.name().to_owned(),
+        )
+    }));
     for trigger in &plan.keys().triggers {
         let name = |strike: &Strike| match strike {
             Strike::Command if !trigger.faults.is_empty() => trigger.faults.join(" or "),
@@ -120,10 +131,10 @@ fn faults(plan: &RunSpec) -> Lines {
         };
         let mut strikes = Vec::from_iter(trigger.strike.iter().map(name));
         strikes.dedup();
-        let until = trigger.until.map_or_else(String::new, |it| {
+        let until = trigger.until.map_or_else(String::new, |backlog| {
             format!(
                 ", until the node has missed {}",
-                counted(it.updates, "update")
+                counted(backlog.updates, "update")
             )
         });
         lines.push((
@@ -166,9 +177,12 @@ fn nodes(target: &dyn Target, cluster: &Cluster) -> Lines {
 fn sample_cluster(plan: &RunSpec) -> Cluster {
     let numbered: Vec<(NodeName, u8)> = plan.node_names().into_iter().zip(1..).collect();
     // Nodes with addresses of their own have the same ports.
-    let at = |port: u16, number: u8| match plan.has_addresses() {
-        true => SocketAddr::from(([10, 99, 0, number], port)),
-        false => SocketAddr::from((Ipv4Addr::LOCALHOST, port + u16::from(number))),
+    let at = |port: u16, number: u8| {
+        if plan.has_addresses() {
+            SocketAddr::from(([10, 99, 0, number], port))
+        } else {
+            SocketAddr::from((Ipv4Addr::LOCALHOST, port + u16::from(number)))
+        }
     };
     let node = |(name, number): &(NodeName, u8)| {
         let others = numbered.iter().filter(|(other, _)| other != name);

@@ -120,7 +120,7 @@ fn case(review: &Review<'_>, finding: Option<&Rendered>) -> Case {
     }
 }
 
-/// Tells the finding before it shrinks it, which may take minutes.
+/// Prints the finding and only then shrinks it, since shrinking may take minutes.
 fn tell_and_shrink(arguments: &HuntArguments, sweep: &mut Sweep, first: &FirstFinding) {
     let FirstFinding { found, run } = first;
     if arguments.json {
@@ -150,8 +150,8 @@ fn shrink(arguments: &HuntArguments, sweep: &Sweep, folder: &str) -> Option<Shru
     if arguments.no_shrink || interrupts::count() > 0 {
         return None;
     }
-    let time_left = sweep.stop.duration.map(|it| sweep.watch.left_of(it));
-    if time_left.is_some_and(|it| it.is_zero()) {
+    let time_left = sweep.stop.duration.map(|limit| sweep.watch.left_of(limit));
+    if time_left.is_some_and(|left| left.is_zero()) {
         console::progress("the time of --for is used up, so the finding is not shrunk");
         return None;
     }
@@ -161,10 +161,13 @@ fn shrink(arguments: &HuntArguments, sweep: &Sweep, folder: &str) -> Option<Shru
         jobs: arguments.jobs,
         ..ShrinkOptions::of(folder.as_ref(), &arguments.storage.out, &arguments.limits)
     });
-    shrunk.inspect_err(|it| console::tell(&it.to_string())).ok()
+    shrunk
+        .inspect_err(|failure| console::tell(&failure.to_string()))
+        .ok()
 }
 
-/// A plan of the hunt with its first seed, and the scenario. A mistake in that plan is one in all.
+/// A plan of the hunt with its first seed, and the scenario. It serves to find mistakes before a
+/// campaign is submitted.
 pub(crate) fn sample(arguments: &HuntArguments) -> Result<(RunSpec, Option<PathBuf>), Failure> {
     let setup = LabChoice::of(arguments, false)?.first()?;
     let mut plan = setup.usual.into_plan();

@@ -1,6 +1,7 @@
-//! Where a command is carried out: here, or in namespaces in which its lab may do as it likes.
+//! Decides whether a command runs in this process or in new namespaces, and enters them.
 //!
-//! That is decided before anything else happens, since a process with threads is not let in.
+//! This comes before anything else, since a process with several threads cannot enter a user
+//! namespace.
 
 use std::ffi::OsString;
 
@@ -17,9 +18,9 @@ use crate::running::scenario_file;
 use crate::shell::failure::Failure;
 use crate::shell::program;
 
-/// Whether the command's lab is in namespaces of its own. A command that cannot be carried out is
-/// here, where that is told.
-pub(crate) fn is_elsewhere(command: &Command) -> bool {
+/// Whether the command's lab is in namespaces of its own. An invalid command stays in this process,
+/// which reports the error.
+pub(crate) fn needs_namespaces(command: &Command) -> bool {
     let lab = match command {
         Command::Client(arguments) => {
             let path = scenario_file::or_usual(arguments.scenario.as_deref());
@@ -39,24 +40,25 @@ pub(crate) fn is_elsewhere(command: &Command) -> bool {
     lab.is_some_and(|lab| LabKind::of(&lab).row().has_addresses)
 }
 
-/// Calls this program again, with the same words, in namespaces of its own. Its exit code.
+/// Calls this program again, with the same words, in namespaces of its own. Returns its exit code.
 pub(crate) fn enter() -> Result<u8, Failure> {
     let words = program::words();
     netns::enter(&words).or_else(|error| refused(&error, &words))
 }
 
-/// On the way there.
+/// `__enter`: enters the new namespaces.
 pub(crate) fn cross(arguments: &EnterArguments) -> Result<u8, Failure> {
     netns::cross(arguments.parent, &arguments.words)
         .or_else(|error| refused(&error, &arguments.words))
 }
 
-/// The first process there.
+/// `__first`: acts as PID 1 of the new namespaces.
 pub(crate) fn be_first(arguments: &FirstArguments) -> Result<u8, Failure> {
     netns::be_first(&arguments.words).or_else(|error| refused(&error, &arguments.words))
 }
 
-/// The machine gives no namespaces. For a trial, that is an answer, and its caller has the advice.
+/// Handles a failure to create namespaces. `__try` prints it as its answer, and any other command
+/// fails.
 fn refused(error: &std::io::Error, words: &[OsString]) -> Result<u8, Failure> {
     if words == [netns::TRY_SUBCOMMAND] {
         terminal::answer(&serde_json::Value::from(error.to_string()).to_string())?;
@@ -65,8 +67,7 @@ fn refused(error: &std::io::Error, words: &[OsString]) -> Result<u8, Failure> {
     Err(Failure::without_namespaces(error))
 }
 
-/// The lab that a call asks for, as far as it is understood: what is not is told when it is
-/// carried out.
+/// The lab that `run` would use. `None` for invalid arguments, whose error the run reports later.
 fn lab_of(arguments: &RunArguments) -> Option<String> {
     let scenario = arguments.choice().scenario();
     let (draft, _) =

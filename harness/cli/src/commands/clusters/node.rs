@@ -21,7 +21,8 @@ pub(crate) fn run(arguments: &NodeArguments) -> Result<RunOutcome, Failure> {
         .ok_or(unknown)
         .map_err(Failure::usage)?;
     let runtime = tokio::runtime::Builder::new_multi_thread()
-        // The core has a thread of its own; a second one for sockets mostly wakes the first.
+        // One worker is enough: the protocol has its own thread, and a second worker would mostly
+        // wake the first.
         .worker_threads(1)
         .enable_all()
         .build()
@@ -37,8 +38,7 @@ fn options(arguments: &NodeArguments) -> anyhow::Result<NodeOptions> {
         Some((protocol, mode)) => (protocol, Some(mode.to_owned())),
         None => (arguments.protocol.as_str(), None),
     };
-    // What a run of the protocol would refuse, a server refuses too: a setting with a misspelt
-    // name would change nothing.
+    // Validate the options as a run would, since a misspelt setting would otherwise be ignored.
     let chosen = TargetOptions {
         program: PathBuf::new(),
         mode,
@@ -47,7 +47,8 @@ fn options(arguments: &NodeArguments) -> anyhow::Result<NodeOptions> {
     };
     target(protocol, chosen.clone())?;
     let id = node_id(&arguments.id)?;
-    let (peer, http) = (arguments.peer_listen, arguments.http_listen);
+    let peer = arguments.peer_listen;
+    let http = arguments.http_listen;
     let members = arguments.members.iter().map(|member| node_id(member));
     Ok(NodeOptions {
         peers: peers(&arguments.peers)?,

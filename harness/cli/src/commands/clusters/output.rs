@@ -26,11 +26,19 @@ pub(crate) struct Output {
     junit: Option<PathBuf>,
     /// Whether the JSON of a shard's results takes the place of that of its runs.
     is_shard: bool,
-    /// With the seed and the interleaving, by which they are sorted.
-    objects: Vec<((u64, Option<u64>), String)>,
+    /// The JSON objects that are printed after the last run.
+    objects: Vec<RunObject>,
     cases: Vec<Case>,
-    /// Where GitHub runs this.
+    /// The current step, if this process runs in GitHub Actions.
     step: Option<Step>,
+}
+
+/// The JSON object of one run. These sort by seed, and then by interleaving.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct RunObject {
+    seed: u64,
+    interleaving: Option<u64>,
+    json: String,
 }
 
 #[derive(Serialize)]
@@ -53,7 +61,8 @@ impl Output {
             step: Step::here(),
         };
         let tried = output.write_junit_so_far();
-        // Its folder may be that of the runs, which the first of them makes.
+        // Do not warn if the JUnit file's folder is only missing because the first run will create
+        // it.
         let folder = output.junit.as_deref().and_then(Path::parent);
         if !folder
             .is_some_and(|folder| !folder.exists() && arguments.storage.out.starts_with(folder))
@@ -69,12 +78,16 @@ impl Output {
         if !self.json {
             terminal::verdict(&run.text);
         } else if !self.is_shard {
-            self.objects.push(((seed, interleaving), run.json));
+            self.objects.push(RunObject {
+                seed,
+                interleaving,
+                json: run.json,
+            });
         }
         if self.junit.is_some() {
             self.cases.push(run.case);
         }
-        // If it cannot be written, that was said at the start and is said at the end.
+        // A JUnit file that cannot be written is reported only at the start and at the end.
         let _ = self.write_junit_so_far();
     }
 
@@ -108,10 +121,11 @@ impl Output {
         self.cases.push(case);
     }
 
-    /// A run broke off before there was anything to judge. The files and the JSON say so too, in
-    /// place of what an earlier run left.
+    /// Records a run that broke off before there was anything to judge, in the JSON, in JUnit and
+    /// on GitHub.
     pub(crate) fn lose(&mut self, seed: u64, interleaving: Option<u64>, failure: &Failure) {
-        let (outcome, error) = (RunOutcome::Broken, failure.to_string());
+        let outcome = RunOutcome::Broken;
+        let error = failure.to_string();
         if self.json && !self.is_shard {
             let object = Answer::new(
                 outcome,
@@ -122,8 +136,11 @@ impl Output {
                 None,
             )
             .to_line();
-            self.objects
-                .push(((seed, interleaving), object.trim_end().to_owned()));
+            self.objects.push(RunObject {
+                seed,
+                interleaving,
+                json: object.trim_end().to_owned(),
+            });
         }
         let properties = vec![("seed".to_owned(), seed.to_string())];
         self.cases.push(Case {
@@ -136,7 +153,7 @@ impl Output {
         }
     }
 
-    /// The user ended the runs before the last. The files then say that not all passed.
+    /// Records runs that an interrupt has left out as a broken test case.
     pub(crate) fn leave_out(&mut self, what: &str) {
         console::tell(&format!("interrupted: {what}"));
         self.cases.push(broken(what, "interrupted"));
@@ -149,14 +166,15 @@ impl Output {
             command(&step.annotations.rest());
         }
         self.objects.sort();
-        match Vec::from_iter(self.objects.iter().map(|it| it.1.as_str())).as_slice() {
+        let objects = Vec::from_iter(self.objects.iter().map(|run| run.json.as_str()));
+        match objects.as_slice() {
             [] => {}
-            [one] => terminal::verdict(&format!("{one}\n")),
+            [only] => terminal::verdict(&format!("{only}\n")),
             many => terminal::verdict(&format!("[{}]\n", many.join(","))),
         }
     }
 
-    /// Says on stderr what a reader of the outcome has to know, too.
+    /// Prints a warning, as an annotation if this is a job on GitHub.
     pub(crate) fn warn(&self, what: &str) {
         match self.step {
             Some(_) => command(&github::warning(what)),
@@ -164,8 +182,8 @@ impl Output {
         }
     }
 
-    /// If this process is killed or refuses to run, the file must not say that all passed, neither
-    /// with the results of an earlier call nor with this call's first runs.
+    /// Writes the JUnit file with an extra broken case for the remaining runs. If this process is
+    /// killed, the file must not say that all passed.
     fn write_junit_so_far(&self) -> Result<(), Failure> {
         let rest = broken("the rest", "testimony did not finish");
         self.write_junit(&[&self.cases[..], &[rest]].concat())
@@ -200,7 +218,7 @@ fn broken(name: &str, why: &str) -> Case {
     }
 }
 
-/// The step of a job on GitHub that this is.
+/// The step of GitHub Actions in which this process runs.
 #[derive(Default)]
 struct Step {
     annotations: Annotations,
@@ -212,7 +230,7 @@ impl Step {
         Destination::here(false).is_github.then(Step::default)
     }
 
-    /// The step's page is a courtesy: that it cannot be written does not change the outcome.
+    /// Appends a section to the step's summary, and only warns if that fails.
     fn append(&mut self, section: &str) {
         let Some(path) = std::env::var_os("GITHUB_STEP_SUMMARY").map(PathBuf::from) else {
             return;
@@ -232,7 +250,7 @@ impl Step {
     }
 }
 
-/// A workflow command, if there is one.
+/// Prints a workflow command for GitHub, unless the line is empty.
 fn command(line: &str) {
     if !line.is_empty() {
         terminal::workflow_command(line.trim_end());

@@ -96,17 +96,16 @@ fn stop(
     }
     when.check(&plan)?;
     let _hold = Hold::on(earlier.path());
-    match plan.lab_kind().is_simulated() {
-        true => stopped_replicas::show(when, &plan, earlier, arguments),
-        false => stopped_nodes::show(when, plan, earlier, arguments),
+    if plan.lab_kind().is_simulated() {
+        stopped_replicas::show(when, &plan, earlier, arguments)
+    } else {
+        stopped_nodes::show(when, plan, earlier, arguments)
     }
 }
 
 fn for_the_virtual_lab(earlier: &RunFolder) -> Result<RunSpec, Failure> {
-    let (path, lab) = (
-        earlier.file("plan.toml"),
-        Some(LabKind::Virtual.to_string()),
-    );
+    let path = earlier.file("plan.toml");
+    let lab = Some(LabKind::Virtual.to_string());
     let draft = scenario_file::over(
         Some(&path),
         Draft {

@@ -17,7 +17,9 @@ pub(crate) fn run(arguments: &ReportArguments) -> Result<RunOutcome, Failure> {
     let mut judged = JudgedRun::of(folder, &arguments.limits)?;
     judged.write();
     terminal::verdict(&judged.text());
-    if let Some(page) = judged.page().filter(|_| arguments.open) {
+    if let Some(page) = judged.page()
+        && arguments.open
+    {
         browser::open(page.as_ref());
     }
     Ok(judged.outcome())

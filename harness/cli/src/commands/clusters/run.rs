@@ -61,7 +61,7 @@ pub(crate) fn run(arguments: &RunArguments) -> Result<RunOutcome, Failure> {
     Ok(outcome)
 }
 
-/// One of the command's plans. What is wrong with it is wrong with all.
+/// One of the command's plans, for finding mistakes before a campaign is submitted.
 pub(crate) fn sample(arguments: &RunArguments) -> Result<RunSpec, Failure> {
     let scenario = arguments.choice().scenario();
     let draft = scenario_file::over(scenario.as_deref(), arguments.draft()?)?;
@@ -75,7 +75,8 @@ pub(crate) fn sweep(
     scenario: Option<&Path>,
     output: &mut Output,
 ) -> Result<RunOutcome, Failure> {
-    let (seeds, out) = (seeds(arguments, draft), &arguments.storage.out);
+    let seeds = seeds(arguments, draft);
+    let out = &arguments.storage.out;
     let first = RunId {
         seed: seeds.first,
         ..RunId::default()
@@ -103,19 +104,22 @@ pub(crate) fn sweep(
     let earlier = scenario.and_then(|path| RunFolder::open(path.parent()?).ok());
     if let Some(red) = regression(arguments, &usual, scenario)? {
         sweep.count(&red);
-        red.rendered
-            .into_iter()
-            .for_each(|it| output.show(red.id.seed, None, it));
+        if let Some(rendered) = red.rendered {
+            output.show(red.id.seed, None, rendered);
+        }
         if !arguments.keep_going {
             sweep.save();
             return conclude(arguments, &sweep, None, output);
         }
     }
     let workers = Workers::new(runner, earlier, jobs.count);
-    // Planning warns of some things, which a single run is not to say twice.
-    let make = |id| match id == first {
-        true => workers.perform(id, usual.clone()),
-        false => workers.perform(id, plan(arguments, draft, scenario, id)?),
+    // Reuse the first plan, so that a single run does not print the warnings of planning twice.
+    let make = |id| {
+        if id == first {
+            workers.perform(id, usual.clone())
+        } else {
+            workers.perform(id, plan(arguments, draft, scenario, id)?)
+        }
     };
     let failure = show_each(&mut sweep, &make, output);
     let outcome = conclude(arguments, &sweep, failure, output)?;
@@ -133,7 +137,8 @@ fn show_each(sweep: &mut Sweep, make: &Perform<'_>, output: &mut Output) -> Opti
             seed, interleaving, ..
         } = run.id;
         let Some(rendered) = run.rendered else {
-            let failure = Failure::Broken(anyhow!(run.cause.unwrap_or_default().1));
+            let (_, why) = run.cause.unwrap_or_default();
+            let failure = Failure::Broken(anyhow!(why));
             output.lose(seed, interleaving, &failure);
             lost.get_or_insert(failure);
             return false;
@@ -144,22 +149,23 @@ fn show_each(sweep: &mut Sweep, make: &Perform<'_>, output: &mut Output) -> Opti
     swept.err().or(lost)
 }
 
-/// Each seed draws only some kinds of faults, so a few seeds may pass without the one that matters.
+/// Warns of the kinds of faults that no run has tried. Each seed draws only some, so a few seeds
+/// may miss the one that matters.
 fn tell_untried(draft: &Draft, usual: &RunSpec, tried: &Counts) {
     let Ok(info) = info(draft) else { return };
     let drawn = (0..SEEDS_SAMPLED).filter_map(|seed| {
-        let (seed, time) = (Some(seed), Some(usual.time.min(TIME_SAMPLED)));
-        Plan::resolve(
-            Draft {
-                seed,
-                time,
-                ..draft.clone()
-            },
-            &info,
-        )
-        .ok()
+        let sampled = Draft {
+            seed: Some(seed),
+            time: Some(usual.time.min(TIME_SAMPLED)),
+            ..draft.clone()
+        };
+        Plan::resolve(sampled, &info).ok()
     });
-    let kinds = BTreeSet::from_iter(drawn.flat_map(|it| it.injections).map(|it| it.kind));
+    let kinds = BTreeSet::from_iter(
+        drawn
+            .flat_map(|plan| plan.injections)
+            .map(|fault| fault.kind),
+    );
     let names = kinds.iter().map(|kind| kind.name());
     let untried = Vec::from_iter(names.filter(|name| !tried.contains_key(*name))).join(", ");
     if !untried.is_empty() {
@@ -169,7 +175,8 @@ fn tell_untried(draft: &Draft, usual: &RunSpec, tried: &Counts) {
     }
 }
 
-/// The run of a regression that is red again. A plan is one particular run, so it has none.
+/// The run of a regression that is red again. Regressions are not tried if the scenario is a whole
+/// plan, which asks for one particular run.
 fn regression(
     arguments: &RunArguments,
     usual: &RunSpec,
@@ -185,9 +192,10 @@ fn regression(
         limits: &arguments.limits,
         out: &arguments.storage.out,
     };
-    match arguments.no_regressions || scenario.is_some_and(scenario_file::is_plan) {
-        true => Ok(None),
-        false => regressions.first_red(),
+    if arguments.no_regressions || scenario.is_some_and(scenario_file::is_plan) {
+        Ok(None)
+    } else {
+        regressions.first_red()
     }
 }
 
@@ -210,10 +218,12 @@ fn conclude(
     if failure.is_none() || results.runs() > 0 {
         output.close();
     }
-    // Runs that began later have moved the link, but the last run of all is the one that failed.
-    let failed = results.causes().into_iter().next();
-    let failed = failed.filter(|_| sweep.jobs.count > 1 && !arguments.keep_going);
-    if let Some(folder) = failed.and_then(|it| RunFolder::open(it.smallest.folder.as_ref()).ok()) {
+    // Point `latest` back at the failed run, since runs that began after it have moved the link.
+    if sweep.jobs.count > 1
+        && !arguments.keep_going
+        && let Some(failed) = results.causes().first()
+        && let Ok(folder) = RunFolder::open(failed.smallest.folder.as_ref())
+    {
         folder.point_latest_here(&arguments.storage.out);
     }
     let review = Review::of(results);
@@ -235,12 +245,12 @@ fn conclude(
 }
 
 fn seeds(arguments: &RunArguments, draft: &Draft) -> Seeds {
-    // Shards that each drew a seed would not be of one campaign.
+    // Shards use seed 0 and not a random one, so that they belong to one campaign.
     let drawn = || arguments.shard.map_or_else(chance::seed, |_| 0);
     let range = arguments.seeds.as_ref();
     Seeds {
-        first: range.map_or_else(|| draft.seed.unwrap_or_else(drawn), |it| it.start),
-        count: Some(range.map_or(1, |it| it.end - it.start)),
+        first: range.map_or_else(|| draft.seed.unwrap_or_else(drawn), |range| range.start),
+        count: Some(range.map_or(1, |range| range.end - range.start)),
         interleavings: arguments.interleavings.clone(),
         shard: arguments.shard,
     }
@@ -258,6 +268,6 @@ fn plan(
     };
     let info = info(&draft)?;
     let plan = overridden(resolved(draft, &info, scenario)?, &arguments.overrides)?;
-    let interleaved = id.interleaving.map(|it| plan.interleaved(it));
+    let interleaved = id.interleaving.map(|number| plan.interleaved(number));
     Ok(interleaved.unwrap_or(plan))
 }

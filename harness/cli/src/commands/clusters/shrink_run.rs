@@ -30,8 +30,11 @@ pub(crate) fn is_for(arguments: &ShrinkArguments) -> bool {
     arguments.output.is_none()
         && arguments.key.is_none()
         && arguments.input.is_dir()
-        && RunFolder::open(&arguments.input).is_ok_and(|it| {
-            it.plan().is_ok_and(|plan| plan.lab_kind().row().repeatable) || it.has_only_a_finding()
+        && RunFolder::open(&arguments.input).is_ok_and(|folder| {
+            folder
+                .plan()
+                .is_ok_and(|plan| plan.lab_kind().row().repeatable)
+                || folder.has_only_a_finding()
         })
 }
 

@@ -1,8 +1,7 @@
 //! `testimony simulate`: many seeds in virtual time, on all cores.
 //!
-//! Each seed is a run of its own: a plan, a simulated cluster, a recording, a verdict. What a seed
-//! comes to depends on nothing but the seed; so neither does what a campaign finds, however many
-//! threads it has.
+//! Each seed is a run of its own: a plan, a simulated cluster, a recording, a verdict. A run's
+//! result depends only on its seed, so the number of threads does not change what a campaign finds.
 
 use std::path::Path;
 use std::time::Duration;
@@ -38,7 +37,7 @@ pub(crate) fn run(arguments: &SimulateArguments) -> Result<RunOutcome, Failure> 
     let info = simulated(&planning::targets::target_name(&draft))?;
     let scenario = arguments.choice().scenario();
     let plan = |seed| plan(&draft, &info, seed, scenario.as_deref());
-    // What is wrong with the plan is wrong with that of every seed: say it once, before the start.
+    // Report the plan's mistakes once before the start, since they are the same for every seed.
     planning::warn_of_unused_keys(&plan(arguments.seeds.start)?, &draft);
     let out = arguments.out.as_deref().unwrap_or(Path::new("runs"));
     let seeds = Seeds::of(&arguments.seeds, arguments.shard);
@@ -63,7 +62,7 @@ pub(crate) fn run(arguments: &SimulateArguments) -> Result<RunOutcome, Failure> 
     let mut others = Vec::new();
     sweep.run(&make, &mut |results, run| {
         match results.cause_of(&run) {
-            // A campaign may take hours, and be killed: what it has found by then is known.
+            // Print each finding at once, since a long campaign may be killed before its summary.
             Some(cause) if run.outcome == RunOutcome::Violation => {
                 if arguments.keep_going {
                     console::tell(&cause.smallest.to_string());
@@ -76,12 +75,13 @@ pub(crate) fn run(arguments: &SimulateArguments) -> Result<RunOutcome, Failure> 
     console::warn_on_error(keep(arguments, out, &plan, &others, &mut sweep.results));
     sweep.save();
     let results = &sweep.results;
-    terminal::verdict(&match arguments.json {
-        true => results.to_json(),
-        false => results.to_list(),
+    terminal::verdict(&if arguments.json {
+        results.to_json()
+    } else {
+        results.to_list()
     });
     if results.is_interrupted() {
-        results.missing().iter().for_each(|it| console::tell(it));
+        results.missing().iter().for_each(|gap| console::tell(gap));
     }
     if !is_named {
         console::tell(scenario_file::BUNDLED);
@@ -89,7 +89,7 @@ pub(crate) fn run(arguments: &SimulateArguments) -> Result<RunOutcome, Failure> 
     Ok(results.outcome())
 }
 
-/// One of the command's plans. What is wrong with it is wrong with all.
+/// One of the command's plans, for finding mistakes before a campaign is submitted.
 pub(crate) fn sample(arguments: &SimulateArguments) -> Result<RunSpec, Failure> {
     let draft = draft(arguments)?;
     let info = simulated(&planning::targets::target_name(&draft))?;
@@ -114,11 +114,12 @@ fn plan(
 fn simulated(name: &str) -> Result<TargetInfo, Failure> {
     let mut all = targets();
     all.push(testimony_lab::maelstrom::info());
-    let can = |info: &TargetInfo| info.labs.iter().any(|lab| LabKind::of(lab).is_simulated());
+    let is_simulated =
+        |info: &TargetInfo| info.labs.iter().any(|lab| LabKind::of(lab).is_simulated());
     match all.iter().find(|info| info.name == name) {
-        Some(info) if can(info) => Ok(info.clone()),
+        Some(info) if is_simulated(info) => Ok(info.clone()),
         Some(_) => {
-            let able = all.iter().filter(|info| can(info));
+            let able = all.iter().filter(|info| is_simulated(info));
             let able: Vec<&str> = able.map(|info| info.name.as_str()).collect();
             Err(Failure::usage(anyhow!(
                 "{name} cannot be simulated, only run (`testimony run`); these can: {}",
@@ -159,9 +160,9 @@ fn keep(
         ..Runner::new(runs, &arguments.limits)
     };
     let mut causes = results.causes();
-    causes.retain(|it| it.outcome == RunOutcome::Violation);
-    let mut red = Vec::from_iter(causes.iter().flat_map(|it| it.seeds.clone()));
-    let is_smallest = |seed: &u64| causes.iter().any(|it| it.smallest.seed == *seed);
+    causes.retain(|cause| cause.outcome == RunOutcome::Violation);
+    let mut red = Vec::from_iter(causes.iter().flat_map(|cause| cause.seeds.clone()));
+    let is_smallest = |seed: &u64| causes.iter().any(|cause| cause.smallest.seed == *seed);
     red.sort_by_cached_key(|seed| (arguments.shard.is_some() && !is_smallest(seed), *seed));
     let interrupts = interrupts::count();
     for &seed in red.iter().take(most).chain(others) {
@@ -173,7 +174,8 @@ fn keep(
                 ..RunId::default()
             };
             results.change_run(id, &|found| {
-                (found.folder, found.what) = (folder.clone(), judged.report().in_a_sentence());
+                found.folder = folder.clone();
+                found.what = judged.report().in_a_sentence();
             });
         }
         if interrupts::count() > interrupts {
@@ -183,28 +185,28 @@ fn keep(
     Ok(())
 }
 
-/// What every seed has in common, as it was typed.
+/// The command-line options that all seeds have in common.
 fn typed_words(arguments: &SimulateArguments) -> String {
     let scenario = arguments.scenario.as_ref();
     let scenario = scenario.map(|path| testimony_engine::quoted(&path.display().to_string()));
     let mut words: Vec<String> = scenario.into_iter().collect();
-    let mut say = |name: &str, value: Option<String>| {
+    let mut add_option = |name: &str, value: Option<String>| {
         words.extend(value.map(|value| format!("--{name} {}", testimony_engine::quoted(&value))));
     };
-    say("time", arguments.time.map(testimony_engine::span::format));
-    say("target", arguments.target.clone());
-    say("bug", arguments.bug.clone());
-    say("nodes", arguments.nodes.map(|nodes| nodes.to_string()));
-    say(
+    add_option("time", arguments.time.map(testimony_engine::span::format));
+    add_option("target", arguments.target.clone());
+    add_option("bug", arguments.bug.clone());
+    add_option("nodes", arguments.nodes.map(|nodes| nodes.to_string()));
+    add_option(
         "clients",
         arguments.clients.map(|clients| clients.to_string()),
     );
-    say("rate", arguments.rate.map(|rate| rate.to_string()));
-    say("workload", arguments.workload.clone());
-    say("isolation", arguments.property_args.isolation.clone());
-    say("level", arguments.property_args.level.clone());
-    say("promise", arguments.property_args.promise.clone());
-    say(
+    add_option("rate", arguments.rate.map(|rate| rate.to_string()));
+    add_option("workload", arguments.workload.clone());
+    add_option("isolation", arguments.property_args.isolation.clone());
+    add_option("level", arguments.property_args.level.clone());
+    add_option("promise", arguments.property_args.promise.clone());
+    add_option(
         "nemesis",
         arguments.nemesis.as_ref().map(|kinds| kinds.join(",")),
     );

@@ -70,7 +70,7 @@ pub(crate) fn run(arguments: &BisectArguments) -> Result<RunOutcome, Failure> {
     let suspects = bisection.search()?;
     let lines = suspects
         .iter()
-        .map(|it| format!("  {}\n", bisection.tree.describe(it)));
+        .map(|commit| format!("  {}\n", bisection.tree.describe(commit)));
     let (outcome, headline) = match suspects.len() {
         1 => (RunOutcome::Pass, "FOUND  the first bad commit is"),
         _ => (
@@ -90,7 +90,8 @@ pub(crate) fn run(arguments: &BisectArguments) -> Result<RunOutcome, Failure> {
 }
 
 impl Bisection<'_> {
-    /// A search between ends that are not what they are said to be would name an innocent commit.
+    /// Checks that the bad end shows the finding and the good end does not. Otherwise the search
+    /// would blame the wrong commit.
     fn check_ends(&self) -> Result<(), Failure> {
         let ends = [
             (&self.tree.bad, CommitVerdict::Bad),
@@ -124,7 +125,7 @@ impl Bisection<'_> {
         let mut judged = BTreeSet::from([self.tree.bad.clone()]);
         loop {
             let suspects = self.tree.suspects().map_err(Failure::Broken)?;
-            if suspects.iter().all(|it| judged.contains(it)) {
+            if suspects.iter().all(|commit| judged.contains(commit)) {
                 return Ok(suspects);
             }
             let commit = self.tree.candidate().map_err(Failure::Broken)?;
@@ -166,6 +167,7 @@ impl Bisection<'_> {
         Ok(verdict)
     }
 
+    /// Repeats the plan on the built commit. Returns the verdict, and the hits and runs in words.
     fn test(&self) -> Result<(CommitVerdict, String), Failure> {
         let scratch = tempfile::tempdir()?;
         let repetition = Repetition {

@@ -106,13 +106,14 @@ impl<'a> ConfirmJson<'a> {
 
 pub(crate) fn run(arguments: &ConfirmArguments) -> Result<RunOutcome, Failure> {
     let red = RedRun::open(&arguments.run, &arguments.repeating.limits)?;
-    match arguments.fixed {
-        true => test_fix(&red, arguments),
-        false => measure(red, arguments),
+    if arguments.fixed {
+        test_fix(&red, arguments)
+    } else {
+        measure(red, arguments)
     }
 }
 
-/// Goes on from the runs that the folder has counted.
+/// Measures the finding's rate, adding to the counts that are stored in the run's folder.
 fn measure(mut red: RedRun, arguments: &ConfirmArguments) -> Result<RunOutcome, Failure> {
     let plan = planning::overridden(red.plan.clone(), &arguments.repeating.overrides)?;
     let repetition = Repetition {
@@ -123,13 +124,16 @@ fn measure(mut red: RedRun, arguments: &ConfirmArguments) -> Result<RunOutcome, 
     console::progress(&format!("measuring the rate of: {}", red.what));
     let repeated = repetition.until(Goal::Rate(red.measured(&plan).rate))?;
     red.store(&plan, repeated.rate, repeated.made)?;
-    let (rate, mut remarks) = (repeated.rate, repeated.remarks());
-    let (run, as_measured) = (red.word(), red.words_for(&plan));
+    let rate = repeated.rate;
+    let mut remarks = repeated.remarks();
+    let run = red.word();
+    let as_measured = red.words_for(&plan);
     if let Some(first) = &repeated.other_finding {
         let runs = counted(repeated.others, "run");
         remarks += &format!("  {runs} had another finding, such as {first}\n");
     }
-    let (signature, in_full) = (&red.signature, rate.in_full());
+    let signature = &red.signature;
+    let in_full = rate.in_full();
     let Some(passes) = rate.passes_needed() else {
         let next = NextStep::new(format!("confirm {as_measured} --for 1h"));
         let text = format!(
@@ -233,8 +237,8 @@ fn judge_fix(red: &RedRun, was: Rate, repeated: &Repeated, again: NextStep) -> F
     }
 }
 
-/// The command that follows a proven fix. `keep` would write a kept plan's file anew, and without
-/// the usual scenario `run` would test another system.
+/// The command that follows a proven fix. It is `keep` unless the plan is kept already, and then
+/// `run` if there is a `scenario.toml`.
 fn after_the_fix(red: &RedRun) -> Option<NextStep> {
     let (regression, _) = regressions::file_of(&red.plan, &red.what, 1);
     if !regression.exists() {

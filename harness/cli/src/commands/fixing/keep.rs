@@ -35,12 +35,15 @@ struct KeepJson {
 pub(crate) fn run(arguments: &KeepArguments) -> Result<RunOutcome, Failure> {
     let red = smallest(RedRun::open(&arguments.run, &arguments.limits)?, arguments)?;
     let plan = &red.plan;
-    let most = match plan.lab_kind().row().repeatable {
-        true => RUNS_MAX,
-        false => FEW_RUNS,
+    let most = if plan.lab_kind().row().repeatable {
+        RUNS_MAX
+    } else {
+        FEW_RUNS
     };
     let rate = red.measured(&red.plan).rate;
-    let runs = rate.runs_to_reproduce().map_or(FEW_RUNS, |it| it.min(most));
+    let runs = rate
+        .runs_to_reproduce()
+        .map_or(FEW_RUNS, |runs| runs.min(most));
     let (path, text) = regressions::file_of(plan, &red.what, runs);
     fs::create_dir_all(regressions::FOLDER)?;
     write_to(&path, |out| out.write_all(text.as_bytes()))?;
@@ -76,15 +79,16 @@ fn smallest(red: RedRun, arguments: &KeepArguments) -> Result<RedRun, Failure> {
         console::progress(&format!("shrinking {}", path.display()));
         let shrinking = ShrinkOptions::of(path, &arguments.out, &arguments.limits);
         let shrunk = shrink::shrink(&shrinking);
-        let warn = |it: &Failure| console::tell(&format!("{it}\nthe plan is kept as it is"));
+        let warn =
+            |failure: &Failure| console::tell(&format!("{failure}\nthe plan is kept as it is"));
         Some(shrunk.inspect_err(warn).ok()?.folder)
     };
     let is_quick = red.plan.lab_kind().row().repeatable;
-    match red
-        .folder
-        .shrunk()
-        .or_else(|| is_quick.then(shrink).flatten())
-    {
+    let mut shrunk = red.folder.shrunk();
+    if shrunk.is_none() && is_quick {
+        shrunk = shrink();
+    }
+    match shrunk {
         Some(shrunk) => RedRun::open(&shrunk, &arguments.limits),
         None => Ok(red),
     }

@@ -36,7 +36,7 @@ pub(crate) fn run(arguments: &PackArguments) -> Result<RunOutcome, Failure> {
     let mut contents = Contents::of(&run);
     // An earlier pack in the run's own folder is about to be overwritten.
     let own = path.canonicalize().ok();
-    contents.files.retain(|it| Some(run.join(it)) != own);
+    contents.files.retain(|file| Some(run.join(file)) != own);
     write_to(&path, |out| -> io::Result<()> {
         let mut gzip = GzEncoder::new(out, Compression::default());
         pack::archive(&run, &contents.files, &mut gzip)?;
@@ -55,7 +55,11 @@ pub(crate) fn run(arguments: &PackArguments) -> Result<RunOutcome, Failure> {
             path.display()
         );
     }
-    if contents.files.iter().any(|it| it.starts_with("project")) {
+    if contents
+        .files
+        .iter()
+        .any(|file| file.starts_with("project"))
+    {
         text +=
             "  it holds the files of your project that the run has read; `tar -tf` lists them\n";
     }

@@ -16,7 +16,7 @@ const FILE: &str = "rate.json";
 /// The contents of the file. Runs under different settings are never added up.
 #[derive(Default, Serialize, Deserialize)]
 pub(super) struct Rates {
-    /// Of the plan as the run had it.
+    /// The measurement under the run's own settings.
     #[serde(flatten)]
     own: Measured,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
@@ -37,7 +37,7 @@ pub(super) struct Measured {
     pub(super) rate: Rate,
     /// How many runs were made, so that a later measurement makes other ones.
     pub(super) made: u64,
-    /// Only for other readers of the file.
+    /// The rate's 95 % interval. It is stored only for other readers of the file.
     #[serde(default)]
     interval: [f64; 2],
 }
@@ -52,7 +52,7 @@ pub(super) struct Settings {
 }
 
 impl Rates {
-    /// Nothing has been measured if the folder has no such file.
+    /// Reads the folder's `rate.json`. Without that file, nothing has been measured yet.
     pub(super) fn of(folder: &RunFolder) -> anyhow::Result<Self> {
         let file = folder.file(FILE);
         let Ok(bytes) = fs::read(&file) else {
@@ -63,7 +63,7 @@ impl Rates {
             format!("{file} is damaged; delete it, and confirm again")
         };
         let rates: Rates = serde_json::from_slice(&bytes).with_context(damaged)?;
-        let others = rates.others.iter().map(|it| it.measured);
+        let others = rates.others.iter().map(|other| other.measured);
         for Measured { rate, made, .. } in others.chain([rates.own]) {
             let is_possible = rate.hits <= rate.runs && rate.runs.max(made) <= RUNS_MAX;
             ensure!(is_possible, damaged());
@@ -80,22 +80,25 @@ impl Rates {
         if *settings == Settings::default() {
             return self.own;
         }
-        let other = self.others.iter().find(|it| it.settings == *settings);
-        other.map(|it| it.measured).unwrap_or_default()
+        let other = self.others.iter().find(|other| other.settings == *settings);
+        other.map(|other| other.measured).unwrap_or_default()
     }
 
     pub(super) fn set(&mut self, settings: Settings, measured: Measured) {
         if settings == Settings::default() {
             self.own = measured;
         } else {
-            self.others.retain(|it| it.settings != settings);
+            self.others.retain(|other| other.settings != settings);
             self.others.push(OtherRate { settings, measured });
         }
     }
 
     /// The latest settings, other than the run's own, under which the finding has shown.
     pub(super) fn other_settings_with_hits(&self) -> Option<&Settings> {
-        let other = self.others.iter().rfind(|it| it.measured.rate.hits > 0)?;
+        let other = self
+            .others
+            .iter()
+            .rfind(|other| other.measured.rate.hits > 0)?;
         Some(&other.settings)
     }
 }
@@ -111,18 +114,19 @@ impl Measured {
 }
 
 impl Settings {
-    /// Those in which `changed` differs from `own`.
+    /// The settings in which `changed` differs from `own`.
     pub(super) fn changed(own: &RunSpec, changed: &RunSpec) -> Self {
         let program = |plan: &RunSpec| {
             let server = &plan.keys().server;
-            let ran = server.ran.as_ref().map(|it| it.path.clone());
+            let ran = server.ran.as_ref().map(|ran| ran.path.clone());
             server.program.clone().or(ran)
         };
-        let (before, mut variables) = (own.variables(), changed.variables());
+        let before = own.variables();
+        let mut variables = changed.variables();
         variables.retain(|name, value| before.get(name) != Some(value));
         Settings {
             variables,
-            program: program(changed).filter(|it| program(own).as_ref() != Some(it)),
+            program: program(changed).filter(|path| program(own).as_ref() != Some(path)),
         }
     }
 
@@ -132,6 +136,6 @@ impl Settings {
         let set =
             pairs.map(|(name, value)| format!(" --set {}", quoted(&format!("{name}={value}"))));
         let program = self.program.iter();
-        String::from_iter(set.chain(program.map(|it| format!(" --program {}", quoted(it)))))
+        String::from_iter(set.chain(program.map(|path| format!(" --program {}", quoted(path)))))
     }
 }

@@ -22,7 +22,7 @@ use crate::shell::limits::Limits;
 pub(super) struct RedRun {
     pub(super) folder: RunFolder,
     pub(super) plan: RunSpec,
-    /// What the same finding has in common in every run.
+    /// The finding's signature, which is the same in every run that has it.
     pub(super) signature: String,
     /// The finding as this run had it.
     pub(super) what: String,
@@ -35,10 +35,10 @@ impl RedRun {
         let judged = JudgedRun::of(folder.clone(), limits)?;
         let report = judged.report();
         let found = report.signature().zip(report.cause());
-        let Some((signature, (_, what))) =
-            found.filter(|_| judged.outcome() == RunOutcome::Violation)
+        let (RunOutcome::Violation, Some((signature, (_, what)))) = (judged.outcome(), found)
         else {
-            let (path, outcome) = (folder.path().display(), judged.outcome().name());
+            let path = folder.path().display();
+            let outcome = judged.outcome().name();
             let why = anyhow!("{path} has no finding: its outcome is {outcome}");
             return Err(Failure::usage_with_hint(why, Some("name a red run")));
         };
@@ -51,7 +51,7 @@ impl RedRun {
         })
     }
 
-    /// Its folder, as a word of a command.
+    /// The path of the run's folder, quoted for a shell.
     pub(super) fn word(&self) -> String {
         testimony_engine::quoted(&self.folder.path().display().to_string())
     }
@@ -65,7 +65,7 @@ impl RedRun {
     /// A rate under any third settings says nothing about either.
     pub(super) fn rate_to_beat(&self, plan: &RunSpec) -> Result<Rate, Failure> {
         let rates = [plan, &self.plan].map(|plan| self.measured(plan).rate);
-        rates.into_iter().find(|it| it.hits > 0).ok_or_else(|| {
+        rates.into_iter().find(|rate| rate.hits > 0).ok_or_else(|| {
             let mut why =
                 "the finding's rate is unknown, so no number of passes says anything".to_owned();
             let run = self.word();
@@ -78,7 +78,8 @@ impl RedRun {
         })
     }
 
-    /// The run's folder and the options that make `plan` of its plan, as words of a command.
+    /// The command-line arguments that select `plan`: the run's folder, and any `--set` and
+    /// `--program`.
     pub(super) fn words_for(&self, plan: &RunSpec) -> String {
         self.word() + &self.settings(plan).options()
     }
@@ -102,7 +103,7 @@ impl RedRun {
             plan,
             finding: Some(&self.signature),
             earlier: None,
-            // The recorded run was chosen for being red, so it says nothing about the rate.
+            // Skip run 0, the recorded one: it was picked for failing, and would bias the rate.
             first: 1 + self.measured(plan).made,
             jobs: how.jobs,
             duration: None,

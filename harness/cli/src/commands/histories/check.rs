@@ -28,8 +28,8 @@ use crate::judge::judged_run::{JudgedRun, Objection};
 use crate::shell::console;
 use crate::shell::failure::Failure;
 
-/// Judges every file; the worst outcome counts. One that cannot be read takes nothing from what is
-/// said of the others, and hides no violation.
+/// Judges every file; the worst outcome counts. An unreadable file does not stop the others from
+/// being judged, and hides no violation.
 pub(crate) fn run(arguments: &CheckArguments) -> Result<RunOutcome, Failure> {
     let arguments = &elle::translated(arguments);
     if arguments.print_reading {
@@ -47,9 +47,10 @@ pub(crate) fn run(arguments: &CheckArguments) -> Result<RunOutcome, Failure> {
                 if arguments.html.is_some() {
                     checked.recall_key_history();
                 }
-                match path.is_dir() {
-                    true => answers.take_folder(path, checked, arguments),
-                    false => answers.take(&checked, arguments),
+                if path.is_dir() {
+                    answers.take_folder(path, checked, arguments);
+                } else {
+                    answers.take(&checked, arguments);
                 }
             }
             Err(failure) if unread.is_none() => unread = Some(failure),
@@ -66,18 +67,17 @@ fn print_reading(arguments: &CheckArguments) -> Result<RunOutcome, Failure> {
     let [path] = &arguments.files[..] else {
         return Err(Failure::usage(anyhow!("--print-reading takes one file")));
     };
-    let (path, reading) = (history_in(path), arguments.reading.with_its_file()?);
+    let path = history_in(path);
+    let reading = arguments.reading.with_its_file()?;
     let name = path.display().to_string();
     let source = Source::of(&path).with_context(|| format!("{name} cannot be read"));
-    let (source, told) = (
-        source.map_err(Failure::usage)?,
-        ReadSettings::of(&reading, false)?,
-    );
-    let read = read_account(|| source.open(), &told.options, &told.conventions);
+    let source = source.map_err(Failure::usage)?;
+    let settings = ReadSettings::of(&reading, false)?;
+    let read = read_account(|| source.open(), &settings.options, &settings.conventions);
     let read = match read {
         Ok(read) => read,
         Err(error) => {
-            let Some(draft) = history_file::draft(&source, &told) else {
+            let Some(draft) = history_file::draft(&source, &settings) else {
                 return Err(history_file::unread(&name, error));
             };
             let start = [1, 2].map(|line| written(&source, Place { line, column: 1 }));
@@ -94,10 +94,12 @@ fn print_reading(arguments: &CheckArguments) -> Result<RunOutcome, Failure> {
     let inferred = read.as_ref().map(|(account, model)| {
         // Printing a reading runs no program.
         let is_judged = !account.doubts.is_empty() && reading.model_program.is_none();
-        let file = is_judged.then(|| HistoryFile::of_source(&name, &source, &reading).ok());
-        let decisive = file
-            .flatten()
-            .and_then(|mut it| ambiguity::decisive(&mut it, &arguments.limits));
+        let decisive =
+            if is_judged && let Ok(mut file) = HistoryFile::of_source(&name, &source, &reading) {
+                ambiguity::decisive(&mut file, &arguments.limits)
+            } else {
+                None
+            };
         Inferred {
             account,
             model: *model,
@@ -109,14 +111,16 @@ fn print_reading(arguments: &CheckArguments) -> Result<RunOutcome, Failure> {
     Ok(RunOutcome::Pass)
 }
 
-/// A report must not take the place of a history that it is about.
+/// Refuses an `--html` or `--junit` path that is one of the histories to check.
 fn refuse_to_overwrite(arguments: &CheckArguments) -> Result<(), Failure> {
     for (option, output) in [("--html", &arguments.html), ("--junit", &arguments.junit)] {
         let Some(output) = output.as_ref().and_then(|path| path.canonicalize().ok()) else {
             continue;
         };
         let mut inputs = arguments.files.iter().map(|path| history_in(path));
-        if inputs.any(|path| path.is_file() && path.canonicalize().is_ok_and(|it| it == output)) {
+        if inputs
+            .any(|path| path.is_file() && path.canonicalize().is_ok_and(|input| input == output))
+        {
             let output = output.display();
             return Err(Failure::usage(anyhow!(
                 "{option} would overwrite the history {output}; name another file"
@@ -126,7 +130,7 @@ fn refuse_to_overwrite(arguments: &CheckArguments) -> Result<(), Failure> {
     Ok(())
 }
 
-/// What is said of the files that were judged.
+/// Collects the JSON objects and the test cases of the files that were judged.
 #[derive(Default)]
 pub(crate) struct Answers {
     objects: Vec<String>,
@@ -134,7 +138,7 @@ pub(crate) struct Answers {
 }
 
 impl Answers {
-    /// Says what was found in a file, and leaves the evidence.
+    /// Prints the result for a file, and writes its evidence.
     pub(crate) fn take(&mut self, checked: &Checked, arguments: &CheckArguments) {
         let report = checked.report();
         let text = self.answer(&report, arguments);
@@ -142,10 +146,12 @@ impl Answers {
         leave_evidence(checked, &report, arguments);
     }
 
-    /// The same for a folder. A run may have failed although its history passes.
+    /// Prints the result for a run's folder, and writes its evidence. A run may have failed
+    /// although its history passes.
     fn take_folder(&mut self, path: &Path, checked: Checked, arguments: &CheckArguments) {
         let report = checked.report();
-        let (mut text, mut case) = (self.answer(&report, arguments), report.to_junit());
+        let mut text = self.answer(&report, arguments);
+        let mut case = report.to_junit();
         leave_evidence(&checked, &report, arguments);
         if let Some(run) = JudgedRun::objection(path, checked) {
             console::tell(&run.case.message);
@@ -196,7 +202,7 @@ impl Answers {
         self.cases.push(case);
     }
 
-    /// Says what is said of all of them.
+    /// Prints the JSON of all files, writes the JUnit file, and returns the worst outcome.
     pub(crate) fn close(self, arguments: &CheckArguments) -> RunOutcome {
         if arguments.json && !self.objects.is_empty() {
             terminal::verdict(&one_or_all(&self.objects));
@@ -206,7 +212,7 @@ impl Answers {
                 junit::write("testimony check", &self.cases, out)
             }));
         }
-        let outcomes = self.cases.iter().map(|it| it.outcome);
+        let outcomes = self.cases.iter().map(|case| case.outcome);
         outcomes
             .reduce(RunOutcome::worse)
             .unwrap_or(RunOutcome::Pass)
@@ -255,7 +261,8 @@ fn leave_evidence(checked: &Checked, report: &Report<'_>, arguments: &CheckArgum
         }
     }
     if let Some(path) = &arguments.html {
-        let (path, page) = (numbered(path, checked, many), report.to_html());
+        let path = page_path(path, checked, many);
+        let page = report.to_html();
         if console::warn_on_error(write_to(&path, |out| out.write_all(page.as_bytes()))) {
             console::progress(&format!("  report     {}", path.display()));
             if arguments.open {
@@ -265,8 +272,8 @@ fn leave_evidence(checked: &Checked, report: &Report<'_>, arguments: &CheckArgum
     }
 }
 
-/// With several files, each has a page of its own beside the one named.
-fn numbered(path: &Path, checked: &Checked, many: bool) -> std::path::PathBuf {
+/// The path of a history's HTML report. With several histories, each gets its own beside `path`.
+fn page_path(path: &Path, checked: &Checked, many: bool) -> std::path::PathBuf {
     if !many {
         return path.to_path_buf();
     }
@@ -298,7 +305,7 @@ fn write_folder(checked: &Checked, report: &Report<'_>, folder: &Path) -> Result
 
 fn one_or_all(objects: &[String]) -> String {
     match objects {
-        [one] => format!("{one}\n"),
+        [only] => format!("{only}\n"),
         many => format!("[{}]\n", many.join(",")),
     }
 }

@@ -21,7 +21,7 @@ use crate::shell::console;
 use crate::shell::failure::Failure;
 use crate::shell::limits::Limits;
 
-/// What is written.
+/// The format of the output.
 #[derive(Clone, Copy)]
 enum ConvertOutput {
     History(Format),
@@ -41,14 +41,13 @@ struct ConvertJson {
 
 /// Reads, converts, writes. The history is judged only to try the doubts about how it was read.
 pub(crate) fn run(arguments: &ConvertArguments) -> Result<RunOutcome, Failure> {
-    let (output, reading) = (
-        ConvertOutput::of(arguments)?,
-        arguments.reading.with_its_file()?,
-    );
+    let output = ConvertOutput::of(arguments)?;
+    let reading = arguments.reading.with_its_file()?;
     let mut original = Unpaired::load(&arguments.input, &reading, arguments.sort_by_time)?;
     refuse_idle(&original.name, &original.account.idle)?;
     let doubts = converted::keep(&mut original, &reading, &Limits::for_doubts());
-    let (name, mut recording) = (original.name, original.recording);
+    let name = original.name;
+    let mut recording = original.recording;
     for warning in &recording.warnings {
         console::tell(&format!("warning: {name}: {warning}"));
     }
@@ -98,7 +97,8 @@ pub(crate) fn run(arguments: &ConvertArguments) -> Result<RunOutcome, Failure> {
     Ok(terminal::conclude(arguments.format, "", &object))
 }
 
-/// What the person said about the history belongs into its header.
+/// Writes the model, the promise, the level and the initial value from the user's options into the
+/// header.
 fn complete_header(recording: &mut Recording, reading: &Reading) -> Result<(), Failure> {
     if let Some(model) = reading.model()? {
         recording.header.model = Some(model);
@@ -132,9 +132,10 @@ impl ConvertOutput {
     }
 
     fn by_extension(output: &Path) -> Result<Self, Failure> {
-        let plain = match compression::is_packed_name(output) {
-            true => output.with_extension(""),
-            false => output.to_path_buf(),
+        let plain = if compression::is_packed_name(output) {
+            output.with_extension("")
+        } else {
+            output.to_path_buf()
         };
         match plain.extension().and_then(|extension| extension.to_str()) {
             Some("jsonl" | "json" | "ndjson") => Ok(ConvertOutput::History(Format::JsonLines)),

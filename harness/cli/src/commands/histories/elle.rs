@@ -8,9 +8,10 @@ use crate::answer::WithNext;
 use crate::commands::args::{CheckArguments, ElleOutput};
 use crate::shell::console;
 
-/// The same arguments, with what elle-cli's options say in our own.
+/// Translates the options of elle-cli into our own.
 pub(super) fn translated(arguments: &CheckArguments) -> CheckArguments {
-    let (elle, mut ours) = (&arguments.elle, arguments.clone());
+    let elle = &arguments.elle;
+    let mut ours = arguments.clone();
     let reading = &mut ours.reading;
     reading
         .level
@@ -33,7 +34,7 @@ pub(super) fn translated(arguments: &CheckArguments) -> CheckArguments {
     ours
 }
 
-/// A history that tested nothing is unknown, as in Elle.
+/// Elle's word for an outcome. A history that tested nothing is `unknown`, as in Elle.
 pub(super) fn validity(outcome: RunOutcome) -> &'static str {
     match outcome {
         RunOutcome::Pass => "true",

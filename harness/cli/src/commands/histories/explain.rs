@@ -22,11 +22,9 @@ pub(crate) fn run(arguments: &ExplainArguments) -> Result<RunOutcome, Failure> {
         logs_shrinking: arguments.shrinking,
         ..arguments.limits.clone()
     };
-    let (input, reading, key) = (
-        &arguments.input,
-        &arguments.reading,
-        arguments.key.as_deref(),
-    );
+    let input = &arguments.input;
+    let reading = &arguments.reading;
+    let key = arguments.key.as_deref();
     let is_run = key.is_none() && !reading.names_a_property() && input.join("plan.toml").exists();
     let layout = console::installed().layout().brief(false);
     let (answer, outcome, mut checked) = if is_run {
@@ -46,9 +44,10 @@ pub(crate) fn run(arguments: &ExplainArguments) -> Result<RunOutcome, Failure> {
         let answer = object.unwrap_or_else(|| report.to_text(layout));
         (answer, report.outcome(), checked)
     };
-    let more = match arguments.json {
-        true => "\n".to_owned(),
-        false => order(&mut checked).unwrap_or_default() + &shrinking(&checked, arguments),
+    let more = if arguments.json {
+        "\n".to_owned()
+    } else {
+        order(&mut checked).unwrap_or_default() + &shrinking(&checked, arguments)
     };
     terminal::verdict(&(answer + &more));
     Ok(outcome)
@@ -99,8 +98,10 @@ fn order(Checked { file, judged, .. }: &mut Checked) -> Option<String> {
             &database.transactions,
         ));
     }
-    let order = file.has_order(witness);
-    let order = order.then(|| Order::of(witness, &file.history, file.initial.as_ref()))?;
+    if !file.has_order(witness) {
+        return None;
+    }
+    let order = Order::of(witness, &file.history, file.initial.as_ref());
     file.recall(order.operations());
     Some(
         console::installed()

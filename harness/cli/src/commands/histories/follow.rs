@@ -32,7 +32,7 @@ use crate::shell::failure::Failure;
 /// How often a file is looked at.
 const POLL: Duration = Duration::from_millis(50);
 
-/// After so long without a byte, no further event of the last one's time is expected.
+/// After this much silence, no more events with the latest timestamp are expected.
 const QUIET: Duration = Duration::from_secs(1);
 
 /// What is said before the full check of what could not be judged while it was written.
@@ -59,16 +59,15 @@ pub(crate) fn run(arguments: &CheckArguments) -> Result<RunOutcome, Failure> {
     let is_decided =
         end.verdict == StreamVerdict::Linearizable && is_tested && !followed.has_doubts;
     let wants_files = arguments.evidence.is_some() || arguments.html.is_some();
-    match (!is_decided || wants_files).then(|| input.into_source()) {
-        Some(Some(source)) => {
-            let why = if is_decided { FOR_FILES } else { GAVE_UP };
-            answers.take(&followed.check_fully(source, why, arguments)?, arguments);
-        }
-        Some(None) if wants_files => {
+    let needs_full_check = !is_decided || wants_files;
+    if needs_full_check && let Some(source) = input.into_source() {
+        let why = if is_decided { FOR_FILES } else { GAVE_UP };
+        answers.take(&followed.check_fully(source, why, arguments)?, arguments);
+    } else {
+        if wants_files {
             console::tell("without a copy of standard input, no report or evidence is written");
-            answers.add(followed.answer(arguments));
         }
-        _ => answers.add(followed.answer(arguments)),
+        answers.add(followed.answer(arguments));
     }
     Ok(answers.close(arguments))
 }
@@ -101,13 +100,14 @@ enum Input {
 impl Input {
     /// `-` is standard input.
     fn open(path: &Path) -> Result<Self, Failure> {
-        Ok(match path.as_os_str() == "-" {
-            true => Input::Pipe(Piped::open()),
-            false => Input::File(Tail::open(path)?),
+        Ok(if path.as_os_str() == "-" {
+            Input::Pipe(Piped::open())
+        } else {
+            Input::File(Tail::open(path)?)
         })
     }
 
-    /// Hands on what there is, until `take` says that it is enough. Whether there was anything.
+    /// Passes the new bytes to `take` until it returns true. Returns whether there were any.
     fn read(&mut self, take: impl FnMut(&[u8]) -> Result<bool, Failure>) -> Result<bool, Failure> {
         match self {
             Input::File(tail) => tail.read(take),
@@ -115,7 +115,7 @@ impl Input {
         }
     }
 
-    /// Whether there will be no more. A file may always grow.
+    /// Whether the input has ended. A file may always grow.
     fn is_over(&self) -> bool {
         matches!(self, Input::Pipe(piped) if piped.is_over())
     }
@@ -128,7 +128,7 @@ impl Input {
         }
     }
 
-    /// All that there is, to be read again, if that is possible.
+    /// The whole input, to be read again. `None` if no copy of standard input could be kept.
     fn into_source(self) -> Option<Source> {
         match self {
             Input::File(tail) => Some(tail.into_source()),
@@ -140,7 +140,7 @@ impl Input {
 /// A history that was followed.
 struct Followed {
     name: String,
-    /// So many lines were read.
+    /// The number of lines that were read.
     lines: u64,
     end: LiveEnd,
     /// Whether its header has doubts or a misspelt key, which only the full check weighs.
@@ -148,8 +148,8 @@ struct Followed {
 }
 
 impl Followed {
-    /// Until the first violation, the end of the input, Ctrl-C, or as long a silence as was asked
-    /// for.
+    /// Follows a history until its first violation, the end of the input, Ctrl-C, or the silence of
+    /// `--until-quiet`.
     fn to_its_end(
         name: String,
         input: &mut Input,
@@ -158,7 +158,8 @@ impl Followed {
         let mut live = Live::new(name.clone(), &arguments.reading);
         let interrupts = interrupts();
         let mut silence = Duration::ZERO;
-        let (mut lines, mut is_last) = (0, false);
+        let mut lines = 0;
+        let mut is_last = false;
         loop {
             let read = input.read(|bytes| {
                 let fed = live.feed(bytes);
@@ -183,9 +184,9 @@ impl Followed {
             is_last = interrupted(&interrupts, input.pause());
         }
         let has_doubts = live.has_named_calls
-            || live
-                .header()
-                .is_some_and(|it| converted::has_doubts(it) || misspelt::keys(it).next().is_some());
+            || live.header().is_some_and(|header| {
+                converted::has_doubts(header) || misspelt::keys(header).next().is_some()
+            });
         // Unless a violation came first, the last line counts even without its end.
         lines += u64::from(live.violation().is_none());
         let end = live.finish()?;
@@ -229,9 +230,10 @@ impl Followed {
         let is_untested = completes_too_few(end.completed, end.operations, arguments.min_completed);
         let outcome = RunOutcome::of(end.verdict.standing(), false, is_untested);
         let text = format!("{}: {}\n", self.name, self.text(outcome));
-        match arguments.json {
-            true => terminal::verdict(&Answer::new(outcome, self.json(), None).to_line()),
-            false => terminal::verdict(&text),
+        if arguments.json {
+            terminal::verdict(&Answer::new(outcome, self.json(), None).to_line());
+        } else {
+            terminal::verdict(&text);
         }
         Case {
             name: self.name.clone(),
@@ -338,7 +340,8 @@ struct ViolationJson {
     line: Json,
 }
 
-/// Each message is a Ctrl-C. Without the means to hear it, Ctrl-C ends the program as ever.
+/// A channel with a message for each Ctrl-C. If no handler can be installed, Ctrl-C ends the
+/// program as usual.
 fn interrupts() -> Receiver<()> {
     let (interrupt, interrupts) = channel();
     thread::spawn(move || {
@@ -351,13 +354,13 @@ fn interrupts() -> Receiver<()> {
     interrupts
 }
 
-/// Waits until it is time to look again. Whether there was a Ctrl-C meanwhile.
+/// Waits for `pause`, and returns whether a Ctrl-C came meanwhile.
 fn interrupted(interrupts: &Receiver<()>, pause: Duration) -> bool {
     match interrupts.recv_timeout(pause) {
         Ok(()) => true,
         Err(RecvTimeoutError::Timeout) => false,
         Err(RecvTimeoutError::Disconnected) => {
-            thread::park_timeout(pause);
+            thread::sleep(pause);
             false
         }
     }

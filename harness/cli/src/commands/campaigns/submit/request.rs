@@ -34,7 +34,7 @@ const NOT_FOR_SHARDS: [&str; 7] = [
 const CARRIED_BYTES_MAX: usize = 120_000;
 
 /// What the command of the shards asks for.
-struct Asked {
+struct ShardCommand {
     /// One of its plans.
     plan: RunSpec,
     scenario: Option<PathBuf>,
@@ -52,7 +52,7 @@ pub(super) fn job(arguments: &CampaignArguments) -> Result<(Job, PathBuf), Failu
         .context("--on and --shards are needed")
         .map_err(Failure::usage)?;
     let mut words = arguments.command.clone();
-    if words.first().is_some_and(|it| it == "testimony") {
+    if words.first().is_some_and(|word| word == "testimony") {
         words.remove(0);
     }
     let asked = complete(&mut words)?;
@@ -70,12 +70,13 @@ pub(super) fn job(arguments: &CampaignArguments) -> Result<(Job, PathBuf), Failu
         scenario: asked
             .scenario
             .as_deref()
-            .map(|it| carried(it, &mut words))
+            .map(|file| carried(file, &mut words))
             .transpose()?,
         words,
-        regressions: match engine == EngineKind::Kubernetes && asked.tries_regressions {
-            true => carried_regressions()?,
-            false => None,
+        regressions: if engine == EngineKind::Kubernetes && asked.tries_regressions {
+            carried_regressions()?
+        } else {
+            None
         },
         variables: BTreeMap::new(),
         kubernetes: KubernetesOptions {
@@ -100,13 +101,14 @@ pub(super) fn job(arguments: &CampaignArguments) -> Result<(Job, PathBuf), Failu
 }
 
 /// Reads the command, and adds what all shards need alike.
-fn complete(words: &mut Vec<String>) -> Result<Asked, Failure> {
+fn complete(words: &mut Vec<String>) -> Result<ShardCommand, Failure> {
     let refuse = |why: &str| Err(Failure::usage(anyhow!("{why}")));
-    let options = words.iter().take_while(|it| *it != "--");
-    let options = Vec::from_iter(options.filter_map(|it| it.split('=').next().map(str::to_owned)));
+    let options = words.iter().take_while(|word| *word != "--");
+    let options =
+        Vec::from_iter(options.filter_map(|word| word.split('=').next().map(str::to_owned)));
     if let Some(option) = options
         .iter()
-        .find(|it| NOT_FOR_SHARDS.contains(&it.as_str()))
+        .find(|option| NOT_FOR_SHARDS.contains(&option.as_str()))
     {
         return refuse(&format!(
             "the command of a campaign's shards cannot have {option}"
@@ -115,7 +117,7 @@ fn complete(words: &mut Vec<String>) -> Result<Asked, Failure> {
     let wrong = "what follows `--` must begin with run, hunt or simulate";
     if !words
         .first()
-        .is_some_and(|it| ["run", "hunt", "simulate"].contains(&it.as_str()))
+        .is_some_and(|word| ["run", "hunt", "simulate"].contains(&word.as_str()))
     {
         return refuse(wrong);
     }
@@ -124,45 +126,48 @@ fn complete(words: &mut Vec<String>) -> Result<Asked, Failure> {
         |error: clap::Error| anyhow!("{}", error.to_string().trim_start_matches("error: ").trim());
     let length = |range: &std::ops::Range<u64>| range.end - range.start;
     let asked = match parsed.map_err(described).map_err(Failure::usage)?.command {
-        Command::Run(it) if it.seeds.is_none() && it.interleavings.is_none() => {
+        Command::Run(arguments)
+            if arguments.seeds.is_none() && arguments.interleavings.is_none() =>
+        {
             return refuse("one run cannot be shared; give `run` --seeds or --interleavings");
         }
-        Command::Run(it) => Asked {
-            plan: run::sample(&it)?,
-            scenario: it.choice().scenario(),
-            runs: it
+        Command::Run(arguments) => ShardCommand {
+            plan: run::sample(&arguments)?,
+            scenario: arguments.choice().scenario(),
+            runs: arguments
                 .seeds
                 .iter()
-                .chain(&it.interleavings)
+                .chain(&arguments.interleavings)
                 .map(length)
                 .reduce(u64::saturating_mul),
-            pairs: it.overrides.variables.clone(),
-            tries_regressions: !it.no_regressions,
+            pairs: arguments.overrides.variables.clone(),
+            tries_regressions: !arguments.no_regressions,
         },
-        Command::Hunt(it) => {
-            let (plan, scenario) = hunt::sample(&it)?;
-            if it.seed_range().0.is_none() {
+        Command::Hunt(arguments) => {
+            let (plan, scenario) = hunt::sample(&arguments)?;
+            let seeds = arguments.seed_range();
+            if seeds.first.is_none() {
                 words.insert(1, format!("--seed={}", plan.seed));
             }
-            Asked {
+            ShardCommand {
                 plan,
                 scenario,
-                runs: it.seed_range().1,
-                pairs: it.overrides.variables.clone(),
-                tries_regressions: !it.no_regressions,
+                runs: seeds.count,
+                pairs: arguments.overrides.variables.clone(),
+                tries_regressions: !arguments.no_regressions,
             }
         }
-        Command::Simulate(it) => Asked {
-            plan: simulate::sample(&it)?,
-            runs: Some(length(&it.seeds)),
-            scenario: it.choice().scenario(),
+        Command::Simulate(arguments) => ShardCommand {
+            plan: simulate::sample(&arguments)?,
+            runs: Some(length(&arguments.seeds)),
+            scenario: arguments.choice().scenario(),
             pairs: Vec::new(),
             tries_regressions: false,
         },
         _ => return refuse(wrong),
     };
     // A shard that stopped at its first finding would leave seeds that no other shard has.
-    if !options.iter().any(|it| it == "--keep-going") {
+    if !options.iter().any(|option| option == "--keep-going") {
         words.insert(1, "--keep-going".to_owned());
     }
     Ok(asked)
@@ -174,15 +179,13 @@ fn check_fit(
     runs: Option<u64>,
     shards: u64,
 ) -> Result<(), Failure> {
-    let (lab, is_on_kubernetes) = (
-        plan.lab_kind(),
-        arguments.on == Some(EngineKind::Kubernetes),
-    );
+    let lab = plan.lab_kind();
+    let is_on_kubernetes = arguments.on == Some(EngineKind::Kubernetes);
     let has_pod_options = arguments.privileged
         || !arguments.secrets.is_empty()
         || arguments.namespace.is_some()
         || arguments.context.is_some();
-    let why = if let Some(runs) = runs.filter(|it| *it < shards) {
+    let why = if let Some(runs) = runs.filter(|runs| *runs < shards) {
         format!("{} are too few for {shards} shards", counted(runs, "run"))
     } else if lab.row().nodes == NodeSource::Running && shards > 1 {
         format!("the {lab} lab has one cluster, which shards side by side would disturb")
@@ -203,7 +206,8 @@ fn check_fit(
     Err(Failure::usage(anyhow!(why)))
 }
 
-/// The scenario travels in the job, so all shards get the same, and no image has to contain it.
+/// Returns the scenario's name and text for the job, and adds the name to the command if it is
+/// missing. All shards then get the same scenario, and no image has to contain it.
 fn carried(path: &Path, words: &mut Vec<String>) -> Result<(String, String), Failure> {
     let name = path.display().to_string();
     let text = fs::read_to_string(path).with_context(|| format!("{name} cannot be read"));
@@ -216,15 +220,16 @@ fn carried(path: &Path, words: &mut Vec<String>) -> Result<(String, String), Fai
     }
     if !words[1..]
         .iter()
-        .take_while(|it| *it != "--")
-        .any(|it| *it == name)
+        .take_while(|word| *word != "--")
+        .any(|word| *word == name)
     {
         words.insert(1, name.clone());
     }
     Ok((name, text))
 }
 
-/// The regressions travel too, since an image that lacked them would pass without them.
+/// The regressions as JSON for the job, since a shard whose image lacked them would pass without
+/// trying them.
 fn carried_regressions() -> Result<Option<String>, Failure> {
     let mut files = BTreeMap::new();
     for path in regressions::files() {
@@ -248,11 +253,12 @@ fn carried_regressions() -> Result<Option<String>, Failure> {
 fn settle_variables(job: &mut Job, mut plan: RunSpec, pairs: &[String]) -> Result<(), Failure> {
     plan.name_passwords();
     let names = plan.secret_names();
-    // A secret that only the cluster has cannot be in the job, and no text has this value.
+    // A secret that is not set here cannot be in the job, so it gets a value that occurs in no
+    // text.
     let known = |name: &str| {
         env::var(name)
             .ok()
-            .filter(|it| !it.is_empty())
+            .filter(|value| !value.is_empty())
             .or(Some("\0".repeat(8)))
     };
     let secrets: Secrets = plan.secrets(&known).map_err(Failure::usage)?;
@@ -260,14 +266,18 @@ fn settle_variables(job: &mut Job, mut plan: RunSpec, pairs: &[String]) -> Resul
     job.variables = variables
         .filter(|(name, _)| env::var_os(name).is_some())
         .collect();
-    let is_secret = |pair: &String| pair.split('=').next().is_some_and(|it| names.contains(it));
+    let is_secret = |pair: &String| {
+        pair.split('=')
+            .next()
+            .is_some_and(|name| names.contains(name))
+    };
     let environment = job.environment();
     let mut texts = job
         .words
         .iter()
         .chain(&job.slurm.sbatch)
         .chain(environment.values());
-    if pairs.iter().any(is_secret) || texts.any(|it| secrets.occur_in(it)) {
+    if pairs.iter().any(is_secret) || texts.any(|text| secrets.occur_in(text)) {
         let why = anyhow!(
             "the command, the scenario or a variable holds a secret, and a job is not secret"
         );

@@ -26,11 +26,13 @@ pub(super) struct LabChoice<'a> {
 }
 
 impl<'a> LabChoice<'a> {
-    /// A process that is `inside` of its namespaces has no choice any more.
+    /// Reads the scenario and the options. The lab is open unless one is named, or this process is
+    /// already `inside` its namespaces.
     pub(super) fn of(arguments: &'a HuntArguments, inside: bool) -> Result<Self, Failure> {
-        let ((seed, runs), scenario) = (arguments.seed_range(), arguments.choice().scenario());
+        let seeds = arguments.seed_range();
+        let scenario = arguments.choice().scenario();
         let typed = Draft {
-            seed,
+            seed: seeds.first,
             ..arguments.draft()?
         };
         let mut draft = scenario_file::over(scenario.as_deref(), typed)?;
@@ -41,7 +43,7 @@ impl<'a> LabChoice<'a> {
         let options = HuntOptions {
             method: Method::Hunt,
             duration: arguments.duration,
-            runs,
+            runs: seeds.count,
             keep_going: arguments.keep_going,
             no_regressions: arguments.no_regressions,
             no_audit: arguments.no_audit,
@@ -66,7 +68,8 @@ impl<'a> LabChoice<'a> {
         if let Some(setup) = self.in_first_of(&strongest_first(), Vec::new()) {
             return Ok(setup);
         }
-        // The target's usual lab says best what is wrong.
+        // The lab is named, or none fits. In that case the target's default lab gives the clearest
+        // error.
         let mut setup = self.setup(self.draft.clone())?;
         setup.weaker_lab = self.weaker_lab.to_vec();
         Ok(setup)
@@ -173,7 +176,7 @@ fn machine_obstacle(lab: LabKind) -> Option<String> {
     }
 }
 
-/// What keeps a hunt out of a lab, with its own words.
+/// Why a hunt cannot use a lab, with the error's message.
 enum Obstacle<'a> {
     Scenario(&'a str),
     Machine(&'a str),

@@ -34,8 +34,9 @@ pub(super) fn show(
     planning::targets::find_server(&mut plan)?;
     let virtual_run = VirtualRun::prepare(&plan, Some(earlier))?;
     let (run, mut text) = virtual_run.stop_at(when, &arguments.limits)?;
-    let (mut nodes, first) = (plan.node_names(), run.processes().next().map(|it| it.0));
-    nodes.sort_by_key(|it| Some(it) != first.as_ref());
+    let mut nodes = plan.node_names();
+    let first = run.processes().next().map(|(node, _)| node);
+    nodes.sort_by_key(|node| Some(node) != first.as_ref());
     text.extend(nodes.iter().map(|node| describe(&run, node)));
     terminal::answer(&secrets.redact(&text))?;
     match &arguments.exec {
@@ -49,15 +50,19 @@ pub(super) fn show(
 
 fn describe(run: &StoppedRun, node: &NodeName) -> String {
     let mut text = String::new();
-    for (_, it) in run.processes().filter(|it| it.0 == *node) {
-        text += &format!("  process  {}  {}\n", it.process, it.command.trim_end());
-        let attached_to = |command| debugger::attached_to(command, it.process, it.thread);
+    for (_, process) in run.processes().filter(|(owner, _)| owner == node) {
+        text += &format!(
+            "  process  {}  {}\n",
+            process.process,
+            process.command.trim_end()
+        );
+        let attached_to = |command| debugger::attached_to(command, process.process, process.thread);
         text += &format!("  attach   {}\n", attached_to("gdb"));
-        if it
+        if process
             .command
             .split(' ')
             .next()
-            .is_some_and(|it| it.contains("python"))
+            .is_some_and(|program| program.contains("python"))
         {
             text += &format!("           {}\n", attached_to("py-spy dump"));
         }
@@ -69,11 +74,13 @@ fn describe(run: &StoppedRun, node: &NodeName) -> String {
     )
 }
 
-/// A command may fail on some nodes, since only one of them stands in the function of interest.
+/// Runs the command of `--exec` on each live node. One success is enough, since only one node may
+/// be stopped in the function of interest.
 fn execute(command: &str, run: &StoppedRun, nodes: &[NodeName]) -> Result<(), Failure> {
-    let (mut has_run, mut has_succeeded) = (false, false);
+    let mut has_run = false;
+    let mut has_succeeded = false;
     for node in nodes {
-        let Some((_, process)) = run.processes().find(|it| it.0 == *node) else {
+        let Some((_, process)) = run.processes().find(|(owner, _)| owner == node) else {
             continue;
         };
         // These values are numbers and names of our own, so they need no quotes.
@@ -98,7 +105,8 @@ fn execute(command: &str, run: &StoppedRun, nodes: &[NodeName]) -> Result<(), Fa
 
 fn await_enter() {
     console::tell("\nattach from another terminal; Enter or Ctrl-C ends the nodes");
-    let (input, mut byte) = (io::stdin(), [0]);
+    let input = io::stdin();
+    let mut byte = [0];
     while interrupts::count() == 0 && byte != *b"\n" {
         if poll(&mut [PollFd::new(&input, PollFlags::IN)], Some(&INTERVAL)) == Ok(1)
             && rustix::io::read(&input, &mut byte) != Ok(1)

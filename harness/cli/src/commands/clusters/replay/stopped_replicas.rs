@@ -15,7 +15,8 @@ use crate::running::stopping::{self, Occasion, When};
 use crate::shell::console;
 use crate::shell::failure::Failure;
 
-/// A disk holds a whole log, which would fill the screen.
+/// A replica's disk that is longer than this may be shown only with `--verbose`, since it holds a
+/// whole log.
 const DISK_BYTES: usize = 600;
 
 pub(super) fn show(
@@ -32,14 +33,13 @@ pub(super) fn show(
     let (_place, folder) = stopping::scratch(plan)?;
     let end = simulation::perform(Simulator::BUNDLED, plan, &folder)?;
     let is_same = |name| fs::read(folder.file(name)).ok() == fs::read(earlier.file(name)).ok();
-    console::tell(match is_same("history.jsonl") && is_same("status.jsonl") {
-        true => "the same run as recorded, byte for byte",
-        false => {
-            "warning: this is not the recorded run: its files or Testimony have changed\n\
+    console::tell(if is_same("history.jsonl") && is_same("status.jsonl") {
+        "the same run as recorded, byte for byte"
+    } else {
+        "warning: this is not the recorded run: its files or Testimony have changed\n\
              --stop-at takes its finding and its numbers from this replay"
-        }
     });
-    let length = end.costs.as_ref().map_or(Nanos::ZERO, |it| it.length);
+    let length = end.costs.as_ref().map_or(Nanos::ZERO, |costs| costs.length);
     let (standstill, words) = stop(
         when.find(&folder, Ok(end), &arguments.limits)?,
         plan,
@@ -74,15 +74,20 @@ fn stop(
         Occasion::Log(node, text) => {
             let found = run_to(Breakpoint::Log(node.clone(), text.clone()))?;
             let found = found.ok_or_else(|| stopping::never_logged(node.as_ref(), &text))?;
-            let node = found.node.as_ref().map_or("a node", |it| it.as_str());
+            let node = found.node.as_ref().map_or("a node", |node| node.as_str());
             let words = format!("before {node} logs {text:?}");
             (found, words)
         }
-        // A crash takes its state with it. Any other finding shows in the state after its event.
-        Occasion::Found(it) if it.kind == FindingKind::Crash => {
-            (at(it.time)?, format!("before the crash: {}", it.text))
-        }
-        Occasion::Found(it) => (at(Nanos(it.time.0 + 1))?, stopping::at_finding(&it)),
+        // Stop before a crash, which destroys the node's state. Any other finding shows in the
+        // state after its event.
+        Occasion::Found(finding) if finding.kind == FindingKind::Crash => (
+            at(finding.time)?,
+            format!("before the crash: {}", finding.text),
+        ),
+        Occasion::Found(finding) => (
+            at(Nanos(finding.time.0 + 1))?,
+            stopping::at_finding(&finding),
+        ),
     })
 }
 
@@ -92,24 +97,26 @@ fn print(replica: &StoppedReplica) -> Result<(), Failure> {
         Some(_) if replica.is_paused => " is paused",
         Some(_) => "",
     };
-    let view = replica.view.and_then(|it| serde_json::to_string(&it).ok());
+    let view = replica
+        .view
+        .and_then(|view| serde_json::to_string(&view).ok());
     // Without a store, as in a register, the disk is all that shows the values.
     let has_store = replica.store.is_some() || replica.view.is_none();
     let long_disk = replica
         .disk
         .as_ref()
-        .filter(|it| has_store && it.len() > DISK_BYTES);
-    let size = long_disk.map(|it| format!("{} bytes, which --verbose shows", it.len()));
+        .filter(|disk| has_store && disk.len() > DISK_BYTES);
+    let size = long_disk.map(|disk| format!("{} bytes, which --verbose shows", disk.len()));
     let disk = size.or_else(|| replica.disk.clone());
     let rows = [("view", &view), ("store", &replica.store), ("disk", &disk)];
     let rows = rows
         .iter()
-        .filter_map(|(word, it)| Some(format!("  {word:<6} {}\n", it.as_ref()?)));
+        .filter_map(|(word, text)| Some(format!("  {word:<6} {}\n", text.as_ref()?)));
     terminal::answer(&format!(
         "\n{}{state}\n{}",
         replica.node,
         String::from_iter(rows)
     ))?;
-    long_disk.inspect(|it| console::detail(it));
+    long_disk.inspect(|disk| console::detail(disk));
     Ok(())
 }

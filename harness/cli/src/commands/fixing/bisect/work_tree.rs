@@ -12,7 +12,7 @@ const OF_THE_CALLER: [&str; 3] = ["GIT_DIR", "GIT_INDEX_FILE", "GIT_WORK_TREE"];
 pub(super) struct WorkTree {
     /// Where the command was typed.
     here: PathBuf,
-    /// The way from the top of the repository to there.
+    /// The path from the top of the repository to `here`.
     prefix: String,
     top: TempDir,
     /// The two ends of the range.
@@ -21,7 +21,7 @@ pub(super) struct WorkTree {
 }
 
 impl WorkTree {
-    /// Makes one for a range such as `v1.2..HEAD`.
+    /// Creates a temporary work tree for a range such as `v1.2..HEAD`.
     pub(super) fn new(range: &str) -> Result<Self> {
         let here = std::env::current_dir()?;
         let ends = range.split_once("..").filter(|(good, _)| !good.is_empty());
@@ -36,7 +36,8 @@ impl WorkTree {
             )
             .with_context(|| format!("{name} is no commit"))
         };
-        let (good, bad) = (commit(good)?, commit(bad)?);
+        let good = commit(good)?;
+        let bad = commit(bad)?;
         let is_ancestor = git(&here, &["merge-base", "--is-ancestor", &good, &bad]).is_ok();
         ensure!(
             is_ancestor && good != bad,
@@ -128,7 +129,8 @@ fn git(folder: &Path, words: &[&str]) -> Result<String> {
     run("git", folder, words).with_context(|| format!("git {}", words[0]))
 }
 
-/// What a program prints. An error has the last lines of its complaint.
+/// Runs a program, and returns its standard output. An error has the last lines of its standard
+/// error.
 fn run(program: &str, folder: &Path, words: &[&str]) -> Result<String> {
     #[expect(
         clippy::disallowed_methods,
