@@ -44,8 +44,11 @@ impl Value {
             return None;
         };
         // The keywords of EDN keep their colon.
-        let is_it = |key: &str| key == name || key.strip_prefix(':') == Some(name);
-        members.iter().find(|it| is_it(&it.0)).map(|it| &it.1)
+        let has_name = |key: &str| key == name || key.strip_prefix(':') == Some(name);
+        members
+            .iter()
+            .find(|(key, _)| has_name(key))
+            .map(|(_, value)| value)
     }
 
     /// A list value.
@@ -81,7 +84,7 @@ impl Value {
         }
     }
 
-    /// Whether there is nothing in it that has several forms.
+    /// Whether the value contains no map and no `Number`, and so has only one form.
     fn is_canonical(&self) -> bool {
         match self {
             Value::Map(_) | Value::Number(_) => false,

@@ -12,10 +12,13 @@ use crate::value::Value;
 /// A number with more digits than this before or behind its point is written with an exponent.
 const DIGITS_WRITTEN_OUT: i64 = 40;
 
-/// The value of a number in JSON's notation, the same for all that are equal: an integer if it is
-/// one that fits, else the shortest text. One whose exponent has no end is left as it is.
+/// The canonical form of a JSON number: an integer if it is one that fits, else the shortest text.
+/// A number whose exponent overflows is left as it is.
 pub(crate) fn canonical(number: &str) -> Value {
-    Decimal::parse(number).map_or_else(|| Value::Number(Arc::from(number)), |it| it.value())
+    Decimal::parse(number).map_or_else(
+        || Value::Number(Arc::from(number)),
+        |decimal| decimal.value(),
+    )
 }
 
 /// A number as `digits * 10^exponent`, the digits without zeros at either end; none for zero.
@@ -99,7 +102,7 @@ fn billionths_from_0(text: &str) -> Option<i128> {
     if whole.is_empty()
         || ![whole, part]
             .iter()
-            .all(|it| it.bytes().all(|b| b.is_ascii_digit()))
+            .all(|digits| digits.bytes().all(|byte| byte.is_ascii_digit()))
     {
         return None;
     }

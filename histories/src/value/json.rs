@@ -16,13 +16,13 @@ pub(crate) fn value(out: &mut Vec<u8>, given: &Value) {
         Value::List(items) => list(out, items, value),
         Value::Map(entries) => {
             out.push(b'{');
-            for (i, (key, item)) in entries.iter().enumerate() {
+            for (i, (key, element)) in entries.iter().enumerate() {
                 if i > 0 {
                     out.push(b',');
                 }
                 string(out, key);
                 out.push(b':');
-                value(out, item);
+                value(out, element);
             }
             out.push(b'}');
         }
@@ -64,11 +64,11 @@ fn escape(out: &mut Vec<u8>, byte: u8) {
 
 pub(crate) fn list<T>(out: &mut Vec<u8>, items: &[T], mut write: impl FnMut(&mut Vec<u8>, &T)) {
     out.push(b'[');
-    for (i, item) in items.iter().enumerate() {
+    for (i, element) in items.iter().enumerate() {
         if i > 0 {
             out.push(b',');
         }
-        write(out, item);
+        write(out, element);
     }
     out.push(b']');
 }
