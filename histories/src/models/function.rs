@@ -167,8 +167,8 @@ impl Function {
         }
     }
 
-    /// Whether it is the `drain` of a queue: as many dequeues as it returns elements. Recordings
-    /// have it; in the history that they make the dequeues stand in its place.
+    /// Whether the function is the `drain` of a queue: as many dequeues as it returns elements.
+    /// Recordings have it; in the history that they make the dequeues stand in its place.
     pub fn is_drain(&self) -> bool {
         matches!(self, Function::Other(word) if **word == *"drain")
     }

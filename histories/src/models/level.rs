@@ -30,7 +30,7 @@ pub enum Rule {
 /// The order between transactions that a level respects besides their dependencies.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Precedence {
-    /// None.
+    /// No order besides the dependencies.
     Free,
     /// The order within each process.
     Session,
@@ -38,6 +38,13 @@ pub enum Precedence {
     PerKey,
     /// Real time.
     RealTime,
+}
+
+/// The definition of one isolation level.
+struct LevelRow {
+    name: &'static str,
+    rule: Rule,
+    precedence: Precedence,
 }
 
 /// Makes the enum and its rows from one list, so that they cannot disagree.
@@ -50,8 +57,11 @@ macro_rules! levels {
         }
 
         const LEVELS: &[Level] = &[$(Level::$variant),*];
-        const ROWS: &[(&str, Rule, Precedence)] =
-            &[$(($name, Rule::$rule, Precedence::$precedence)),*];
+        const ROWS: &[LevelRow] = &[$(LevelRow {
+            name: $name,
+            rule: Rule::$rule,
+            precedence: Precedence::$precedence,
+        }),*];
     };
 }
 
@@ -113,7 +123,7 @@ impl Level {
 
     /// The word in a header and on the command line.
     pub fn name(self) -> &'static str {
-        ROWS[self as usize].0
+        ROWS[self as usize].name
     }
 
     /// The level of that name or alias, in any case, with `-`, `_` or spaces between its words.
@@ -122,17 +132,19 @@ impl Level {
         let word = word.replace(['_', ' '], "-");
         let own = LEVELS.iter().map(|level| (level.name(), *level));
         let mut names = own.chain(ALIASES.iter().copied());
-        names.find(|(name, _)| *name == word).map(|row| row.1)
+        names
+            .find(|(name, _)| *name == word)
+            .map(|(_, level)| level)
     }
 
     /// The rule that defines the level's forbidden anomalies.
     pub fn rule(self) -> Rule {
-        ROWS[self as usize].1
+        ROWS[self as usize].rule
     }
 
-    /// The order that it respects.
+    /// The order between transactions that the level respects.
     pub fn precedence(self) -> Precedence {
-        ROWS[self as usize].2
+        ROWS[self as usize].precedence
     }
 
     /// Whether every history that keeps this level keeps the other.
@@ -142,7 +154,7 @@ impl Level {
 }
 
 impl Rule {
-    /// Whether it forbids all that the other forbids.
+    /// Whether this rule forbids all that the other forbids.
     pub fn implies(self, other: Rule) -> bool {
         let next: &[Rule] = match self {
             Rule::ReadUncommitted => &[],
@@ -160,7 +172,7 @@ impl Rule {
 }
 
 impl Precedence {
-    /// Whether it orders every pair that the other orders.
+    /// Whether this precedence orders every pair that the other orders.
     pub fn implies(self, other: Precedence) -> bool {
         self == other || self == Precedence::RealTime || other == Precedence::Free
     }
@@ -177,7 +189,7 @@ impl FromStr for Level {
 
     fn from_str(word: &str) -> Result<Self, String> {
         Level::from_name(word).ok_or_else(|| {
-            let names: Vec<&str> = ROWS.iter().map(|row| row.0).collect();
+            let names: Vec<&str> = ROWS.iter().map(|row| row.name).collect();
             format!("no level is called {word:?}; use {}", names.join(", "))
         })
     }
@@ -193,7 +205,11 @@ mod tests {
             assert_eq!(level.name().to_uppercase().parse(), Ok(level));
             assert!(Level::StrictSerializable.implies(level));
             assert!(level.implies(Level::ReadUncommitted));
-            assert!(!LEVELS[place + 1..].iter().any(|it| level.implies(*it)));
+            assert!(
+                !LEVELS[place + 1..]
+                    .iter()
+                    .any(|later| level.implies(*later))
+            );
         }
     }
 }

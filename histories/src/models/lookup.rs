@@ -83,7 +83,8 @@ impl Model {
             f if self == Model::Own => return Some(f.clone()),
             Function::Other(word) if !f.is_drain() => {
                 let mut synonyms = self.row().synonyms.iter();
-                &synonyms.find(|(synonym, _)| **synonym == **word)?.1
+                let (_, meant) = synonyms.find(|(synonym, _)| **synonym == **word)?;
+                meant
             }
             f => f,
         };

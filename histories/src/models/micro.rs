@@ -51,7 +51,7 @@ impl Verb {
         })
     }
 
-    /// Whether its value is an answer.
+    /// Whether the micro-operation's value is an answer.
     #[inline]
     pub fn reads(self) -> bool {
         matches!(self, Verb::Read | Verb::Select)
@@ -63,7 +63,7 @@ impl Verb {
 pub struct Micro {
     /// The kind of access.
     pub verb: Verb,
-    /// Its key, or its predicate.
+    /// The micro-operation's key, or its predicate.
     pub key: Value,
     /// The value written or read: null in a read's call, for an absent key and for a delete.
     pub value: Value,
@@ -117,7 +117,7 @@ impl Micro {
         Micro::encode(&asked)
     }
 
-    /// Whether it makes its key absent, as a write of null does too.
+    /// Whether the micro-operation makes its key absent, as a write of null does too.
     pub fn deletes(&self) -> bool {
         matches!(self.verb, Verb::Delete | Verb::Write) && self.value == Value::Null
     }
@@ -145,7 +145,8 @@ impl Micro {
         }
     }
 
-    /// Whether it is a predicate read that must find a row with this key and value.
+    /// Whether the micro-operation is a predicate read that must find a row with this key and
+    /// value.
     pub fn selects(&self, key: &Value, value: &Value) -> bool {
         self.query().is_some_and(|(predicate, database)| {
             predicate.admits(value) && (database.is_none() || database == database_of(key))
@@ -170,7 +171,7 @@ pub(crate) fn rows_of(value: &Value) -> Option<Vec<(Value, Value)>> {
     };
     let entry = |(text, value): &(Arc<str>, Value)| {
         let key = text.parse().ok().map(Value::Int);
-        let key = key.filter(|it| it.to_string() == **text);
+        let key = key.filter(|number| number.to_string() == **text);
         (key.unwrap_or(Value::Str(Arc::clone(text))), value.clone())
     };
     match value {
@@ -206,7 +207,7 @@ impl Predicate {
     /// The predicate that a value spells.
     pub fn of(value: &Value) -> Option<Self> {
         let is = |value: &Value, word: &str| match value {
-            Value::Str(it) => it.trim_start_matches(':') == word,
+            Value::Str(text) => text.trim_start_matches(':') == word,
             _ => false,
         };
         if *value == Value::Null {
@@ -243,7 +244,7 @@ pub struct Transfer {
     pub from: Value,
     /// The account that receives.
     pub to: Value,
-    /// How much.
+    /// The amount that is transferred.
     pub amount: i64,
 }
 
@@ -253,15 +254,19 @@ impl Transfer {
         let Value::Map(entries) = value else {
             return None;
         };
-        let part = |name: &str| Some(entries.iter().find(|it| *it.0 == *name)?.1.clone());
+        let part = |name: &str| {
+            let (_, value) = entries.iter().find(|(key, _)| **key == *name)?;
+            Some(value.clone())
+        };
         let Value::Int(amount) = part("amount")? else {
             return None;
         };
-        let (from, to) = (part("from")?, part("to")?);
+        let from = part("from")?;
+        let to = part("to")?;
         Some(Transfer { from, to, amount })
     }
 
-    /// Its `value`.
+    /// The transfer as the `value` of an event.
     pub fn encode(&self) -> Value {
         Value::Map(Arc::from([
             (Arc::from("amount"), Value::Int(self.amount)),

@@ -116,7 +116,7 @@ impl Promise {
     pub fn fitting(self, model: Model) -> Result<Self, String> {
         let all = Promise::all_for(model);
         let advice = match model {
-            _ if all.iter().any(|it| it.word() == self.word()) => return Ok(self),
+            _ if all.iter().any(|promise| promise.word() == self.word()) => return Ok(self),
             Model::Txn => "transactions have a level instead (--level)".to_owned(),
             _ => choices(&all),
         };
@@ -130,7 +130,7 @@ impl Promise {
         (self != Promise::Linearizable).then_some(self)
     }
 
-    /// Whether it demands that a queue delivers every element, in any order.
+    /// Whether the promise demands that a queue delivers every element, in any order.
     pub fn is_of_delivery(self) -> bool {
         matches!(self, Promise::AtLeastOnce | Promise::AtLeastOnceAcked)
     }
@@ -180,7 +180,10 @@ impl Promise {
 }
 
 fn choices(promises: &[Promise]) -> String {
-    let names: Vec<String> = promises.iter().map(|it| format!("\"{it}\"")).collect();
+    let names: Vec<String> = promises
+        .iter()
+        .map(|promise| format!("\"{promise}\""))
+        .collect();
     format!("use one of {}", names.join(", "))
 }
 
@@ -231,7 +234,7 @@ impl FromStr for Promise {
             "lease" => span().map(Promise::Lease),
             _ => {
                 let name = trimmed.to_ascii_lowercase().replace([' ', '_'], "-");
-                let known = KINDS.into_iter().find(|it| it.word() == name);
+                let known = KINDS.into_iter().find(|promise| promise.word() == name);
                 known.ok_or_else(|| format!("unknown promise {text:?}: {}", choices(&KINDS)))
             }
         }

@@ -61,24 +61,24 @@ pub(crate) enum Takes {
     Needed(Shape),
     /// A value of this shape, or null or nothing.
     Optional(Shape),
-    /// Nothing, null or 1; it means this number.
+    /// No argument, null or 1. The call adds this number.
     Step(i64),
-    /// A number of such steps; nothing or null is one.
+    /// A count, which is 1 if it is absent or null. The call adds the count times this number.
     Steps(i64),
 }
 
 /// The answer that a completed function returns.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Tells {
-    /// Nothing that counts.
+    /// The function has no answer that is judged.
     Nothing,
-    /// Under `value`.
+    /// An answer of this shape in the field `value`.
     Value(Shape),
-    /// Under `result`; null past the end. The answer to a call with an optional offset.
+    /// The element at the call's offset, in the field `result`; null past the end.
     Element,
-    /// Under `result`, if it tells anything.
+    /// An optional answer of this shape in the field `result`.
     Result(Shape),
-    /// Whether it matched, and what it found instead.
+    /// Whether a compare-and-set matched, and otherwise the value that it found.
     Comparison,
 }
 
@@ -102,7 +102,7 @@ pub(crate) enum Shape {
 }
 
 impl Shape {
-    /// Whether a value looks like that.
+    /// Whether a value has this shape.
     pub(crate) fn admits(self, value: &Value) -> bool {
         match self {
             Shape::Any => true,
@@ -127,7 +127,7 @@ impl Shape {
         }
     }
 
-    /// The value, or if it has another shape, one that has this.
+    /// Returns the value if it has this shape, and otherwise an example that does.
     pub(crate) fn like(self, value: Value) -> Value {
         match self {
             _ if self.admits(&value) => value,
