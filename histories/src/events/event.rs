@@ -23,11 +23,11 @@ pub enum Process {
 pub enum Kind {
     /// The call was made.
     Invoke,
-    /// It happened, and here is its answer.
+    /// The operation happened, and here is its answer.
     Ok,
-    /// It did not happen and never will.
+    /// The operation did not happen and never will.
     Fail,
-    /// Its outcome is unknown: it may take effect at any later time, or never.
+    /// The operation's outcome is unknown: it may take effect at any later time, or never.
     Info,
 }
 
@@ -38,7 +38,7 @@ pub struct Call {
     pub f: Function,
     /// The object it was called on; absent means the history's only object.
     pub key: Option<Value>,
-    /// Its argument, if the function has one.
+    /// The operation's argument, if the function has one.
     pub value: Option<Value>,
 }
 
@@ -62,17 +62,17 @@ pub type Extra = Box<[(Arc<str>, Value)]>;
 /// One event as it stands in a file.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Event {
-    /// Its number in the recording.
+    /// The event's number in the recording.
     pub index: u64,
     /// Nanoseconds since the run's start, on one monotonic clock.
     pub time: Option<u64>,
     /// The process.
     pub process: Process,
-    /// Whether it is a call or what became of it.
+    /// Whether the event is a call, or which kind of completion.
     pub kind: Kind,
     /// The function called.
     pub f: Function,
-    /// On which object.
+    /// The object that the function was called on.
     pub key: Option<Value>,
     /// The argument, or the value read.
     pub value: Option<Value>,
@@ -110,12 +110,12 @@ impl Event {
         }
     }
 
-    /// Whether a client called or was answered; all else is kept, and never judged.
+    /// Whether the event belongs to a numbered client. Other events are kept, but never judged.
     pub(crate) fn is_of_client(&self) -> bool {
         matches!(self.process, Process::Client(_))
     }
 
-    /// Whether a client calls.
+    /// Whether the event is a client's invocation.
     pub(crate) fn is_call(&self) -> bool {
         self.kind == Kind::Invoke && self.is_of_client()
     }

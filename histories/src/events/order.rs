@@ -1,4 +1,4 @@
-//! Times in the order of events, and events in the order of times.
+//! Sorts events by time, and adjusts times so that they agree with the order of events.
 
 use std::borrow::Cow;
 use std::sync::Arc;
@@ -7,7 +7,7 @@ use crate::events::event::{Event, Kind, Process};
 use crate::events::recording::Recording;
 use crate::value::Value;
 
-/// The key under which a raised time keeps what was recorded.
+/// The field that keeps an event's original time after that time was raised.
 pub(crate) const TIME_RECORDED: &str = "time_recorded";
 
 impl Recording {
@@ -31,14 +31,14 @@ impl Recording {
     }
 }
 
-/// Nothing where there is nothing: recordings that come from no file have no places.
+/// The items at these indices. A recording without a file has no lines, so `items` may be empty.
 fn reordered<T: Clone>(items: &[T], places: impl Iterator<Item = usize>) -> Vec<T> {
     places
         .filter_map(|index| items.get(index).cloned())
         .collect()
 }
 
-/// Gives events whose lines alone are ordered times that say the same order.
+/// Raises the times of events that are ordered by their lines, until both orders agree.
 ///
 /// A time that goes backwards is raised to the latest so far. Equal times mean "concurrent" in JSON
 /// lines, so a call that follows the return of another process must come later than it: it is
@@ -57,13 +57,13 @@ pub(crate) struct Raise {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 enum Returned {
     #[default]
-    Nobody,
+    None,
     One(u64),
     Several,
 }
 
 impl Raise {
-    /// The event at its time; to be called with each event in order.
+    /// Returns the event, with its time raised if needed. Call it for each event in order.
     pub(crate) fn event<'a>(&mut self, event: &'a Event) -> Cow<'a, Event> {
         let Some(recorded) = event.time else {
             self.untimed = true;
@@ -75,7 +75,8 @@ impl Raise {
             time = time.saturating_add(1);
         }
         if time > latest {
-            (self.returned, self.untimed) = (Returned::Nobody, false);
+            self.returned = Returned::None;
+            self.untimed = false;
         }
         self.latest = Some(time);
         self.note_return(event);
@@ -93,7 +94,7 @@ impl Raise {
         };
         event.kind == Kind::Invoke
             && match self.returned {
-                Returned::Nobody => false,
+                Returned::None => false,
                 Returned::One(other) => other != process,
                 Returned::Several => true,
             }
@@ -105,10 +106,10 @@ impl Raise {
         };
         self.returned = match (event.kind, self.returned) {
             (Kind::Invoke, returned) => returned,
-            (Kind::Ok | Kind::Fail, Returned::Nobody) => Returned::One(process),
+            (Kind::Ok | Kind::Fail, Returned::None) => Returned::One(process),
             (Kind::Ok | Kind::Fail, Returned::One(same)) if same == process => Returned::One(same),
-            // Goes on as another process, if at all.
-            (Kind::Info, Returned::Nobody) => Returned::Nobody,
+            // An operation of unknown outcome never returns, so no later call has to follow it.
+            (Kind::Info, Returned::None) => Returned::None,
             (_, Returned::One(_) | Returned::Several) => Returned::Several,
         };
     }

@@ -1,4 +1,4 @@
-//! Where in a file something stands.
+//! Positions in a file, as lines and columns.
 
 use std::fmt;
 
@@ -25,7 +25,30 @@ impl Place {
     }
 }
 
-/// The number, from 1, of the thing at `index`, as far as 32 bits count.
+/// How often something occurs in a file, and where first.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct Occurrences {
+    /// The line of the first occurrence; 0 if there is none.
+    pub(crate) line: u32,
+    pub(crate) times: u64,
+}
+
+impl Occurrences {
+    /// Counts one more occurrence.
+    pub(crate) fn note(&mut self, line: u32) {
+        if self.times == 0 {
+            self.line = line;
+        }
+        self.times += 1;
+    }
+
+    /// Makes a warning from the first line and the count, unless there is no occurrence.
+    pub(crate) fn warning<W>(self, make: impl FnOnce(u32, u64) -> W) -> Option<W> {
+        (self.times > 0).then(|| make(self.line, self.times))
+    }
+}
+
+/// Converts an index from 0 to a line or column number from 1, saturating at `u32::MAX`.
 pub(crate) fn ordinal(index: usize) -> u32 {
     u32::try_from(index).unwrap_or(u32::MAX).saturating_add(1)
 }
@@ -39,7 +62,7 @@ impl fmt::Display for Place {
 /// An index as 32 bits.
 ///
 /// # Panics
-/// Above 2^32: no such history fits the memory of the machines of this decade.
+/// If the index does not fit. A history that long would not fit in memory.
 pub(crate) fn index32(index: usize) -> u32 {
     u32::try_from(index).expect("a history holds at most 2^32 events")
 }

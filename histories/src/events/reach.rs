@@ -1,4 +1,4 @@
-//! How far a system was when it answered, by its own account.
+//! The revision or offset that a node reports with its answer.
 
 use std::fmt;
 use std::sync::Arc;
@@ -22,7 +22,7 @@ pub struct Reach {
 }
 
 impl Reach {
-    /// The key of completed events that carries it.
+    /// The field of a completion that holds its reach.
     pub const KEY: &str = "reach";
     const RELAYED: &str = "relayed";
 
@@ -32,7 +32,7 @@ impl Reach {
         (Self::RELAYED.into(), Value::Bool(true))
     }
 
-    /// Whether an event carries that.
+    /// Whether an event has the mark [`Reach::relayed`].
     pub fn is_relayed(event: &Event) -> bool {
         let mut extra = event.extra.iter().flat_map(|extra| extra.iter());
         extra.any(|(key, value)| **key == *Self::RELAYED && *value == Value::Bool(true))
@@ -48,7 +48,7 @@ impl Reach {
         }
     }
 
-    /// The same, written in hexadecimal, as the system's own logs have it.
+    /// Writes the number in hexadecimal, to match the system's own logs.
     pub fn in_hexadecimal(self) -> Self {
         Reach {
             written: Some(format!("{:#x}", self.number).into()),
@@ -56,7 +56,7 @@ impl Reach {
         }
     }
 
-    /// The same, which counts in one of several things.
+    /// Sets the scope in which the number counts, such as a replication id.
     pub fn within(self, name: &str, identity: &str) -> Self {
         Reach {
             within: Some((name.into(), identity.into())),
@@ -64,7 +64,7 @@ impl Reach {
         }
     }
 
-    /// How a completed event carries it: a map with the number first, and then what it counts in.
+    /// The reach as a field of an event: a map with the number first, and then its scope.
     pub fn to_entry(&self) -> (Arc<str>, Value) {
         let number = match &self.written {
             Some(written) => Value::Str(Arc::clone(written)),
@@ -106,7 +106,7 @@ impl Reach {
     }
 }
 
-/// As a person says it: `revision 42`.
+/// As the user says it: `revision 42`.
 impl fmt::Display for Reach {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match &self.written {
@@ -114,7 +114,7 @@ impl fmt::Display for Reach {
             None => write!(f, "{} {}", self.name, self.number)?,
         }
         match &self.within {
-            // As much as tells a few apart.
+            // Eight characters are enough to distinguish a few identities.
             Some((name, identity)) => write!(f, " of {name} {identity:.8}"),
             None => Ok(()),
         }
@@ -126,7 +126,7 @@ mod tests {
     use super::*;
     use crate::events::event::{Kind, Process};
 
-    fn told(json: &str) -> Option<Reach> {
+    fn reach_of(json: &str) -> Option<Reach> {
         let mut event = Event::new(Process::Client(0), Kind::Ok, "read".into());
         event.extra = Some([("reach".into(), Value::parse(json).unwrap())].into());
         Reach::of(&event)
@@ -140,7 +140,8 @@ mod tests {
             Reach::new("offset", 900).within("replid", "3f2a"),
         ];
         for reach in reaches {
-            assert_eq!(told(&reach.to_entry().1.to_string()), Some(reach));
+            let (_, value) = reach.to_entry();
+            assert_eq!(reach_of(&value.to_string()), Some(reach));
         }
     }
 
@@ -153,13 +154,14 @@ mod tests {
             r#"{"at":-1}"#,
             r#"{"at":1,"in":2}"#,
         ] {
-            assert_eq!(told(json), None, "{json}");
+            assert_eq!(reach_of(json), None, "{json}");
         }
     }
 
     #[test]
     fn only_numbers_of_one_thing_compare() {
-        let (low, high) = (Reach::new("offset", 5), Reach::new("offset", 8));
+        let low = Reach::new("offset", 5);
+        let high = Reach::new("offset", 8);
         assert_eq!(low.behind(&high), Some(3));
         assert_eq!((high.behind(&low), low.behind(&low)), (None, None));
         let elsewhere = high.within("replid", "a");

@@ -41,17 +41,17 @@ pub enum Order {
 /// part that is absent.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub struct Columns {
-    /// The event itself.
+    /// The column at which the event starts.
     pub event: u32,
-    /// Its process.
+    /// The column of the process.
     pub process: u32,
-    /// Its function.
+    /// The column of the function.
     pub f: u32,
-    /// Its key.
+    /// The column of the key.
     pub key: u32,
-    /// Its value.
+    /// The column of the value.
     pub value: u32,
-    /// Its result.
+    /// The column of the result.
     pub result: u32,
 }
 
@@ -60,9 +60,9 @@ pub struct Columns {
 pub struct PlacedEvent {
     /// The event. One without an index has been given its number among the events.
     pub event: Event,
-    /// Its line, from 1.
+    /// The event's line, from 1.
     pub line: u32,
-    /// Where its parts stand in the line.
+    /// Where the event's parts stand in the line.
     pub columns: Columns,
 }
 
@@ -89,12 +89,12 @@ pub struct Recording {
 pub enum Warning {
     /// The last line breaks off in the middle; it was dropped.
     TornLastLine {
-        /// Its number, from 1.
+        /// The line's number, from 1.
         line: u32,
     },
     /// The last line is complete but has no final newline; it was read.
     NoFinalNewline {
-        /// Its number, from 1.
+        /// The line's number, from 1.
         line: u32,
     },
     /// Two events have the same `index`; all events were numbered anew.
@@ -111,9 +111,9 @@ pub enum Warning {
         /// How many such invocations the history has, of any process.
         times: u64,
     },
-    /// Something with a name called operations, as clients do; only numbered processes are judged.
+    /// A named process called operations, as clients do, but only numbered processes are judged.
     NamedCaller {
-        /// Its name.
+        /// The name of the process.
         name: Arc<str>,
         /// The line of the first such invocation.
         line: u32,
@@ -125,34 +125,33 @@ pub enum Warning {
         /// Each name, and its number.
         clients: Vec<(Arc<str>, u64)>,
     },
-    /// Calls without an argument never told which the client chose, and may have taken effect: with
-    /// any value. They were given one that was seen, so that no order is missed that explains
-    /// everything; but where none does, another value may.
+    /// Calls whose argument was never recorded may have taken effect with any value. Each was given
+    /// a value that was seen later. A pass is sound, but another value might explain a violation.
     UnlearntArguments {
-        /// The line of the first of them.
+        /// The line of the first such call.
         line: u32,
         /// The `index` of each invocation.
         calls: Vec<u64>,
     },
     /// Compare-and-sets failed with an error that may, or may not, say that the value was another.
     SilentCas {
-        /// The line of the first of them.
+        /// The line of the first such call.
         line: u32,
-        /// How many there are.
+        /// How many such cases the file has.
         times: u64,
     },
     /// Completions name a value other than their invocation's; the invocation's counts.
     ValueDiffers {
         /// The line of the first such completion.
         line: u32,
-        /// How many there are.
+        /// How many such cases the file has.
         times: u64,
     },
     /// Lines of a log that are no events.
     LinesSkipped {
-        /// The first of them.
+        /// The first skipped line.
         line: u32,
-        /// How many there are.
+        /// How many such cases the file has.
         times: u64,
     },
     /// The values of EDN were read as pairs of key and value.
@@ -166,23 +165,23 @@ pub enum Warning {
     },
     /// Operations without an explicit success: updates count as unknown, reads are left out.
     NoSuccess {
-        /// The line of the first.
+        /// The line of the first such case.
         line: u32,
-        /// How many there are.
+        /// How many such cases the file has.
         times: u64,
     },
     /// No record says that its operation succeeded; those that ended without an error count as
     /// completed.
     SuccessUntold {
-        /// The line of the first.
+        /// The line of the first such case.
         line: u32,
     },
     /// Records have names that are no parts of an operation.
     NamesUnread {
-        /// The first few.
+        /// The first few unread field names.
         names: Vec<Arc<str>>,
     },
-    /// No completed operation was told anything, so that any order explains the history.
+    /// No completed operation has an answer, so any order explains the history.
     NothingTold,
     /// Times were made smaller after reading, so that people see them from the first event.
     TimesCountedFrom {
@@ -194,9 +193,9 @@ pub enum Warning {
         /// How many values are read that only a transaction outside it can have written.
         earlier: u64,
     },
-    /// Nothing tells what the times count.
+    /// The file does not state the unit of its times.
     TimesWithoutUnit {
-        /// The line of the first.
+        /// The line of the first such case.
         line: u32,
         /// The unit that was assumed.
         unit: &'static str,
@@ -227,13 +226,13 @@ pub enum Warning {
     },
     /// Some records of a foreign file did not complete, for one reason.
     Records {
-        /// How they count.
+        /// Whether the records count as failed, as unknown or as left out.
         counted: Counted,
-        /// Why.
+        /// Why the records did not complete.
         reason: Arc<str>,
-        /// The line of the first.
+        /// The line of the first such case.
         line: u32,
-        /// How many there are.
+        /// How many such cases the file has.
         times: u64,
     },
     /// Operations completed, and none of them is an update.
@@ -244,16 +243,16 @@ pub enum Warning {
     IdleEntry(Arc<str>),
     /// One operation of a foreign file.
     Example {
-        /// Its records as they are written, each with its line.
+        /// The operation's records as they are written, each with its line.
         written: Vec<(u32, Arc<str>)>,
-        /// Their interpretation.
+        /// How the records were interpreted, in words.
         understood: Arc<str>,
     },
     /// Completions have an answer that the model does not give their function.
     AnswersUnjudged {
         /// The first such line.
         line: u32,
-        /// How many there are.
+        /// How many such cases the file has.
         times: u64,
     },
 }
@@ -262,18 +261,19 @@ pub enum Warning {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 #[non_exhaustive]
 pub enum Counted {
-    /// It did not happen.
+    /// The operation did not happen.
     Failed,
-    /// It may have happened.
+    /// The operation may have happened.
     Unknown,
-    /// It is a read without an answer. The history has it as failed, which judges nothing.
+    /// The operation is a read without an answer. The history has it as failed, which judges
+    /// nothing.
     Unanswered,
-    /// It is no operation of the history.
+    /// The record is no operation of the history.
     LeftOut,
 }
 
 impl Counted {
-    /// Its word in reports.
+    /// The name that reports use for such records.
     pub fn name(self) -> &'static str {
         match self {
             Counted::Failed => "failed",
@@ -377,14 +377,14 @@ impl fmt::Display for Warning {
             Warning::KeyedValues => f.write_str(
                 "values were read as pairs [key value] (--keyed no reads them as they are)",
             ),
-            other => other.tell_of_records(f),
+            other => other.fmt_records(f),
         }
     }
 }
 
 impl Warning {
     /// Formats the warnings about oddities in foreign records.
-    fn tell_of_records(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+    fn fmt_records(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Warning::StartsAsEmptyString => {
                 f.write_str("in this format each key starts as the empty string")
@@ -439,12 +439,12 @@ impl Warning {
                 "the times are too coarse: of {operations} completed operations, {concurrent} seem to be \
                  concurrent, so that hardly any order was tested"
             ),
-            other => other.tell_of_reading(f),
+            other => other.fmt_reading(f),
         }
     }
 
     /// Formats the warnings about how a file was read.
-    fn tell_of_reading(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+    fn fmt_reading(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Warning::MisspeltKey { found, known } => write!(
                 f,

@@ -6,12 +6,12 @@ use crate::models::row::Guess;
 use crate::models::table::Model;
 use crate::models::word::Word;
 
-/// A set of words.
+/// A set of function names, with one bit for each [`Word`].
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Words(u64);
 
 impl Words {
-    /// The words that clients say in these events.
+    /// The names of the functions that clients call in these events.
     pub(crate) fn of(events: &[Event]) -> Self {
         let mut words = Words::default();
         for event in events {
@@ -36,13 +36,21 @@ impl Words {
         if self == Words::default() {
             return None;
         }
-        let has_one = |names: &&[&str]| self.0 & Words::named(names.iter().copied()).0 != 0;
+        let has_one = |names: &&[&str]| self.intersects(Words::named(names.iter().copied()));
         let fits = |model: &Model| match model.row().guess {
             Guess::Never => false,
-            Guess::OnlyItsFunctions => self.0 & !Words::named(model.words()).0 == 0,
+            Guess::OnlyItsFunctions => self.is_subset(Words::named(model.words())),
             Guess::OneOfEach(lists) => lists.iter().all(has_one),
         };
         Model::all().iter().copied().find(fits)
+    }
+
+    fn intersects(self, other: Words) -> bool {
+        self.0 & other.0 != 0
+    }
+
+    fn is_subset(self, other: Words) -> bool {
+        self.0 & !other.0 == 0
     }
 
     fn named<'a>(names: impl Iterator<Item = &'a str>) -> Self {
