@@ -55,9 +55,9 @@ impl<I, O> Default for Builder<I, O> {
 }
 
 impl<I, O> Builder<I, O> {
-    /// A history of an object that knows its clients, like a mutex: a process that goes on after
-    /// an unknown outcome is still the same. Whose `acquire` timed out may hold the mutex, and is
-    /// right to release it.
+    /// A builder for an object that knows its clients, such as a mutex. A process keeps its
+    /// identity after an unknown outcome: if its `acquire` timed out, it may hold the mutex and
+    /// release it.
     pub fn of_known_clients() -> Self {
         Builder {
             processes: Processes::lasting(),
@@ -140,7 +140,7 @@ impl<I, O> Builder<I, O> {
         let end = Some(self.origin());
         let returned = match outcome {
             Outcome::Unknown => {
-                self.processes.lose(process);
+                self.processes.end_unknown(process);
                 None
             }
             Outcome::Completed(_) | Outcome::Failed => {
@@ -150,7 +150,9 @@ impl<I, O> Builder<I, O> {
             }
         };
         let operation = &mut self.operations[index];
-        (operation.outcome, operation.returned, operation.end) = (outcome, returned, end);
+        operation.outcome = outcome;
+        operation.returned = returned;
+        operation.end = end;
     }
 
     fn step(&mut self) -> Position {

@@ -12,11 +12,11 @@ pub type Position = u32;
 /// Whether an operation took effect, and its answer if it did.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub enum Outcome<O> {
-    /// It happened, with this answer.
+    /// The operation happened, with this answer.
     Completed(O),
-    /// It did not happen and never will.
+    /// The operation did not happen and never will.
     Failed,
-    /// It may have happened at any time after its call, or never.
+    /// The operation may have happened at any time after its call, or never.
     Unknown,
 }
 
@@ -41,9 +41,9 @@ pub struct Operation<I, O> {
     pub input: I,
     /// The outcome, with the answer if there is one.
     pub outcome: Outcome<O>,
-    /// When it was called.
+    /// When the operation was called.
     pub called: Position,
-    /// When it returned; `None` for an unknown outcome, which stays open to the end.
+    /// When the operation returned; `None` for an unknown outcome, which stays open to the end.
     pub returned: Option<Position>,
     /// The operation (an index into the history) that the same process completed last before, where
     /// the positions alone do not put it before this one: the clock is too coarse or wrong.
@@ -62,7 +62,7 @@ pub struct History<I, O> {
     pub(crate) clients: Clients,
 }
 
-/// Each process that goes on for a client after an unknown outcome, and that client; sorted.
+/// Sorted pairs of a process that began after an unknown outcome, and the client it continues.
 pub(crate) type Clients = Arc<[(u64, u64)]>;
 
 impl<I: PartialEq, O: PartialEq> PartialEq for History<I, O> {
@@ -109,8 +109,12 @@ impl<I, O> History<I, O> {
     /// The client that a process belongs to: itself, or the one that it goes on for after an
     /// unknown outcome. A client's completed calls keep their order.
     pub fn client(&self, process: u64) -> u64 {
-        let place = self.clients.binary_search_by_key(&process, |it| it.0);
-        place.map_or(process, |at| self.clients[at].1)
+        let place = self
+            .clients
+            .binary_search_by_key(&process, |&(successor, _)| successor);
+        let Ok(place) = place else { return process };
+        let (_, client) = self.clients[place];
+        client
     }
 
     /// The operations in the order of their calls.
@@ -123,7 +127,7 @@ impl<I, O> History<I, O> {
         self.operations
     }
 
-    /// The same history in other words.
+    /// Converts the input and the answer of each operation.
     pub fn map<J, P>(
         self,
         mut input: impl FnMut(I) -> J,
@@ -140,8 +144,8 @@ impl<I, O> History<I, O> {
         }
     }
 
-    /// The same history in other words, or the first error of the translation. `output` is given
-    /// the operation's translated input as well.
+    /// Converts the input and the answer of each operation, and stops at the first error. `output`
+    /// also gets the operation's converted input.
     ///
     /// # Errors
     /// The first that `input` or `output` returns.

@@ -1,4 +1,4 @@
-//! How a person is told which event is meant, where no time says so.
+//! Names events in messages by line or by index, for histories without times.
 
 use crate::operations::history::Origin;
 
@@ -18,7 +18,7 @@ impl Naming {
             .collect();
         events.sort_unstable();
         events.dedup();
-        let are_apart = events.windows(2).all(|pair| pair[0].0 != pair[1].0);
+        let are_apart = events.is_sorted_by(|(line, _), (next_line, _)| line < next_line);
         Naming {
             by_line: are_apart && events.first().is_some_and(|(line, _)| *line > 0),
         }
@@ -26,9 +26,10 @@ impl Naming {
 
     /// `line 7`, or `event 5`.
     pub fn name(self, event: &Origin) -> String {
-        match self.by_line {
-            true => format!("line {}", event.line),
-            false => format!("event {}", event.index),
+        if self.by_line {
+            format!("line {}", event.line)
+        } else {
+            format!("event {}", event.index)
         }
     }
 }

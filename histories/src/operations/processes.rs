@@ -5,9 +5,9 @@
 //! all that the history uses, which is known only at its end; until then each life of a process
 //! goes by a code.
 //!
-//! Of a mutex they are the same: whose `acquire` timed out may hold it, and is right to release it.
-//! To take that for a release by another client would blame a correct lock. Transactions keep their
-//! process too, because their sessions go on.
+//! With a mutex a process keeps its identity: if its `acquire` timed out, it may hold the mutex and
+//! release it. To take that for a release by another client would blame a correct lock.
+//! Transactions keep their process too, because their sessions go on.
 
 use rustc_hash::{FxHashMap, FxHashSet};
 
@@ -31,9 +31,9 @@ pub(crate) struct Processes {
 struct Life {
     /// The process in the file.
     process: u64,
-    /// Whether it is another process than the one before it.
+    /// Whether this life follows an unknown outcome and needs a fresh process number.
     later: bool,
-    /// Whether it ended in one.
+    /// Whether this life ended in an unknown outcome.
     lost: bool,
     state: State,
 }
@@ -43,9 +43,9 @@ struct Life {
 pub(crate) struct State {
     /// The code of its life, once it has called.
     pub(crate) code: u32,
-    /// Its open operation.
+    /// The process's open operation.
     pub(crate) open: Option<u32>,
-    /// Its last operation that happened.
+    /// The last operation of the process that is known to have taken effect.
     pub(crate) completed: Option<u32>,
 }
 
@@ -61,9 +61,10 @@ pub(crate) struct Caller {
 impl Processes {
     /// The processes of a history of this model.
     pub(crate) fn of(model: Model) -> Self {
-        match are_lasting(model) {
-            true => Processes::lasting(),
-            false => Processes::default(),
+        if are_lasting(model) {
+            Processes::lasting()
+        } else {
+            Processes::default()
         }
     }
 
@@ -78,13 +79,16 @@ impl Processes {
     /// The state of a process before its next event.
     pub(crate) fn state(&self, process: u64) -> State {
         let life = self.present.get(&process).map(|&code| self.life(code));
-        life.map_or_else(State::default, |life| match life.lost {
-            // It goes on as another, but still after what it completed before.
-            true => State {
-                open: None,
-                ..life.state
-            },
-            false => life.state,
+        life.map_or_else(State::default, |life| {
+            if life.lost {
+                // The next life has no open call, but still follows the last completed operation.
+                State {
+                    open: None,
+                    ..life.state
+                }
+            } else {
+                life.state
+            }
         })
     }
 
@@ -116,7 +120,7 @@ impl Processes {
     }
 
     /// The open operation of a process ends, with an unknown outcome.
-    pub(crate) fn lose(&mut self, process: u64) {
+    pub(crate) fn end_unknown(&mut self, process: u64) {
         if let Some(life) = self.present_life(process) {
             life.lost = true;
         }
@@ -127,7 +131,8 @@ impl Processes {
         let recorded: Vec<u64> = self.lives.iter().map(|life| life.process).collect();
         let numbers = self.numbers();
         let pairs = numbers.iter().copied().zip(recorded);
-        let mut clients: Vec<(u64, u64)> = pairs.filter(|it| it.0 != it.1).collect();
+        let mut clients: Vec<(u64, u64)> =
+            pairs.filter(|(number, client)| number != client).collect();
         clients.sort_unstable();
         (numbers, clients.into())
     }
@@ -153,7 +158,7 @@ impl Processes {
                     *last = next;
                     next
                 }
-                // Numbers are that high: any that is free has to do.
+                // The next number would overflow, so take any unused one.
                 None => free.next().unwrap_or_default(),
             }
         };

@@ -8,9 +8,9 @@ use crate::models::function::Function;
 use crate::operations::history::{Operation, Outcome, RecordedHistory};
 use crate::value::Value;
 
-/// The history with every number as its text; `None` if no number is written as some text of it is,
-/// so that nothing would change. Where a map has additions, each such text becomes its number
-/// instead, since only numbers can be added to.
+/// Converts every number in the history to a string. Returns `None` unless some number also occurs
+/// as a string. If a map has additions, numeric strings become numbers instead, since only numbers
+/// can be added to.
 ///
 /// ```
 /// use testimony_history::{Model, ReadOptions, read, spelled_alike};
@@ -34,7 +34,7 @@ pub fn spelled_alike(history: &RecordedHistory) -> Option<RecordedHistory> {
             Outcome::Failed | Outcome::Unknown => None,
         };
         spellings.has_read_lists |=
-            answer.is_some_and(|it| matches!(it.value, Some(Value::List(_))));
+            answer.is_some_and(|answer| matches!(answer.value, Some(Value::List(_))));
         let told = answer.map(|answer| [&answer.value, &answer.actual, &answer.result]);
         let told = told.into_iter().flatten().flatten();
         operation
