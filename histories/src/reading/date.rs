@@ -15,7 +15,7 @@ pub(crate) fn nanoseconds(text: &str) -> Option<i128> {
     Some(since - minutes * 60 * SECOND)
 }
 
-/// The one spelling of a date, which is that of Clojure.
+/// Formats a date as Clojure prints it, so that equal dates have equal texts.
 pub(crate) fn as_clojure_prints(nanoseconds: i128) -> Option<String> {
     let since = Duration::from_nanos(u64::try_from(nanoseconds).ok()?);
     let time = UNIX_EPOCH + since;

@@ -9,7 +9,7 @@ use crate::reading::fields::{Named, Part, Unit};
 use crate::reading::outcomes::Meaning;
 use crate::value::Value;
 
-/// How a file of a foreign format is read. A reader infers the entries that a person leaves out.
+/// How a file of a foreign format is read. A reader infers the entries that the user leaves out.
 ///
 /// ```
 /// use testimony_history::{Conventions, Entry, Reading, Value};
@@ -51,7 +51,7 @@ pub enum Entry {
     MissingAnswerIsNull(bool),
     /// Whether times or lines order the events.
     Order(Order),
-    /// The fields that say this about an update; none if no field does.
+    /// The fields that hold this clause of an update; empty if the file has no such field.
     Updates(Clause, Vec<Arc<str>>),
 }
 
@@ -67,7 +67,7 @@ pub enum Clause {
     Previous,
     /// The answer of an `acquire`, an addition or a `remove`.
     Answer,
-    /// After what time the key or the lock may vanish. What may have found it so is not judged.
+    /// The time to live of a key or a lock. Answers that its expiry could explain are not judged.
     Expiry,
 }
 
@@ -80,7 +80,7 @@ impl Clause {
         Clause::Expiry,
     ];
 
-    /// Its name in a reading.
+    /// The name that a reading uses.
     pub fn name(self) -> &'static str {
         ["expected", "if-absent", "previous", "answer", "expiry"][self as usize]
     }
@@ -93,14 +93,18 @@ pub(crate) const UNFAMILIAR: &str = "*";
 const SKIP: &str = "skip";
 
 impl Reading {
-    /// Its entries, in the order in which they were set.
+    /// The reading's entries, in the order in which they were set.
     pub fn entries(&self) -> &[Entry] {
         &self.entries
     }
 
     /// Adds an entry, in place of an earlier one about the same thing.
     pub fn set(&mut self, entry: Entry) {
-        match self.entries.iter_mut().find(|it| it.is_about_same(&entry)) {
+        match self
+            .entries
+            .iter_mut()
+            .find(|known| known.is_about_same(&entry))
+        {
             Some(earlier) => *earlier = entry,
             None => self.entries.push(entry),
         }
@@ -113,9 +117,9 @@ impl Reading {
         }
     }
 
-    /// Whether it has an entry about the same thing as this one.
+    /// Whether the reading has an entry for the same part, word or setting as this one.
     pub fn settles(&self, entry: &Entry) -> bool {
-        self.entries.iter().any(|it| it.is_about_same(entry))
+        self.entries.iter().any(|known| known.is_about_same(entry))
     }
 
     /// The first answer that `ask` gives for an entry.
@@ -123,7 +127,7 @@ impl Reading {
         self.entries.iter().find_map(ask)
     }
 
-    /// The fields of a part, if it says which they are.
+    /// The fields of a part, if the reading has an entry for that part.
     pub(crate) fn fields(&self, wanted: Part) -> Option<&[Arc<str>]> {
         self.find(|entry| match entry {
             Entry::Fields(part, names, _) if *part == wanted => Some(&names[..]),
@@ -131,7 +135,7 @@ impl Reading {
         })
     }
 
-    /// The fields of a clause of updates, if it says which they are.
+    /// The fields of a clause of updates, if the reading has an entry for that clause.
     pub(crate) fn clause(&self, wanted: Clause) -> Option<&[Arc<str>]> {
         self.find(|entry| match entry {
             Entry::Updates(clause, names) if *clause == wanted => Some(&names[..]),
@@ -139,15 +143,17 @@ impl Reading {
         })
     }
 
-    /// The clause of updates that it gives a field.
+    /// The clause of updates that the reading assigns to a field.
     pub(crate) fn clause_of(&self, field: &str) -> Option<Clause> {
         self.find(|entry| match entry {
-            Entry::Updates(clause, names) if names.iter().any(|it| **it == *field) => Some(*clause),
+            Entry::Updates(clause, names) if names.iter().any(|name| **name == *field) => {
+                Some(*clause)
+            }
             _ => None,
         })
     }
 
-    /// The part that it gives a field.
+    /// The part that the reading assigns to a field.
     pub(crate) fn part_of(&self, field: &str) -> Option<Named> {
         self.find(|entry| {
             let Entry::Fields(part, names, unit) = entry else {
@@ -231,7 +237,9 @@ impl Entry {
                 Entry::Fields(named.part, names()?, named.unit)
             }
             (["updates", name], _) => {
-                let clause = Clause::ALL.into_iter().find(|it| it.name() == *name);
+                let clause = Clause::ALL
+                    .into_iter()
+                    .find(|clause| clause.name() == *name);
                 let choices = "expected, if-absent, previous, answer and expiry";
                 Entry::Updates(
                     clause.ok_or_else(|| format!("updates has no key {name}; it has {choices}"))?,
@@ -293,7 +301,7 @@ fn names(value: &Value) -> Option<Vec<Arc<str>>> {
     };
     match value {
         Value::List(items) => items.iter().map(name).collect(),
-        one => Some(vec![name(one)?]),
+        single => Some(vec![name(single)?]),
     }
 }
 
@@ -305,9 +313,10 @@ fn quoted(text: &str) -> String {
 /// A part of a key of TOML, in quotes where it needs them.
 fn key(text: &str) -> String {
     let is_bare = |next: char| next.is_ascii_alphanumeric() || matches!(next, '-' | '_');
-    match !text.is_empty() && text.chars().all(is_bare) {
-        true => text.to_owned(),
-        false => quoted(text),
+    if !text.is_empty() && text.chars().all(is_bare) {
+        text.to_owned()
+    } else {
+        quoted(text)
     }
 }
 

@@ -11,24 +11,24 @@ use crate::events::place::{Place, ordinal};
 use crate::reading::errors::{ReadError, ReadProblem};
 
 /// How many bytes tell the encoding and the format of a file.
-pub(crate) const LOOKED_AT: usize = 4096;
+pub(crate) const DETECTION_BYTES: usize = 4096;
 
 /// The prefix that some editors add to UTF-8 files.
 pub(crate) const BYTE_ORDER_MARK: &[u8] = b"\xef\xbb\xbf";
 
-/// How the beginning of a file shows that it is saved.
+/// The encoding and the line endings of a file, as its first bytes show them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Saved {
     /// Lines end with `\n`, and it may be UTF-8.
     Plainly,
-    /// In 16 bits a character, in one order of bytes or the other.
+    /// UTF-16, in either byte order.
     Wide(&'static Encoding),
     /// Lines end with `\r` alone.
     WithReturns,
 }
 
 impl Saved {
-    /// Judges by the beginning of a file.
+    /// Detects the encoding from the beginning of a file.
     pub(crate) fn of(start: &[u8]) -> Self {
         match start {
             [0xff, 0xfe, ..] => Saved::Wide(UTF_16LE),
@@ -45,19 +45,19 @@ impl Saved {
 /// Whether a file that begins so can be read line by line: it is not in UTF-16, and its lines do
 /// not end with `\r` alone.
 pub fn is_plain(start: &[u8]) -> bool {
-    Saved::of(&start[..start.len().min(LOOKED_AT)]) == Saved::Plainly
+    Saved::of(&start[..start.len().min(DETECTION_BYTES)]) == Saved::Plainly
 }
 
-/// A file as UTF-8 with ordinary ends of lines, if it is no code page of 8 bits. O(n) in its length
-/// where something is to be changed, else O(1).
+/// Converts UTF-16 to UTF-8, and lone `\r` line endings to `\n`. Other files are returned as they
+/// are, in O(1).
 pub fn plain(bytes: &[u8]) -> Cow<'_, [u8]> {
-    let start = &bytes[..bytes.len().min(LOOKED_AT)];
+    let start = &bytes[..bytes.len().min(DETECTION_BYTES)];
     match Saved::of(start) {
         Saved::Plainly => Cow::Borrowed(bytes),
         Saved::Wide(encoding) => {
             let (text, _) = encoding.decode_with_bom_removal(bytes);
             let text = text.into_owned().into_bytes();
-            match Saved::of(&text[..text.len().min(LOOKED_AT)]) {
+            match Saved::of(&text[..text.len().min(DETECTION_BYTES)]) {
                 Saved::WithReturns => Cow::Owned(with_newlines(text)),
                 _ => Cow::Owned(text),
             }
@@ -80,7 +80,7 @@ pub(crate) fn of_code_page(bytes: &[u8]) -> Vec<u8> {
     text.into_owned().into_bytes()
 }
 
-/// A text without the mark that some editors put before it.
+/// Validates bytes as UTF-8, and removes a byte order mark.
 pub(crate) fn utf8(bytes: &[u8]) -> Result<&str, ReadError> {
     let bytes = bytes.strip_prefix(BYTE_ORDER_MARK).unwrap_or(bytes);
     std::str::from_utf8(bytes).map_err(|error| ReadError {
@@ -113,15 +113,24 @@ impl<'a> Zeros<'a> {
     }
 }
 
-/// The lines of a text that are not blank, with their numbers from 1, and whether each ends.
-pub(crate) fn lines(text: &str) -> impl Iterator<Item = (u32, &str, bool)> {
+/// A line of a text, without its line ending.
+pub(crate) struct TextLine<'a> {
+    /// The line's number, from 1.
+    pub(crate) number: u32,
+    pub(crate) line: &'a str,
+    pub(crate) has_newline: bool,
+}
+
+/// The lines of a text that are not blank.
+pub(crate) fn lines(text: &str) -> impl Iterator<Item = TextLine<'_>> {
     let lines = text.split_inclusive('\n').enumerate();
     lines
-        .map(|(index, line)| {
-            let whole = line.ends_with('\n');
-            (ordinal(index), line.trim_end_matches(['\n', '\r']), whole)
+        .map(|(index, line)| TextLine {
+            number: ordinal(index),
+            line: line.trim_end_matches(['\n', '\r']),
+            has_newline: line.ends_with('\n'),
         })
-        .filter(|(_, line, _)| !line.trim().is_empty())
+        .filter(|TextLine { line, .. }| !line.trim().is_empty())
 }
 
 #[cfg(test)]

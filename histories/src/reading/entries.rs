@@ -6,8 +6,8 @@ use rustc_hash::FxHashSet;
 
 use crate::value::Value;
 
-/// Up to so many entries are looked through for a key that recurs; more get a set of keys.
-const LOOKED_THROUGH: usize = 16;
+/// Maps up to this size are searched linearly for a repeated key; larger ones get a hash set.
+const LINEAR_SEARCH_MAX: usize = 16;
 
 /// Entries in the order of the file, no key twice.
 #[derive(Default)]
@@ -20,7 +20,7 @@ pub(crate) struct Entries {
 impl Entries {
     /// Adds an entry; answers whether its key is new. O(1).
     pub(crate) fn push(&mut self, key: Arc<str>, value: Value) -> bool {
-        let known = if self.list.len() < LOOKED_THROUGH {
+        let known = if self.list.len() < LINEAR_SEARCH_MAX {
             self.list.iter().any(|(other, _)| *other == key)
         } else {
             if self.keys.is_empty() {

@@ -36,13 +36,13 @@ pub enum ReadProblem {
     /// The text ends in the middle of something.
     #[error("{0} breaks off here")]
     Unfinished(&'static str),
-    /// Something opens here and never closes.
+    /// A list, a map or a string opens here and never closes.
     #[error("{0} starts here and does not end")]
     Unclosed(&'static str),
-    /// A map with a key too many.
+    /// A map whose last key has no value.
     #[error("a map with a key that has no value")]
     OddMap,
-    /// Something else was due.
+    /// The text does not have the expected syntax.
     #[error("expected {expected}, found {found}")]
     Expected {
         /// The syntax expected here.
@@ -53,13 +53,13 @@ pub enum ReadProblem {
     /// Text after the end of the event.
     #[error("text after the end of the object")]
     Trailing,
-    /// Lists in lists in lists.
+    /// Lists or maps are nested too deeply.
     #[error("nesting deeper than 128")]
     TooDeep,
     /// A key that stands twice in one map.
     #[error("the key {0:?} appears twice")]
     DuplicateKey(Box<str>),
-    /// Several reads and writes as one.
+    /// The file holds transactions, but another model was asked for.
     #[error("this is a history of transactions; leave out --model, or give --model txn")]
     Transactions,
     /// A call without a key, where others have one.
@@ -72,7 +72,7 @@ pub enum ReadProblem {
         f: Function,
         /// The value.
         found: Box<str>,
-        /// The line of a call that has one.
+        /// The line of a call that has a key.
         line: u32,
     },
     /// Answers to `acquire` that are 0 or 1.
@@ -84,7 +84,7 @@ pub enum ReadProblem {
     /// An operation, or a row of a table, lacks something.
     #[error("an operation needs {0:?}, under that name or another usual one")]
     MissingPart(&'static str),
-    /// A duration beside dates, which may count anything.
+    /// A duration without a unit, in a file whose times have one.
     #[error("this duration has no unit; put the unit into its name, such as latency_ms")]
     DurationWithoutUnit,
     /// A mandatory key that is absent.
@@ -107,7 +107,7 @@ pub enum ReadProblem {
         time: u64,
         /// The latest time so far.
         earlier: u64,
-        /// Where that stands.
+        /// The line of the latest time so far.
         line: u32,
     },
     /// A file in a binary format, which has to be unpacked or exported.
@@ -144,7 +144,7 @@ pub enum ReadProblem {
         /// How many columns there are.
         columns: usize,
     },
-    /// A column that was named, and is not there.
+    /// The user named a column that the file does not have.
     #[error("no column or key has the name {0:?}")]
     MissingColumn(Box<str>),
     /// A column that was named for something that operations do not have.
@@ -157,10 +157,10 @@ pub enum ReadProblem {
     /// Times of which some are in another unit, or dates.
     #[error("a time in another unit than the one on line {line}")]
     TimesOfTwoUnits {
-        /// Where the other one stands.
+        /// The line of a time in the other unit.
         line: u32,
     },
-    /// Times that do not say what they count, beside something that does.
+    /// The times have no unit, but one is needed, for example to add a duration to them.
     #[error(
         "these times have no unit, and one is needed: say --time-unit ms, or name the columns \
          start_ms and end_ms, or say --columns start_ms=start,end_ms=end"
@@ -229,7 +229,7 @@ impl ReadError {
             ReadProblem::KeyMissing { .. } => {
                 Some("--keyed yes (and fix this line), or --keyed no")
             }
-            // So begins what Windows saves as "Unicode", and what its shell writes with `>`.
+            // An invalid first byte suggests the byte order mark of UTF-16, which Windows writes.
             ReadProblem::NotUtf8 if self.place == (Place { line: 1, column: 1 }) => {
                 Some("if the file is UTF-16: iconv -f UTF-16 -t UTF-8 IN > OUT")
             }

@@ -26,7 +26,7 @@ pub enum Part {
     Actual,
     /// When the operation was called.
     Start,
-    /// When it returned.
+    /// When the operation returned.
     End,
     /// How long it took.
     Duration,
@@ -48,7 +48,7 @@ pub enum Part {
 pub(crate) const PARTS: usize = Part::Index as usize + 1;
 
 impl Part {
-    /// Its name in a reading.
+    /// The name that a reading uses.
     pub fn name(self) -> &'static str {
         match self {
             Part::Process => "client",
@@ -56,7 +56,10 @@ impl Part {
             Part::Value => "argument",
             Part::Output => "answer",
             Part::Status => "outcome",
-            other => NAMES[other as usize].1[0],
+            other => {
+                let (_, names) = NAMES[other as usize];
+                names[0]
+            }
         }
     }
 }
@@ -94,7 +97,7 @@ impl Unit {
         })
     }
 
-    /// Its symbol, such as `ms`.
+    /// The unit's symbol, such as `ms`.
     pub fn symbol(self) -> &'static str {
         ["ns", "us", "ms", "s"][self as usize]
     }
@@ -107,9 +110,9 @@ impl Unit {
         [1, 1_000, 1_000_000, 1_000_000_000][self as usize]
     }
 
-    /// The unit in which a number is a date of our days; none if it is no date.
+    /// The unit in which a number is a recent Unix timestamp, if there is such a unit.
     pub(crate) fn of_date(number: i128) -> Option<Self> {
-        // From 2015 to 2040, so that what counts from a machine's start is seldom taken for one.
+        // The range is only 2015 to 2040, so that an uptime is seldom taken for a date.
         let days = 1_420_070_400..2_208_988_800;
         let seconds = |unit: &Unit| number.saturating_mul(unit.nanoseconds()) / 1_000_000_000;
         Unit::ALL
@@ -126,7 +129,7 @@ impl Unit {
     }
 }
 
-/// The names of each part without their separators, those that say most first.
+/// The usual field names of each part, without separators, in order of preference.
 const NAMES: [(Part, &[&str]); PARTS] = [
     (
         Part::Process,
@@ -336,7 +339,7 @@ const NAMES: [(Part, &[&str]); PARTS] = [
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Named {
     pub(crate) part: Part,
-    /// Of two names for one part, the lower rank counts. What a person said ranks below
+    /// Of two names for one part, the lower rank counts. What the user said ranks below
     /// [`Named::USUAL`].
     pub(crate) rank: usize,
     /// The unit that the name tells, as `start_ms` does.
@@ -384,11 +387,11 @@ pub(crate) fn words(name: &str) -> Vec<String> {
 /// Whether a name is one for the options of a call.
 pub(crate) fn names_options(name: &str) -> bool {
     let words = words(name);
-    let is_of_answer = words.first().is_some_and(|it| it.starts_with("res"));
+    let is_of_answer = words.first().is_some_and(|word| word.starts_with("res"));
     !is_of_answer
-        && words
-            .last()
-            .is_some_and(|it| matches!(&**it, "opts" | "options" | "flags" | "headers" | "kwargs"))
+        && words.last().is_some_and(|word| {
+            matches!(&**word, "opts" | "options" | "flags" | "headers" | "kwargs")
+        })
 }
 
 #[cfg(test)]

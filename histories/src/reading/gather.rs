@@ -8,7 +8,7 @@ use crate::events::place::Place;
 use crate::events::recording::{Columns, Header, Order, Recording, Warning};
 use crate::reading::errors::{ReadError, ReadProblem};
 
-/// A recording in the making.
+/// Builds a recording from parsed events.
 pub(crate) struct Gather {
     recording: Recording,
     sort_by_time: bool,
@@ -21,9 +21,12 @@ pub(crate) struct Gather {
 
 /// The latest time so far, and its line.
 #[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct Latest(Option<(u64, u32)>);
+pub(crate) struct Latest {
+    time: u64,
+    line: u32,
+}
 
-/// A time before an earlier one.
+/// A time that goes backwards: it is less than the time `earlier` on `line`.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Backwards {
     time: u64,
@@ -32,24 +35,22 @@ pub(crate) struct Backwards {
 }
 
 impl Latest {
-    /// The next event has this time.
-    pub(crate) fn watch(&mut self, time: u64, at: u32) -> Result<(), Backwards> {
-        match self.0 {
-            Some((earlier, line)) if time < earlier => Err(Backwards {
+    /// Notes the time of the next event, and fails if it goes backwards.
+    pub(crate) fn watch(&mut self, time: u64, line: u32) -> Result<(), Backwards> {
+        if time < self.time {
+            return Err(Backwards {
                 time,
-                earlier,
-                line,
-            }),
-            _ => {
-                self.0 = Some((time, at));
-                Ok(())
-            }
+                earlier: self.time,
+                line: self.line,
+            });
         }
+        *self = Latest { time, line };
+        Ok(())
     }
 }
 
 impl Backwards {
-    /// The error about a time that stands there.
+    /// The error for the backward time at `place`.
     pub(crate) fn at(self, place: Place) -> ReadError {
         let Backwards {
             time,
@@ -81,7 +82,7 @@ impl Gather {
         }
     }
 
-    /// Makes room for so many events.
+    /// Reserves memory for this number of events.
     pub(crate) fn reserve(&mut self, events: usize) {
         self.recording.events.reserve(events);
         self.recording.lines.reserve(events);
@@ -118,9 +119,10 @@ impl Gather {
     fn watch(&mut self, time: u64, line: u32, place: Place) -> Result<(), ReadError> {
         let watched = self.latest.watch(time, line);
         let matters = self.recording.order == Order::Time && !self.sort_by_time;
-        watched
-            .or_else(|backwards| if matters { Err(backwards) } else { Ok(()) })
-            .map_err(|backwards| backwards.at(place))
+        match watched {
+            Err(backwards) if matters => Err(backwards.at(place)),
+            _ => Ok(()),
+        }
     }
 
     pub(crate) fn finish(mut self) -> Result<Recording, ReadError> {

@@ -20,7 +20,7 @@ pub enum Format {
     /// JSON as own recorders write it: an object for each event, or for each operation with its
     /// start and its end, in a list or one after the other.
     Records,
-    /// The same as rows of a table, CSV.
+    /// CSV, with a row for each event or operation.
     Table,
     /// Transactions as Plume, PolySI and IsoVista write them: `w(key,value,session,transaction)`.
     Plume,
@@ -35,12 +35,12 @@ pub enum Format {
 /// The meaning of a failed compare-and-set in a recording of a foreign format. May gain variants.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub enum FailedCas {
-    /// Only that it did not happen.
+    /// The failure means only that the operation had no effect.
     Silent,
-    /// That the comparison did not match.
+    /// The failure means that the comparison did not match.
     Mismatch,
-    /// That the comparison did not match, where it tells the value that was found, or its error is
-    /// one of [`NAMES_THE_VALUE`](crate::edn::NAMES_THE_VALUE); else only that it did not happen.
+    /// The failure is a mismatch if it reports the value that was found, or if its error is one of
+    /// [`NAMES_THE_VALUE`](crate::edn::NAMES_THE_VALUE). Otherwise it only had no effect.
     #[default]
     Detect,
 }
@@ -48,13 +48,13 @@ pub enum FailedCas {
 /// Whether the values in EDN are pairs of a key and a value.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub enum Keyed {
-    /// They are if reads ask for `[k nil]`; where there are no reads, if a value is tagged as a
-    /// tuple, or every call's value is a pair and that of every cas `[k [old new]]`.
+    /// Values are pairs if reads ask for `[k nil]`. Without reads, they are pairs if one is tagged
+    /// as a tuple, or if every call's value is a pair and that of every cas `[k [old new]]`.
     #[default]
     Detect,
-    /// They are; anything else is an error.
+    /// Every value is a `[key value]` pair; anything else is an error.
     Yes,
-    /// They are not.
+    /// Values are never split into a key and a value.
     No,
 }
 

@@ -26,11 +26,11 @@ const SYSTEMS: &str = "host leader master primary server peer member replica sha
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Meaning {
-    /// It happened.
+    /// The operation happened.
     Completed,
-    /// It did not happen and never will.
+    /// The operation did not happen and never will.
     Failed,
-    /// It may take effect at any later time, or never.
+    /// The operation may take effect at any later time, or never.
     Unknown,
     /// A read found no such key, or a dequeue an empty queue.
     Absent,
@@ -39,7 +39,7 @@ pub enum Meaning {
 }
 
 impl Meaning {
-    /// Its word in a reading.
+    /// The meaning's name in a reading.
     pub fn name(self) -> &'static str {
         ["completed", "failed", "unknown", "absent", "refused"][self as usize]
     }
@@ -74,8 +74,8 @@ pub(crate) fn word_of(value: &Value) -> Arc<str> {
             more_exact(word_of(first), rest.iter())
         }
         Value::Map(entries) => {
-            let mut values = entries.iter().map(|it| &it.1);
-            match values.find(|it| matches!(it, Value::Str(_))) {
+            let mut values = entries.iter().map(|(_, value)| value);
+            match values.find(|value| matches!(value, Value::Str(_))) {
                 Some(first) => more_exact(word_of(first), values),
                 None => value.to_string().into(),
             }
@@ -85,9 +85,10 @@ pub(crate) fn word_of(value: &Value) -> Arc<str> {
 }
 
 fn more_exact<'a>(first: Arc<str>, mut rest: impl Iterator<Item = &'a Value>) -> Arc<str> {
-    let next = rest.find(|it| matches!(it, Value::Str(_)));
-    let next = next.filter(|_| lists(VAGUE, &letters(&first)));
-    next.map_or(first, word_of)
+    match rest.find(|value| matches!(value, Value::Str(_))) {
+        Some(next) if lists(VAGUE, &letters(&first)) => word_of(next),
+        _ => first,
+    }
 }
 
 /// A word in small letters, without what separates its parts.
@@ -146,7 +147,7 @@ fn says_unknown(word: &str, letters: &str) -> bool {
                  indeterminate ambiguous uncertain indoubt noresponse noreply noanswer";
     let whole = "info maybe errmaybe pending incomplete accepted reset eof unexpectedeof 202 408 \
                  499 504";
-    // An unknown key or leader says nothing of the kind.
+    // "Unknown key" and "unknown leader" do not mean an unknown outcome.
     let is_thing = |word: &String| lists(DATA, word) || lists(SYSTEMS, word);
     let is_unknown = letters.contains("unknown") && !words(word).iter().any(is_thing);
     is_unknown || has_any(letters, parts) || lists(whole, letters)
@@ -171,11 +172,11 @@ fn names_data(word: &str) -> bool {
     let letters = letters(word);
     let has_key = letters.starts_with("key") || letters.ends_with("key");
     let words = words(word);
-    (has_key || words.iter().any(|it| lists(DATA, it)))
-        && !words.iter().any(|it| lists(SYSTEMS, it))
+    (has_key || words.iter().any(|word| lists(DATA, word)))
+        && !words.iter().any(|word| lists(SYSTEMS, word))
 }
 
-/// Whether an unfamiliar error denies what a client stores, as `NXKEY` and `no such item` do.
+/// Whether an unfamiliar error says that data is missing, as `NXKEY` and `no such item` do.
 pub(crate) fn denies_data(word: &str) -> bool {
     names_data(word)
         && has_any(
@@ -194,13 +195,13 @@ pub(crate) fn is_surely_absent(word: &str, f: &Function) -> bool {
     *f == Function::Dequeue || is_znode || names_data(word) || words(word).iter().all(is_filler)
 }
 
-/// Whether an unfamiliar error is no trouble of the system by its words, and so may be an answer.
+/// Whether an unfamiliar error may be an answer: it names no failure and no part of the system.
 pub(crate) fn may_be_answer(word: &str) -> bool {
-    !is_trouble(word) && !names_system(word)
+    !is_error_text(word) && !names_system(word)
 }
 
 /// Whether an answer is an error's text in the place of a value.
-pub(crate) fn is_trouble(answer: &str) -> bool {
+pub(crate) fn is_error_text(answer: &str) -> bool {
     let parts =
         "timeout timedout deadline error fail refused reset unavailable abort cancel unknown";
     answer.len() >= "fail".len() && has_any(&letters(answer), parts)
@@ -209,7 +210,9 @@ pub(crate) fn is_trouble(answer: &str) -> bool {
 /// Whether a word has the look of a failure, which may or may not be certain.
 pub(crate) fn looks_like_failure(word: &str) -> bool {
     let parts = "fail error abort reject denied conflict rollback rolledback invalid refuse";
-    let negates = words(word).iter().any(|it| lists("no not false nack", it));
+    let negates = words(word)
+        .iter()
+        .any(|word| lists("no not false nack", word));
     negates || has_any(&letters(word), parts) || matches!(code(word), Some(400..=599))
 }
 
@@ -222,11 +225,11 @@ pub(crate) fn looks_like_refusal(word: &str) -> bool {
 
 /// Whether a word names a part of the system, so that it tells of trouble and is no answer.
 pub(crate) fn names_system(word: &str) -> bool {
-    let is_of_system = |it: &String| lists(SYSTEMS, it) || lists("quorum cluster node", it);
+    let is_of_system = |word: &String| lists(SYSTEMS, word) || lists("quorum cluster node", word);
     words(word).iter().any(is_of_system)
 }
 
-/// Yes or no, as flags are written.
+/// Reads a flag as a boolean: `true`, `1`, `yes` and the like.
 pub(crate) fn truth(flag: &Value) -> Option<bool> {
     match flag {
         Value::Bool(truth) => Some(*truth),
@@ -251,10 +254,14 @@ pub(crate) fn familiar_mark(name: &str) -> Option<(bool, Meaning)> {
     let words = words(last).concat();
     let word = words.strip_prefix("is").unwrap_or(&words);
     let unknown = "unknown indeterminate ambiguous uncertain timeout timedout";
-    match () {
-        () if lists(unknown, word) => Some((true, Meaning::Unknown)),
-        () if lists("found exists present", word) => Some((false, Meaning::Absent)),
-        () => lists("notfound absent", word).then_some((true, Meaning::Absent)),
+    if lists(unknown, word) {
+        Some((true, Meaning::Unknown))
+    } else if lists("found exists present", word) {
+        Some((false, Meaning::Absent))
+    } else if lists("notfound absent", word) {
+        Some((true, Meaning::Absent))
+    } else {
+        None
     }
 }
 
@@ -268,14 +275,18 @@ pub(crate) fn of_lock(word: &str) -> Option<Meaning> {
     let letters = letters(word);
     let refusals = "busy denied refused rejected contended unavailable wouldblock notacquired \
                     notgranted alreadylocked alreadyheld false no";
-    match () {
-        () if is_success(word) || lists("granted acquired", &letters) => Some(Meaning::Completed),
-        () if lists(refusals, &letters) => Some(Meaning::Refused),
-        () => (says_unknown(word, &letters) || is_vague(word)).then_some(Meaning::Unknown),
+    if is_success(word) || lists("granted acquired", &letters) {
+        Some(Meaning::Completed)
+    } else if lists(refusals, &letters) {
+        Some(Meaning::Refused)
+    } else if says_unknown(word, &letters) || is_vague(word) {
+        Some(Meaning::Unknown)
+    } else {
+        None
     }
 }
 
-/// Whether an error is none.
+/// Whether the value of an error field means "no error", as null, 0 and `"none"` do.
 pub(crate) fn is_no_error(error: &Value) -> bool {
     match error {
         Value::Null | Value::Bool(false) | Value::Int(0) => true,
@@ -310,7 +321,9 @@ pub(crate) fn is_plain_ack(answer: &Value) -> bool {
 pub(crate) fn denies(answer: &Value) -> bool {
     match answer {
         Value::Bool(truth) => !truth,
-        Value::Str(text) if !is_plain_ack(answer) => is_trouble(text) || looks_like_failure(text),
+        Value::Str(text) if !is_plain_ack(answer) => {
+            is_error_text(text) || looks_like_failure(text)
+        }
         other => indeterminate_member(other).is_some(),
     }
 }
@@ -328,11 +341,11 @@ pub(crate) fn indeterminate_member(answer: &Value) -> Option<&Arc<str>> {
     };
     let member = members
         .iter()
-        .find(|it| it.1 == Value::Bool(true) && says_so(&it.0));
-    member.map(|it| &it.0)
+        .find(|(name, value)| *value == Value::Bool(true) && says_so(name));
+    member.map(|(name, _)| name)
 }
 
-/// Whether an answer is what programs write where they have none.
+/// Whether an answer is a common default for "no value": null, 0, -1 or the empty string.
 pub(crate) fn is_zero(answer: &Value) -> bool {
     match answer {
         Value::Null | Value::Int(0 | -1) => true,
@@ -354,13 +367,14 @@ pub const MISMATCHES: [&str; 7] = [
     "precondition-failed",
 ];
 
-/// Those of them that say so of the value. The others count where the value that was found is told.
+/// The [`MISMATCHES`] that clearly refer to the value. The others count as a mismatch only if the
+/// event also reports the value that was found.
 pub const NAMES_THE_VALUE: [&str; 3] = [NO_MATCH, "value-mismatch", "not-equal"];
 
-/// The one of them that we write ourselves.
+/// The error that our own EDN has for a compare-and-set that did not match.
 pub(crate) const NO_MATCH: &str = "no-match";
 
-/// A comparison that did not match is an answer.
+/// Marks a compare-and-set as completed without swapping.
 pub(crate) fn refuse(event: &mut Event) {
     event.kind = Kind::Ok;
     event.swapped = Some(false);

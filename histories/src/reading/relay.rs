@@ -8,7 +8,7 @@
 use std::sync::{Condvar, Mutex, MutexGuard, PoisonError};
 use std::thread;
 
-/// Taking is at least a quarter of the work, so more threads than these would only wait.
+/// At least a quarter of the work is sequential, so more threads than these would only wait.
 const THREADS_MAX: usize = 4;
 
 /// One scanner for each thread that is worth starting, and at least one.
@@ -27,7 +27,11 @@ pub(crate) fn run<S: Send, Part, Found, Stop: Send>(
 ) -> Result<(), Stop> {
     let parts = Mutex::new(parts.fuse().enumerate());
     let turn = Turn {
-        state: Mutex::new((Some(0), take, Ok(()))),
+        state: Mutex::new(TurnState {
+            next: Some(0),
+            take,
+            result: Ok(()),
+        }),
         has_moved: Condvar::new(),
     };
     let work = |scanner: &mut S| {
@@ -37,15 +41,16 @@ pub(crate) fn run<S: Send, Part, Found, Stop: Send>(
                 return;
             };
             let found = scan(scanner, part);
-            let is_early = |state: &mut State<_, _>| state.0.is_some_and(|next| next < number);
+            let is_early =
+                |state: &mut TurnState<_, _>| state.next.is_some_and(|next| next < number);
             let state = turn.has_moved.wait_while(lock(&turn.state), is_early);
             let mut state = state.unwrap_or_else(PoisonError::into_inner);
-            let (Some(_), take, result) = &mut *state else {
+            if state.next.is_none() {
                 return;
-            };
-            *result = take(scanner, found);
-            let goes_on = result.is_ok();
-            state.0 = goes_on.then_some(number + 1);
+            }
+            state.result = (state.take)(scanner, found);
+            let goes_on = state.result.is_ok();
+            state.next = goes_on.then_some(number + 1);
             drop(state);
             turn.has_moved.notify_all();
             if !goes_on {
@@ -63,14 +68,19 @@ pub(crate) fn run<S: Send, Part, Found, Stop: Send>(
         first.map(work);
     });
     let state = turn.state.into_inner();
-    state.unwrap_or_else(PoisonError::into_inner).2
+    state.unwrap_or_else(PoisonError::into_inner).result
 }
 
-/// The number of the part to take next unless the work has stopped, what takes it, and the result.
-type State<Take, Stop> = (Option<usize>, Take, Result<(), Stop>);
+/// The state that threads use in turn, in the order of their parts.
+struct TurnState<Take, Stop> {
+    /// The number of the part to take next; `None` once the work has stopped.
+    next: Option<usize>,
+    take: Take,
+    result: Result<(), Stop>,
+}
 
 struct Turn<Take, Stop> {
-    state: Mutex<State<Take, Stop>>,
+    state: Mutex<TurnState<Take, Stop>>,
     has_moved: Condvar,
 }
 
@@ -84,7 +94,7 @@ struct EndOnPanic<'a, Take, Stop>(&'a Turn<Take, Stop>);
 impl<Take, Stop> Drop for EndOnPanic<'_, Take, Stop> {
     fn drop(&mut self) {
         if thread::panicking() {
-            lock(&self.0.state).0 = None;
+            lock(&self.0.state).next = None;
             self.0.has_moved.notify_all();
         }
     }

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use rustc_hash::FxHashSet;
 
-/// Beyond so many different strings, none are kept any more: they do not recur.
+/// The limit on interned strings. A file with more has strings that do not recur.
 const KEPT_MAX: usize = 1 << 16;
 
 /// Longer strings (in bytes) are not worth a look-up.

@@ -8,13 +8,13 @@ use crate::reading::encoding::BYTE_ORDER_MARK;
 use crate::reading::errors::{ReadError, ReadProblem};
 use crate::reading::relay;
 
-/// How many bytes at least lie ahead when a record begins.
+/// How many bytes the window holds at least beyond the start of a record, unless the text ends.
 pub(crate) const AHEAD: usize = 1 << 20;
 
 /// How many bytes a thread scans at a time. Their records still fit a processor's own cache.
 pub(crate) const PART: usize = 1 << 17;
 
-/// A text from some byte on.
+/// A sliding window over a text.
 ///
 /// A window over a source gives up with an error on whatever is unusual: a record longer than
 /// [`AHEAD`], bytes that are no UTF-8, a source that fails. The caller then reads the file whole,
@@ -23,7 +23,7 @@ pub(crate) struct Window<'a> {
     text: Cow<'a, str>,
     /// The rest of the text, unless it has ended.
     source: Option<&'a mut dyn Read>,
-    /// Bytes that were read, and are the beginning of a character.
+    /// The bytes of a last, possibly incomplete UTF-8 character, kept for the next refill.
     begun: Vec<u8>,
     lines: LineCounter,
     /// Up to which byte of the whole text [`Window::read_in_parts`] reads nothing.
@@ -40,6 +40,13 @@ struct LineCounter {
     ended: usize,
     /// Where the latest line starts, from the beginning of the whole text.
     line_start: usize,
+}
+
+/// The bytes `at..end` of a part that are still to be scanned, and the lines counted so far.
+struct PartRange {
+    at: usize,
+    end: usize,
+    lines: LineCounter,
 }
 
 /// How to guess where a record starts, without reading those before it.
@@ -86,8 +93,8 @@ impl<'a> Window<'a> {
         &self.text
     }
 
-    /// Lets go of what lies before `at` if little lies behind it, and returns where that byte
-    /// stands then.
+    /// Refills the window if fewer than [`AHEAD`] bytes follow `at`, and drops the bytes before it.
+    /// Returns the new offset of the byte at `at`.
     pub(crate) fn advance(&mut self, at: usize) -> Result<usize, ReadError> {
         if self.source.is_none() || self.text.len() - at >= AHEAD {
             return Ok(at);
@@ -100,7 +107,8 @@ impl<'a> Window<'a> {
         let mut bytes = std::mem::take(&mut self.text).into_owned().into_bytes();
         bytes.drain(..at);
         bytes.append(&mut self.begun);
-        (self.lines.dropped, self.lines.counted) = (self.lines.dropped + at, 0);
+        self.lines.dropped += at;
+        self.lines.counted = 0;
         let wanted = 4 * AHEAD;
         if let Some(source) = &mut self.source {
             bytes.reserve(wanted + 1);
@@ -116,17 +124,20 @@ impl<'a> Window<'a> {
         }
         self.text = String::from_utf8(bytes).map_err(|_| gives_up())?.into();
         // Zeros at the end are what a loss of power leaves.
-        match self.source.is_none() && self.text.ends_with('\0') {
-            true => Err(gives_up()),
-            false => Ok(0),
+        if self.source.is_none() && self.text.ends_with('\0') {
+            Err(gives_up())
+        } else {
+            Ok(0)
         }
     }
 
-    /// Gives up if a reader that has come to `at` took the end of the window for that of the text.
+    /// Fails if `at` is at the end of the window while the source has more, since the parser may
+    /// have taken that for the end of the text.
     pub(crate) fn confirm(&self, at: usize) -> Result<(), ReadError> {
-        match self.source.is_some() && at >= self.text.len() {
-            true => Err(gives_up()),
-            false => Ok(()),
+        if self.source.is_some() && at >= self.text.len() {
+            Err(gives_up())
+        } else {
+            Ok(())
         }
     }
 
@@ -147,20 +158,29 @@ impl<'a> Window<'a> {
     /// as inside a quoted text, costs time and changes nothing.
     pub(crate) fn read_in_parts<S: PartScanner>(
         &mut self,
-        (at, size, starts): (usize, usize, Starts),
+        at: usize,
+        size: usize,
+        starts: Starts,
         scanners: &mut [S],
         mut take: impl FnMut(&mut S) -> Result<(), ReadError> + Send,
     ) -> Result<usize, ReadError> {
-        let (text, mut lines, mut start) = (&*self.text, self.lines, at);
+        let text = &*self.text;
+        let mut lines = self.lines;
+        let mut start = at;
         let (mark, skipped) = starts.mark(&text.as_bytes()[at..]);
         let finder = memchr::memmem::Finder::new(mark);
         let parts = std::iter::from_fn(|| {
             let rest = text.as_bytes().get(start + size..)?;
             let end = start + size + finder.find(&rest[..rest.len().min(PART)])? + skipped;
             lines.place(text.as_bytes(), start);
-            Some((std::mem::replace(&mut start, end), end, lines))
+            Some(PartRange {
+                at: std::mem::replace(&mut start, end),
+                end,
+                lines,
+            })
         });
-        let scan = |scanner: &mut S, (mut at, end, lines)| {
+        let scan = |scanner: &mut S, part: PartRange| {
+            let PartRange { mut at, end, lines } = part;
             let mut window = Window {
                 lines,
                 ..Window::whole(text)
@@ -170,20 +190,29 @@ impl<'a> Window<'a> {
             {
                 at = next;
             }
-            (at, end, window.lines)
+            PartRange {
+                at,
+                end,
+                lines: window.lines,
+            }
         };
-        let (mut reached, mut unusual_until, mut counted) = (at, at + size, self.lines);
-        let stop = relay::run(scanners, parts, scan, |scanner, (at, end, lines)| {
+        let mut reached = at;
+        let mut unusual_until = at + size;
+        let mut counted = self.lines;
+        let stop = relay::run(scanners, parts, scan, |scanner, rest| {
+            let PartRange { at, end, lines } = rest;
             take(scanner).map_err(Some)?;
-            (reached, unusual_until) = (at, end);
+            reached = at;
+            unusual_until = end;
             // A scanner that stopped may have counted lines behind the start of its last record.
             if lines.counted <= at {
                 counted = lines;
             }
             if at == end { Ok(()) } else { Err(None) }
         });
+        self.lines = counted;
         // Starting again after each unusual record would scan the following parts many times.
-        (self.lines, self.is_unusual_until) = (counted, counted.dropped + unusual_until);
+        self.is_unusual_until = counted.dropped + unusual_until;
         stop.err().flatten().map_or(Ok(reached), Err)
     }
 
@@ -197,9 +226,12 @@ impl<'a> Window<'a> {
     ) -> impl Fn(usize) -> u32 + use<> {
         let newline = memchr::memchr(b'\n', &self.text.as_bytes()[start..end]);
         let line = start..newline.map_or(end, |newline| start + newline);
-        move |at| match line.contains(&at) {
-            true => (place.column - 1).saturating_add(ordinal(at - start)),
-            false => 0,
+        move |at| {
+            if line.contains(&at) {
+                (place.column - 1).saturating_add(ordinal(at - start))
+            } else {
+                0
+            }
         }
     }
 }
@@ -208,7 +240,9 @@ impl LineCounter {
     fn place(&mut self, text: &[u8], at: usize) -> Place {
         let at = at.min(text.len());
         if at < self.counted {
-            (self.counted, self.ended, self.line_start) = (0, 0, self.dropped);
+            self.counted = 0;
+            self.ended = 0;
+            self.line_start = self.dropped;
         }
         let passed = &text[self.counted..at];
         if let Some(last) = memchr::memrchr(b'\n', passed) {
@@ -236,7 +270,7 @@ impl Starts {
         let key = first.iter().position(u8::is_ascii_alphabetic).unwrap_or(0);
         let letters = first[key..]
             .iter()
-            .take_while(|it| it.is_ascii_alphabetic());
+            .take_while(|byte| byte.is_ascii_alphabetic());
         (&first[..key + letters.count()], 0)
     }
 }
