@@ -11,7 +11,7 @@ use crate::reading::fields::words;
 use crate::reading::outcomes::lists;
 use crate::value::Value;
 
-/// A count has shown itself once the updates of clients have raised it so many times.
+/// A field is taken for a counter once the updates of clients have raised it this many times.
 const RISES_MIN: u64 = 3;
 
 /// The concept that a doubtful name refers to.
@@ -22,7 +22,8 @@ pub(crate) enum Doubtful {
 }
 
 impl Doubtful {
-    /// `None` for any other name, also if it only contains such a word, as `target_node` does.
+    /// Classifies a field name such as `target` or `index`. Returns `None` for any other name,
+    /// including one that only contains such a word, as `target_node` does.
     pub(crate) fn of(name: &str) -> Option<Self> {
         let mut words = words(name);
         words.retain(|word| !lists(NEUTRAL, word));
@@ -49,26 +50,29 @@ impl Look {
             return Look::Object;
         };
         let text = text.trim_start_matches(':').to_lowercase();
-        let stem = text.trim_end_matches(|it: char| it.is_ascii_digit() || "-_ ".contains(it));
+        let stem =
+            text.trim_end_matches(|letter: char| letter.is_ascii_digit() || "-_ ".contains(letter));
         let compass = ["north", "south", "east", "west", "central"];
         let is_compass = compass.contains(&&*text);
-        let words = words(&text.replace(|it: char| it.is_ascii_digit(), " "));
+        let words = words(&text.replace(|letter: char| letter.is_ascii_digit(), " "));
         let is_area = |word: &str| lists(AREAS, word);
         let is_cloud_region = compass.iter().any(|point| text.contains(point))
             && words.iter().any(|word| {
                 is_area(word)
                     || compass
                         .iter()
-                        .filter_map(|it| word.strip_prefix(it))
+                        .filter_map(|point| word.strip_prefix(point))
                         .any(is_area)
             });
         let has_port = text
             .rsplit_once(':')
-            .is_some_and(|it| it.1.parse::<u16>().is_ok());
-        match () {
-            () if is_cloud_region || words.iter().any(|word| lists(NODE_ROLES, word)) => Look::Node,
-            () if has_port || is_compass || is_area(stem) || text.contains('.') => Look::Either,
-            () => Look::Object,
+            .is_some_and(|(_, port)| port.parse::<u16>().is_ok());
+        if is_cloud_region || words.iter().any(|word| lists(NODE_ROLES, word)) {
+            Look::Node
+        } else if has_port || is_compass || is_area(stem) || text.contains('.') {
+            Look::Either
+        } else {
+            Look::Object
         }
     }
 }
@@ -98,13 +102,13 @@ impl Movement {
         *greatest = number.max(*greatest);
     }
 
-    /// Whether the numbers come back as keys do.
+    /// Whether the field's numbers repeat or fall, as keys do and counters do not.
     pub(super) fn comes_back(&self) -> bool {
         // One stale read must not make a version look like a key.
         self.has_update_behind || (self.reads_behind > 1 && 3 * self.reads_behind > self.reads)
     }
 
-    /// Whether they have behaved as a count for long enough to be one.
+    /// Whether the field's numbers have risen steadily for long enough to be a counter.
     pub(super) fn counts(&self) -> bool {
         self.rises >= RISES_MIN && !self.comes_back()
     }

@@ -14,20 +14,20 @@ use crate::reading::outcomes::{
     Meaning, begins_as_success, looks_like_failure, looks_like_refusal, names_system,
 };
 
-/// So many different words are told apart. Errors with an id in them are all different.
+/// The limit on distinct outcome words that are tracked. Errors that contain an id all differ.
 const WORDS_MAX: usize = 256;
 
-/// So many words are listed, and tried one by one.
+/// The limit on unfamiliar words that get a doubt of their own.
 const LISTED_MAX: usize = 8;
 
 /// Why a record counts as it does.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(crate) enum Why {
-    /// Its format states it, as `:fail` does.
+    /// The file's format states the outcome, as `:fail` does.
     Stated,
-    /// It has this word, which is understood.
+    /// The record has this outcome word, whose meaning is known.
     Word(Arc<str>),
-    /// It has this word, which is not.
+    /// The record has this outcome word, whose meaning is not known.
     Unfamiliar(Arc<str>),
     NoEnd,
     NoAnswer,
@@ -55,31 +55,38 @@ impl Why {
     }
 }
 
-/// Where a word that is not understood stands.
+/// The kinds of operations on which one unfamiliar outcome word appears.
 #[derive(Default)]
 struct Uses {
     line: u32,
-    /// The functions of the updates that have it, and how many those are.
+    /// The functions of the updates that have the word. `updates` counts those updates.
     functions: FxHashSet<Function>,
     updates: u64,
-    /// Whether a read has it beside an answer.
+    /// Whether a read has both the word and an answer.
     is_answered: bool,
-    /// Whether it is the answer of an update that succeeded.
+    /// Whether the word is the answer of an update that succeeded.
     is_beside_success: bool,
-    /// Whether an update that can be refused has it, and whether any other operation does.
+    /// Whether the word appears on an update that can be refused, such as a compare-and-set.
     may_refuse: bool,
+    /// Whether the word appears on an operation that cannot be refused.
     is_of_others: bool,
 }
 
-/// An account in the making.
+/// The records that did not complete for one reason.
+struct RecordGroup {
+    first_line: u32,
+    records: u64,
+}
+
+/// Collects the [`Account`] of a file while the file is read.
 pub(crate) struct Ledger {
     /// The reading that the user gave.
     pub(crate) told: Reading,
     pub(crate) account: Account,
     meanings: FxHashMap<Arc<str>, Option<Meaning>>,
-    groups: FxHashMap<(Counted, Why), (u32, u64)>,
+    groups: FxHashMap<(Counted, Why), RecordGroup>,
     unfamiliar: FxHashMap<Arc<str>, Uses>,
-    /// The words that a person explained, and that a record has had.
+    /// The words that the user explained, and that a record has had.
     met: RefCell<Vec<Box<str>>>,
     pub(crate) operations: MetNames,
     /// The types of events, which the parser of EDN resolves by itself.
@@ -130,7 +137,7 @@ impl Ledger {
         self.account.reading.infer(entry);
     }
 
-    /// Notes a doubt, unless a person has settled it.
+    /// Notes a doubt, unless the user has settled it.
     pub(crate) fn doubt(&mut self, doubt: Doubt) {
         let entry = doubt.as_read.as_ref().unwrap_or(&doubt.otherwise);
         if matches!(entry, Entry::Ignore(_)) || !self.told.settles(entry) {
@@ -147,7 +154,7 @@ impl Ledger {
         Some(meaning)
     }
 
-    /// Whether a record has had a word that a person explained.
+    /// Whether a record has had a word that the user explained.
     pub(crate) fn has_met(&self, word: &str) -> bool {
         let met = self.met.borrow();
         self.types.has(word) || met.iter().any(|known| is_same_word(known, word))
@@ -182,10 +189,14 @@ impl Ledger {
     pub(crate) fn count(&mut self, counted: Counted, why: Why, line: u32) {
         let mut key = (counted, why);
         if self.groups.len() >= 4 * LISTED_MAX && !self.groups.contains_key(&key) {
-            key.1 = Why::Other;
+            key = (counted, Why::Other);
         }
-        let (first, records) = self.groups.entry(key).or_insert((line, 0));
-        (*first, *records) = (line.min(*first), *records + 1);
+        let group = self.groups.entry(key).or_insert(RecordGroup {
+            first_line: line,
+            records: 0,
+        });
+        group.first_line = line.min(group.first_line);
+        group.records += 1;
     }
 
     fn uses(&mut self, word: &Arc<str>, line: u32) -> &mut Uses {
@@ -226,7 +237,7 @@ impl Ledger {
     /// Closes the account. `has_completed` says whether any call of a function did.
     pub(crate) fn close(mut self, has_completed: impl Fn(&Function) -> bool) -> Account {
         let mut words: Vec<(Arc<str>, Uses)> = self.unfamiliar.into_iter().collect();
-        words.sort_by(|one, other| (one.1.line, &one.0).cmp(&(other.1.line, &other.0)));
+        words.sort_by_key(|(word, uses)| (uses.line, Arc::clone(word)));
         let doubt = |(word, uses): &(Arc<str>, Uses), meaning| {
             let question = Why::Unfamiliar(Arc::clone(word)).reason();
             let entry = |meaning| Entry::Outcome(Arc::clone(word), meaning);
@@ -234,16 +245,20 @@ impl Ledger {
                 (Meaning::Completed, !looks_like_failure(word)),
                 (Meaning::Refused, uses.may_refuse),
             ];
-            let further = further.into_iter().filter(|it| it.1 && it.0 != meaning);
+            let further = further
+                .into_iter()
+                .filter(|&(other, is_possible)| is_possible && other != meaning);
             Doubt {
-                further: further.map(|it| entry(it.0)).collect(),
+                further: further.map(|(other, _)| entry(other)).collect(),
                 ..Doubt::new(Concern::Pass, uses.line, question, entry(meaning))
                     .confirmed_by(entry(Meaning::Unknown))
             }
         };
         // A history that passes with all of these updates failed passes with any of them failed.
         let of_updates = words.iter().filter(|(_, uses)| uses.updates > 0);
-        let mut failed: Vec<Doubt> = of_updates.map(|it| doubt(it, Meaning::Failed)).collect();
+        let mut failed: Vec<Doubt> = of_updates
+            .map(|word| doubt(word, Meaning::Failed))
+            .collect();
         if let [first, _, ..] = &failed[..] {
             let question = "this and other outcomes are not understood".to_owned();
             let entry = |meaning| Entry::Outcome(UNFAMILIAR.into(), meaning);
@@ -254,41 +269,41 @@ impl Ledger {
                 ..all.confirmed_by(entry(Meaning::Unknown))
             }];
         }
-        // A word may mean success if it comes with answers, is all that a function is told, or
-        // begins like a success.
+        // A word may mean success if it comes with answers, if no call of its functions ever
+        // completed, or if it begins like a success.
         let may_complete = words.iter().filter(|(word, uses)| {
-            let is_all = uses.updates > 1 && !uses.functions.iter().any(&has_completed);
+            let never_completes = uses.updates > 1 && !uses.functions.iter().any(&has_completed);
             let is_answer = uses.is_answered || uses.is_beside_success;
-            (is_answer || is_all || begins_as_success(word))
+            (is_answer || never_completes || begins_as_success(word))
                 && !looks_like_failure(word)
                 && !(uses.may_refuse && looks_like_refusal(word))
         });
         let completed = may_complete.take(LISTED_MAX);
-        // A word may mean "no" if it looks so, or if only updates that can be refused are told it.
+        // A word may be a refusal if it looks like one, or if only refusable updates have it.
         let may_refuse = words.iter().filter(|(word, uses)| {
-            let is_theirs = !uses.is_of_others && !begins_as_success(word) && !word.is_empty();
-            uses.may_refuse && !names_system(word) && (is_theirs || looks_like_refusal(word))
+            let is_only_on_refusable =
+                !uses.is_of_others && !begins_as_success(word) && !word.is_empty();
+            uses.may_refuse
+                && !names_system(word)
+                && (is_only_on_refusable || looks_like_refusal(word))
         });
         let doubts = &mut self.account.doubts;
-        doubts.extend(completed.map(|it| doubt(it, Meaning::Completed)));
+        doubts.extend(completed.map(|word| doubt(word, Meaning::Completed)));
         doubts.extend(
             may_refuse
                 .take(LISTED_MAX)
-                .map(|it| doubt(it, Meaning::Refused)),
+                .map(|word| doubt(word, Meaning::Refused)),
         );
         doubts.extend(failed);
-        let groups = self.groups.into_iter();
-        let groups =
-            groups.map(|((counted, why), (line, times))| (line, why.reason(), counted, times));
-        let mut groups: Vec<_> = groups.collect();
-        groups.sort_by(|one, other| (one.0, &one.1).cmp(&(other.0, &other.1)));
+        let mut groups = Vec::from_iter(self.groups);
+        groups.sort_by_cached_key(|((_, why), group)| (group.first_line, why.reason()));
         let groups = groups
             .into_iter()
-            .map(|(line, reason, counted, times)| Warning::Records {
+            .map(|((counted, why), group)| Warning::Records {
                 counted,
-                reason: reason.into(),
-                line,
-                times,
+                reason: why.reason().into(),
+                line: group.first_line,
+                times: group.records,
             });
         self.account.groups = groups.collect();
         self.account

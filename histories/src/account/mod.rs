@@ -19,7 +19,7 @@ use crate::reading::fields::Part;
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Account {
-    /// The reading that was applied: what a person said, and what was inferred beyond doubt.
+    /// The reading that was applied: what the user said, and what was inferred beyond doubt.
     pub reading: Reading,
     /// How many records the file has: operations, or events.
     pub records: u64,
@@ -34,7 +34,7 @@ pub struct Account {
     pub doubts: Vec<Doubt>,
     /// One operation of each function.
     pub examples: Vec<Example>,
-    /// The entries that a person gave, and that apply to no record.
+    /// The entries that the user gave, and that apply to no record.
     pub idle: Vec<Entry>,
     /// The lines on which another run may begin, as where the times of its clients begin anew.
     pub restarts: Vec<u32>,
@@ -45,16 +45,18 @@ pub struct Account {
 }
 
 impl Account {
-    /// Adds what it knows to the warnings of its file: the true reason for each record that did not
-    /// complete, in place of the warning that counts them all, and the unread fields of any format.
+    /// Adds the account to its file's warnings. One warning for each reason replaces the one that
+    /// counts all incomplete records. Unread fields and unused entries get warnings too.
     pub fn complete(&self, warnings: &mut Vec<Warning>) {
-        warnings.retain(|it| !matches!(it, Warning::NoSuccess { .. }));
-        let unread = self.unread_warning().filter(|it| !warnings.contains(it));
+        warnings.retain(|warning| !matches!(warning, Warning::NoSuccess { .. }));
+        let unread = self
+            .unread_warning()
+            .filter(|warning| !warnings.contains(warning));
         warnings.extend(self.groups.iter().cloned().chain(unread));
         warnings.extend(
             self.idle
                 .iter()
-                .map(|it| Warning::IdleEntry(it.to_string().into())),
+                .map(|entry| Warning::IdleEntry(entry.to_string().into())),
         );
     }
 
@@ -73,9 +75,9 @@ impl Account {
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Example {
-    /// Where its records begin: one, or a call and its completion.
+    /// Where the operation's records begin: one, or a call and its completion.
     pub places: Vec<Place>,
-    /// Their interpretation, in words.
+    /// How the records were interpreted, in words.
     pub understood: String,
 }
 
@@ -93,23 +95,23 @@ pub struct DraftReading {
     pub needs_json: bool,
 }
 
-/// Something in a file that may mean another thing than it was taken for.
+/// An ambiguity: a field or a word of a file that has another plausible meaning.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Doubt {
-    /// The verdicts that it may change.
+    /// The verdicts that the other meaning may change.
     pub concern: Concern,
-    /// The first line that has it.
+    /// The first line on which the ambiguity appears.
     pub line: u32,
     /// The open question, as a sentence without its full stop.
     pub question: String,
-    /// The entry that reads it the other way.
+    /// The entry of a reading that selects the other meaning.
     pub otherwise: Entry,
-    /// The entry that confirms the way in which it was read.
+    /// The entry of a reading that confirms the meaning that was used.
     pub as_read: Option<Entry>,
     /// Doubts that this one stands for, to be tried only if this one changes the verdict.
     pub narrower: Vec<Doubt>,
-    /// Further entries that settle it, and are too unlikely to be tried.
+    /// Further entries that would settle the doubt, but are too unlikely to be tried.
     pub further: Vec<Entry>,
 }
 

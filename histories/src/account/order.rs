@@ -5,19 +5,19 @@ use crate::events::event::Kind;
 use crate::events::recording::Order;
 use crate::reading::definition::Entry;
 
-/// Compares the two orders while it is shown the events, in the order of their lines.
+/// Compares the order of times with the order of lines. It takes the events line by line.
 #[derive(Default)]
 pub(crate) struct Disagreements {
     /// The latest return and the latest call of the operations that have completed.
     returned: u64,
     called: u64,
-    /// The first call that its time does not put behind all that the lines end before it.
+    /// The line of the first call whose time is before a completion on an earlier line.
     overlaps: Option<u32>,
-    /// The first operation that its times put wholly before one that the lines end before it.
+    /// The line of the first operation that precedes another by time, but follows it by lines.
     precedes: Option<u32>,
 }
 
-/// A call, and the latest call of the operations that the lines end before it.
+/// An open call. `latest` is the latest call time of the operations completed on earlier lines.
 #[derive(Clone, Copy)]
 pub(crate) struct Called {
     time: u64,
@@ -36,12 +36,14 @@ impl Disagreements {
 
     pub(crate) fn complete(&mut self, call: Called, time: u64) {
         if time < call.latest {
-            self.precedes = Some(self.precedes.map_or(call.line, |it| it.min(call.line)));
+            self.precedes = Some(self.precedes.map_or(call.line, |line| line.min(call.line)));
         }
-        (self.returned, self.called) = (self.returned.max(time), self.called.max(call.time));
+        self.returned = self.returned.max(time);
+        self.called = self.called.max(call.time);
     }
 
-    /// Times that overlap may explain a violation, and times that precede may show one.
+    /// The doubts about the order. If operations overlap by time, a violation may disappear under
+    /// that order. If the times reverse two operations, a pass may become a violation.
     pub(crate) fn doubts(&self) -> impl Iterator<Item = Doubt> + use<> {
         let lines = [
             (Concern::Violation, self.overlaps),
@@ -68,14 +70,14 @@ pub(crate) struct Restarts {
     deepest: Option<Fall>,
 }
 
-/// A step back into the first half of a run.
+/// A place where the time or the index falls back into the first half of the current run.
 struct Fall {
     depth: u64,
     line: u32,
 }
 
 impl Restarts {
-    /// Takes the number of the next event, by the code of its process.
+    /// Takes the time or the index of the next event. `process` is the dense code of its process.
     #[inline]
     pub(crate) fn see(&mut self, number: u64, process: u32, kind: Kind, line: u32) {
         let number = number.cast_signed();

@@ -9,11 +9,11 @@ use crate::value::Value;
 /// Whether the paths in a field distinguish objects.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Paths {
-    /// Only hosts, operations or requests.
+    /// The paths differ only in hosts, operations or request parameters.
     OneObject,
-    /// Objects, each of which has one spelling.
+    /// Each distinct path names a different object.
     Objects,
-    /// Both, so that the field as a whole is no key.
+    /// The paths differ both in objects and in other parts, so the whole field is not a key.
     Mixed,
 }
 
@@ -33,13 +33,15 @@ impl Paths {
 fn object(value: &Value) -> Option<Vec<&str>> {
     let Value::Str(text) = value else { return None };
     let path = match text.split_once("://") {
-        Some((_, rest)) => rest.split_once('/')?.1,
+        Some((_, rest)) => rest.split_once('/').map(|(_host, path)| path)?,
         None => text.strip_prefix('/')?,
     };
     let (path, query) = path.split_once('?').unwrap_or((path, ""));
-    let steps = path.split('/').filter(|it| !lists(VERBS_IN_PATHS, it));
+    let steps = path
+        .split('/')
+        .filter(|segment| !lists(VERBS_IN_PATHS, segment));
     let keys = query
         .split('&')
-        .filter(|it| it.starts_with("key=") || it.starts_with("k="));
+        .filter(|parameter| parameter.starts_with("key=") || parameter.starts_with("k="));
     Some(steps.chain(keys).collect())
 }

@@ -8,14 +8,22 @@ use crate::reading::date;
 use crate::value::Value;
 use crate::value::decimal::billionths;
 
-/// More blocks than these are no runs.
+/// A field with more blocks of equal values than this does not number test runs.
 const BLOCKS_MAX: usize = 10_000;
 
+/// Consecutive calls that have the same value in a field.
+struct ValueBlock {
+    value: Value,
+    first_time: Option<u64>,
+    last_time: Option<u64>,
+}
+
+/// The evidence on whether an unread field numbers test runs or holds times.
 #[derive(Default)]
 pub(super) struct Series {
-    /// The value of the latest call, and the first and the latest time of its block.
-    block: Option<(Value, [Option<u64>; 2])>,
-    /// The values of the blocks before it.
+    /// The block of the latest call.
+    block: Option<ValueBlock>,
+    /// The values of the blocks that have ended.
     ended: FxHashSet<Value>,
     calls: u64,
     is_scattered: bool,
@@ -47,22 +55,31 @@ impl Series {
     fn note_block(&mut self, value: &Value, time: Option<u64>) {
         self.calls += 1;
         match &mut self.block {
-            Some((same, times)) if same == value => times[1] = time.or(times[1]),
+            Some(block) if block.value == *value => block.last_time = time.or(block.last_time),
             block => {
-                let Some((before, times)) = block.replace((value.clone(), [time; 2])) else {
+                let next = ValueBlock {
+                    value: value.clone(),
+                    first_time: time,
+                    last_time: time,
+                };
+                let Some(before) = block.replace(next) else {
                     return;
                 };
                 // Calls that overlap the end of a block do not go back as far as its middle.
-                if let ([Some(first), Some(last)], Some(time)) = (times, time) {
+                if let Some(first) = before.first_time
+                    && let Some(last) = before.last_time
+                    && let Some(time) = time
+                {
                     self.restarts |=
                         time.cast_signed() <= first.cast_signed().midpoint(last.cast_signed());
                 }
-                self.ended.insert(before);
+                self.ended.insert(before.value);
                 self.is_scattered = self.ended.contains(value) || self.ended.len() > BLOCKS_MAX;
             }
         }
     }
 
+    /// Notes a value as a time. Returns `None` if it is not a time, or falls within its client.
     fn note_time(&mut self, value: &Value, client: &Process) -> Option<()> {
         let time = match value {
             Value::Int(number) => i128::from(*number) * 1_000_000_000,
@@ -73,7 +90,8 @@ impl Series {
         self.disagrees |= Some(time) < self.greatest;
         self.greatest = self.greatest.max(Some(time));
         let before = self.clients.insert(client.clone(), time);
-        self.may_count |= before.map_or(matches!(value, Value::Int(0 | 1)), |it| it == time);
+        self.may_count |=
+            before.map_or(matches!(value, Value::Int(0 | 1)), |before| before == time);
         (before <= Some(time)).then_some(())
     }
 

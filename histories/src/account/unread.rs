@@ -23,8 +23,8 @@ use crate::value::Value;
 /// A field with more values than these does not mark outcomes.
 const VALUES_MAX: usize = 8;
 
-/// So many calls show what a field is like.
-const LOOKED_AT: u64 = 10_000;
+/// How many calls are sampled for the statistics of a field.
+const SAMPLED_CALLS: u64 = 10_000;
 
 /// With fewer calls, a field of nodes may explain a stale read by chance. With more, it does so
 /// only if no value ever got from one node to another.
@@ -42,13 +42,22 @@ pub(crate) enum RecordClass {
     Incomplete,
 }
 
+/// One distinct value of an unread field.
+struct CountedValue {
+    value: Value,
+    /// The first line that has the value.
+    line: u32,
+    /// How many records of each [`RecordClass`] have the value.
+    by_class: [u64; 4],
+}
+
 /// Statistics on the values of an unread field.
 #[derive(Default)]
 pub(crate) struct Profile {
-    /// Its values while they are few, each with its first line and its count by class.
-    values: Vec<(Value, u32, [u64; 4])>,
+    /// The field's first [`VALUES_MAX`] distinct values on completions.
+    values: Vec<CountedValue>,
     has_many: bool,
-    /// How many records have it, by class.
+    /// How many records of each [`RecordClass`] have the field.
     by_class: [u64; 4],
     line: u32,
     calls: u64,
@@ -62,7 +71,7 @@ pub(crate) struct Profile {
 }
 
 /// Facts about the file that has an unread field.
-pub(crate) struct Surroundings {
+pub(crate) struct FileFacts {
     pub(crate) calls: u64,
     pub(crate) completed: u64,
     /// The fields of the key; `None` if the file has no keys.
@@ -77,10 +86,10 @@ pub(crate) struct Surroundings {
 }
 
 impl Profile {
-    /// Notes its value on a call.
+    /// Notes the field's value on a call.
     pub(crate) fn note_call(&mut self, value: &Value, client: &Process, is_update: bool) {
         self.calls += 1;
-        if self.calls > LOOKED_AT {
+        if self.calls > SAMPLED_CALLS {
             return;
         }
         self.seen.insert(value.clone());
@@ -95,24 +104,26 @@ impl Profile {
         self.varies_in_a_client |= first.or_insert_with(|| value.clone()) != value;
     }
 
-    /// Notes its value on any event, in the order of the file.
+    /// Notes the field's value on any event, in the order of the file.
     #[inline]
     pub(crate) fn note_event(&mut self, value: &Value, event: &Event, is_call: bool) {
         self.series.note(value, event, is_call);
     }
 
-    /// Whether it has a value that is no default and no mere acknowledgement.
-    pub(crate) fn says_something(&self) -> bool {
+    /// Whether the field has a value other than a default, a boolean or an acknowledgement.
+    pub(crate) fn has_informative_value(&self) -> bool {
         self.has_many
             || self
                 .seen
                 .iter()
-                .chain(self.values.iter().map(|it| &it.0))
-                .any(|it| !is_plain_ack(it) && !is_zero(it) && !matches!(it, Value::Bool(_)))
+                .chain(self.values.iter().map(|counted| &counted.value))
+                .any(|value| {
+                    !is_plain_ack(value) && !is_zero(value) && !matches!(value, Value::Bool(_))
+                })
     }
 
     /// Doubts a field that may tell several runs apart, or that may hold the times of events.
-    fn doubt_series(&self, name: &Arc<str>, around: &Surroundings, ledger: &mut Ledger) {
+    fn doubt_series(&self, name: &Arc<str>, file: &FileFacts, ledger: &mut Ledger) {
         let words = words(name);
         let has = |list| words.iter().any(|word| lists(list, word));
         let mut doubt = |concern, question: &str, otherwise: &Entry| {
@@ -124,10 +135,9 @@ impl Profile {
             );
             ledger.doubt(doubt.confirmed_by(Entry::Ignore(vec![Arc::clone(name)])));
         };
-        let is_everywhere =
-            self.calls == around.calls || (around.calls == u64::MAX && self.calls > 0);
+        let is_everywhere = self.calls == file.calls || (file.calls == u64::MAX && self.calls > 0);
         // The files of clients that were joined have a block for each client.
-        let is_of_client = around.has_clients
+        let is_of_client = file.has_clients
             && !self.varies_in_a_client
             && self.of_clients.len() == self.seen.len();
         let is_named = has(OF_RUNS)
@@ -135,29 +145,22 @@ impl Profile {
             && Unit::of_field(name).is_none()
             && (self.seen.len() > 1 || self.series.has_blocks());
         let restarts = self.series.has_blocks() && self.series.restarts();
-        let shows_runs = match is_named {
-            true => restarts || (around.has_overlaps && self.seen.len() as u64 * 2 <= self.calls),
-            false => restarts && around.has_overlaps && self.varies_in_a_client && !has(NO_KEY),
+        let shows_runs = if is_named {
+            restarts || (file.has_overlaps && self.seen.len() as u64 * 2 <= self.calls)
+        } else {
+            restarts && file.has_overlaps && self.varies_in_a_client && !has(NO_KEY)
         };
-        let key = [name]
-            .into_iter()
-            .chain(around.key.iter().flatten())
-            .cloned();
+        let key = [name].into_iter().chain(file.key.iter().flatten()).cloned();
         let key = Entry::Fields(Part::Key, key.collect(), None);
         if is_everywhere
-            && around.calls < u64::MAX
+            && file.calls < u64::MAX
             && (shows_runs || (is_named && self.series.has_blocks()))
         {
-            let concerns = [Concern::Violation]
-                .into_iter()
-                .chain(shows_runs.then_some(Concern::Pass));
-            concerns.for_each(|it| {
-                doubt(
-                    it,
-                    "may tell apart several runs, each with keys of its own",
-                    &key,
-                );
-            });
+            let question = "may tell apart several runs, each with keys of its own";
+            doubt(Concern::Violation, question, &key);
+            if shows_runs {
+                doubt(Concern::Pass, question, &key);
+            }
         }
         let names_time = Unit::of_field(name).is_some() || has(OF_TIMES);
         if is_everywhere && self.series.orders_otherwise(names_time) && (names_time || !has(NO_KEY))
@@ -173,19 +176,26 @@ impl Profile {
         }
     }
 
-    /// Notes its value on a completion.
+    /// Notes the field's value on a completion.
     pub(crate) fn note_end(&mut self, value: &Value, class: RecordClass, line: u32) {
         self.by_class[class as usize] += 1;
-        let known = self.values.iter().position(|it| it.0 == *value);
+        let known = self
+            .values
+            .iter()
+            .position(|counted| counted.value == *value);
         if known.is_none() && self.values.len() == VALUES_MAX {
             self.has_many = true;
             return;
         }
         let at = known.unwrap_or_else(|| {
-            self.values.push((value.clone(), line, [0; 4]));
+            self.values.push(CountedValue {
+                value: value.clone(),
+                line,
+                by_class: [0; 4],
+            });
             self.values.len() - 1
         });
-        self.values[at].2[class as usize] += 1;
+        self.values[at].by_class[class as usize] += 1;
     }
 
     pub(crate) fn at(line: u32) -> Self {
@@ -199,40 +209,43 @@ impl Profile {
         self.calls > 0 || !self.values.is_empty()
     }
 
-    fn may_be_key(&self, name: &str, around: &Surroundings) -> bool {
+    fn may_be_key(&self, name: &str, file: &FileFacts) -> bool {
         let words = words(name);
         let has = |list| words.iter().any(|word| lists(list, word));
-        let calls = self.calls.min(LOOKED_AT);
+        let calls = self.calls.min(SAMPLED_CALLS);
         // A key that some calls lack, or that never varies, tells nothing apart.
-        if 2 * self.calls <= around.calls || (self.seen.len() < 2 && self.calls == around.calls) {
+        if 2 * self.calls <= file.calls || (self.seen.len() < 2 && self.calls == file.calls) {
             return false;
         }
         if has(OF_KEYS) && Unit::of_field(name).is_none() {
             return true;
         }
-        let is_of_client = around.has_clients && !self.varies_in_a_client;
+        let is_of_client = file.has_clients && !self.varies_in_a_client;
         let is_number = |value: &Value| matches!(value, Value::Int(_) | Value::Number(_));
-        let counts_updates = around.key.is_some()
+        let counts_updates = file.key.is_some()
             && self.written.len() as u64 == self.updates
             && self.seen.iter().all(is_number);
         let is_ruled_out = match Doubtful::of(name) {
-            Some(doubtful) => !self.has_values_of_a_key(doubtful, around),
+            Some(doubtful) => !self.has_values_of_a_key(doubtful, file),
             None => has(NO_KEY),
         };
-        !(is_ruled_out
-            || Unit::of_field(name).is_some()
-            || (has(OF_PEOPLE) && (is_of_client || !around.has_clients))
-            || (is_of_client && around.key.is_some() && calls >= 3 * self.of_clients.len() as u64)
-            || self.seen.len() as u64 == calls
-            || (self.seen.iter().all(names_no_object) && !self.has_paths_of_one_host())
-            || counts_updates)
+        if is_ruled_out || Unit::of_field(name).is_some() || counts_updates {
+            return false;
+        }
+        let names_client = has(OF_PEOPLE) && (is_of_client || !file.has_clients);
+        let follows_client =
+            is_of_client && file.key.is_some() && calls >= 3 * self.of_clients.len() as u64;
+        let never_repeats = self.seen.len() as u64 == calls;
+        let lacks_objects = self.seen.iter().all(names_no_object) && !self.has_paths_of_one_host();
+        !(names_client || follows_client || never_repeats || lacks_objects)
     }
 
-    /// Whether its values make a field with a doubtful name a plausible key. Beside another key,
-    /// such a field is nearly always what else its name suggests, so it takes more to show that.
-    fn has_values_of_a_key(&self, doubtful: Doubtful, around: &Surroundings) -> bool {
-        let (is_long, has_key) = (self.calls >= CALLS_TO_TELL, around.key.is_some());
-        let are_numbers = self.seen.iter().all(|it| matches!(it, Value::Int(_)));
+    /// Whether the values make a field with an ambiguous name a plausible key. If the file has a
+    /// key already, such a field is nearly always a node or a counter, so more evidence is needed.
+    fn has_values_of_a_key(&self, doubtful: Doubtful, file: &FileFacts) -> bool {
+        let is_long = self.calls >= CALLS_TO_TELL;
+        let has_key = file.key.is_some();
+        let are_numbers = self.seen.iter().all(|value| matches!(value, Value::Int(_)));
         match doubtful {
             Doubtful::Position if are_numbers && has_key => is_long && self.movement.comes_back(),
             Doubtful::Position => !(are_numbers && self.movement.counts()),
@@ -245,73 +258,83 @@ impl Profile {
         }
     }
 
-    /// Whether its name or its paths make it so likely a key that a pass has to hold with it too.
-    /// Any other field would split a correct register, and so doubt every pass.
-    fn names_keys(&self, name: &str, around: &Surroundings) -> bool {
+    /// Whether the field's name or paths make it so likely a key that a pass must also hold with it
+    /// as the key. Any other field would split a correct register, and so put every pass in doubt.
+    fn names_keys(&self, name: &str, file: &FileFacts) -> bool {
         let mut words = words(name);
         if words.len() > 1 {
-            words.pop_if(|it| lists(NAME_SUFFIXES, it));
+            words.pop_if(|word| lists(NAME_SUFFIXES, word));
         }
         let is_called = |list| matches!(&words[..], [word] if lists(list, word));
-        let is_keyless = around.key.is_none();
+        let is_keyless = file.key.is_none();
         let is_likely = match Paths::of(&self.seen) {
             Some(paths) => is_keyless && paths != Paths::OneObject,
             None => {
                 is_called(OF_TABLES)
-                    || (is_keyless && is_called(OF_OBJECTS) && self.may_be_key(name, around))
+                    || (is_keyless && is_called(OF_OBJECTS) && self.may_be_key(name, file))
             }
         };
-        is_likely && self.calls == around.calls && self.seen.len() > 1
+        is_likely && self.calls == file.calls && self.seen.len() > 1
     }
 
-    /// The first line, if it holds URLs of which only a part is the key.
-    pub(crate) fn buries_keys(&self, around: &Surroundings) -> Option<u32> {
-        let may = around.key.is_none() && self.calls == around.calls;
-        (may && Paths::of(&self.seen) == Some(Paths::Mixed)).then_some(self.line)
+    /// The field's first line, if the field holds URLs of which only a part is the key.
+    pub(crate) fn buries_keys(&self, file: &FileFacts) -> Option<u32> {
+        let may_hold_keys = file.key.is_none() && self.calls == file.calls;
+        (may_hold_keys && Paths::of(&self.seen) == Some(Paths::Mixed)).then_some(self.line)
     }
 
-    /// Whether its values are URLs that differ only behind their host.
+    /// Whether the field's values are URLs that all have the same host.
     fn has_paths_of_one_host(&self) -> bool {
         are_paths_of_one_host(self.seen.iter())
     }
 
-    /// The one value that stands beside every real answer, and on most updates.
+    /// The value that the field has on every answered read, and on at least half of the updates.
     fn usual(&self) -> Option<&Value> {
         let [updates, answered, ..] = self.by_class;
-        let is_usual = |it: &[u64; 4]| it[1] == answered && 2 * it[0] >= updates && it[0] > 0;
+        let is_usual = |&[on_updates, on_answered, ..]: &[u64; 4]| {
+            on_answered == answered && 2 * on_updates >= updates && on_updates > 0
+        };
         self.values
             .iter()
-            .find(|it| is_usual(&it.2))
-            .map(|it| &it.0)
+            .find(|counted| is_usual(&counted.by_class))
+            .map(|counted| &counted.value)
     }
 
-    /// Whether it holds values on reads that lack an answer, and on hardly anything else.
+    /// Whether the field may hold the answers of those reads that seem to have none.
     pub(crate) fn may_be_answer(&self, name: &str) -> bool {
         self.is_on_unanswered_reads() && may_name_answer(name)
     }
 
-    /// Whether updates have nothing in it.
+    /// Whether the field has only zero or empty values on updates.
     pub(crate) fn is_empty_on_updates(&self) -> bool {
         self.written.iter().all(is_zero)
     }
 
     fn is_on_unanswered_reads(&self) -> bool {
-        let is_flag = |it: &(Value, u32, [u64; 4])| matches!(it.0, Value::Bool(_));
+        let is_flag = |counted: &CountedValue| matches!(counted.value, Value::Bool(_));
         self.by_class[RecordClass::Unanswered as usize] > 0
             && self.by_class[RecordClass::Answered as usize] == 0
             && !self.values.iter().all(is_flag)
     }
 
-    /// The doubts about values that may mark an outcome.
-    fn marks(&self, name: &Arc<str>, around: &Surroundings, ledger: &mut Ledger) {
-        let is_code = words(name).iter().any(|it| lists(OF_CODES, it));
+    /// Raises a doubt for each value of the field that may mark an outcome, as `timeout=true` does.
+    fn doubt_outcome_marks(&self, name: &Arc<str>, file: &FileFacts, ledger: &mut Ledger) {
+        let is_code = words(name).iter().any(|word| lists(OF_CODES, word));
         let is_harmless = |word: &String| lists(OF_SHARDS, word) || lists(NO_KEY, word);
         let is_bit = |value: &Value| matches!(value, Value::Bool(_) | Value::Int(-1..=1));
         let may_tell = is_code || !words(name).iter().any(is_harmless);
-        let is_flag = may_tell && self.values.iter().all(|it| is_bit(&it.0));
+        let is_flag = may_tell && self.values.iter().all(|counted| is_bit(&counted.value));
         let is_node = |value: &&Value| matches!(value, Value::Str(_)) && names_no_object(value);
-        let usual = self.usual().filter(|it| may_tell && !is_node(it));
-        for (value, line, by_class) in self.values.iter().filter(|_| !self.has_many) {
+        let usual = self.usual().filter(|value| may_tell && !is_node(value));
+        if self.has_many {
+            return;
+        }
+        for CountedValue {
+            value,
+            line,
+            by_class,
+        } in &self.values
+        {
             let [updates, answered, unanswered, _] = *by_class;
             let word = word_of(value);
             let familiar = Meaning::of_familiar(&word);
@@ -320,7 +343,7 @@ impl Profile {
             let says = |meaning| is_flag || (is_word && familiar == Some(meaning));
             // A value that accompanies a real answer, or every completed call, does not mark a
             // failure.
-            if answered > 0 || updates + unanswered == around.completed {
+            if answered > 0 || updates + unanswered == file.completed {
                 continue;
             }
             let mark: Arc<str> = format!("{name}={word}").into();
@@ -332,11 +355,11 @@ impl Profile {
             };
             // A flag that all updates share is a default of the recorder.
             let is_default = is_flag && updates == self.by_class[RecordClass::Update as usize];
-            let is_default = is_default && updates > 1 && updates * 2 > around.completed;
-            // Whatever its name, a field with one usual value may tell trouble by another.
+            let is_default = is_default && updates > 1 && updates * 2 > file.completed;
+            // If a field has one usual value, any other value may signal an error.
             let usual = usual.filter(|usual| *usual != value && updates + unanswered > 0);
-            // Between two counts above zero, such as 2 and 3 copies, neither tells trouble.
-            let is_count = |it: &Value| !is_code && matches!(it, Value::Int(2..100));
+            // A difference between two counts, such as 2 and 3 copies, signals no error.
+            let is_count = |value: &Value| !is_code && matches!(value, Value::Int(2..100));
             let usual = usual.filter(|usual| !(is_count(usual) && is_count(value)));
             if (updates > 0 && !is_default && says(Meaning::Unknown)) || fails || usual.is_some() {
                 doubt(Concern::Violation, Meaning::Unknown);
@@ -364,7 +387,7 @@ pub(crate) fn may_name_answer(name: &str) -> bool {
     Unit::of_field(name).is_none() && !words(name).iter().any(|word| lists(NO_KEY, word))
 }
 
-/// Whether a name leaves it possible that its member names a lock, and not who holds it.
+/// Whether a member with this name may identify a lock, and not the lock's holder.
 pub(crate) fn may_name_object(name: &str) -> bool {
     let is_of_hold = |word: &String| lists(OF_PEOPLE, word) || lists(OF_HOLDS, word);
     may_name_answer(name) && !words(name).iter().any(is_of_hold)
@@ -372,7 +395,10 @@ pub(crate) fn may_name_object(name: &str) -> bool {
 
 fn are_paths_of_one_host<'a>(values: impl Iterator<Item = &'a Value>) -> bool {
     let host = |value: &'a Value| match value {
-        Value::Str(url) => Some(url.split_once("://")?.1.split_once('/')?.0),
+        Value::Str(url) => {
+            let (_scheme, rest) = url.split_once("://")?;
+            rest.split_once('/').map(|(host, _path)| host)
+        }
         _ => None,
     };
     let hosts: FxHashSet<Option<&str>> = values.map(host).collect();
@@ -383,10 +409,14 @@ fn are_paths_of_one_host<'a>(values: impl Iterator<Item = &'a Value>) -> bool {
 /// or the number of a record. Such a field has to stay unread, so that it can be doubted.
 pub(crate) fn may_hide_key(name: &str, values: &[&Value], has_key: bool) -> bool {
     let different: FxHashSet<&Value> = values.iter().copied().collect();
-    let is_node = |it: &&Value| names_no_object(it) || Look::of(it) == Look::Node;
+    let is_node = |value: &&Value| names_no_object(value) || Look::of(value) == Look::Node;
     let are_nodes =
         || different.iter().all(is_node) && !are_paths_of_one_host(values.iter().copied());
-    match Doubtful::of(name).filter(|_| (2..values.len()).contains(&different.len())) {
+    // The values of a key vary, and at least one of them repeats.
+    if !(2..values.len()).contains(&different.len()) {
+        return false;
+    }
+    match Doubtful::of(name) {
         Some(Doubtful::Place) => !has_key && !are_nodes(),
         Some(Doubtful::Position) => true,
         None => false,
@@ -398,7 +428,8 @@ pub(crate) fn names_no_object(value: &Value) -> bool {
     match value {
         Value::Bool(_) | Value::Number(_) | Value::List(_) | Value::Map(_) => true,
         Value::Str(text) => {
-            let stem = text.trim_end_matches(|it: char| it.is_ascii_digit() || "-_ ".contains(it));
+            let stem = text
+                .trim_end_matches(|letter: char| letter.is_ascii_digit() || "-_ ".contains(letter));
             let is_address = text.parse::<std::net::SocketAddr>().is_ok()
                 || text.parse::<std::net::IpAddr>().is_ok()
                 || text.contains("://");
@@ -409,24 +440,25 @@ pub(crate) fn names_no_object(value: &Value) -> bool {
 }
 
 /// Notes each plausible part of the unread fields as a doubt.
-pub(crate) fn doubt_all(
-    fields: &[(&Arc<str>, &Profile)],
-    around: &Surroundings,
-    ledger: &mut Ledger,
-) {
+pub(crate) fn doubt_all(fields: &[(&Arc<str>, &Profile)], file: &FileFacts, ledger: &mut Ledger) {
     let keys = fields
         .iter()
-        .filter(|(name, it)| it.may_be_key(name, around) || it.names_keys(name, around));
+        .filter(|(name, profile)| profile.may_be_key(name, file) || profile.names_keys(name, file));
     let keys: Vec<(&Arc<str>, &Profile)> = keys.copied().take(VALUES_MAX).collect();
     let together = (keys.len() > 1).then_some(&keys[..]);
-    for some in keys.chunks(1).chain(together) {
-        let names: Vec<Arc<str>> = some.iter().map(|it| Arc::clone(it.0)).collect();
-        let key = names.iter().chain(around.key.iter().flatten()).cloned();
+    // Try each possible key field alone, and then all of them together.
+    for candidate in keys.chunks(1).chain(together) {
+        let names: Vec<Arc<str>> = candidate.iter().map(|(name, _)| Arc::clone(name)).collect();
+        let key = names.iter().chain(file.key.iter().flatten()).cloned();
         let question = format!("{} may be a part of the key", quoted(&names));
         let otherwise = Entry::Fields(Part::Key, key.collect(), None);
-        let doubt = Doubt::new(Concern::Violation, some[0].1.line, question, otherwise);
+        let (_, first) = candidate[0];
+        let doubt = Doubt::new(Concern::Violation, first.line, question, otherwise);
         let doubt = doubt.confirmed_by(Entry::Ignore(names));
-        if some.iter().all(|(name, it)| it.names_keys(name, around)) {
+        if candidate
+            .iter()
+            .all(|(name, profile)| profile.names_keys(name, file))
+        {
             ledger.doubt(Doubt {
                 concern: Concern::Pass,
                 ..doubt.clone()
@@ -435,12 +467,15 @@ pub(crate) fn doubt_all(
         ledger.doubt(doubt);
     }
     for (name, profile) in fields {
-        profile.doubt_series(name, around, ledger);
+        profile.doubt_series(name, file, ledger);
         // A call's options say nothing about its outcome.
-        if !name.rsplit_once('.').is_some_and(|it| names_options(it.0)) {
-            profile.marks(name, around, ledger);
+        if !name
+            .rsplit_once('.')
+            .is_some_and(|(parent, _)| names_options(parent))
+        {
+            profile.doubt_outcome_marks(name, file, ledger);
         }
-        if around.lacks_arguments
+        if file.lacks_arguments
             && profile.updates > 0
             && profile.by_class[RecordClass::Answered as usize] == 0
             && may_name_argument(name, profile)
@@ -450,7 +485,7 @@ pub(crate) fn doubt_all(
             let doubt = Doubt::new(Concern::Violation, profile.line, question, otherwise);
             ledger.doubt(doubt.confirmed_by(Entry::Ignore(vec![Arc::clone(name)])));
         }
-        let is_of_a_part = Named::of(name).is_some_and(|it| it.part != Part::Output);
+        let is_of_a_part = Named::of(name).is_some_and(|named| named.part != Part::Output);
         let signs = [
             may_name_answer(name),
             profile.by_class[RecordClass::Update as usize] == 0,
@@ -461,7 +496,7 @@ pub(crate) fn doubt_all(
             [false, false] => &[],
             _ => &[Concern::Violation],
         };
-        if !around.has_answers && profile.is_on_unanswered_reads() && !is_of_a_part {
+        if !file.has_answers && profile.is_on_unanswered_reads() && !is_of_a_part {
             for &concern in concerns {
                 let question = format!("no read has an answer, and {name:?} is not read");
                 let otherwise = Entry::Fields(Part::Output, vec![Arc::clone(name)], None);
@@ -474,7 +509,7 @@ pub(crate) fn doubt_all(
 
 /// Whether a field may hold what is written: reads do not have it, and it tells no node or time.
 fn may_name_argument(name: &str, profile: &Profile) -> bool {
-    let is_body = words(name).iter().any(|it| lists(OF_BODIES, it));
+    let is_body = words(name).iter().any(|word| lists(OF_BODIES, word));
     profile.updates == profile.calls && (is_body || may_name_answer(name))
 }
 

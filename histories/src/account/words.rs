@@ -7,7 +7,7 @@
 pub(crate) const PLACES: &str = "target addr address endpoint region zone site instance";
 /// Words for a position: in a sequence of records or versions, or in an object.
 pub(crate) const POSITIONS: &str = "index idx offset line";
-/// Words that leave the question open.
+/// Words that are ignored in an ambiguous field name, as `id` is in `target_id`.
 pub(crate) const NEUTRAL: &str = "id name no num number mem memory array slot cell cache file \
     block page";
 /// Words in the names of fields that tell a node, a client, a request or a time, or that describe
@@ -25,8 +25,9 @@ pub(crate) const NO_KEY: &str = "node server host hostname replica leader follow
 /// Words in the names of fields that tell where a key lives.
 pub(crate) const OF_KEYS: &str = "key table bucket namespace ns collection db database schema \
     keyspace tenant column family cf field prefix";
-/// Names of fields that hardly ever tell anything else than a space of keys, or an object.
+/// Names of fields that nearly always hold a namespace of keys.
 pub(crate) const OF_TABLES: &str = "table namespace collection keyspace";
+/// Names of fields that nearly always identify an object.
 pub(crate) const OF_OBJECTS: &str = "key path name item file filename doc document row cell \
     slot variable var reg obj lock queue counter entity";
 /// Words in the names of fields that tell either a client or what it acts on.
