@@ -1,5 +1,4 @@
-//! A recorded history in columns: what a million operations need, and nothing per operation on the
-//! heap.
+//! A recorded history in columns, which holds millions of operations without an allocation each.
 //!
 //! A [`RecordedHistory`] spends some three hundred bytes on an operation, which is fine for a
 //! thousand and too much for ten million. Here an operation is a [`Row`] of numbers, some fifty
@@ -88,15 +87,15 @@ pub enum Action {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 #[repr(u8)]
 pub enum Fate {
-    /// It happened; any but a compare-and-set.
+    /// The operation took effect. A compare-and-set is `Swapped` or `NotSwapped` instead.
     Completed,
     /// A compare-and-set that matched.
     Swapped,
     /// A compare-and-set that did not match.
     NotSwapped,
-    /// It did not happen and never will.
+    /// The operation did not happen and never will.
     Failed,
-    /// It may have happened at any time after its call, or never.
+    /// The operation may have happened at any time after its call, or never.
     Unknown,
 }
 
@@ -128,12 +127,12 @@ pub struct CompactHistory {
     pub(crate) processes: Vec<u64>,
     pub(crate) clients: Clients,
     pub(crate) origins: Origins,
-    /// Operation, and the one it comes after although positions do not say so; by operation.
+    /// The [links](CompactHistory::links), as pairs of a later and an earlier operation.
     pub(crate) after: Vec<(u32, u32)>,
 }
 
 impl CompactHistory {
-    /// The same history in columns. Calls and answers must be those of the model, as
+    /// Converts a history to columns. Calls and answers must be those of the model, as
     /// [`Recording::history`](crate::Recording::history) makes them. O(n log n).
     pub fn of(model: Model, history: &RecordedHistory) -> Self {
         let mut compact = CompactHistory::new(model);
@@ -200,7 +199,7 @@ impl CompactHistory {
         self.origins.index(operation)
     }
 
-    /// Whether any operation does this. O(n).
+    /// Whether any operation has this action. O(n).
     pub fn calls(&self, action: Action) -> bool {
         self.rows.iter().any(|row| row.action == action)
     }
@@ -210,7 +209,7 @@ impl CompactHistory {
         let end = self.origins.of_end(operation);
         (
             self.origins.of_call(operation).time,
-            end.and_then(|it| it.time),
+            end.and_then(|end| end.time),
         )
     }
 
@@ -229,9 +228,10 @@ impl CompactHistory {
         rows.map(|(number, _)| number).collect()
     }
 
-    /// The same of every key, in the order of the keys' first calls. O(n).
+    /// Each key with the numbers of its operations, in the order of the keys' first calls. O(n).
     pub fn by_key(&self) -> Vec<(Value, Vec<u32>)> {
-        let (mut places, mut keys) = (FxHashMap::default(), Vec::new());
+        let mut places = FxHashMap::default();
+        let mut keys = Vec::new();
         for (number, row) in (0..)
             .zip(&self.rows)
             .filter(|(_, row)| row.key != ValueId::ABSENT)
@@ -240,7 +240,8 @@ impl CompactHistory {
                 keys.push((self.values.get(row.key), Vec::new()));
                 keys.len() - 1
             });
-            keys[place].1.push(number);
+            let (_, operations) = &mut keys[place];
+            operations.push(number);
         }
         keys
     }
@@ -261,7 +262,7 @@ impl CompactHistory {
         self.processes[self.rows[number].caller as usize]
     }
 
-    /// One operation. `after` is that of the whole history.
+    /// Expands one row into an operation, whose `after` is a number in the whole history.
     pub fn operation(&self, number: usize) -> Operation<Call, Answer> {
         let row = &self.rows[number];
         Operation {
@@ -297,16 +298,20 @@ impl CompactHistory {
         let at = self
             .after
             .binary_search_by_key(&number, |&(later, _)| later as usize);
-        at.ok().map(|at| self.after[at].1)
+        let (_, earlier) = self.after[at.ok()?];
+        Some(earlier)
     }
 
-    /// The nearest operation that [links](CompactHistory::links) lead to from one, among some whose
-    /// numbers rise, by its place there.
+    /// Follows the [links](CompactHistory::links) back from an operation until one of the ascending
+    /// `numbers` is reached, and returns its index in `numbers`.
     pub fn linked_among(&self, number: u32, numbers: &[u32]) -> Option<u32> {
         let mut link = self.link(number as usize);
         let called = self.rows[number as usize].called;
-        // With a clock error, links go back to the first call; positions soon say as much.
-        while let Some(before) = link.filter(|&it| self.rows[it as usize].returned >= called) {
+        // With a clock error, links go back to the client's first call. Stop as soon as the
+        // positions imply the order.
+        while let Some(before) =
+            link.filter(|&before| self.rows[before as usize].returned >= called)
+        {
             if let Ok(place) = numbers.binary_search(&before) {
                 return u32::try_from(place).ok();
             }
@@ -388,7 +393,7 @@ impl CompactHistory {
             .extend(operation.after.map(|before| (number, before)));
     }
 
-    /// A call in numbers; its values get some if they have none.
+    /// Interns the key and the arguments of a call.
     pub(crate) fn place(&mut self, call: &Call) -> Placement {
         let name = (self.model == Model::Own).then(|| Value::str(call.f.name()));
         let action = match name {
@@ -410,9 +415,11 @@ impl CompactHistory {
     /// Numbers the events of operations in the order of the file, as far as it shows.
     fn number_events(&mut self, history: &RecordedHistory) {
         let operations = history.operations();
-        let calls = (0..).zip(operations).map(|(at, it)| (it.call, at, false));
+        let calls = (0..)
+            .zip(operations)
+            .map(|(at, operation)| (operation.call, at, false));
         let ends = (0..).zip(operations);
-        let ends = ends.filter_map(|(at, it)| Some((it.end?, at, true)));
+        let ends = ends.filter_map(|(at, operation)| Some((operation.end?, at, true)));
         let mut events: Vec<(Origin, usize, bool)> = calls.chain(ends).collect();
         events.sort_by_key(|(origin, ..)| (origin.line, origin.index));
         let mut numbers = vec![0; operations.len()];
@@ -522,7 +529,7 @@ impl Action {
         })
     }
 
-    /// The function.
+    /// The function that this action stands for.
     pub fn function(self) -> Function {
         match self {
             Action::Read => Function::Read,

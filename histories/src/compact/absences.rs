@@ -28,13 +28,21 @@ pub struct Absence {
     class: u32,
 }
 
+/// A read that found nothing, and whose version is still to be determined.
+pub(crate) struct PendingAbsence {
+    /// The read's index among the steps of all transactions.
+    pub(crate) step: usize,
+    /// The number of the read's predicate, or [`NONE`].
+    pub(crate) predicate: u32,
+}
+
 /// The data shared by all reads of one key with the same predicate, or with none.
 #[derive(Clone, Debug)]
 struct AbsenceClass {
     predicate: u32,
-    /// The versions that explain them and that other transactions may see, by their writers.
+    /// The versions that explain these reads and that other transactions may see, sorted by writer.
     causes: Vec<u32>,
-    /// The versions that explain them, but are intermediate or have failed.
+    /// The versions that explain these reads, but are intermediate or come from a failed writer.
     dirty: Vec<u32>,
 }
 
@@ -43,7 +51,7 @@ struct AbsenceClass {
 pub(crate) struct Absences {
     all: Vec<Absence>,
     classes: Vec<AbsenceClass>,
-    /// Each as it is spelt, and what it means.
+    /// Each predicate as the file spells it, and in parsed form.
     pub(crate) predicates: Vec<(Value, Predicate)>,
     has_open: bool,
     pub(crate) queries: Queries,
@@ -58,14 +66,14 @@ impl Transactions {
     /// The absences of a transaction, each with its number.
     pub fn absences_of(&self, reader: u32) -> impl DoubleEndedIterator<Item = (usize, &Absence)> {
         let all = self.absences();
-        let before = |end: u32| all.partition_point(|it| it.transaction < end);
+        let before = |end: u32| all.partition_point(|absence| absence.transaction < end);
         (before(reader)..before(reader + 1)).map(move |at| (at, &all[at]))
     }
 
-    /// Those of them that are open.
+    /// The absences of a transaction that several versions could explain, each with its number.
     pub fn open_reads(&self, reader: u32) -> impl DoubleEndedIterator<Item = (usize, &Absence)> {
         self.absences_of(reader)
-            .filter(|it| it.1.step.version == NONE)
+            .filter(|(_, absence)| absence.step.version == NONE)
     }
 
     /// Whether the steps lack a read, because several versions could explain it.
@@ -78,14 +86,19 @@ impl Transactions {
     pub fn causes(&self, absence: &Absence) -> impl Iterator<Item = u32> {
         let causes = self.absences.classes[absence.class as usize].causes.iter();
         let reader = absence.transaction;
-        causes.copied().filter(move |&it| self.writer(it) != reader)
+        causes
+            .copied()
+            .filter(move |&version| self.writer(version) != reader)
     }
 
     /// The predicate of the read as it is spelt, or else its key.
     pub fn asked(&self, absence: &Absence) -> Value {
         let predicate = self.absences.classes[absence.class as usize].predicate;
         let spelt = self.absences.predicates.get(predicate as usize);
-        spelt.map_or_else(|| self.name(absence.step.key()), |it| it.0.clone())
+        spelt.map_or_else(
+            || self.name(absence.step.key()),
+            |(spelling, _)| spelling.clone(),
+        )
     }
 
     /// Whether the read finds nothing in this version of its key.
@@ -94,6 +107,7 @@ impl Transactions {
         self.hides(predicate, version)
     }
 
+    /// Whether a read with this predicate (or [`NONE`]) finds nothing in this version.
     fn hides(&self, predicate: u32, version: u32) -> bool {
         match self.absences.predicates.get(predicate as usize) {
             Some((_, predicate)) => !predicate.admits(&self.value(version)),
@@ -123,14 +137,16 @@ impl Transactions {
         history.steps.clear();
         for (transaction, span) in (0..).zip(&mut history.spans) {
             let steps = self.steps_seeing(transaction, seen);
-            (span.first_step, span.steps) = (index32(history.steps.len()), index32(steps.len()));
+            span.first_step = index32(history.steps.len());
+            span.steps = index32(steps.len());
             history.steps.extend(steps);
         }
         history
     }
 
-    /// The same for some transactions, in ascending order, and their registers alone. Reads of what
-    /// others wrote are left out. The result has numbers only, and no values or origins.
+    /// Like [`Transactions::seeing`], but restricted to the ascending `members` and their
+    /// registers. Reads of other transactions' writes are left out. The result has no values or
+    /// origins.
     #[must_use]
     pub fn part_seeing(&self, members: &[u32], seen: &[u32]) -> Self {
         let mut part = Transactions {
@@ -139,7 +155,8 @@ impl Transactions {
             clients: self.clients.clone(),
             ..Transactions::default()
         };
-        let (mut keys, mut versions) = (FxHashMap::default(), FxHashMap::default());
+        let mut keys = FxHashMap::default();
+        let mut versions = FxHashMap::default();
         for &member in members {
             let first_step = index32(part.steps.len());
             for step in self.steps_seeing(member, seen) {
@@ -182,22 +199,27 @@ impl Transactions {
         index32(self.versions.len() - 1)
     }
 
-    /// Finds the version of each read that found nothing, or takes it out of the steps. `pending`
-    /// has their places among all steps, ascending, each with its predicate or [`NONE`]. The steps
-    /// must be in the order of their transactions.
-    pub(crate) fn explain_absences(&mut self, pending: &[(usize, u32)]) {
+    /// Finds the version of each read that found nothing, or removes the read from the steps if
+    /// several versions fit. `pending` must be sorted by step, and the steps by transaction.
+    pub(crate) fn explain_absences(&mut self, pending: &[PendingAbsence]) {
         if pending.is_empty() {
             return;
         }
-        let (writes, mut classes) = (self.writes_by_key(), FxHashMap::default());
+        let writes = self.writes_by_key();
+        let mut classes = FxHashMap::default();
         let mut pending = pending.iter().peekable();
         let mut steps = std::mem::take(&mut self.steps).into_iter().enumerate();
         for transaction in self.numbers() {
-            let (first, mut own) = (self.steps.len(), Vec::<Step>::new());
+            let first = self.steps.len();
+            let mut own = Vec::<Step>::new();
             for (at, mut step) in (&mut steps).take(self.spans[transaction as usize].steps as usize)
             {
-                own.extend((!step.reads()).then_some(step));
-                if let Some(&(_, predicate)) = pending.next_if(|it| it.0 == at) {
+                if !step.reads() {
+                    own.push(step);
+                }
+                if let Some(&PendingAbsence { predicate, .. }) =
+                    pending.next_if(|read| read.step == at)
+                {
                     let key = step.key();
                     let class = classes.entry((key, predicate));
                     let class = *class.or_insert_with(|| self.class(key, predicate, &writes[key]));
@@ -213,11 +235,15 @@ impl Transactions {
                         self.absences.all.push(absence);
                     }
                 }
-                self.absences.has_open |= step.version == NONE;
-                self.steps.extend((step.version != NONE).then_some(step));
+                if step.version == NONE {
+                    self.absences.has_open = true;
+                } else {
+                    self.steps.push(step);
+                }
             }
             let span = &mut self.spans[transaction as usize];
-            (span.first_step, span.steps) = (index32(first), index32(self.steps.len() - first));
+            span.first_step = index32(first);
+            span.steps = index32(self.steps.len() - first);
         }
     }
 
@@ -234,18 +260,24 @@ impl Transactions {
         writes
     }
 
+    /// Adds the class of reads that found nothing in `key` with `predicate`; returns its number.
     fn class(&mut self, key: usize, predicate: u32, writes: &[u32]) -> u32 {
-        let initial = Some(self.keys[key].initial).filter(|&it| self.hides(predicate, it));
-        let (mut causes, mut dirty) = (Vec::from_iter(initial), Vec::new());
+        let initial =
+            Some(self.keys[key].initial).filter(|&version| self.hides(predicate, version));
+        let mut causes = Vec::from_iter(initial);
+        let mut dirty = Vec::new();
         for (at, &version) in writes.iter().enumerate() {
             let writer = self.writer(version);
             let is_last = writes
                 .get(at + 1)
-                .is_none_or(|&it| self.writer(it) != writer);
-            match is_last && self.fate(writer) != Fate::Failed {
-                _ if !self.hides(predicate, version) => {}
-                true => causes.push(version),
-                false => dirty.push(version),
+                .is_none_or(|&next| self.writer(next) != writer);
+            if !self.hides(predicate, version) {
+                continue;
+            }
+            if is_last && self.fate(writer) != Fate::Failed {
+                causes.push(version);
+            } else {
+                dirty.push(version);
             }
         }
         self.absences.classes.push(AbsenceClass {
@@ -260,16 +292,19 @@ impl Transactions {
     /// transaction is the best explanation at every level, since it needs no other transaction.
     /// Without any explanation it saw a version that no transaction wrote.
     fn only_cause(&mut self, absence: &Absence, own: &[Step]) -> u32 {
-        let own = own.iter().rev().filter(|it| it.key() == absence.step.key());
-        let mut own = own.map(|it| it.version);
-        if let Some(version) = own.find(|&it| self.explains(absence, it)) {
+        let own = own
+            .iter()
+            .rev()
+            .filter(|step| step.key() == absence.step.key());
+        let mut own = own.map(|step| step.version);
+        if let Some(version) = own.find(|&version| self.explains(absence, version)) {
             return version;
         }
         let causes: Vec<u32> = self.causes(absence).take(2).collect();
         let mut dirty = self.absences.classes[absence.class as usize].dirty.iter();
         match causes[..] {
             [only] => only,
-            [] => match dirty.find(|&&it| self.writer(it) != absence.transaction) {
+            [] => match dirty.find(|&&version| self.writer(version) != absence.transaction) {
                 Some(&version) => version,
                 None => self.blank(NONE),
             },

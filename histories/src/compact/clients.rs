@@ -1,14 +1,18 @@
-//! The order of one client's calls, which outlasts equal times, clock errors and time-outs.
+//! The order of one client's calls, which holds despite equal times, clock errors and timeouts.
 
 use super::CompactHistory;
 
 impl CompactHistory {
-    /// The client that called an operation: its process, or the one that this process goes on for
-    /// after an unknown outcome.
+    /// The client that called an operation. A client continues as a new process after an unknown
+    /// outcome, and is identified by its first process.
     pub fn client(&self, operation: u32) -> u64 {
         let process = self.process(operation as usize);
-        let place = self.clients.binary_search_by_key(&process, |it| it.0);
-        place.map_or(process, |at| self.clients[at].1)
+        let place = self
+            .clients
+            .binary_search_by_key(&process, |&(successor, _)| successor);
+        let Ok(place) = place else { return process };
+        let (_, client) = self.clients[place];
+        client
     }
 
     /// Whether `first` completed before `then` was invoked, by the clock or by the order of one

@@ -31,9 +31,15 @@ impl Transactions {
                 version = std::mem::replace(&mut element.previous, NONE);
             }
         }
-        let links = self.versions.iter_mut().map(|it| &mut it.previous);
-        for version in links.chain(self.steps.iter_mut().map(|it| &mut it.version)) {
-            if let Some(&start) = initial.get(*version as usize).filter(|it| **it != NONE) {
+        let links = self
+            .versions
+            .iter_mut()
+            .map(|version| &mut version.previous);
+        for version in links.chain(self.steps.iter_mut().map(|step| &mut step.version)) {
+            if let Some(&start) = initial
+                .get(*version as usize)
+                .filter(|start| **start != NONE)
+            {
                 *version = start;
             }
         }
@@ -42,7 +48,7 @@ impl Transactions {
     /// By key: the version that it started as, or [`NONE`].
     fn seeds(&self) -> Vec<u32> {
         let mut seeds: Vec<Option<u32>> = vec![None; self.keys.len()];
-        // By version: the last unwritten one at the head of the answer that it ends.
+        // For each list element, caches the end of the list's prefix that no transaction wrote.
         let mut heads = vec![NONE; self.versions.len()];
         for key in &self.keys {
             heads[key.initial as usize] = key.initial;
@@ -50,15 +56,16 @@ impl Transactions {
         for read in self
             .steps
             .iter()
-            .filter(|it| it.reads() && !it.is_left_out())
+            .filter(|step| step.reads() && !step.is_left_out())
         {
-            let (key, seed) = (self.keys[read.key()], &mut seeds[read.key()]);
+            let key = self.keys[read.key()];
+            let seed = &mut seeds[read.key()];
             let is_stated = self.versions[key.initial as usize].value != ValueId::NULL;
             if is_stated || read.version as usize >= heads.len() {
                 *seed = Some(NONE);
             } else if key.is_list {
                 let head = self.head(read.version, &mut heads);
-                let agrees = head != key.initial && seed.is_none_or(|it| it == head);
+                let agrees = head != key.initial && seed.is_none_or(|earlier| earlier == head);
                 *seed = Some(if agrees { head } else { NONE });
             } else if read.version == key.initial {
                 *seed = Some(NONE);
@@ -66,11 +73,13 @@ impl Transactions {
                 seed.get_or_insert(read.version);
             }
         }
-        seeds.into_iter().map(|it| it.unwrap_or(NONE)).collect()
+        seeds.into_iter().map(|seed| seed.unwrap_or(NONE)).collect()
     }
 
+    /// In the list that ends with `last`, finds the end of the prefix that no transaction wrote.
     fn head(&self, last: u32, heads: &mut [u32]) -> u32 {
-        let (mut version, mut fresh) = (last, Vec::new());
+        let mut version = last;
+        let mut fresh = Vec::new();
         while heads[version as usize] == NONE {
             fresh.push(version);
             version = self.previous(version);

@@ -1,5 +1,7 @@
 //! Where the events of a history stood in its file, and when they were.
 
+use std::ops::Range;
+
 use crate::compact::runs::Runs;
 use crate::operations::history::Origin;
 
@@ -19,11 +21,11 @@ pub(crate) struct Origins {
     end_time: Vec<u64>,
 }
 
-/// The end of an operation that has none.
+/// The event number that stands for a missing completion.
 const NONE: u32 = u32::MAX;
 
 impl Origins {
-    /// There is an event of this number, above all before it.
+    /// Records the origin of an event. Events must come in the order of their numbers.
     pub(crate) fn event(&mut self, number: u32, origin: Origin) {
         let index_ahead = origin.index.wrapping_sub(u64::from(number));
         self.line_ahead
@@ -32,7 +34,7 @@ impl Origins {
         self.is_timed.push(number, origin.time.is_some());
     }
 
-    /// The event calls the next operation.
+    /// Adds an operation whose call is this event.
     pub(crate) fn call(&mut self, event: u32, time: Option<u64>) {
         self.call.push(event);
         self.call_time.push(time.unwrap_or(0));
@@ -40,7 +42,7 @@ impl Origins {
         self.end_time.push(0);
     }
 
-    /// The event ends an operation.
+    /// Records this event as the completion of an operation.
     pub(crate) fn end(&mut self, operation: usize, event: u32, time: Option<u64>) {
         self.end[operation] = event;
         self.end_time[operation] = time.unwrap_or(0);
@@ -72,11 +74,13 @@ impl Origins {
         event.wrapping_add(self.line_ahead.get(event))
     }
 
-    /// The runs of indices that count up, for this many events: the first event of each, the one
-    /// behind its last, and the index of the first.
-    pub(crate) fn index_runs(&self, events: u32) -> impl Iterator<Item = (u32, u32, u64)> + '_ {
+    /// Splits the events into ranges with consecutive indices. Each comes with its first index.
+    pub(crate) fn index_runs(&self, events: u32) -> impl Iterator<Item = (Range<u32>, u64)> + '_ {
         let runs = self.index_ahead.below(events);
-        runs.map(|(start, end, ahead)| (start, end, u64::from(start).wrapping_add(ahead)))
+        runs.map(|(events, ahead)| {
+            let first_index = u64::from(events.start).wrapping_add(ahead);
+            (events, first_index)
+        })
     }
 
     /// The least time of all events; 0 if one has none.

@@ -1,4 +1,4 @@
-//! One operation in numbers.
+//! One operation of a compact history, with ids in place of its values.
 
 use super::{Action, Fate, NEVER, Placement, ValueId};
 use crate::operations::history::Position;
@@ -7,19 +7,19 @@ use crate::operations::history::Position;
 /// operation mostly needs all of it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Row {
-    /// When it was called.
+    /// When the operation was called.
     pub called: Position,
-    /// When it returned; [`NEVER`] for an unknown outcome.
+    /// When the operation returned; [`NEVER`] for an unknown outcome.
     pub returned: Position,
     /// The object that it was called on; [`ValueId::ABSENT`] is the history's only one.
     pub key: ValueId,
-    /// Its argument; of a compare-and-set the old value.
+    /// The operation's argument; of a compare-and-set the old value.
     pub argument: ValueId,
     /// The new value of a compare-and-set.
     pub replacement: ValueId,
     /// The answer: a value, a result, or the actual value of a compare-and-set that did not match.
     pub answer: ValueId,
-    /// Its caller, as a place among the history's processes.
+    /// The calling process, as an index into the history's processes.
     pub(crate) caller: u32,
     /// The action that was called.
     pub action: Action,
@@ -43,7 +43,8 @@ impl Row {
         }
     }
 
-    /// Whether the answer is a `value`; else it is a `result`, as that of a log read at an offset.
+    /// Whether the answer belongs in the field `value`. Other answers, such as that of a log read
+    /// at an offset, belong in `result`.
     pub(crate) fn tells_value(&self) -> bool {
         match self.action {
             Action::Dequeue | Action::Txn | Action::Generate => true,

@@ -1,9 +1,11 @@
-//! Something that is the same for many events in a row.
+//! Run-length encoding of a value that is the same for many consecutive events.
 
-/// A value for each number, kept where it changes.
+use std::ops::Range;
+
+/// A map from numbers to values, which stores only the numbers at which the value changes.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Runs<T> {
-    /// From which number on which value holds. Numbers rise, and neighbours differ.
+    /// The first number and the value of each run. Numbers rise, and neighbouring values differ.
     changes: Vec<(u32, T)>,
 }
 
@@ -16,7 +18,7 @@ impl<T> Default for Runs<T> {
 }
 
 impl<T: Copy + PartialEq + Default> Runs<T> {
-    /// From this number on, this value holds. Numbers rise. O(1).
+    /// Sets the value for this number and all higher ones. Numbers must rise. O(1).
     pub(crate) fn push(&mut self, number: u32, value: T) {
         let last = self.changes.last().map_or(T::default(), |&(_, last)| last);
         if value != last {
@@ -32,19 +34,19 @@ impl<T: Copy + PartialEq + Default> Runs<T> {
             Some(&(start, value)) if start <= number => return value,
             Some(_) => self.changes.partition_point(|&(start, _)| start <= number),
         };
-        let change = after.checked_sub(1).map(|at| self.changes[at].1);
-        change.unwrap_or_default()
+        let change = after.checked_sub(1).map(|at| self.changes[at]);
+        change.map_or(T::default(), |(_, value)| value)
     }
 
-    /// The runs of the numbers below `end`: where each starts, where it ends, and its value.
-    pub(crate) fn below(&self, end: u32) -> impl Iterator<Item = (u32, u32, T)> + '_ {
+    /// The runs of the numbers below `end`, each with its value.
+    pub(crate) fn below(&self, end: u32) -> impl Iterator<Item = (Range<u32>, T)> + '_ {
         let first = (0, T::default());
         let starts = std::iter::once(first).chain(self.changes.iter().copied());
         let ends = self.changes.iter().map(|&(start, _)| start);
         starts
             .zip(ends.chain(std::iter::once(end)))
-            .map(|((start, value), end)| (start, end, value))
-            .filter(|(start, end, _)| start < end)
+            .map(|((start, value), end)| (start..end, value))
+            .filter(|(numbers, _)| !numbers.is_empty())
     }
 }
 
@@ -61,6 +63,6 @@ mod tests {
         let values: Vec<i32> = (0..7).map(|number| runs.get(number)).collect();
         assert_eq!(values, [0, 0, 7, 7, 0, 1, 1]);
         let all: Vec<_> = runs.below(6).collect();
-        assert_eq!(all, [(0, 2, 0), (2, 4, 7), (4, 5, 0), (5, 6, 1)]);
+        assert_eq!(all, [(0..2, 0), (2..4, 7), (4..5, 0), (5..6, 1)]);
     }
 }

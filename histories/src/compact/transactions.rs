@@ -23,7 +23,7 @@ pub const NONE: u32 = u32::MAX;
 pub type Transaction = Operation<Vec<Micro>, ()>;
 
 impl Transaction {
-    /// The same as an operation of the model `txn`.
+    /// Converts the transaction to an operation of the model `txn`.
     pub fn as_recorded(&self) -> Operation<Call, Answer> {
         let call = Call {
             f: Function::Txn,
@@ -45,12 +45,12 @@ impl Transaction {
 /// When a transaction ran, and in which process.
 #[derive(Clone, Copy, Debug)]
 pub struct Span {
-    /// When it was called.
+    /// When the transaction was called.
     pub called: Position,
-    /// When it returned; [`NEVER`] for an unknown outcome.
+    /// When the transaction returned; [`NEVER`] for an unknown outcome.
     pub returned: Position,
-    /// Its stretch of a process, numbered from 0. An unknown outcome ends one; see
-    /// [`Transactions::client`].
+    /// The transaction's session, numbered from 0. A process starts a new session after each
+    /// unknown outcome; see [`Transactions::client`].
     pub session: u32,
     pub(crate) first_step: u32,
     pub(crate) steps: u32,
@@ -78,7 +78,7 @@ impl Step {
         Step { packed, version }
     }
 
-    /// The same step as a row of a query.
+    /// Marks the step as a row of a predicate read. `is_odd` alternates between such reads.
     pub(crate) fn in_query(mut self, is_odd: bool, is_left_out: bool) -> Self {
         self.packed |= u32::from(is_odd) << 3 | if is_left_out { Step::LEFT_OUT } else { 0 };
         self
@@ -89,7 +89,7 @@ impl Step {
         Step { packed, version }
     }
 
-    /// Whether it is a row that a predicate read left out.
+    /// Whether the step is a row that a predicate read left out.
     #[inline]
     pub fn is_left_out(self) -> bool {
         self.packed & 7 == Step::LEFT_OUT
@@ -97,7 +97,7 @@ impl Step {
 
     /// Whether two neighbouring steps are rows of one predicate read.
     pub fn shares_a_query(self, next: Step) -> bool {
-        [self, next].iter().all(|it| it.verb() == Verb::Select)
+        [self, next].iter().all(|step| step.verb() == Verb::Select)
             && (self.packed ^ next.packed) & 8 == 0
     }
 
@@ -120,7 +120,7 @@ impl Step {
         }
     }
 
-    /// Whether it reads.
+    /// Whether the step reads.
     #[inline]
     pub fn reads(self) -> bool {
         self.verb().reads()
@@ -141,11 +141,11 @@ pub struct Version {
 /// A list or a register.
 #[derive(Clone, Copy, Debug)]
 pub struct Key {
-    /// Its name.
+    /// The key's name.
     pub name: ValueId,
-    /// Its initial version.
+    /// The key's initial version.
     pub initial: u32,
-    /// Whether it is a list.
+    /// Whether the key holds a list, and not a register.
     pub is_list: bool,
 }
 
@@ -168,7 +168,7 @@ pub struct Transactions {
     pub(crate) stand_ins: usize,
     pub(crate) audits: Option<Vec<Operation<Call, Answer>>>,
     pub(crate) processes: Vec<u64>,
-    /// By session: the first one of its process.
+    /// For each session, the first session of the same process.
     pub(crate) clients: Vec<u32>,
     pub(crate) origins: Origins,
 }
@@ -192,10 +192,10 @@ impl Transactions {
         self.fates[transaction as usize]
     }
 
-    /// How many recorded transactions came to that. O(n).
+    /// How many recorded transactions have this outcome. O(n).
     pub fn count(&self, fate: Fate) -> u64 {
         let recorded = self.fates[self.stand_ins..].iter();
-        recorded.filter(|it| **it == fate).count() as u64
+        recorded.filter(|other| **other == fate).count() as u64
     }
 
     /// How many transactions at the start were not recorded, but stand for writes from before an
@@ -284,8 +284,9 @@ impl Transactions {
 
     /// Whether a version stands for a whole answer that lacks the first elements of its list.
     pub fn lacks_first_elements(&self, key: usize, version: u32) -> bool {
-        let (key, known) = (self.keys[key], self.versions.get(version as usize));
-        known.is_some_and(|it| it.writer == NONE && it.previous == NONE)
+        let key = self.keys[key];
+        let known = self.versions.get(version as usize);
+        known.is_some_and(|known| known.writer == NONE && known.previous == NONE)
             && key.is_list
             && version != key.initial
             && self.value(key.initial) != Value::Null
@@ -301,11 +302,13 @@ impl Transactions {
     /// its bank keeps the total. O(n).
     pub fn tells_anything(&self) -> bool {
         match &self.audits {
-            Some(audits) => audits.windows(2).any(|it| it[0].outcome != it[1].outcome),
+            Some(audits) => audits
+                .windows(2)
+                .any(|pair| pair[0].outcome != pair[1].outcome),
             None => self
                 .steps
                 .iter()
-                .any(|it| it.reads() && it.version != self.keys[it.key()].initial),
+                .any(|step| step.reads() && step.version != self.keys[step.key()].initial),
         }
     }
 
@@ -314,7 +317,8 @@ impl Transactions {
         if let Some(odd) = self.odd.get((NONE - 1 - read.version) as usize) {
             return odd.clone();
         }
-        let (mut elements, mut version) = (Vec::new(), read.version);
+        let mut elements = Vec::new();
+        let mut version = read.version;
         while version != NONE && version != self.keys[read.key()].initial {
             elements.push(version);
             version = self.previous(version);
@@ -323,32 +327,35 @@ impl Transactions {
         elements
     }
 
-    /// A step as values.
+    /// Expands a step into a micro-operation with its key and value.
     pub fn micro(&self, step: Step) -> Micro {
         let key = self.keys[step.key()];
         let is_list = key.is_list && !self.lacks_first_elements(step.key(), step.version);
-        let value = match step.reads() && is_list {
-            true => {
-                let mut list = match self.value(key.initial) {
-                    Value::List(first) => first.to_vec(),
-                    _ => Vec::new(),
-                };
-                list.extend(self.elements(step).into_iter().map(|it| self.value(it)));
-                Value::list(list)
-            }
-            false => self.value(step.version),
+        let value = if step.reads() && is_list {
+            let mut list = match self.value(key.initial) {
+                Value::List(first) => first.to_vec(),
+                _ => Vec::new(),
+            };
+            list.extend(
+                self.elements(step)
+                    .into_iter()
+                    .map(|element| self.value(element)),
+            );
+            Value::list(list)
+        } else {
+            self.value(step.version)
         };
         Micro::new(step.verb(), self.name(step.key()), value)
     }
 
-    /// A transaction as values.
+    /// Expands a transaction into an operation with its micro-operations.
     pub fn transaction(&self, number: u32) -> Transaction {
         let span = self.spans[number as usize];
         let restored = || {
             let mut micros: Vec<_> = self
                 .steps(number)
                 .iter()
-                .map(|it| self.micro(*it))
+                .map(|step| self.micro(*step))
                 .collect();
             for (_, open) in self.open_reads(number).rev() {
                 let read = Micro::new(Verb::Read, self.name(open.step.key()), Value::Null);

@@ -67,12 +67,12 @@ impl Values {
         self.plain.len()
     }
 
-    /// Never: there is always `null`.
+    /// Always false, because `null` is always present.
     pub fn is_empty(&self) -> bool {
         self.plain.is_empty()
     }
 
-    /// The value of that number. O(1): what is long is shared.
+    /// The value with this id. O(1), because strings and lists are shared.
     ///
     /// # Panics
     /// If it is absent, or the number is another history's.
@@ -84,7 +84,7 @@ impl Values {
         }
     }
 
-    /// Whether a number is that of a value.
+    /// Whether `id` stands for `value`.
     #[inline]
     pub(crate) fn is(&self, id: ValueId, value: &Value) -> bool {
         match (self.other(id), value) {
@@ -97,27 +97,30 @@ impl Values {
     #[inline]
     pub fn integer(&self, id: ValueId) -> Option<i64> {
         let plain = *self.plain.get(id.at())?;
-        (self.is_other[id.at() / 64] >> (id.0 % 64) & 1 == 0).then_some(plain)
+        (self.is_other[id.at() / 64] >> (id.at() % 64) & 1 == 0).then_some(plain)
     }
 
-    /// Whether any text is written as one of the numbers, such as `"523"` and 523. O(n) in the
-    /// length of all that are no integers.
+    /// Whether a number also occurs as a string, such as 523 and `"523"`. O(n) in the size of the
+    /// values that are not integers.
     pub fn spells_alike(&self) -> bool {
-        let is_numeral = |it: &Value| matches!(it, Value::Str(it) if it.parse::<i64>().is_ok());
+        let is_numeral =
+            |value: &Value| matches!(value, Value::Str(text) if text.parse::<i64>().is_ok());
         let has_numerals = self.others.iter().any(is_numeral);
         self.others
             .iter()
-            .any(|it| self.is_spelled(it, has_numerals))
+            .any(|value| self.has_other_spelling(value, has_numerals))
     }
 
-    fn is_spelled(&self, value: &Value, has_numerals: bool) -> bool {
+    fn has_other_spelling(&self, value: &Value, has_numerals: bool) -> bool {
         match value {
             Value::Str(text) => match text.parse::<i64>() {
                 Ok(integer) => self.find_integer(integer).is_some(),
                 Err(_) => self.find(&Value::Number(text.clone())).is_some(),
             },
-            Value::List(parts) => parts.iter().any(|part| self.is_spelled(part, has_numerals)),
-            // An integer in a list need be nowhere else.
+            Value::List(parts) => parts
+                .iter()
+                .any(|part| self.has_other_spelling(part, has_numerals)),
+            // An integer inside a list may have no id of its own, so look for its string.
             Value::Int(integer) if has_numerals => {
                 self.find(&Value::str(&integer.to_string())).is_some()
             }
@@ -164,7 +167,7 @@ impl Values {
         if self.large == 0 {
             return None;
         }
-        // One that is small by now may have come before it was.
+        // The array's bound grows, so an integer within it may have been hashed earlier.
         let same = |id: ValueId| self.plain[id.at()] == integer && self.other(id).is_none();
         self.find_hashed(hash(&integer), same)
     }
@@ -174,15 +177,15 @@ impl Values {
     }
 
     fn find_hashed(&self, hash: u32, same: impl Fn(ValueId) -> bool) -> Option<ValueId> {
-        let found = self
-            .table
-            .find(widened(hash), |it| it.1 == hash && same(it.0));
-        found.map(|it| it.0)
+        let found = self.table.find(widened(hash), |&(id, stored_hash)| {
+            stored_hash == hash && same(id)
+        });
+        found.map(|&(id, _)| id)
     }
 
     fn add_integer(&mut self, integer: i64) -> ValueId {
         let id = self.add(integer, false);
-        // Whatever the integers are, the array has at most so many bytes for each.
+        // This bound keeps the array's size proportional to the number of values.
         let bound = 2 * self.plain.len() + 1024;
         match usize::try_from(integer) {
             Ok(small) if small < bound => {
@@ -221,13 +224,13 @@ impl Values {
 
     fn enter(&mut self, hash: u32, id: ValueId) {
         self.table
-            .insert_unique(widened(hash), (id, hash), |it| widened(it.1));
+            .insert_unique(widened(hash), (id, hash), |&(_, hash)| widened(hash));
     }
 
     fn other(&self, id: ValueId) -> Option<&Value> {
         let bits = self.is_other[id.at() / 64];
         let place = || usize::try_from(self.plain[id.at()]).expect("places are small");
-        (bits >> (id.0 % 64) & 1 == 1).then(|| &self.others[place()])
+        (bits >> (id.at() % 64) & 1 == 1).then(|| &self.others[place()])
     }
 }
 

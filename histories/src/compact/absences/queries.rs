@@ -15,18 +15,18 @@ pub(crate) struct Query {
     /// How many writes of the transaction come before it.
     pub(crate) writes: u32,
     pub(crate) predicate: u32,
-    /// How many rows it found, of those that some version lets match.
+    /// How many rows the read found, among the keys that have a matching version.
     pub(crate) found: u32,
 }
 
 /// The predicate reads of a history, if their left-out rows are deferred.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Queries {
-    /// By transaction.
+    /// All predicate reads, sorted by transaction.
     pub(crate) all: Vec<Query>,
     /// By predicate: the keys that have a version which matches.
     pub(crate) keys: Vec<Vec<u32>>,
-    /// The same history with all its steps.
+    /// A cached copy of the history in which no rows are deferred.
     pub(crate) whole: OnceLock<Box<Transactions>>,
 }
 
@@ -37,30 +37,32 @@ impl Transactions {
     /// [`find_no_other_rows`]: Transactions::find_no_other_rows
     pub fn deferred_rows(&self) -> usize {
         let Queries { all, keys, .. } = &self.absences.queries;
-        let left_out = |it: &Query| keys[it.predicate as usize].len() - it.found as usize;
+        let left_out = |query: &Query| keys[query.predicate as usize].len() - query.found as usize;
         all.iter().map(left_out).sum()
     }
 
-    /// Whether the deferred predicate reads of a transaction that starts with these versions, by
-    /// key, find no more rows than they did. The steps tell whether they find those rows.
+    /// Whether no deferred predicate read of a transaction would find more rows than it reported,
+    /// if each key starts at its version in `current`. The steps check the rows that it did report.
     pub fn find_no_other_rows(&self, transaction: u32, current: &[Option<u32>]) -> bool {
         let Queries { all, keys, .. } = &self.absences.queries;
-        let own = &all[all.partition_point(|it| it.transaction < transaction)..];
-        let mut own = own.iter().take_while(|it| it.transaction == transaction);
+        let own = &all[all.partition_point(|query| query.transaction < transaction)..];
+        let mut own = own
+            .iter()
+            .take_while(|query| query.transaction == transaction);
         own.all(|query| {
-            let writes = self.steps(transaction).iter().filter(|it| !it.reads());
+            let writes = self.steps(transaction).iter().filter(|step| !step.reads());
             let mut written = rustc_hash::FxHashMap::default();
             written.extend(
                 writes
                     .take(query.writes as usize)
-                    .map(|it| (it.key(), it.version)),
+                    .map(|step| (step.key(), step.version)),
             );
             let matches = |&&key: &&u32| {
                 let version = written
                     .get(&(key as usize))
                     .copied()
                     .or(current[key as usize]);
-                version.is_none_or(|it| !self.hides(query.predicate, it))
+                version.is_none_or(|version| !self.hides(query.predicate, version))
             };
             keys[query.predicate as usize]
                 .iter()
