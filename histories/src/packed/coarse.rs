@@ -11,7 +11,8 @@ impl Packed {
     /// A warning if the times of most operations tell no order. `clients` is how many the file
     /// names. O(n).
     pub(crate) fn coarseness(&self, clients: usize) -> Option<Warning> {
-        let (mut first_caller, mut has_several) = (None, false);
+        let mut first_caller = None;
+        let mut has_several = false;
         let mut tick = Tick::default();
         let mut operations = 0;
         let mut concurrent = 0;
@@ -61,8 +62,8 @@ struct Tick {
 }
 
 impl Tick {
-    /// How many operations of it are concurrent only for want of a finer clock: more than there are
-    /// clients cannot have been open at once.
+    /// Resets the count, and returns it if it exceeds the number of clients. So many operations
+    /// cannot have been open at once, and only seem concurrent because the clock is coarse.
     fn close(&mut self, clients: usize) -> u64 {
         let instants = std::mem::take(&mut self.instants);
         if instants > clients as u64 {

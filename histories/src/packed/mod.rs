@@ -101,6 +101,15 @@ impl Slot {
     }
 }
 
+/// The facts about an event that are needed to compare the order of times with that of lines.
+pub(crate) struct TimedEvent {
+    /// The code of the event's process.
+    pub(crate) process: u32,
+    pub(crate) kind: Kind,
+    pub(crate) time: u64,
+    pub(crate) call_line: u32,
+}
+
 /// Pairs by number, and the order of their events.
 #[derive(Default)]
 pub(crate) struct Packed {
@@ -118,7 +127,7 @@ impl Packed {
         index32(self.slots.len())
     }
 
-    /// How many bytes it takes; `None` if it cannot grow any further.
+    /// How many bytes the packed events take; `None` if 32-bit offsets leave no room for more.
     pub(crate) fn bytes(&self) -> Option<u64> {
         let slot = size_of::<Slot>() + 2 * size_of::<PairEnd>();
         let has_room = self.tape.len() < 3 << 30 && self.slots.len() < 1 << 30;
@@ -153,12 +162,12 @@ impl Packed {
             slot.kinds[half] = Some(placed.event.kind);
             slot.is_timed[half] = placed.event.time.is_some();
             slot.times[half] = placed.event.time.unwrap_or(0);
-            let call = pair.call.as_ref().filter(|_| half == 1);
+            let call = if half == 1 { pair.call.as_ref() } else { None };
             self.tape.write(placed, call, slot.line);
         }
     }
 
-    /// The pair of that number.
+    /// Unpacks the call and the completion of one operation.
     pub(crate) fn pair(&self, number: u32) -> Pair {
         self.pair_with(number, self.tape.names())
     }
@@ -168,7 +177,7 @@ impl Packed {
         self.tape.names().copy(&self.processes)
     }
 
-    /// The pair of that number, made of these copies.
+    /// Unpacks a pair, taking shared strings from `names`, which may be a thread's own copy.
     pub(crate) fn pair_with(&self, number: u32, names: &Names) -> Pair {
         let slot = &self.slots[number as usize];
         let mut cursor = self.tape.cursor(slot.at as usize, names);
@@ -176,8 +185,7 @@ impl Packed {
         let process = names.processes.get(code).unwrap_or(&self.processes[code]);
         let mut half = |is_end: bool, call: Option<&Placed>| {
             let kind = slot.kinds[usize::from(is_end)]?;
-            let known = (process.clone(), kind, slot.time(is_end));
-            Some(cursor.read(known, call, slot.line))
+            Some(cursor.read(process.clone(), kind, slot.time(is_end), call, slot.line))
         };
         let mut pair = Pair {
             call: half(false, None),
@@ -231,10 +239,10 @@ impl Packed {
         let times = self
             .slots
             .iter()
-            .flat_map(|it| [it.time(false), it.time(true)])
+            .flat_map(|slot| [slot.time(false), slot.time(true)])
             .flatten();
         let spans = times.map(|time| (time.cast_signed(), time.cast_signed()));
-        spans.reduce(|all, one| (all.0.min(one.0), all.1.max(one.1)))
+        spans.reduce(|(earliest, latest), (time, _)| (earliest.min(time), latest.max(time)))
     }
 
     /// Whether every event has a time and no process goes back in it, so that times can order the
@@ -267,18 +275,22 @@ impl Packed {
                 continue;
             };
             let watched = latest.watch(time, placed.line);
-            watched.map_err(|backwards| backwards.at(placed.place(|it| it.event)))?;
+            watched.map_err(|backwards| backwards.at(placed.place(|columns| columns.event)))?;
         }
         Ok(())
     }
 
-    /// The timed events of the pairs that have a call, in order: the code of the process, the kind,
-    /// the time, and the line of the call.
-    pub(crate) fn timed(&self) -> impl Iterator<Item = (u32, Kind, u64, u32)> {
+    /// The events that have a time and whose pair has a call, in order.
+    pub(crate) fn timed(&self) -> impl Iterator<Item = TimedEvent> {
         self.steps.iter().filter_map(|step| {
             let slot = self.slot(*step);
             let kind = slot.kinds[0].and(slot.kinds[usize::from(step.is_end())])?;
-            Some((slot.process, kind, slot.time(step.is_end())?, slot.line))
+            Some(TimedEvent {
+                process: slot.process,
+                kind,
+                time: slot.time(step.is_end())?,
+                call_line: slot.line,
+            })
         })
     }
 }

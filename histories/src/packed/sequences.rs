@@ -16,7 +16,7 @@ use crate::events::place::Place;
 use crate::events::recording::Warning;
 use crate::reading::errors::{ReadError, ReadProblem};
 
-/// The client of operations that name none: it is as many processes as they need.
+/// The client of operations that name none. It gets as many processes as their overlaps need.
 pub(crate) const NAMELESS: u64 = u64::MAX;
 
 impl Slot {
@@ -24,7 +24,7 @@ impl Slot {
         self.times[0]
     }
 
-    /// When its process is free for the next.
+    /// When the operation's process can call again: at its end, or at its start if it has no end.
     fn free(&self) -> u64 {
         self.time(true).unwrap_or(self.start())
     }
@@ -37,15 +37,26 @@ impl Slot {
 /// A client, as the file names it.
 struct Client {
     name: Process,
-    /// Whether its operations overlap.
+    /// Whether the client's operations overlap.
     is_pool: bool,
-    /// Whether its operations stand in the file in another order than they took place in.
+    /// Whether the client's operations stand in the file in another order than they took place in.
     is_disordered: bool,
-    /// Its latest operation so far: the number in the file, and until when it took.
-    latest: Option<(u32, u64)>,
-    /// When each of its processes is free again, the first one first.
-    free: BinaryHeap<Reverse<(u64, u32, bool)>>,
+    /// The number in the file of the client's latest operation so far.
+    latest: Option<u32>,
+    /// The latest end of the client's operations so far.
+    busy_until: u64,
+    /// The client's processes, with the one that is free soonest on top.
+    free: BinaryHeap<Reverse<BusyProcess>>,
     processes: u32,
+}
+
+/// A process of a client, and the end of its latest operation.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+struct BusyProcess {
+    until: u64,
+    process: u32,
+    /// Whether that operation began and ended at the same time.
+    was_instant: bool,
 }
 
 impl Packed {
@@ -75,9 +86,13 @@ impl Packed {
             };
             let process = if is_client { client.process(slot) } else { 0 };
             if process > 0 && has_holders {
-                let (line, column) = (slot.line, 1);
-                let (place, problem) = (Place { line, column }, ReadProblem::HoldersOverlap);
-                return Err(ReadError { place, problem });
+                return Err(ReadError {
+                    place: Place {
+                        line: slot.line,
+                        column: 1,
+                    },
+                    problem: ReadProblem::HoldersOverlap,
+                });
             }
             self.slots[number as usize].process =
                 self.code(&numbers.process(&client.name, process));
@@ -145,19 +160,16 @@ impl Packed {
         for &operation in order {
             let span = &self.slots[operation as usize];
             let client = &mut clients[span.process as usize];
-            let until = match client.latest {
-                Some((_, until)) if span.start() < until => {
-                    client.is_pool = true;
-                    if client.name != Process::Client(NAMELESS) {
-                        first.get_or_insert_with(|| (client.name.clone(), span.line));
-                        times += 1;
-                    }
-                    until
+            if span.start() < client.busy_until {
+                client.is_pool = true;
+                if client.name != Process::Client(NAMELESS) {
+                    first.get_or_insert_with(|| (client.name.clone(), span.line));
+                    times += 1;
                 }
-                _ => span.start(),
-            };
-            client.is_disordered |= client.latest.is_some_and(|(before, _)| before > operation);
-            client.latest = Some((operation, until.max(span.free())));
+            }
+            client.is_disordered |= client.latest.is_some_and(|before| before > operation);
+            client.latest = Some(operation);
+            client.busy_until = client.busy_until.max(span.start()).max(span.free());
         }
         first.map(|(client, line)| Warning::CallsOverlap {
             client: client.to_string().into(),
@@ -174,21 +186,22 @@ impl Client {
             name,
             is_disordered: false,
             latest: None,
+            busy_until: 0,
             free: BinaryHeap::new(),
             processes: 0,
         }
     }
 
-    /// Which of its processes does an operation: one that is free, or a new one. What ends when the
-    /// next begins is before it, unless another thread may have done that.
+    /// Assigns an operation to a free process of the client, or to a new one. A process that ends
+    /// just as the operation begins counts as free, unless the order of the two is uncertain.
     fn process(&mut self, span: &Slot) -> u32 {
         let free = self.free.peek().map(|Reverse(free)| *free);
-        let follows = free.filter(|(until, _, was_instant)| {
-            let unclear = self.is_disordered && (*was_instant || span.is_instant());
-            *until < span.start() || (*until == span.start() && !self.is_pool && !unclear)
+        let follows = free.filter(|busy| {
+            let unclear = self.is_disordered && (busy.was_instant || span.is_instant());
+            busy.until < span.start() || (busy.until == span.start() && !self.is_pool && !unclear)
         });
         let process = match follows {
-            Some((_, process, _)) => {
+            Some(BusyProcess { process, .. }) => {
                 self.free.pop();
                 process
             }
@@ -197,8 +210,11 @@ impl Client {
                 self.processes - 1
             }
         };
-        self.free
-            .push(Reverse((span.free(), process, span.is_instant())));
+        self.free.push(Reverse(BusyProcess {
+            until: span.free(),
+            process,
+            was_instant: span.is_instant(),
+        }));
         process
     }
 }

@@ -10,7 +10,7 @@ use crate::events::recording::Columns;
 use crate::models::function::Function;
 use crate::value::Value;
 
-/// Up to so many short texts are kept once and named by their number.
+/// The limit on short strings that are interned and written as their number.
 const SHARED_MAX: usize = 1 << 16;
 const SHORT: usize = 64;
 
@@ -48,7 +48,7 @@ pub(super) struct Tape {
 pub(crate) struct Names {
     texts: Vec<Arc<str>>,
     functions: Vec<Function>,
-    /// Only in a copy: the first processes.
+    /// A thread's copies of the first [`SHARED_MAX`] processes; empty in the tape's own names.
     pub(super) processes: Vec<Process>,
 }
 
@@ -65,7 +65,7 @@ impl Names {
             client => client.clone(),
         };
         Names {
-            texts: self.texts.iter().map(|it| Arc::from(&**it)).collect(),
+            texts: self.texts.iter().map(|text| Arc::from(&**text)).collect(),
             functions: self.functions.iter().map(function).collect(),
             processes: processes.iter().take(SHARED_MAX).map(process).collect(),
         }
@@ -84,21 +84,22 @@ impl Tape {
     /// Appends all of an event but its process, kind and time. Its pair begins on `first_line`, and
     /// with `call` if the event completes one.
     pub(super) fn write(&mut self, placed: &Placed, call: Option<&Placed>, first_line: u32) {
-        let (event, at) = (&placed.event, &placed.columns);
+        let event = &placed.event;
+        let at = &placed.columns;
         let has_same_key = call.is_some_and(|call| is_same_key(&call.event, event));
         let is_in_call = has_same_key
             && call.is_some_and(|call| {
-                let value = at.value;
-                (
-                    call.line,
-                    Columns {
-                        value,
-                        ..call.columns
-                    },
-                ) == (placed.line, *at)
-                    && call.event.f == event.f
+                let columns = Columns {
+                    value: at.value,
+                    ..call.columns
+                };
+                call.line == placed.line && columns == *at && call.event.f == event.f
             });
-        let key = event.key.as_ref().filter(|_| !has_same_key);
+        let key = if has_same_key {
+            None
+        } else {
+            event.key.as_ref()
+        };
         let values = [
             key,
             event.value.as_ref(),
@@ -136,19 +137,25 @@ impl Tape {
         }
     }
 
-    /// The same bytes as each number alone gives.
+    /// Appends six varints, in one step if each fits a single byte.
     #[inline]
     fn numbers(&mut self, numbers: [u32; 6]) {
         match numbers.iter().fold(0, |bits, number| bits | number) {
-            ..0x80 => self.bytes.extend(numbers.map(|it| it.to_le_bytes()[0])),
-            _ => numbers.iter().for_each(|it| self.number((*it).into())),
+            ..0x80 => self
+                .bytes
+                .extend(numbers.map(|number| number.to_le_bytes()[0])),
+            _ => numbers
+                .iter()
+                .for_each(|number| self.number((*number).into())),
         }
     }
 
     fn function(&mut self, f: &Function) {
         // A model has few functions, and comparing with those is faster than hashing.
         let mut first = (0..8).zip(&self.names.functions);
-        let number = first.find(|it| it.1 == f).map(|it| it.0);
+        let number = first
+            .find(|(_, known)| *known == f)
+            .map(|(number, _)| number);
         let number = number.or_else(|| self.numbers_of_functions.get(f).copied());
         let number = number.unwrap_or_else(|| {
             let number = self.names.functions.len() as u64;
@@ -159,7 +166,7 @@ impl Tape {
         self.number(number);
     }
 
-    /// Seven bits a byte, the lowest first.
+    /// Appends a varint: seven bits in each byte, the lowest first.
     #[inline]
     fn number(&mut self, mut number: u64) {
         while number >= 0x80 {
@@ -216,7 +223,7 @@ impl Tape {
             Value::List(items) => {
                 self.bytes.push(LIST);
                 self.number(items.len() as u64);
-                items.iter().for_each(|item| self.value(item));
+                items.iter().for_each(|element| self.value(element));
             }
             Value::Map(entries) => {
                 self.bytes.push(MAP);
@@ -231,7 +238,7 @@ impl Tape {
     }
 }
 
-/// Nearly always both have one copy of a text, whose bytes then need no look.
+/// Whether two events have the same key. Comparing pointers first mostly saves comparing strings.
 #[inline(always)]
 fn is_same_key(call: &Event, end: &Event) -> bool {
     match (&call.key, &end.key) {
@@ -252,24 +259,26 @@ impl TapeCursor<'_> {
     #[inline(always)]
     pub(super) fn read(
         &mut self,
-        (process, kind, time): (Process, Kind, Option<u64>),
+        process: Process,
+        kind: Kind,
+        time: Option<u64>,
         call: Option<&Placed>,
         first_line: u32,
     ) -> Placed {
         let flags = self.number();
         let has = |bit: u64| flags & bit != 0;
         let value = self.small();
-        let (f, line, columns, key) = match call.filter(|_| has(IN_CALL)) {
+        let (f, line, columns, key) = match call {
             Some(Placed {
                 event,
                 line,
                 columns,
                 ..
-            }) => {
+            }) if has(IN_CALL) => {
                 let columns = Columns { value, ..*columns };
                 (event.f.clone(), *line, columns, event.key.clone())
             }
-            None => (
+            _ => (
                 self.names.functions[self.count()].clone(),
                 self.small().wrapping_add(first_line),
                 Columns {
@@ -280,9 +289,9 @@ impl TapeCursor<'_> {
                     value,
                     result: self.small(),
                 },
-                match call.filter(|_| has(SAME_KEY)) {
-                    Some(call) => call.event.key.clone(),
-                    None => has(1).then(|| self.value()),
+                match call {
+                    Some(call) if has(SAME_KEY) => call.event.key.clone(),
+                    _ => has(1).then(|| self.value()),
                 },
             ),
         };
@@ -317,7 +326,8 @@ impl TapeCursor<'_> {
 
     #[inline]
     fn number(&mut self) -> u64 {
-        let (mut number, mut shift) = (0, 0);
+        let mut number = 0;
+        let mut shift = 0;
         loop {
             let byte = self.byte();
             number |= u64::from(byte & 0x7f) << shift;
@@ -352,7 +362,7 @@ impl TapeCursor<'_> {
         entries.map(|_| (self.text(), self.value())).collect()
     }
 
-    /// Most values are integers, which need no call.
+    /// Reads a value. The common types are decoded inline.
     #[inline(always)]
     fn value(&mut self) -> Value {
         match self.byte() {
