@@ -1,4 +1,4 @@
-//! How people write down what our own format has a field for.
+//! Converts the conventions of foreign recorders to the explicit fields of our own format.
 //!
 //! Our format says of each part of an event what it is. Others leave it open: what an operation
 //! answered stands in the `value` of its completion, a key stands before its value in a pair,
@@ -29,7 +29,7 @@ use crate::models::table::Model;
 use crate::reading::definition::{Entry, Reading};
 use crate::reading::errors::{ReadError, ReadProblem};
 use crate::reading::fields::Named;
-pub(crate) use outcomes::Said;
+pub(crate) use outcomes::SuggestedOutcome;
 pub(crate) use raw::{Raw, RecordShape};
 pub(crate) use rules::clients::{is_known, names_fault};
 pub(crate) use rules::keys::Pairs;
@@ -77,7 +77,7 @@ pub struct Conventions {
 }
 
 impl Conventions {
-    /// Nothing is known but what the file shows.
+    /// No instructions: everything is inferred from the file.
     pub fn new() -> Self {
         Conventions::default()
     }
@@ -172,13 +172,14 @@ impl Conventions {
         }
     }
 
-    /// So many threads may read a long file, the calling one included. The result is the same.
+    /// Sets how many threads may read a long file, the calling one included. The result does not
+    /// depend on it.
     #[must_use]
     pub fn threads(self, threads: usize) -> Self {
         Conventions { threads, ..self }
     }
 
-    /// All that a person said as one reading. Columns are short forms of its entries.
+    /// All of the user's instructions as one reading. A column is shorthand for a `Fields` entry.
     pub(crate) fn told(&self) -> Result<Reading, ReadError> {
         let mut columns = Reading::default();
         for (part, name) in &self.columns {
@@ -192,11 +193,12 @@ impl Conventions {
         Ok(entries.cloned().collect())
     }
 
-    /// Whether anything is said that only a reader of foreign formats applies.
+    /// Whether any instruction needs the reader of foreign formats, even for our own format.
     pub(crate) fn rereads(&self) -> bool {
         let is_number = |name: &Arc<str>| name.parse::<u64>().is_ok();
-        // Such a format states every outcome.
-        let is_of_silence = |it: &Entry| matches!(it, Entry::Outcome(word, _) if word.is_empty());
+        // Our own formats state every outcome, so an entry for missing outcomes changes nothing.
+        let is_of_silence =
+            |entry: &Entry| matches!(entry, Entry::Outcome(word, _) if word.is_empty());
         !self.columns.is_empty()
             || self.is_excerpt
             || self.has_named_clients

@@ -17,18 +17,18 @@ use crate::reading::fields::{Named, Part};
 use crate::reading::outcomes::{Meaning, familiar_mark, word_of};
 use crate::value::Value;
 
-/// More fields than these are names from the user's data.
+/// The limit on tracked fields. A file with more has the user's data as field names.
 const FIELDS_MAX: usize = 64;
 
 struct ExtraField {
     name: Arc<str>,
-    /// Its values that mark an outcome, each as `FIELD=VALUE`.
+    /// The field's values that mark an outcome, each as `FIELD=VALUE`.
     marks: Vec<(Arc<str>, Meaning)>,
-    /// Whether a later rule needs it.
+    /// Whether the field stays on its events, as a part of the key or a transaction's id.
     is_kept: bool,
-    /// Statistics on its values, unless it is read or ignored.
+    /// Statistics on the field's values, unless the field is read or ignored.
     profile: Option<Profile>,
-    /// Its values on updates, unless it is ignored.
+    /// The field's values on updates, unless the field is read or ignored.
     usage: Option<Usage>,
 }
 
@@ -39,7 +39,7 @@ pub(super) struct Extras {
     /// The fields that form the key, unless the reader has taken them.
     pub(super) key: Vec<Arc<str>>,
     pub(super) transaction: Option<Arc<str>>,
-    /// The field of answers. Those of writes count among the fields without a part.
+    /// The name of the field that holds answers. A write's answer is treated as an extra field.
     pub(super) answer: Option<Arc<str>>,
     /// Whether any field stays on updates until their rules are known.
     carries: bool,
@@ -62,7 +62,9 @@ impl Extras {
         let marks = |ledger: &Ledger| -> Vec<(Arc<str>, Meaning)> {
             let entries = ledger.account.reading.entries().iter();
             let marks = entries.filter_map(|entry| match entry {
-                Entry::Outcome(word, it) if word.starts_with(&prefix) => Some((word.clone(), *it)),
+                Entry::Outcome(word, meaning) if word.starts_with(&prefix) => {
+                    Some((word.clone(), *meaning))
+                }
                 _ => None,
             });
             marks.collect()
@@ -71,7 +73,8 @@ impl Extras {
         if self.fields.len() >= FIELDS_MAX && !is_told && marks(ledger).is_empty() {
             return None;
         }
-        let is_of_transactions = Named::of(name).is_some_and(|it| it.part == Part::Transaction);
+        let is_of_transactions =
+            Named::of(name).is_some_and(|named| named.part == Part::Transaction);
         if !is_ignored && !self.key.contains(name) {
             if let Some((value, meaning)) = familiar_mark(name) {
                 ledger.infer(Entry::Outcome(format!("{prefix}{value}").into(), meaning));
@@ -143,12 +146,15 @@ impl Extras {
         })
     }
 
-    /// Looks at the fields of a call, of a completion with its bearer, or of a record that is both.
+    /// Adds the extra fields of an event to their statistics. `is_update` is given for a call,
+    /// `class` for a completion, and both for a record of a whole operation.
     pub(super) fn see(
         &mut self,
         event: &Event,
-        (number, line): (u32, u32),
-        (is_update, class): (Option<bool>, Option<RecordClass>),
+        number: u32,
+        line: u32,
+        is_update: Option<bool>,
+        class: Option<RecordClass>,
         ledger: &mut Ledger,
     ) {
         let extra = event.extra.iter().flatten();
@@ -188,11 +194,14 @@ impl Extras {
         let is_kept = |name: &Arc<str>| {
             let number = self.numbers.get(name);
             let field = number.map(|number| &self.fields[*number]);
-            field.is_some_and(|it| {
-                it.is_kept || (carries && it.usage.as_ref().is_some_and(Usage::is_carried))
+            field.is_some_and(|field| {
+                field.is_kept || (carries && field.usage.as_ref().is_some_and(Usage::is_carried))
             })
         };
-        let kept: Box<[_]> = extra.into_iter().filter(|it| is_kept(&it.0)).collect();
+        let kept: Box<[_]> = extra
+            .into_iter()
+            .filter(|(name, _)| is_kept(name))
+            .collect();
         event.extra = (!kept.is_empty()).then_some(kept);
     }
 
@@ -211,6 +220,8 @@ impl Extras {
     pub(super) fn unread(&self) -> Vec<(&Arc<str>, &Profile)> {
         let fields = self.fields.iter().filter(|field| field.marks.is_empty());
         let profiles = fields.filter_map(|field| Some((&field.name, field.profile.as_ref()?)));
-        profiles.filter(|(_, it)| it.has_values()).collect()
+        profiles
+            .filter(|(_, profile)| profile.has_values())
+            .collect()
     }
 }

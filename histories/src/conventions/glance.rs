@@ -23,12 +23,12 @@ use locks::LockNames;
 /// How the clients call a function.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Calls {
-    /// Where it is first called.
+    /// Where the function is first called.
     pub(super) place: Place,
     pub(super) has_completed: bool,
     /// Whether a call has no argument, perhaps behind a key.
     pub(super) lacks_argument: bool,
-    /// The first pair that completed, or else the first.
+    /// The number of the function's first completed operation, or else of its first operation.
     pub(super) example: u32,
 }
 
@@ -43,10 +43,10 @@ pub(super) struct Glance {
     /// The clients with names, and the number of the first pair of each.
     pub(super) named: FxHashMap<Arc<str>, u32>,
     pub(super) keys: Signs,
-    /// Of values as they stand, and of values behind a key.
+    /// The shapes of whole values at index 0, and of the `v` in `[k v]` at index 1.
     pub(super) shapes: [Shapes; 2],
     pub(super) calls: u64,
-    /// How many of them have a key in a field of its own.
+    /// How many calls have their key in a separate field.
     keyed_calls: u64,
     pub(super) completed: u64,
     /// Whether any read has an answer other than null.
@@ -71,8 +71,8 @@ fn lacks_argument(value: Option<&Value>) -> bool {
     }
 }
 
-/// A value as it stands, and what it is if it is a pair of a key and a value.
-fn both_ways(value: &Value) -> [&Value; 2] {
+/// Both readings of a value: the whole of it, and the `v` if it has the form `[k v]`.
+fn whole_and_unkeyed(value: &Value) -> [&Value; 2] {
     match value {
         Value::List(parts) if parts.len() == 2 => [value, &parts[1]],
         _ => [value, value],
@@ -85,18 +85,22 @@ impl Glance {
             self.has_unusual_transactions || !transactions::is_usual(pair);
         for placed in [&pair.call, &pair.end] {
             let Some(placed) = placed else { continue };
-            if transactions::is_one(&placed.event) {
+            if transactions::is_transaction_event(&placed.event) {
                 let place = placed.place(|columns| columns.f);
-                self.transaction = Some(self.transaction.map_or(place, |it| it.min(place)));
+                self.transaction = Some(self.transaction.map_or(place, |first| first.min(place)));
             }
             self.audits.see(&placed.event);
             self.keys.has_keys |= placed.event.key.is_some();
         }
+        if !is_of_client {
+            return;
+        }
         // A completion without a call is an error later, for which the model has to be known.
-        let Some(placed) = pair.events().next().filter(|_| is_of_client) else {
+        let Some(placed) = pair.events().next() else {
             return;
         };
-        let (call, end) = (&placed.event, pair.end.as_ref());
+        let call = &placed.event;
+        let end = pair.end.as_ref();
         if let Process::Named(name) = &call.process
             && !self.named.contains_key(name)
         {
@@ -121,7 +125,8 @@ impl Glance {
         self.completed += u64::from(end.is_some());
         if let Some(Value::List(_)) = call.key {
             self.updates_listed_key |= !finds(&call.f);
-            if end.is_some_and(|it| matches!(it.event.value, Some(Value::List(_) | Value::Map(_))))
+            if end
+                .is_some_and(|end| matches!(end.event.value, Some(Value::List(_) | Value::Map(_))))
             {
                 self.lists_keys
                     .get_or_insert_with(|| placed.place(|columns| columns.key));
@@ -132,7 +137,7 @@ impl Glance {
             self.locks.see(pair);
         }
         if let (Function::Read, Some(asked), Some(end)) = (&call.f, &call.value, end) {
-            self.see_question(asked, end);
+            self.see_read_argument(asked, end);
         }
         match end {
             // The value beside the key of a removal is a default of the recorder.
@@ -146,12 +151,12 @@ impl Glance {
     }
 
     /// Looks at a read with an argument, which the reads of registers do not have.
-    fn see_question(&mut self, asked: &Value, end: &Placed) {
+    fn see_read_argument(&mut self, asked: &Value, end: &Placed) {
         let place = || end.place(|columns| columns.value);
-        match (both_ways(asked)[1], &end.event.value) {
+        match (whole_and_unkeyed(asked)[1], &end.event.value) {
             (Value::Null, _) => {}
             (Value::Map(keys), _)
-                if !keys.is_empty() && keys.iter().all(|it| it.1 == Value::Null) =>
+                if !keys.is_empty() && keys.iter().all(|(_, value)| *value == Value::Null) =>
             {
                 self.asks_for_keys.get_or_insert_with(place);
             }
@@ -166,11 +171,14 @@ impl Glance {
     }
 
     fn see_update(&mut self, call: &Event, end: Option<&Event>) {
-        let told = call.value.as_ref().filter(|it| !lacks_argument(Some(it)));
+        let told = call
+            .value
+            .as_ref()
+            .filter(|argument| !lacks_argument(Some(argument)));
         let Some(value) = told.or_else(|| end?.value.as_ref()) else {
             return;
         };
-        for (shapes, value) in self.shapes.iter_mut().zip(both_ways(value)) {
+        for (shapes, value) in self.shapes.iter_mut().zip(whole_and_unkeyed(value)) {
             shapes.has_appends |= call.f == Function::Append;
             match value {
                 Value::List(parts) if call.f == Function::Cas => {
@@ -184,15 +192,19 @@ impl Glance {
     fn see_read(&mut self, end: &Event, line: u32) {
         self.gets_no_text |= end.f.name() == "get" && !matches!(end.value, Some(Value::Str(_)));
         let Some(value) = &end.value else { return };
-        self.has_answers |= answer(end).is_some_and(|it| *it != Value::Null);
-        for (shapes, value) in self.shapes.iter_mut().zip(both_ways(value)) {
+        self.has_answers |= answer(end).is_some_and(|answer| *answer != Value::Null);
+        for (shapes, value) in self.shapes.iter_mut().zip(whole_and_unkeyed(value)) {
             shapes.see_answer(value, line);
         }
     }
 
     /// The first read of a list of keys, as `MGET` is.
     pub(super) fn reads_several_keys(&self) -> Option<Place> {
-        self.lists_keys.filter(|_| !self.updates_listed_key)
+        if self.updates_listed_key {
+            None
+        } else {
+            self.lists_keys
+        }
     }
 
     pub(super) fn has_removals(&self) -> bool {

@@ -43,7 +43,8 @@ impl Messages {
                     return Err(ReadError { place, problem });
                 }
             },
-            // An assign without keys starts over. One of no keys only gives up every place.
+            // An assign without a value rewinds the consumer. One with an empty list only forgets
+            // the consumer's positions.
             Function::Assign => {
                 if take_seek(event, "seek-to-beginning") {
                     event.value = None;
@@ -58,7 +59,7 @@ impl Messages {
                     && (self.is_kafka || !self.is_other)
                     && event.is_of_client() =>
             {
-                // They ask the system nothing, and a crashed client goes on as a new process.
+                // These calls send no request, and a crashed client continues as a new process.
                 let why = Why::Skipped(event.f.name().into());
                 ledger.count(Counted::LeftOut, why, placed.line);
                 return Ok(false);
@@ -102,13 +103,14 @@ fn unwrap_step(step: &[Value], event: &mut Event) {
     };
 }
 
-/// Whether an assign also moves the consumer, by a flag whose name begins so. The flag is then
-/// taken off, since it has been read.
+/// Removes the true flags whose names start with `flag`, with which an assign also seeks. Returns
+/// whether there was one.
 fn take_seek(event: &mut Event, flag: &str) -> bool {
-    let is_set = |it: &(Arc<str>, Value)| it.0.starts_with(flag) && it.1 == Value::Bool(true);
+    let is_set =
+        |(name, value): &(Arc<str>, Value)| name.starts_with(flag) && *value == Value::Bool(true);
     let extra = event.extra.take_if(|extra| extra.iter().any(is_set));
     let Some(extra) = extra else { return false };
-    event.extra = Some(extra.into_iter().filter(|it| !is_set(it)).collect());
+    event.extra = Some(extra.into_iter().filter(|field| !is_set(field)).collect());
     true
 }
 
@@ -118,11 +120,11 @@ fn unwrap_echo(event: &mut Event) {
         return;
     }
     event.result = match event.value.take() {
-        Some(Value::Map(body)) if body.iter().any(|it| is_word(&it.1, "echo_ok")) => {
+        Some(Value::Map(body)) if body.iter().any(|(_, value)| is_word(value, "echo_ok")) => {
             let echo = body
                 .iter()
-                .find(|it| it.0.trim_start_matches(':') == "echo");
-            Some(echo.map_or_else(|| Value::Map(body.clone()), |it| it.1.clone()))
+                .find(|(name, _)| name.trim_start_matches(':') == "echo");
+            Some(echo.map_or_else(|| Value::Map(body.clone()), |(_, value)| value.clone()))
         }
         plain => plain,
     };

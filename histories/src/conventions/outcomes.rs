@@ -7,7 +7,7 @@ use super::rules::wrappers::Shapes;
 use crate::account::ledger::{Ledger, Why};
 use crate::account::{Concern, Doubt};
 use crate::events::event::{Event, Kind};
-use crate::events::place::excerpt;
+use crate::events::place::{Occurrences, excerpt};
 use crate::events::recording::Counted;
 use crate::models::function::Function;
 use crate::reading::definition::Entry;
@@ -19,22 +19,22 @@ use crate::value::Value;
 
 /// The outcome that a record suggests, where its format does not state one. Its completion then has
 /// no kind yet.
-pub(crate) type Said = Option<(Meaning, Why)>;
+pub(crate) type SuggestedOutcome = Option<(Meaning, Why)>;
 
-/// So many unfamiliar answers of a lock are doubted. More are tokens.
+/// If acquires have more distinct unfamiliar answers than this, the answers are taken for tokens.
 const LOCK_WORDS_MAX: usize = 4;
 
-/// So many different words of one kind are remembered.
+/// The limit on distinct words in each [`FirstWords`].
 const WORDS_MAX: usize = 16;
 
 #[derive(Default)]
 pub(super) struct Outcomes {
-    /// Whether the format is ours, in which only what a person says changes an outcome.
+    /// Whether the format is ours, in which only what the user says changes an outcome.
     pub(super) are_ours: bool,
     /// The first line of a read that succeeded without an answer.
     pub(super) unanswered: Option<u32>,
-    /// The first operation without an explicit success, and how many there are.
-    pub(super) open: Option<(u32, u64)>,
+    /// The operations without an explicit success.
+    pub(super) open: Occurrences,
     /// Whether objects start with a value, so that a missing key need not read as null.
     pub(super) starts_filled: bool,
     /// Whether operations may be steps of transactions, where a delete has no answer.
@@ -42,33 +42,45 @@ pub(super) struct Outcomes {
     /// Whether the operation that is being concluded is a write with a condition.
     pub(super) is_conditional: bool,
     /// The first read that was left out for an outcome that may as well be its answer.
-    pub(super) misread: Option<(Arc<str>, u32)>,
+    pub(super) misread: Option<WordAt>,
     lock_words: FirstWords,
     /// The words that were read as "no such key", and may be about something else.
     absent_words: FirstWords,
-    /// The words with which comparisons found no key.
+    /// The errors with which a compare-and-set reported a missing key.
     cas_words: FirstWords,
-    /// The time-outs of events whose type is `ok`, each behind that word.
-    troubled_oks: FirstWords,
+    /// The timeout errors on events of the type `ok`, each spelt as `ok ERROR`.
+    timeouts_of_oks: FirstWords,
     /// The unfamiliar errors of reads.
     read_errors: FirstWords,
-    /// Those of dequeues, unless they tell of trouble.
+    /// The unfamiliar errors of dequeues that may mean "empty".
     dequeue_errors: FirstWords,
 }
 
-/// The first few different words, each with its first line.
+/// An outcome word, and the first line that has it.
+#[derive(Clone)]
+pub(super) struct WordAt {
+    pub(super) word: Arc<str>,
+    pub(super) line: u32,
+}
+
+/// The first few distinct words of one kind.
 #[derive(Default)]
-struct FirstWords(Vec<(Arc<str>, u32)>);
+struct FirstWords {
+    words: Vec<WordAt>,
+}
 
 impl FirstWords {
     fn note(&mut self, word: &Arc<str>, line: u32) {
-        if self.0.len() < WORDS_MAX && self.0.iter().all(|it| it.0 != *word) {
-            self.0.push((Arc::clone(word), line));
+        if self.words.len() < WORDS_MAX && self.words.iter().all(|seen| seen.word != *word) {
+            self.words.push(WordAt {
+                word: Arc::clone(word),
+                line,
+            });
         }
     }
 }
 
-/// The answer of a completion, behind its key if it has one.
+/// The answer of a completion, without the key if it has the form `[key answer]`.
 pub(super) fn answer(end: &Event) -> Option<&Value> {
     match end.result.as_ref().or(end.value.as_ref())? {
         Value::List(pair) if pair.len() == 2 && end.key.is_none() => Some(&pair[1]),
@@ -81,9 +93,11 @@ pub(super) fn is_answered(end: &Event) -> bool {
     answer(end).is_some_and(|answer| !is_zero(answer))
 }
 
-/// Gives a completion another answer, behind the key of its call if that has one in its value.
+/// Makes a completion a success with this answer. If the call's value is `[key value]`, the
+/// completion's becomes `[key answer]`.
 fn answer_with(call: &Event, end: &mut Event, answer: Value) {
-    (end.kind, end.result) = (Kind::Ok, None);
+    end.kind = Kind::Ok;
+    end.result = None;
     end.value = Some(match &call.value {
         Some(Value::List(pair)) if pair.len() == 2 && pair[0] != Value::Null => {
             Value::list([pair[0].clone(), answer])
@@ -102,11 +116,14 @@ fn answers_no(f: &Function, meaning: Meaning) -> bool {
 }
 
 impl Outcomes {
-    /// Gives a completion its kind. `mark` is what another field of its record says.
+    /// Decides whether a completion is `ok`, `fail` or `info`. `said` is the outcome that its
+    /// status suggests, and `mark` the one that another field of its record suggests.
     pub(super) fn conclude(
         &mut self,
-        (call, end, line): (&Event, &mut Event, u32),
-        said: Said,
+        call: &Event,
+        end: &mut Event,
+        line: u32,
+        said: SuggestedOutcome,
         mark: Option<(Arc<str>, Meaning)>,
         ledger: &mut Ledger,
     ) {
@@ -138,10 +155,10 @@ impl Outcomes {
         {
             self.absent_words.note(word, line);
         }
-        let Some(incomplete) = self.complete((call, end, line), (meaning, why), ledger) else {
+        let Some((counted, why)) = self.complete(call, end, line, meaning, why, ledger) else {
             return;
         };
-        self.leave_incomplete(end, line, incomplete, ledger);
+        self.leave_incomplete(end, line, counted, why, ledger);
         if is_record {
             end.value = None;
         }
@@ -151,21 +168,24 @@ impl Outcomes {
     #[inline]
     fn complete(
         &mut self,
-        (call, end, line): (&Event, &mut Event, u32),
-        (meaning, why): (Meaning, Why),
+        call: &Event,
+        end: &mut Event,
+        line: u32,
+        meaning: Meaning,
+        why: Why,
         ledger: &Ledger,
     ) -> Option<(Counted, Why)> {
         let lacks_answer = (is_read(&end.f) || end.f == Function::Dequeue) && end.value.is_none();
         match meaning {
             Meaning::Completed if lacks_answer && end.result.is_none() => {
-                match self.of_missing_answer(line, ledger) {
-                    true => answer_with(call, end, Value::Null),
-                    false => return Some((Counted::Unknown, Why::NoAnswer)),
+                if !self.missing_answer_is_null(line, ledger) {
+                    return Some((Counted::Unknown, Why::NoAnswer));
                 }
+                answer_with(call, end, Value::Null);
             }
             Meaning::Completed => end.kind = Kind::Ok,
             Meaning::Absent if finds(&end.f) => answer_with(call, end, Value::Null),
-            // It found null. Whether that is a mismatch depends on what it expected.
+            // The comparison found null. Whether that is a mismatch depends on what it expected.
             Meaning::Absent if end.f == Function::Cas && !self.starts_filled => {
                 end.actual = Some(Value::Null);
                 if let Why::Word(word) = &why {
@@ -177,15 +197,18 @@ impl Outcomes {
                 answer_with(call, end, Value::Bool(false));
             }
             Meaning::Refused if end.f == Function::Cas => {
-                (end.kind, end.swapped) = (Kind::Ok, Some(false));
+                end.kind = Kind::Ok;
+                end.swapped = Some(false);
             }
             Meaning::Absent if removes(&end.f) && self.may_be_steps => {
                 return Some((Counted::Unknown, why));
             }
             Meaning::Absent | Meaning::Refused if answers_no(&end.f, meaning) => {
-                (end.kind, end.value, end.result) = (Kind::Ok, None, Some(Value::Bool(false)));
+                end.kind = Kind::Ok;
+                end.value = None;
+                end.result = Some(Value::Bool(false));
             }
-            // Once its condition is known, it is a comparison that did not match.
+            // A later rule turns this refused write into a compare-and-set that did not match.
             Meaning::Refused if self.is_conditional => {
                 end.result = Some(Value::Bool(false));
                 return Some((Counted::Failed, Why::Stated));
@@ -202,7 +225,8 @@ impl Outcomes {
         &mut self,
         end: &mut Event,
         line: u32,
-        (counted, why): (Counted, Why),
+        counted: Counted,
+        why: Why,
         ledger: &mut Ledger,
     ) {
         let reads = is_read(&end.f);
@@ -223,16 +247,20 @@ impl Outcomes {
                     && may_be_answer(word)
                     && !looks_like_failure(word)
                 {
-                    self.misread = Some((Arc::clone(word), line));
+                    self.misread = Some(WordAt {
+                        word: Arc::clone(word),
+                        line,
+                    });
                 }
                 self.read_errors.note(word, line);
             }
             _ => {}
         }
         // Without its answer a read says nothing.
-        end.kind = match reads || counted == Counted::Failed {
-            true => Kind::Fail,
-            false => Kind::Info,
+        end.kind = if reads || counted == Counted::Failed {
+            Kind::Fail
+        } else {
+            Kind::Info
         };
         if why != Why::Stated {
             let is_left_out = reads && counted != Counted::Failed;
@@ -242,7 +270,7 @@ impl Outcomes {
                 counted
             };
             ledger.count(counted, why, line);
-            self.open.get_or_insert((line, 0)).1 += 1;
+            self.open.note(line);
         }
     }
 
@@ -255,8 +283,8 @@ impl Outcomes {
         ledger: &Ledger,
     ) -> Option<(Arc<str>, Meaning)> {
         let told = [answer(end), end.error.as_ref()].into_iter().flatten();
-        let mut records = told.filter(|it| {
-            matches!(it, Value::Map(_)) && !self.are_ours && Some(*it) != answer(call)
+        let mut records = told.filter(|record| {
+            matches!(record, Value::Map(_)) && !self.are_ours && Some(*record) != answer(call)
         });
         let name = records.find_map(indeterminate_member)?;
         let mark: Arc<str> = format!("{}=true", name.trim_start_matches(':')).into();
@@ -265,7 +293,7 @@ impl Outcomes {
     }
 
     /// Whether a read that succeeded without an answer found nothing.
-    fn of_missing_answer(&mut self, line: u32, ledger: &Ledger) -> bool {
+    fn missing_answer_is_null(&mut self, line: u32, ledger: &Ledger) -> bool {
         let told = ledger.told.find(|entry| match entry {
             Entry::MissingAnswerIsNull(is_null) => Some(*is_null),
             _ => None,
@@ -278,11 +306,11 @@ impl Outcomes {
 
     /// The outcome that the error of a `:fail` or an `:info` implies. "No such key" and "empty" are
     /// answers.
-    fn of_error(&mut self, end: &Event, line: u32, ledger: &mut Ledger) -> Said {
+    fn of_error(&mut self, end: &Event, line: u32, ledger: &mut Ledger) -> SuggestedOutcome {
         let in_value = end
             .value
             .as_ref()
-            .filter(|it| finds(&end.f) && matches!(it, Value::Str(_)));
+            .filter(|value| finds(&end.f) && matches!(value, Value::Str(_)));
         let error = end.error.as_ref().or(in_value)?;
         let word = word_of(error);
         if let Some(meaning) = ledger.told_meaning(&word) {
@@ -302,26 +330,37 @@ impl Outcomes {
     }
 
     /// A client that catches a time-out may forget to change the type of its event.
-    fn of_error_beside_ok(&mut self, end: &Event, line: u32, ledger: &Ledger) -> Said {
-        let word = word_of(end.error.as_ref().filter(|_| !self.are_ours)?);
-        (Meaning::of_familiar(&word) == Some(Meaning::Unknown)).then_some(())?;
+    fn of_error_beside_ok(&mut self, end: &Event, line: u32, ledger: &Ledger) -> SuggestedOutcome {
+        if self.are_ours {
+            return None;
+        }
+        let word = word_of(end.error.as_ref()?);
+        if Meaning::of_familiar(&word) != Some(Meaning::Unknown) {
+            return None;
+        }
         let mark: Arc<str> = format!("ok {word}").into();
         let told = ledger.told_meaning(&mark);
         if told.is_none() {
-            self.troubled_oks.note(&mark, line);
+            self.timeouts_of_oks.note(&mark, line);
         }
         Some((told?, Why::Word(mark)))
     }
 
     /// The outcome that the textual answer to a successful lock call implies.
-    fn of_lock(&mut self, call: &Event, end: &Event, line: u32, ledger: &mut Ledger) -> Said {
+    fn of_lock(
+        &mut self,
+        call: &Event,
+        end: &Event,
+        line: u32,
+        ledger: &mut Ledger,
+    ) -> SuggestedOutcome {
         if end.f != Function::Acquire
             || self.are_ours
             || (end.value == call.value && end.result.is_none())
         {
             return None;
         }
-        let word = word_of(answer(end).filter(|it| matches!(it, Value::Str(_)))?);
+        let word = word_of(answer(end).filter(|value| matches!(value, Value::Str(_)))?);
         let Some(meaning) = ledger.told_meaning(&word).or_else(|| of_lock(&word)) else {
             self.lock_words.note(&word, line);
             return None;
@@ -334,18 +373,18 @@ impl Outcomes {
         })
     }
 
-    /// The first lines of those errors of reads that only their use can show to mean "no such key".
+    /// The first line of each read error whose wording does not show if it means "no such key".
     pub(super) fn unclear_errors(&self) -> Vec<u32> {
-        let errors = self.read_errors.0.iter();
-        let unclear = errors.filter(|it| !denies_data(&it.0) && may_be_answer(&it.0));
-        unclear.map(|it| it.1).collect()
+        let errors = self.read_errors.words.iter();
+        let unclear = errors.filter(|seen| !denies_data(&seen.word) && may_be_answer(&seen.word));
+        unclear.map(|seen| seen.line).collect()
     }
 
     /// Doubts the words that may mean "no such key", or may not. On the lines `of_unwritten`, a
     /// read with an unclear error asked for a key that nothing had written. If reads have a
     /// stand-in for null, such as 0, a comparison that found no key may have found that.
     pub(super) fn doubt_absence(&self, of_unwritten: &[u32], shapes: &Shapes, ledger: &mut Ledger) {
-        let mut doubt = |(word, line): &(Arc<str>, u32), concern, [otherwise, as_read]: [_; 2]| {
+        let mut doubt = |WordAt { word, line }: &WordAt, concern, [otherwise, as_read]: [_; 2]| {
             let question = format!(
                 "{:?} may or may not mean \"no such key\" or \"empty\"",
                 excerpt(word)
@@ -354,38 +393,41 @@ impl Outcomes {
             let doubt = Doubt::new(concern, *line, question, entry(otherwise));
             ledger.doubt(doubt.confirmed_by(entry(as_read)));
         };
-        let of_comparisons = self
-            .cas_words
-            .0
-            .iter()
-            .filter(|_| shapes.may_have_stand_in());
-        for word in self.absent_words.0.iter().chain(of_comparisons) {
+        for word in &self.absent_words.words {
             doubt(word, Concern::Violation, [Meaning::Failed, Meaning::Absent]);
+        }
+        if shapes.may_have_stand_in() {
+            for word in &self.cas_words.words {
+                doubt(word, Concern::Violation, [Meaning::Failed, Meaning::Absent]);
+            }
         }
         // Go says "empty" with `ok` false. A file that has null for that needs no other way.
         if !shapes.reads_null() {
-            for word in &self.dequeue_errors.0 {
+            for word in &self.dequeue_errors.words {
                 doubt(word, Concern::Pass, [Meaning::Absent, Meaning::Unknown]);
             }
         }
-        for word in self.read_errors.0.iter().filter(|it| !it.0.is_empty()) {
-            if denies_data(&word.0) || of_unwritten.contains(&word.1) {
-                doubt(word, Concern::Pass, [Meaning::Absent, Meaning::Failed]);
+        for error in &self.read_errors.words {
+            let may_be_absent = denies_data(&error.word) || of_unwritten.contains(&error.line);
+            if !error.word.is_empty() && may_be_absent {
+                doubt(error, Concern::Pass, [Meaning::Absent, Meaning::Failed]);
             }
         }
     }
 
     /// Doubts the successes that come with a time-out, or with an unfamiliar word of a lock.
     pub(super) fn doubt_successes(&self, ledger: &mut Ledger) {
-        for (mark, line) in &self.troubled_oks.0 {
+        for WordAt { word: mark, line } in &self.timeouts_of_oks.words {
             let question = "the event is of the type ok, and yet has an error".to_owned();
             let entry = |meaning| Entry::Outcome(Arc::clone(mark), meaning);
             let doubt = Doubt::new(Concern::Violation, *line, question, entry(Meaning::Unknown));
             ledger.doubt(doubt.confirmed_by(entry(Meaning::Completed)));
         }
-        let are_few = self.lock_words.0.len() <= LOCK_WORDS_MAX;
-        let is_word = |it: &&(Arc<str>, u32)| !it.0.contains(|next: char| next.is_ascii_digit());
-        for (word, line) in self.lock_words.0.iter().filter(|it| are_few && is_word(it)) {
+        if self.lock_words.words.len() > LOCK_WORDS_MAX {
+            return;
+        }
+        let is_word = |seen: &&WordAt| !seen.word.contains(|next: char| next.is_ascii_digit());
+        for WordAt { word, line } in self.lock_words.words.iter().filter(is_word) {
             let question = format!("the lock's answer {word:?} is not understood");
             let entry = |meaning| Entry::Outcome(Arc::clone(word), meaning);
             let doubt = Doubt::new(Concern::Violation, *line, question, entry(Meaning::Refused));

@@ -6,7 +6,7 @@ use super::Conventions;
 use super::extras::Extras;
 use super::glance::Glance;
 use super::messages::Messages;
-use super::outcomes::{Outcomes, Said, is_answered};
+use super::outcomes::{Outcomes, SuggestedOutcome, is_answered};
 use super::rules::clients::is_client;
 use super::rules::keys::Pairs;
 use super::rules::synonyms::{is_read, known, of_store, removes, writes};
@@ -32,13 +32,13 @@ const COLUMNS_BYTES: u64 = 80;
 /// The kind of records in a file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum RecordShape {
-    /// Events in a format that says what each part is, so that only what a person says applies.
+    /// Events in an unambiguous format. Nothing is inferred; only the user's reading applies.
     Settled,
     /// Events of Jepsen's.
     Jepsen,
-    /// Events under names of their recorder's choice.
+    /// Calls and completions, with field names that their recorder chose.
     Events,
-    /// Whole operations under such names.
+    /// One record for each operation, with field names that its recorder chose.
     Operations,
 }
 
@@ -57,9 +57,9 @@ pub(crate) struct Raw<'a> {
     pub(crate) has_clients: bool,
     /// Whether updates have numbers in a field for answers.
     pub(crate) answers_updates: bool,
-    /// Whether reads ask for keys, in a format that states all else.
+    /// Whether reads have the form `[key nil]`, in an otherwise unambiguous format.
     pub(crate) has_keyed_reads: bool,
-    /// The members beside the operations that are not read.
+    /// The unread members of the JSON object that encloses the operations.
     pub(crate) members: Vec<Arc<str>>,
     pub(super) glance: Glance,
     pub(super) extras: Extras,
@@ -68,7 +68,7 @@ pub(crate) struct Raw<'a> {
     /// Whether each key starts as the empty string, as in Porcupine's map.
     pub(crate) starts_as_empty_text: bool,
     messages: Messages,
-    /// By the code of its process: the call that waits for its completion, and its pair.
+    /// For each process code, the number and the pair of the call that awaits its completion.
     open: Vec<Option<(u32, Box<Pair>)>>,
     /// Empty pairs, kept for their memory.
     #[expect(
@@ -77,9 +77,10 @@ pub(crate) struct Raw<'a> {
     )]
     spare: Vec<Box<Pair>>,
     /// Events that wait to be sorted by time.
-    unsorted: Vec<(Placed, Said)>,
-    /// The latest index, and whether each was above the one before.
-    pub(super) indices: (Option<u64>, bool),
+    unsorted: Vec<(Placed, SuggestedOutcome)>,
+    latest_index: Option<u64>,
+    /// Whether each event's index was above that of the event before it.
+    pub(super) indices_rise: bool,
     pub(super) restarts_of_times: Restarts,
     pub(super) restarts_of_indices: Restarts,
     skips: bool,
@@ -96,7 +97,7 @@ impl<'a> Raw<'a> {
         extras.key = told.fields(Part::Key).unwrap_or_default().to_vec();
         extras.transaction = told
             .fields(Part::Transaction)
-            .and_then(|it| it.first().cloned());
+            .and_then(|fields| fields.first().cloned());
         Ok(Raw {
             skips: conventions.rereads(),
             conventions,
@@ -121,7 +122,8 @@ impl<'a> Raw<'a> {
             open: Vec::new(),
             spare: Vec::new(),
             unsorted: Vec::new(),
-            indices: (None, true),
+            latest_index: None,
+            indices_rise: true,
             restarts_of_times: Restarts::default(),
             restarts_of_indices: Restarts::default(),
         })
@@ -129,8 +131,10 @@ impl<'a> Raw<'a> {
 
     /// Takes a whole recording of a format that says what each part is.
     pub(crate) fn take_settled(&mut self, recording: Recording) -> Result<(), ReadError> {
-        (self.shape, self.order) = (RecordShape::Settled, recording.order);
-        (self.header, self.warnings) = (recording.header, recording.warnings);
+        self.shape = RecordShape::Settled;
+        self.order = recording.order;
+        self.header = recording.header;
+        self.warnings = recording.warnings;
         for (at, event) in recording.events.into_iter().enumerate() {
             let placed = Placed {
                 event,
@@ -157,29 +161,41 @@ impl<'a> Raw<'a> {
         self.conventions.clock_error
     }
 
-    /// How many threads may read the text, and how many bytes each at a time.
-    pub(crate) fn threads(&self) -> (usize, usize) {
-        let block = self.conventions.block.unwrap_or(PART);
-        (self.conventions.threads, block.clamp(1, PART))
+    /// How many threads may read the text.
+    pub(crate) fn threads(&self) -> usize {
+        self.conventions.threads
+    }
+
+    /// How many bytes a thread reads at a time.
+    pub(crate) fn block_bytes(&self) -> usize {
+        self.conventions.block.unwrap_or(PART).clamp(1, PART)
     }
 
     /// Takes `zero` off every time so far.
     pub(crate) fn count_time_from(&mut self, zero: u64) {
         self.ledger.account.zero = zero;
         self.packed.count_time_from(zero);
-        let open = self.open.iter_mut().flatten().flat_map(|it| &mut it.1.call);
-        for placed in open.chain(self.unsorted.iter_mut().map(|it| &mut it.0)) {
+        let open = self
+            .open
+            .iter_mut()
+            .flatten()
+            .flat_map(|(_, pair)| &mut pair.call);
+        for placed in open.chain(self.unsorted.iter_mut().map(|(placed, _)| placed)) {
             placed.event.time = placed.event.time.map(|time| time.wrapping_sub(zero));
         }
     }
 
-    /// Notes what the syntax of a value says about pairs.
+    /// Notes syntactic evidence on whether the file's values are `[key value]` pairs.
     pub(crate) fn note_pairs(&mut self, pairs: Pairs) {
         self.glance.keys.pairs = self.glance.keys.pairs.max(pairs);
     }
 
     /// Takes the next event.
-    pub(crate) fn event(&mut self, placed: Placed, said: Said) -> Result<(), ReadError> {
+    pub(crate) fn event(
+        &mut self,
+        placed: Placed,
+        said: SuggestedOutcome,
+    ) -> Result<(), ReadError> {
         self.take_event(&mut Some(placed), said)
     }
 
@@ -187,11 +203,11 @@ impl<'a> Raw<'a> {
     pub(crate) fn take_event(
         &mut self,
         slot: &mut Option<Placed>,
-        said: Said,
+        said: SuggestedOutcome,
     ) -> Result<(), ReadError> {
         let Some(placed) = slot else { return Ok(()) };
         self.ledger.account.records += 1;
-        if !self.renames(&mut placed.event, placed.line) {
+        if !self.rename_or_skip(&mut placed.event, placed.line) {
             return Ok(());
         }
         if self.shape != RecordShape::Settled
@@ -204,7 +220,8 @@ impl<'a> Raw<'a> {
             return self.pair(slot, said);
         }
         if !placed.is_indexed {
-            (placed.event.index, placed.is_indexed) = (self.unsorted.len() as u64, true);
+            placed.event.index = self.unsorted.len() as u64;
+            placed.is_indexed = true;
         }
         self.unsorted
             .extend(slot.take().map(|placed| (placed, said)));
@@ -212,12 +229,16 @@ impl<'a> Raw<'a> {
     }
 
     /// Takes the next whole operation. Its further fields stand on the completion.
-    pub(crate) fn operation(&mut self, pair: &mut Pair, said: Said) -> Result<(), ReadError> {
+    pub(crate) fn operation(
+        &mut self,
+        pair: &mut Pair,
+        said: SuggestedOutcome,
+    ) -> Result<(), ReadError> {
         self.ledger.account.records += 1;
         let Some(call) = &mut pair.call else {
             return Ok(());
         };
-        if !self.renames(&mut call.event, call.line) {
+        if !self.rename_or_skip(&mut call.event, call.line) {
             return Ok(());
         }
         let code = self.packed.code(&call.event.process);
@@ -225,8 +246,9 @@ impl<'a> Raw<'a> {
         self.store(number, pair, said)
     }
 
-    /// Calls an event by the name that the models know. Returns whether it is kept.
-    fn renames(&mut self, event: &mut Event, line: u32) -> bool {
+    /// Renames an event's function to the one that the models know. Returns false if the user's
+    /// options skip the event.
+    fn rename_or_skip(&mut self, event: &mut Event, line: u32) -> bool {
         if self.skips {
             let told = self.ledger.told.function(event.f.name());
             if told.is_some_and(|f| f != Some(&event.f)) {
@@ -238,7 +260,7 @@ impl<'a> Raw<'a> {
                 Some(name) => Some(Why::NoClient(Arc::clone(name))),
                 None => match told {
                     Some(None) => Some(Why::Skipped(event.f.name().into())),
-                    // A reader of records has renamed them, since the name tells it their parts.
+                    // Readers of records rename earlier, since the function selects the fields.
                     Some(Some(f))
                         if matches!(self.shape, RecordShape::Settled | RecordShape::Jepsen) =>
                     {
@@ -269,13 +291,14 @@ impl<'a> Raw<'a> {
         self.conventions.model.or(self.header.model)
     }
 
-    fn pair(&mut self, slot: &mut Option<Placed>, said: Said) -> Result<(), ReadError> {
+    fn pair(&mut self, slot: &mut Option<Placed>, said: SuggestedOutcome) -> Result<(), ReadError> {
         let Some(placed) = slot else { return Ok(()) };
-        let index = match placed.is_indexed {
-            true => placed.event.index,
-            false => self.packed.steps.len() as u64,
+        let index = if placed.is_indexed {
+            placed.event.index
+        } else {
+            self.packed.steps.len() as u64
         };
-        self.indices.1 &= self.indices.0.replace(index) < Some(index);
+        self.indices_rise &= self.latest_index.replace(index) < Some(index);
         let code = self.packed.code(&placed.event.process);
         if self.shape == RecordShape::Jepsen {
             let Event { time, kind, .. } = placed.event;
@@ -294,7 +317,8 @@ impl<'a> Raw<'a> {
             pair.end = slot.take();
             self.packed.steps.push(PairEnd::new(number, true));
             let stored = self.store(number, &mut pair, said);
-            (pair.call, pair.end) = (None, None);
+            pair.call = None;
+            pair.end = None;
             self.spare.push(pair);
             return stored;
         }
@@ -314,13 +338,14 @@ impl<'a> Raw<'a> {
         self.spare.pop().unwrap_or_default()
     }
 
-    /// Stores what still waits when the file has ended.
+    /// At the end of the file, stores the events held for sorting and the calls that never ended.
     pub(super) fn flush(&mut self) -> Result<(), ReadError> {
         let mut latest = 0;
         let unsorted = std::mem::take(&mut self.unsorted).into_iter();
-        let timed = unsorted.map(|it| {
-            latest = it.0.event.time.unwrap_or(latest);
-            (latest, it)
+        // An event without a time stays behind the event before it.
+        let timed = unsorted.map(|(placed, said)| {
+            latest = placed.event.time.unwrap_or(latest);
+            (latest, (placed, said))
         });
         let mut sorted: Vec<_> = timed.collect();
         sorted.sort_by_key(|(time, _)| time.cast_signed());
@@ -333,7 +358,12 @@ impl<'a> Raw<'a> {
         Ok(())
     }
 
-    fn store(&mut self, number: u32, pair: &mut Pair, said: Said) -> Result<(), ReadError> {
+    fn store(
+        &mut self,
+        number: u32,
+        pair: &mut Pair,
+        said: SuggestedOutcome,
+    ) -> Result<(), ReadError> {
         if self.shape != RecordShape::Settled && self.model() != Some(Model::Own) {
             Updates::spell_out(pair);
         }
@@ -357,17 +387,21 @@ impl<'a> Raw<'a> {
     }
 
     /// Sets aside the answer of a write or a removal, and returns its condition if it has one.
-    fn prepare_update(&mut self, pair: &mut Pair, said: &mut Said) -> Option<Value> {
-        let (is_whole, model) = (self.shape == RecordShape::Operations, self.model());
+    fn prepare_update(&mut self, pair: &mut Pair, said: &mut SuggestedOutcome) -> Option<Value> {
+        let is_whole = self.shape == RecordShape::Operations;
+        let model = self.model();
         if let (Some(Model::Watch), Some(end)) = (model, &mut pair.end)
             && is_whole
         {
-            end.event.result = end.event.value.take_if(|it| matches!(it, Value::Int(_)));
+            end.event.result = end
+                .event
+                .value
+                .take_if(|value| matches!(value, Value::Int(_)));
         }
         // These models have answers to writes.
         if is_whole || !matches!(model, Some(Model::Own | Model::Watch)) {
             let is_judged =
-                model == Some(Model::Own) && pair.events().any(|it| removes(&it.event.f));
+                model == Some(Model::Own) && pair.events().any(|placed| removes(&placed.event.f));
             if !is_judged {
                 self.updates
                     .set_answer_aside(pair, is_whole, || self.extras.answer());
@@ -384,37 +418,42 @@ impl<'a> Raw<'a> {
     }
 
     /// Gives the completion its kind, and looks at the fields that have no part.
-    fn conclude(&mut self, number: u32, pair: &mut Pair, mut said: Said) {
-        let f = pair
-            .events()
-            .next()
-            .map(|it| &it.event.f)
-            .filter(|_| self.shape != RecordShape::Settled);
-        let (replaces, compares) = (
-            f.is_some_and(|f| writes(f) || removes(f)),
-            f == Some(&Function::Cas),
-        );
+    fn conclude(&mut self, number: u32, pair: &mut Pair, mut said: SuggestedOutcome) {
+        let is_foreign = self.shape != RecordShape::Settled;
+        let f = if is_foreign {
+            pair.events().next().map(|first| &first.event.f)
+        } else {
+            None
+        };
+        let replaces = f.is_some_and(|f| writes(f) || removes(f));
+        let compares = f == Some(&Function::Cas);
         if f.is_some() && !replaces {
             let is_whole = self.shape == RecordShape::Operations;
             Updates::place_answer(pair, is_whole, self.model(), || self.extras.answer());
         }
-        let expected = replaces
-            .then(|| self.prepare_update(pair, &mut said))
-            .flatten();
+        let expected = if replaces {
+            self.prepare_update(pair, &mut said)
+        } else {
+            None
+        };
         self.outcomes.is_conditional = expected.is_some();
         self.outcomes.may_be_steps = self.extras.transaction.is_some()
             || matches!(self.model(), Some(Model::Txn | Model::Own));
 
-        let (ledger, is_whole) = (&mut self.ledger, self.shape == RecordShape::Operations);
+        let ledger = &mut self.ledger;
+        let is_whole = self.shape == RecordShape::Operations;
         self.outcomes.starts_filled = self.conventions.starts_filled
             || !matches!(self.header.initial, None | Some(Value::Null));
         self.outcomes.are_ours = self.shape == RecordShape::Settled;
         if let Some(end) = &mut pair.end {
-            let is_marked = self.shape != RecordShape::Settled;
-            let mark = is_marked.then(|| self.extras.mark(&end.event, end.line, ledger));
+            let mark = if is_foreign {
+                self.extras.mark(&end.event, end.line, ledger)
+            } else {
+                None
+            };
             let conclude = |call: &Event, end: &mut Placed| {
-                let events = (call, &mut end.event, end.line);
-                self.outcomes.conclude(events, said, mark.flatten(), ledger);
+                self.outcomes
+                    .conclude(call, &mut end.event, end.line, said, mark, ledger);
             };
             match &pair.call {
                 Some(call) => conclude(&call.event, end),
@@ -425,7 +464,7 @@ impl<'a> Raw<'a> {
             let answers = self.extras.answer.as_deref().unwrap_or("result");
             self.updates.see(pair, expected.as_ref(), answers);
         }
-        for placed in pair.events().filter(|it| it.event.extra.is_some()) {
+        for placed in pair.events().filter(|placed| placed.event.extra.is_some()) {
             let event = &placed.event;
             let is_update = !is_read(&event.f);
             let class = match event.kind {
@@ -437,24 +476,24 @@ impl<'a> Raw<'a> {
             };
             let as_call = (is_whole || class.is_none()).then_some(is_update);
             self.extras
-                .see(event, (number, placed.line), (as_call, class), ledger);
+                .see(event, number, placed.line, as_call, class, ledger);
         }
         if is_whole && let (Some(call), Some(end)) = (&mut pair.call, &mut pair.end) {
             call.event.extra = end.event.extra.take();
         }
         if is_whole || self.conventions.drops_extras {
             pair.events_mut()
-                .for_each(|it| self.extras.drop_unneeded(it));
+                .for_each(|event| self.extras.drop_unneeded(event));
         } else if self.shape == RecordShape::Events {
             pair.events_mut().for_each(drop_index);
         }
     }
 
-    /// An error unless the limit has room for so many more bytes for each operation.
+    /// Fails unless the memory limit leaves room for `bytes` more for each operation.
     pub(super) fn reserve(&self, bytes: u64) -> Result<(), ReadError> {
         let more = bytes * u64::from(self.packed.len());
         let limit = self.conventions.memory_limit.unwrap_or(u64::MAX);
-        // A short file is always read: the limit is meant for what grows.
+        // The limit is at least 4 MiB, so that a short file can always be read.
         match self.packed.bytes() {
             Some(taken) if taken + more <= limit.max(1 << 22) => Ok(()),
             _ => Err(ReadError::of_file(ReadProblem::OutOfMemory)),

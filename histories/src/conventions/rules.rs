@@ -37,7 +37,7 @@ use expiry::Lifetimes;
 use keys::{Signs, Split};
 use wrappers::Shapes;
 
-/// A rule that has not been inferred does nothing.
+/// The rules that convert a foreign file's operations. Each does nothing until it is inferred.
 #[derive(Default)]
 pub(super) struct Rules {
     pub(super) numbers: ClientNumbers,
@@ -87,7 +87,7 @@ impl Rules {
                 continue;
             };
             has_versions =
-                versions::has_no_version(call) && (has_versions || versions::shows_one(call));
+                versions::has_no_version(call) && (has_versions || versions::shows_versions(call));
             if !versions::has_no_version(call) {
                 break;
             }
@@ -100,7 +100,8 @@ impl Rules {
         Ok(())
     }
 
-    /// Takes over what the reading says of answers, and notes an entry of the user that fits none.
+    /// Adopts the reading's `Unwrap` and `Absent` entries. An entry of the user that matches no
+    /// answer is noted as unused.
     pub(super) fn open_answers(&mut self, packed: &Packed, ledger: &mut Ledger) {
         let mut entries = ledger.account.reading.entries().to_vec();
         entries.sort_by_key(|entry| matches!(entry, Entry::Absent(_)));
@@ -114,7 +115,10 @@ impl Rules {
                 _ => true,
             };
             if matches!(entry, Entry::Unwrap(_) | Entry::Absent(_)) && ledger.told.settles(&entry) {
-                let mut ends = self.pairs(packed).filter_map(|pair| pair.ok()?.1.end);
+                let mut ends = self
+                    .pairs(packed)
+                    .flatten()
+                    .filter_map(|(_, pair)| pair.end);
                 if !ends.any(|end| end.event.value.as_ref().is_some_and(fits)) {
                     ledger.account.idle.push(entry.clone());
                 }
@@ -129,11 +133,10 @@ impl Rules {
 
     /// The value in the answer of an update, if that is a text of the shape that reads have.
     pub(super) fn unwrapped(&self, answer: &Value) -> Option<Value> {
-        let place = self
-            .member
-            .as_ref()
-            .filter(|_| matches!(answer, Value::Str(_)))?;
-        wrappers::inside(answer, place)
+        match answer {
+            Value::Str(_) => wrappers::inside(answer, self.member.as_ref()?),
+            _ => None,
+        }
     }
 
     /// Infers threads, arguments and answers. `functions` are those that are called, each with
@@ -148,21 +151,22 @@ impl Rules {
         if model.map(Model::contents) == Some(Contents::Holder) {
             let number = |code: u32| self.numbers.get(&packed.processes[code as usize]);
             let events = packed.kinds();
-            self.threads = threads::count(events.filter_map(|it| Some((number(it.0)?, it.1))));
+            self.threads =
+                threads::count(events.filter_map(|(code, kind)| Some((number(code)?, kind))));
         }
-        // Where nothing says what it is, a set has the most words that take anything.
+        // Without a model, assume a set: it has the most functions that accept any argument.
         let taking = model.unwrap_or(Model::Set);
         let mut unlearnt = Vec::new();
         let lacks = |(f, lacks): &(&Function, bool)| *lacks && arguments::needs_argument(f, taking);
         if functions.iter().any(lacks) {
             let mut chosen = Chosen::new(taking);
-            self.look(packed, &mut |number, pair| chosen.see(number, pair))?;
+            self.for_each_pair(packed, &mut |number, pair| chosen.see(number, pair))?;
             unlearnt = chosen.unlearnt();
             self.chosen = Some(chosen);
         }
         if !unlearnt.is_empty() {
             let mut seen = Seen::default();
-            self.look(packed, &mut |_, pair| seen.see(pair))?;
+            self.for_each_pair(packed, &mut |_, pair| seen.see(pair))?;
             if let Some(chosen) = &mut self.chosen {
                 chosen.guess(seen);
             }
@@ -172,7 +176,7 @@ impl Rules {
             .iter()
             .any(|(f, _)| AnswerFacts::depends_on(f, model))
         {
-            self.look(packed, &mut |_, pair| told.see(pair, model))?;
+            self.for_each_pair(packed, &mut |_, pair| told.see(pair, model))?;
             told.refuse_numbers_for_truth()?;
         }
         self.answers = Some(told);
@@ -196,7 +200,7 @@ impl Rules {
         }
     }
 
-    /// Finds what may have met a key after the time to live that these fields give it.
+    /// Finds the operations that may have seen an expired key. `fields` hold the times to live.
     pub(super) fn infer_expiry(
         &mut self,
         fields: &[Arc<str>],
@@ -204,18 +208,19 @@ impl Rules {
         packed: &Packed,
     ) -> Result<(), ReadError> {
         let mut lifetimes = Lifetimes::new(fields, has_unit);
-        self.look(packed, &mut |number, pair| lifetimes.see(number, pair))?;
+        self.for_each_pair(packed, &mut |number, pair| lifetimes.see(number, pair))?;
         self.expired = lifetimes.excused();
         Ok(())
     }
 
-    /// Those of these lines on which an operation ends whose key no earlier one has updated.
+    /// Selects the `lines` that complete an operation on a key which nothing has updated yet.
     pub(super) fn of_unwritten_keys(
         &self,
         lines: &[u32],
         packed: &Packed,
     ) -> Result<Vec<u32>, ReadError> {
-        let (mut written, mut found) = (FxHashSet::default(), Vec::new());
+        let mut written = FxHashSet::default();
+        let mut found = Vec::new();
         let last = lines.iter().copied().max().unwrap_or(0);
         for pair in self.pairs(packed) {
             let (number, pair) = pair?;
@@ -234,7 +239,7 @@ impl Rules {
         Ok(found)
     }
 
-    /// Every pair, as the rules so far leave it.
+    /// Every operation with its number, after the rules inferred so far have been applied to it.
     fn pairs(&self, packed: &Packed) -> impl Iterator<Item = Result<(u32, Pair), ReadError>> {
         (0..packed.len()).map(move |number| {
             let mut pair = packed.pair(number);
@@ -242,7 +247,7 @@ impl Rules {
         })
     }
 
-    pub(super) fn look(
+    pub(super) fn for_each_pair(
         &self,
         packed: &Packed,
         see: &mut dyn FnMut(u32, &Pair),
@@ -251,22 +256,24 @@ impl Rules {
         pairs.try_for_each(|pair| pair.map(|(number, pair)| see(number, &pair)))
     }
 
-    /// Tells which part of a pair is what. Returns whether it is a failed comparison that was read
-    /// as silent, and may be a mismatch.
+    /// Applies all rules to one operation. Returns whether it is a compare-and-set that was read as
+    /// a plain failure, but may be a mismatch.
     pub(super) fn apply(&self, number: u32, pair: &mut Pair) -> Result<bool, ReadError> {
         let is_silent = self.interpret(number, pair)?;
-        if let (Some(call), Some(end), false) =
-            (&mut pair.call, &mut pair.end, self.expired.is_empty())
+        if !self.expired.is_empty()
+            && let (Some(call), Some(end)) = (&mut pair.call, &mut pair.end)
             && self.expired.contains(&number)
         {
             expiry::excuse(&mut call.event, &mut end.event);
         }
         for event in pair
             .events_mut()
-            .filter(|it| it.extra.is_some() && !self.carried.is_empty())
+            .filter(|event| event.extra.is_some() && !self.carried.is_empty())
         {
             let extra = event.extra.take().into_iter().flatten();
-            let kept: Box<[_]> = extra.filter(|it| !self.carried.contains(&it.0)).collect();
+            let kept: Box<[_]> = extra
+                .filter(|(name, _)| !self.carried.contains(name))
+                .collect();
             event.extra = (!kept.is_empty()).then_some(kept);
         }
         Ok(is_silent)
@@ -282,7 +289,7 @@ impl Rules {
                 clients::give_to_thread(event, threads, !self.drops_names);
             }
         }
-        let Some(placed) = pair.call.as_mut().filter(|it| it.event.is_of_client()) else {
+        let Some(placed) = pair.call.as_mut().filter(|call| call.event.is_of_client()) else {
             return Ok(false);
         };
         let mut end = pair.end.as_mut().map(|end| &mut end.event);
@@ -304,8 +311,8 @@ impl Rules {
         if let Some(clauses) = &self.clauses {
             if self.member.is_some() {
                 let events = [Some(&mut *call), end.as_deref_mut()].into_iter().flatten();
-                let fields = events.flat_map(|it| it.extra.iter_mut().flatten());
-                for (_, answer) in fields.filter(|it| it.0 == clauses.answers) {
+                let fields = events.flat_map(|event| event.extra.iter_mut().flatten());
+                for (_, answer) in fields.filter(|(name, _)| *name == clauses.answers) {
                     *answer = self.unwrapped(answer).unwrap_or_else(|| answer.clone());
                 }
             }
@@ -317,17 +324,24 @@ impl Rules {
             && old == absent
         {
             call.value = Some(Value::list([Value::Null, new.clone()]));
-            end.as_deref_mut()
-                .map(|end| end.value.take_if(|it| matches!(it, Value::List(_))));
+            if let Some(end) = &mut end {
+                end.value.take_if(|value| matches!(value, Value::List(_)));
+            }
         }
         let Some(end) = end else { return Ok(false) };
         if self.member.is_some() || self.absent.is_some() {
             wrappers::open(end, self.member.as_deref(), self.absent.as_ref());
         }
-        if let Some(told) = self.answers.as_ref().filter(|_| end.kind == Kind::Ok) {
-            answers::tell(end, call, self.model, told);
+        if end.kind == Kind::Ok
+            && let Some(facts) = &self.answers
+        {
+            answers::normalize(end, call, self.model, facts);
         }
-        let failed_cas = self.failed_cas.filter(|_| end.f == Function::Cas);
-        Ok(failed_cas.is_some_and(|failed_cas| comparisons::read(call, end, failed_cas)))
+        if end.f != Function::Cas {
+            return Ok(false);
+        }
+        Ok(self
+            .failed_cas
+            .is_some_and(|failed_cas| comparisons::read(call, end, failed_cas)))
     }
 }

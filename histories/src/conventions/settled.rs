@@ -14,13 +14,13 @@ use super::unpacking::Events;
 use crate::account::Account;
 use crate::account::order::Disagreements;
 use crate::events::event::{Kind, Process};
-use crate::events::place::Place;
+use crate::events::place::{Occurrences, Place};
 use crate::events::recording::{Header, Order, Recording, Warning};
 use crate::events::words::Words;
 use crate::models::function::Function;
 use crate::models::row::Contents;
 use crate::models::table::Model;
-use crate::packed::{Packed, Placed};
+use crate::packed::{Packed, Placed, TimedEvent};
 use crate::reading::definition::{Entry, UNFAMILIAR};
 use crate::reading::errors::{ReadError, ReadProblem};
 use crate::reading::fields::Part;
@@ -33,33 +33,34 @@ const TRANSACTION_BYTES: u64 = 1_500;
 
 /// A foreign file, ready to give its events as our format has them.
 pub(crate) struct Settled {
-    /// Its header, order and warnings; and its events, if they are transactions.
+    /// The file's header, order and warnings, and those events that have been unpacked.
     pub(crate) recording: Recording,
     pub(crate) account: Account,
-    /// The model that its functions suggest.
+    /// The model that the file's functions suggest.
     pub(crate) suggested: Option<Model>,
     /// The first function that no model knows, and where it is called.
-    pub(crate) stranger: Option<(Function, Place)>,
-    /// Whether the format has a place for what objects start as.
+    pub(crate) unknown_function: Option<(Function, Place)>,
+    /// Whether the initial value is stated by the file, or defined by its format.
     pub(crate) tells_initial: bool,
-    /// Whether its events are in the order of clocks.
+    /// Whether the file's events are ordered by their timestamps.
     pub(crate) is_by_clocks: bool,
     pub(crate) events: Events,
-    /// Whether all its events at once would pass the memory limit.
+    /// Whether unpacking all events at once would exceed the memory limit.
     is_too_large: bool,
 }
 
 impl Settled {
-    /// Whether its events are in [`Settled::recording`] already.
+    /// Whether the file's events are in [`Settled::recording`] already.
     pub(crate) fn is_unpacked(&self) -> bool {
         self.events.packed.len() == 0
     }
 
     /// Puts all events into [`Settled::recording`], if they fit the memory limit.
     pub(crate) fn unpack_all(&mut self) -> Result<(), ReadError> {
-        match self.is_too_large {
-            true => Err(ReadError::of_file(ReadProblem::OutOfMemory)),
-            false => self.unpack(&|_| true),
+        if self.is_too_large {
+            Err(ReadError::of_file(ReadProblem::OutOfMemory))
+        } else {
+            self.unpack(&|_| true)
         }
     }
 
@@ -74,15 +75,17 @@ pub(super) fn cannot_obey(why: &str) -> ReadError {
 }
 
 impl Raw<'_> {
-    /// The file has ended. O(n log n).
+    /// Finishes the file: orders its events, infers its rules and closes its account. O(n log n).
     pub(crate) fn settle(mut self) -> Result<Settled, ReadError> {
         self.flush()?;
         self.order_events()?;
         self.complete_header();
         let transaction = self.transaction_field();
-        let has_transactions = self.glance.transaction.is_some() || self.glance.audits.are_all();
+        let has_transactions = self.glance.transaction.is_some() || self.glance.audits.is_bank();
         let has_transactions = has_transactions || transaction.is_some();
-        let is_txn = self.model().map_or(has_transactions, |it| it == Model::Txn);
+        let is_txn = self
+            .model()
+            .map_or(has_transactions, |model| model == Model::Txn);
         let is_too_large = (is_txn || self.model() == Some(Model::Own))
             && self.reserve(TRANSACTION_BYTES).is_err();
         let mut events = Events {
@@ -91,9 +94,10 @@ impl Raw<'_> {
         };
         self.renumber_repeated(&mut events);
         let is_foreign = self.shape != RecordShape::Settled;
-        let is_keyed = match is_txn {
-            true => false,
-            false => self.infer(&mut events)?,
+        let is_keyed = if is_txn {
+            false
+        } else {
+            self.infer(&mut events)?
         };
         // The usual transactions need only numbers for their clients, and so they stay packed.
         let are_usual = !self.glance.has_unusual_transactions && self.extras.key.is_empty();
@@ -112,12 +116,13 @@ impl Raw<'_> {
         }
         self.find_idle_entries();
         let functions = &self.glance.functions;
-        let strangers = functions.iter().filter(|(f, _)| !is_known(None, f));
-        let strangers = strangers.map(|(f, calls)| (f.clone(), calls.place));
-        let has_completed = |f: &Function| functions.get(f).is_some_and(|it| it.has_completed);
+        let unknown_functions = functions.iter().filter(|(f, _)| !is_known(None, f));
+        let unknown_functions = unknown_functions.map(|(f, calls)| (f.clone(), calls.place));
+        let has_completed =
+            |f: &Function| functions.get(f).is_some_and(|calls| calls.has_completed);
         let mut settled = Settled {
             suggested: Words::of_functions(functions.keys()).suggested_model(),
-            stranger: strangers.min_by_key(|(_, place)| *place),
+            unknown_function: unknown_functions.min_by_key(|(_, place)| *place),
             tells_initial: !is_foreign || self.header.initial.is_some(),
             is_by_clocks: matches!(self.shape, RecordShape::Events | RecordShape::Operations),
             recording: Recording {
@@ -148,12 +153,10 @@ impl Raw<'_> {
         Ok(settled)
     }
 
-    /// Puts the events into the order that counts, and doubts that of lines where times differ.
+    /// Orders the events by time or by line, and raises a doubt if times contradict the lines.
     fn order_events(&mut self) -> Result<(), ReadError> {
-        let (told, is_whole) = (
-            self.ledger.told.order(),
-            self.shape == RecordShape::Operations,
-        );
+        let told = self.ledger.told.order();
+        let is_whole = self.shape == RecordShape::Operations;
         let needs_times = self.conventions.clock_error > 0 || told == Some(Order::Time);
         let clients = self.packed.processes.len();
         if told == Some(Order::Lines) && (is_whole || needs_times) {
@@ -170,17 +173,16 @@ impl Raw<'_> {
                 .sequence(&self.conventions.not_clients, has_holders)?;
             self.warnings.extend(overlap);
         } else if needs_times || (self.shape == RecordShape::Events && told.is_none()) {
-            // A client that takes the time and then waits for its turn to write is a little late.
-            match self.packed.can_be_sorted() {
-                true => self.packed.sort_by_time(),
-                false if needs_times => {
-                    return Err(cannot_obey(
-                        "--clock-error and the order of times need a time on every event, and no \
+            // Lines may be out of order, since a client reads the clock before it gets to write.
+            if self.packed.can_be_sorted() {
+                self.packed.sort_by_time();
+            } else if needs_times {
+                return Err(cannot_obey(
+                    "--clock-error and the order of times need a time on every event, and no \
                          process that goes back in time",
-                    ));
-                }
-                false => {}
+                ));
             }
+
             self.order = Order::Time;
         } else if let Some(order) = told {
             self.order = order;
@@ -190,11 +192,8 @@ impl Raw<'_> {
         if self.order == Order::Time && !is_whole && !self.options.sort_by_time {
             self.packed.refuse_backwards()?;
         }
-        if let Some((line, times)) = self
-            .outcomes
-            .open
-            .filter(|_| self.shape != RecordShape::Jepsen)
-        {
+        let Occurrences { line, times } = self.outcomes.open;
+        if times > 0 && self.shape != RecordShape::Jepsen {
             self.warnings.push(Warning::NoSuccess { line, times });
         }
         if matches!(self.shape, RecordShape::Events | RecordShape::Operations) {
@@ -220,15 +219,23 @@ impl Raw<'_> {
     fn doubt_lines(&mut self) {
         let mut orders = Disagreements::default();
         let mut open = vec![None; self.packed.processes.len()];
-        for (process, kind, time, line) in self.packed.timed() {
+        for TimedEvent {
+            process,
+            kind,
+            time,
+            call_line,
+        } in self.packed.timed()
+        {
             match (kind, open[process as usize].take()) {
-                (Kind::Invoke, _) => open[process as usize] = Some(orders.call(time, line)),
+                (Kind::Invoke, _) => open[process as usize] = Some(orders.call(time, call_line)),
                 (Kind::Ok, Some(call)) => orders.complete(call, time),
                 _ => {}
             }
         }
-        for doubt in orders.doubts().filter(|_| self.packed.can_be_sorted()) {
-            self.ledger.doubt(doubt);
+        for doubt in orders.doubts() {
+            if self.packed.can_be_sorted() {
+                self.ledger.doubt(doubt);
+            }
         }
     }
 
@@ -267,7 +274,7 @@ impl Raw<'_> {
         let is_told = self.ledger.told.fields(Part::Transaction).is_some();
         let mut seen = FxHashSet::default();
         let calls = (0..self.packed.len()).filter_map(|number| self.packed.pair(number).call);
-        let mut names = calls.filter_map(|it| rows::name(&it.event, &field, self.has_clients));
+        let mut names = calls.filter_map(|call| rows::name(&call.event, &field, self.has_clients));
         let may_join = self.glance.transaction.is_none()
             && self.shape != RecordShape::Settled
             && self
@@ -341,7 +348,7 @@ impl Raw<'_> {
 
     /// Evidence names events by their index, so no two may share one.
     fn renumber_repeated(&mut self, events: &mut Events) {
-        if self.indices.1 {
+        if self.indices_rise {
             return;
         }
         let mut seen = FxHashSet::default();
@@ -354,10 +361,11 @@ impl Raw<'_> {
     /// Infers the rules of a history of objects. Returns whether its values have keys.
     fn infer(&mut self, events: &mut Events) -> Result<bool, ReadError> {
         self.number_clients(events);
-        let (rules, packed) = (&mut events.rules, &events.packed);
+        let rules = &mut events.rules;
+        let packed = &events.packed;
         // In our own formats, and for the user's model, nothing is guessed from the words.
         let guesses = self.shape != RecordShape::Settled && self.model() != Some(Model::Own);
-        if let Some(place) = self.glance.transaction.filter(|_| guesses) {
+        if guesses && let Some(place) = self.glance.transaction {
             let problem = ReadProblem::Transactions;
             return Err(ReadError { place, problem });
         }
@@ -371,8 +379,9 @@ impl Raw<'_> {
             keyed => keyed,
         };
         let is_keyed = rules.infer_keys(&self.glance.keys, keyed, packed)?;
-        self.warnings
-            .extend(is_keyed.then_some(Warning::KeyedValues));
+        if is_keyed {
+            self.warnings.push(Warning::KeyedValues);
+        }
         rules.key.clone_from(&self.extras.key);
         let suggested = || Words::of_functions(self.glance.functions.keys()).suggested_model();
         let model = self.model().or_else(suggested);
@@ -380,14 +389,17 @@ impl Raw<'_> {
             rules.infer_values(&self.glance.shapes, model, packed, &mut self.ledger)?;
         }
         rules.open_answers(packed, &mut self.ledger);
-        if guesses && model.is_some_and(|it| it.contents() == Contents::Value) {
+        if guesses && model.is_some_and(|model| model.contents() == Contents::Value) {
             self.refuse_other_reads(is_keyed)?;
         }
         let functions = self.glance.functions.iter();
-        let functions: Vec<_> = functions.map(|(f, it)| (f, it.lacks_argument)).collect();
-        let unlearnt = match guesses {
-            true => rules.infer_operations(model, &functions, packed)?,
-            false => Vec::new(),
+        let functions: Vec<_> = functions
+            .map(|(f, calls)| (f, calls.lacks_argument))
+            .collect();
+        let unlearnt = if guesses {
+            rules.infer_operations(model, &functions, packed)?
+        } else {
+            Vec::new()
         };
         if self.shape == RecordShape::Operations || self.answers_updates {
             rules.doubt_echoes(self.extras.answer(), &mut self.ledger);
@@ -395,8 +407,11 @@ impl Raw<'_> {
         if self.shape != RecordShape::Settled {
             // A file in which reads return null has its way to say "no such key".
             let shapes = &self.glance.shapes[usize::from(is_keyed)];
-            let mut unclear = self.outcomes.unclear_errors();
-            unclear.retain(|_| !shapes.reads_null());
+            let unclear = if shapes.reads_null() {
+                Vec::new()
+            } else {
+                self.outcomes.unclear_errors()
+            };
             let of_unwritten = rules.of_unwritten_keys(&unclear, packed)?;
             self.outcomes
                 .doubt_absence(&of_unwritten, shapes, &mut self.ledger);
@@ -418,7 +433,8 @@ impl Raw<'_> {
         Ok(is_keyed)
     }
 
-    /// An error if reads ask for what no register has. As its values, their answers would be wrong.
+    /// Refuses reads of several values, and answers in Base64. Judged as the values of a register,
+    /// they would cause false violations.
     fn refuse_other_reads(&self, is_keyed: bool) -> Result<(), ReadError> {
         if let Some(line) = self.glance.shapes[usize::from(is_keyed)].encoded_answer() {
             let why = "this answer is a written value in Base64, and no reading decodes it; \
@@ -429,7 +445,11 @@ impl Raw<'_> {
             });
         }
         let may_be_values = is_keyed || self.glance.shapes[0].writes_lists();
-        let lists = self.glance.asks_for_lists.filter(|_| !may_be_values);
+        let lists = if may_be_values {
+            None
+        } else {
+            self.glance.asks_for_lists
+        };
         let lists = lists.or(self.glance.reads_several_keys());
         self.glance.asks_for_keys.or(lists).map_or(Ok(()), |place| {
         let why = "this read asks for several values at once, and no bundled model has such reads; \
@@ -441,9 +461,10 @@ impl Raw<'_> {
     fn number_clients(&mut self, Events { rules, packed, .. }: &mut Events) {
         let mut names: Vec<(&Arc<str>, &u32)> = self.glance.named.iter().collect();
         names.sort_by_key(|(_, first)| **first);
-        let names = self.with_further_processes(names.into_iter().map(|it| it.0), packed);
+        let names = self.with_further_processes(names.into_iter().map(|(name, _)| name), packed);
         let (numbers, warning) = ClientNumbers::of(names, packed.processes.iter());
-        (rules.numbers, rules.drops_names) = (numbers, self.conventions.drops_extras);
+        rules.numbers = numbers;
+        rules.drops_names = self.conventions.drops_extras;
         self.warnings.extend(warning);
     }
 
@@ -463,7 +484,10 @@ impl Raw<'_> {
             Process::Client(_) => None,
         });
         let of_client = |name: &&Arc<str>| {
-            is_client(name) || name.rsplit_once('/').is_some_and(|it| is_client(it.0))
+            is_client(name)
+                || name
+                    .rsplit_once('/')
+                    .is_some_and(|(client, _)| is_client(client))
         };
         processes.filter(of_client).cloned().collect()
     }

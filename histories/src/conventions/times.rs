@@ -15,11 +15,11 @@ impl Raw<'_> {
             return Ok(());
         };
         let date = Unit::of_date(earliest.into());
-        let told = self
-            .ledger
-            .told
-            .unit()
-            .filter(|_| self.shape != RecordShape::Settled);
+        let told = if self.shape == RecordShape::Settled {
+            None
+        } else {
+            self.ledger.told.unit()
+        };
         let factor = told.map_or(1, |unit| u64::try_from(unit.nanoseconds()).unwrap_or(1));
         // Our own files have all 64 bits, and no time below zero.
         let is_below_zero = earliest < 0 && self.shape != RecordShape::Settled;

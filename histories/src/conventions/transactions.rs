@@ -25,7 +25,7 @@ pub(crate) fn unnamed_process() -> Process {
 }
 
 /// Whether an event calls, or completes, a transaction.
-pub(super) fn is_one(event: &Event) -> bool {
+pub(super) fn is_transaction_event(event: &Event) -> bool {
     // A nemesis's events are never judged, so they may hold anything.
     let calls = event.kind != Kind::Info || event.is_of_client();
     let names_one = matches!(event.f, Function::Txn | Function::Transfer);
@@ -60,7 +60,8 @@ pub(crate) fn is_transaction(value: &Value) -> bool {
     matches!(value, Value::List(parts) if !parts.is_empty() && parts.iter().all(is_micro))
 }
 
-/// Whether clients only read balances, which change: an excerpt of a bank, and no register.
+/// Detects a file whose clients only read changing balances. It is an excerpt of a bank test, and
+/// not the history of a register.
 #[derive(Default)]
 pub(super) struct Audits {
     has_others: bool,
@@ -75,7 +76,10 @@ impl Audits {
         }
         self.has_others = !match (&event.f, &event.key, &event.value) {
             (Function::Read, None, Some(Value::Map(accounts))) => {
-                accounts.len() > 1 && accounts.iter().all(|it| matches!(it.1, Value::Int(_)))
+                accounts.len() > 1
+                    && accounts
+                        .iter()
+                        .all(|(_, balance)| matches!(balance, Value::Int(_)))
             }
             (f, ..) => *f == Function::Read && event.kind != Kind::Ok,
         };
@@ -84,7 +88,7 @@ impl Audits {
         }
     }
 
-    pub(super) fn are_all(&self) -> bool {
+    pub(super) fn is_bank(&self) -> bool {
         !self.has_others && self.change
     }
 }
@@ -108,7 +112,10 @@ pub(super) fn settle(recording: &mut Recording, not_clients: &[Arc<str>]) {
 
 fn number_named(recording: &mut Recording, not_clients: &[Arc<str>]) {
     let mut seen = FxHashSet::default();
-    let calls = recording.events.iter().filter(|it| it.kind == Kind::Invoke);
+    let calls = recording
+        .events
+        .iter()
+        .filter(|event| event.kind == Kind::Invoke);
     let calls = calls.filter(|call| clients::is_client(call, Some(Model::Txn), not_clients));
     let names = calls.filter_map(|call| match &call.process {
         Process::Named(name) if seen.insert(name) => Some(Arc::clone(name)),
@@ -122,14 +129,16 @@ fn number_named(recording: &mut Recording, not_clients: &[Arc<str>]) {
     recording.warnings.extend(warning);
 }
 
-/// Elle takes completions alone. Their order is then no real time.
+/// Adds a call before each completion, for Elle's histories that have only completions. Their order
+/// is then not real time.
 fn add_calls(recording: &mut Recording) {
     let events = std::mem::take(&mut recording.events);
     let places = std::mem::take(&mut recording.lines)
         .into_iter()
         .zip(std::mem::take(&mut recording.columns));
     for (event, (line, columns)) in events.into_iter().zip(places) {
-        let is_end = event.is_of_client() || event.f == Function::Txn || is_one(&event);
+        let is_end =
+            event.is_of_client() || event.f == Function::Txn || is_transaction_event(&event);
         let call = is_end.then(|| Event {
             kind: Kind::Invoke,
             error: None,
@@ -151,32 +160,39 @@ fn unused_processes(events: &[Event]) -> impl Iterator<Item = Process> + use<> {
     let used: FxHashSet<Process> = events.iter().map(|event| event.process.clone()).collect();
     (0..)
         .map(Process::Client)
-        .filter(move |it| !used.contains(it))
+        .filter(move |process| !used.contains(process))
 }
 
 /// A transaction without a process is a session of its own, and its completion is the event that
 /// repeats its micro-operations.
 fn number_unnamed(recording: &mut Recording) {
-    let (unnamed, mut unused) = (unnamed_process(), unused_processes(&recording.events));
+    let unnamed = unnamed_process();
+    let mut unused = unused_processes(&recording.events);
     let mut open: FxHashMap<Option<Value>, Vec<Process>> = FxHashMap::default();
     for event in recording
         .events
         .iter_mut()
-        .filter(|it| it.process == unnamed)
+        .filter(|event| event.process == unnamed)
     {
         let asked = event.value.as_ref().and_then(Micro::decode);
         let alike = open
-            .entry(asked.map(|it| Micro::encode_call(&it)))
+            .entry(asked.map(|micros| Micro::encode_call(&micros)))
             .or_default();
         if event.kind != Kind::Invoke && alike.len() > 1 {
             // A wrong guess between the calls would invent an order in time.
             recording.header.deny_real_time();
         }
-        let called = alike.pop_if(|_| event.kind != Kind::Invoke);
+        let called = if event.kind == Kind::Invoke {
+            None
+        } else {
+            alike.pop()
+        };
         event.process = called
             .or_else(|| unused.next())
             .unwrap_or_else(unnamed_process);
-        alike.extend((event.kind == Kind::Invoke).then(|| event.process.clone()));
+        if event.kind == Kind::Invoke {
+            alike.push(event.process.clone());
+        }
     }
 }
 
@@ -199,11 +215,15 @@ fn name_functions(events: &mut [Event]) {
         } else if let Some(call) = open.remove(&event.process).map(|call| &mut before[call])
             && (call.f == Function::Txn || event.f == Function::Txn)
         {
-            (call.f, event.f) = (Function::Txn, Function::Txn);
+            call.f = Function::Txn;
+            event.f = Function::Txn;
             // An interactive client knows its transaction only at the end.
             if !has_items(call) && (has_items(event) || event.kind != Kind::Info) {
-                let told = event.value.clone().filter(|_| has_items(event));
-                call.value = told.or_else(|| Some(Value::list([])));
+                call.value = if has_items(event) {
+                    event.value.clone()
+                } else {
+                    Some(Value::list([]))
+                };
             }
         }
     }
@@ -213,7 +233,7 @@ fn has_items(event: &Event) -> bool {
     matches!(&event.value, Some(Value::List(items)) if !items.is_empty())
 }
 
-/// `[key value]` of a plain operation, or `[key transaction]` of an independent test.
+/// Moves the key out of `[key value]`, or out of an independent test's `[key transaction]`.
 fn split_key(event: &mut Event) {
     let (None, Some(whole @ Value::List(pair))) = (&event.key, &event.value) else {
         return;
@@ -221,30 +241,35 @@ fn split_key(event: &mut Event) {
     let [key, value] = &pair[..] else { return };
     let is_plain = Verb::from_name(event.f.name()).is_some() && !is_transaction(whole);
     if is_plain || is_transaction(value) {
-        (event.key, event.value) = (Some(key.clone()), Some(value.clone()));
+        event.key = Some(key.clone());
+        event.value = Some(value.clone());
     }
 }
 
 /// An excerpt of Jepsen's long fork has the reads alone. Its workload writes each key once, in a
 /// transaction of its own, at a time that the file does not tell.
 fn add_writers(recording: &mut Recording) {
-    let answers = recording.events.iter().filter(|it| it.kind == Kind::Ok);
+    let answers = recording
+        .events
+        .iter()
+        .filter(|event| event.kind == Kind::Ok);
     let micros: Vec<Micro> = answers
-        .filter_map(|it| Micro::decode(it.value.as_ref()?))
+        .filter_map(|event| Micro::decode(event.value.as_ref()?))
         .flatten()
         .collect();
     if micros
         .iter()
-        .any(|it| it.verb != Verb::Read || matches!(it.value, Value::List(_)))
+        .any(|micro| micro.verb != Verb::Read || matches!(micro.value, Value::List(_)))
     {
         return;
     }
     let mut keys = FxHashSet::default();
     let seen = micros
         .into_iter()
-        .filter(|it| it.value != Value::Null && keys.insert(it.key.clone()));
+        .filter(|read| read.value != Value::Null && keys.insert(read.key.clone()));
     let used: FxHashSet<u64> = recording.events.iter().map(|event| event.index).collect();
-    let names = unused_processes(&recording.events).zip((0..).filter(|it| !used.contains(it)));
+    let names =
+        unused_processes(&recording.events).zip((0..).filter(|index| !used.contains(index)));
     let writes = seen.zip(names).map(|(read, (process, index))| Event {
         index,
         value: Some(Micro::encode(&[Micro {

@@ -5,6 +5,7 @@ use std::ops::Range;
 use rustc_hash::FxHashMap;
 
 use super::rules::Rules;
+use crate::events::place::Occurrences;
 use crate::events::recording::{Recording, Warning};
 use crate::packed::{Names, Packed, Placed};
 use crate::reading::errors::ReadError;
@@ -18,21 +19,22 @@ pub(crate) struct Events {
     pub(super) renumbers: bool,
 }
 
-/// The failed comparisons that were read as saying nothing: the first line, and their number.
+/// Counts the compare-and-sets that were read as plain failures, but may be mismatches.
 #[derive(Clone, Copy, Default)]
-pub(crate) struct Silent(Option<(u32, u64)>);
+pub(crate) struct Silent(Option<Occurrences>);
 
 impl Silent {
     pub(crate) fn add(&mut self, more: Silent) {
-        if let Some((line, times)) = more.0 {
-            let (first, all) = self.0.get_or_insert((line, 0));
-            (*first, *all) = (line.min(*first), *all + times);
+        if let Silent(Some(Occurrences { line, times })) = more {
+            let total = self.0.get_or_insert(Occurrences { line, times: 0 });
+            total.line = line.min(total.line);
+            total.times += times;
         }
     }
 
     pub(crate) fn warning(self) -> Option<Warning> {
         self.0
-            .map(|(line, times)| Warning::SilentCas { line, times })
+            .map(|Occurrences { line, times }| Warning::SilentCas { line, times })
     }
 }
 
@@ -48,7 +50,7 @@ impl Events {
         self.packed.steps.len()
     }
 
-    /// The positions of all events, in ranges of so many.
+    /// Splits the positions of all events into ranges of at most `size`.
     pub(crate) fn ranges(&self, size: usize) -> impl Iterator<Item = Range<usize>> + Send {
         let starts = (0..self.len()).step_by(size);
         starts.map(move |start| start..self.len().min(start + size))
@@ -102,7 +104,8 @@ impl Unpacker<'_> {
         mut see: impl FnMut(usize, &Placed),
     ) -> Result<Silent, ReadError> {
         let Events { packed, rules, .. } = self.events;
-        let (mut silent, mut ends) = (Silent::default(), FxHashMap::default());
+        let mut silent = Silent::default();
+        let mut ends = FxHashMap::default();
         let mut show = |position: usize, placed: &mut Placed| {
             if self.events.renumbers || !placed.is_indexed {
                 placed.event.index = position as u64;
@@ -121,16 +124,23 @@ impl Unpacker<'_> {
             let mut pair = packed.pair_with(number, &self.names);
             // A pair is unpacked twice if its call lies in an earlier range, and counted once.
             if rules.apply(number, &mut pair)? && !step.is_end() {
-                silent.add(Silent(pair.end.as_ref().map(|end| (end.line, 1))));
+                silent.add(Silent(pair.end.as_ref().map(|end| Occurrences {
+                    line: end.line,
+                    times: 1,
+                })));
             }
-            let half = match step.is_end() {
-                true => &mut pair.end,
-                false => &mut pair.call,
+            let half = if step.is_end() {
+                &mut pair.end
+            } else {
+                &mut pair.call
             };
             if let Some(placed) = half {
                 show(position, placed);
             }
-            if let (false, Some(end)) = (step.is_end(), &mut pair.end) {
+            // Keep the unpacked completion until its position comes, unless it is the next event.
+            if !step.is_end()
+                && let Some(end) = &mut pair.end
+            {
                 match steps.next_if(|(_, next)| next.pair() == number) {
                     Some((position, _)) => show(position, end),
                     None => ends.extend(pair.end.map(|end| (number, end))),

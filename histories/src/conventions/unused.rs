@@ -3,6 +3,7 @@
 
 use std::sync::Arc;
 
+use super::outcomes::WordAt;
 use super::raw::{Raw, RecordShape};
 use super::rules::clauses::Clauses;
 use super::rules::roles::Role;
@@ -10,7 +11,7 @@ use super::rules::synonyms::{GET_AND_SET, PUT_IF_ABSENT, finds, writes};
 use super::settled::cannot_obey;
 use super::unpacking::Events;
 use super::updates::inference::ClauseInference;
-use crate::account::unread::{self, Profile, Surroundings};
+use crate::account::unread::{self, FileFacts, Profile};
 use crate::account::{Concern, Doubt};
 use crate::events::place::Place;
 use crate::events::recording::Warning;
@@ -49,7 +50,7 @@ impl Raw<'_> {
         let mut of_values = clauses
             .fields
             .iter()
-            .filter(|it| !matches!(it.0, Clause::Answer | Clause::Expiry));
+            .filter(|(clause, _)| !matches!(clause, Clause::Answer | Clause::Expiry));
         let is_named = self.extras.has(PUT_IF_ABSENT) || self.extras.has(GET_AND_SET);
         if model == Some(Model::Register) && (is_named || of_values.next().is_some()) {
             if self.conventions.model.is_some() {
@@ -60,14 +61,15 @@ impl Raw<'_> {
             }
             self.header.model = Some(Model::CasRegister);
         }
-        // Most files have none, and their operations need no further look.
+        // Most files have no clauses, so the rule is skipped for their operations.
         let has_fields = !clauses.fields.is_empty() || !clauses.other_conditions.is_empty();
         let has_any =
-            has_fields || is_named || clauses.silence_refuses[0] || self.updates.has_flags;
+            has_fields || is_named || clauses.silence_refuses_cas || self.updates.has_flags;
         events.rules.clauses = has_any.then_some(clauses);
         if let Some(fields @ [_, ..]) = self.ledger.told.clause(Clause::Expiry) {
             let mut doubts = self.ledger.account.doubts.iter();
-            let has_unit = !doubts.any(|it| it.as_read == Some(Entry::Unit(Unit::Nanoseconds)));
+            let has_unit =
+                !doubts.any(|doubt| doubt.as_read == Some(Entry::Unit(Unit::Nanoseconds)));
             events
                 .rules
                 .infer_expiry(fields, has_unit, &events.packed)?;
@@ -80,26 +82,26 @@ impl Raw<'_> {
     pub(super) fn carried(&self) -> Vec<Arc<str>> {
         let drops_all = self.shape == RecordShape::Operations || self.conventions.drops_extras;
         let is_read = |name: &str| self.ledger.account.reading.clause_of(name).is_some();
-        let carried = self.extras.usages().filter(|(name, it)| {
-            it.is_carried()
-                && (drops_all || is_read(name) || matches!(it.role, Role::Answers | Role::Told(_)))
+        let carried = self.extras.usages().filter(|(name, usage)| {
+            usage.is_carried()
+                && (drops_all
+                    || is_read(name)
+                    || matches!(usage.role, Role::Answers | Role::Told(_)))
         });
-        let mut carried: Vec<_> = carried.map(|it| Arc::clone(it.0)).collect();
+        let mut carried: Vec<_> = carried.map(|(name, _)| Arc::clone(name)).collect();
         // The field of answers has no usage if it is ignored.
         carried.extend(
             Some(self.extras.answer())
-                .filter(|it| self.extras.has(it) && self.shape != RecordShape::Settled),
+                .filter(|name| self.extras.has(name) && self.shape != RecordShape::Settled),
         );
         carried
     }
 
     /// Doubts the values of locks and of increments, and reads that may all be misread.
     fn doubt_functions(&mut self, is_keyed: bool) {
-        if let Some(line) = self
-            .glance
-            .locks
-            .may_be_keys()
-            .filter(|_| !is_keyed && self.extras.key.is_empty())
+        if let Some(line) = self.glance.locks.may_be_keys()
+            && !is_keyed
+            && self.extras.key.is_empty()
         {
             let field = self
                 .ledger
@@ -107,7 +109,7 @@ impl Raw<'_> {
                 .reading
                 .fields(Part::Value)
                 .and_then(<[_]>::first);
-            let field = field.map_or("value", |it| it);
+            let field = field.map_or("value", |name| name);
             let field: Arc<str> = match &self.glance.locks.member {
                 Some(member) => format!("{field}.{member}").into(),
                 None => field.into(),
@@ -124,11 +126,12 @@ impl Raw<'_> {
             .glance
             .functions
             .get(&Function::Increment)
-            .filter(|it| !it.lacks_argument);
+            .filter(|calls| !calls.lacks_argument);
         let has_one_field =
             self.shape == RecordShape::Operations && reading.fields(Part::Output).is_none();
-        if let (Some(calls), Some([field]), true) =
-            (steps, reading.fields(Part::Value), has_one_field)
+        if has_one_field
+            && let Some(calls) = steps
+            && let Some([field]) = reading.fields(Part::Value)
         {
             let question =
                 format!("the {field:?} of an increment may be its step, or the new total");
@@ -145,8 +148,8 @@ impl Raw<'_> {
             .glance
             .functions
             .iter()
-            .any(|(f, it)| finds(f) && it.has_completed);
-        if let Some((word, line)) = self.outcomes.misread.clone().filter(|_| !has_read) {
+            .any(|(f, calls)| finds(f) && calls.has_completed);
+        if !has_read && let Some(WordAt { word, line }) = self.outcomes.misread.clone() {
             let question = format!(
                 "no read completed, and the outcome {word:?} of this one may be its answer"
             );
@@ -157,10 +160,10 @@ impl Raw<'_> {
         }
     }
 
-    fn surroundings(&self, is_keyed: bool, is_txn: bool) -> Surroundings {
+    fn file_facts(&self, is_keyed: bool, is_txn: bool) -> FileFacts {
         let has_keys = is_keyed || self.glance.has_keyed_calls() || !self.extras.key.is_empty();
         let key = self.ledger.account.reading.fields(Part::Key);
-        Surroundings {
+        FileFacts {
             calls: if is_txn { u64::MAX } else { self.glance.calls },
             completed: self.glance.completed,
             key: has_keys.then(|| key.map_or_else(|| vec!["key".into()], <[_]>::to_vec)),
@@ -169,16 +172,16 @@ impl Raw<'_> {
             has_overlaps: self
                 .warnings
                 .iter()
-                .any(|it| matches!(it, Warning::CallsOverlap { .. })),
+                .any(|warning| matches!(warning, Warning::CallsOverlap { .. })),
             lacks_arguments: self
                 .glance
                 .functions
                 .iter()
-                .any(|(f, it)| writes(f) && it.lacks_argument),
+                .any(|(f, calls)| writes(f) && calls.lacks_argument),
         }
     }
 
-    /// Doubts what was left unread, and refuses fields that a person named and the file lacks.
+    /// Doubts what was left unread, and refuses fields that the user named and the file lacks.
     pub(super) fn doubt_fields(&mut self, is_keyed: bool, is_txn: bool) -> Result<(), ReadError> {
         let is_of_records = matches!(self.shape, RecordShape::Events | RecordShape::Operations);
         let mut named = self.extras.key.iter().chain(&self.extras.transaction);
@@ -197,25 +200,28 @@ impl Raw<'_> {
             return Ok(());
         }
         self.doubt_functions(is_keyed);
-        let around = self.surroundings(is_keyed, is_txn);
-        let (reading, answers) = (&self.ledger.account.reading, self.extras.answer());
+        let file = self.file_facts(is_keyed, is_txn);
+        let reading = &self.ledger.account.reading;
+        let answers = self.extras.answer();
         let mut fields = self.extras.unread();
-        fields.retain(|it| {
-            reading.clause_of(it.0).is_none() && !matches!(&**it.0, PUT_IF_ABSENT | GET_AND_SET)
+        fields.retain(|&(field, _)| {
+            reading.clause_of(field).is_none() && !matches!(&**field, PUT_IF_ABSENT | GET_AND_SET)
         });
-        // The clauses of updates have been doubted, and such fields are nothing else.
+        // Fields that may be clauses of updates already have their doubts, and get no others.
         let is_of_cas = |named: Named| matches!(named.part, Part::Old | Part::New);
-        let (partly, fields): (Vec<_>, Vec<_>) = fields
+        let (partly, fields): (Vec<_>, Vec<_>) = fields.into_iter().partition(|&(field, _)| {
+            *field == answers || reading.part_of(field).is_some_and(is_of_cas)
+        });
+        let partly = partly
             .into_iter()
-            .partition(|it| *it.0 == answers || reading.part_of(it.0).is_some_and(is_of_cas));
-        let partly = partly.into_iter().filter(|it| it.1.says_something());
-        self.ledger.account.partly_read = partly.map(|it| Arc::clone(it.0)).collect();
+            .filter(|(_, profile)| profile.has_informative_value());
+        self.ledger.account.partly_read = partly.map(|(name, _)| Arc::clone(name)).collect();
         let is_clause = |name: &Arc<str>| {
             let role = self
                 .extras
                 .usages()
-                .find(|it| it.0 == name)
-                .map(|it| it.1.role);
+                .find(|&(field, _)| field == name)
+                .map(|(_, usage)| usage.role);
             matches!(
                 role,
                 Some(
@@ -227,30 +233,33 @@ impl Raw<'_> {
         let others: Vec<_> = fields
             .iter()
             .copied()
-            .filter(|it| !is_clause(it.0))
+            .filter(|(name, _)| !is_clause(name))
             .collect();
         if self.model() != Some(Model::Own) {
-            refuse_buried_keys(&others, &around)?;
+            refuse_buried_keys(&others, &file)?;
         }
-        unread::doubt_all(&others, &around, &mut self.ledger);
+        unread::doubt_all(&others, &file, &mut self.ledger);
         self.outcomes.doubt_successes(&mut self.ledger);
         if let Some(line) = self.outcomes.unanswered {
-            let holders = fields.iter().filter(|(name, it)| it.may_be_answer(name));
-            let field = holders.min_by_key(|(_, it)| !it.is_empty_on_updates());
-            let doubt = missing_answers(line, field.map(|it| it.0), around.has_answers);
+            let holders = fields
+                .iter()
+                .filter(|(name, profile)| profile.may_be_answer(name));
+            let field = holders.min_by_key(|(_, profile)| !profile.is_empty_on_updates());
+            let doubt = missing_answers(line, field.map(|(name, _)| *name), file.has_answers);
             self.ledger.doubt(doubt);
         }
         let account = &mut self.ledger.account;
         account
             .unread
-            .extend(fields.iter().map(|it| Arc::clone(it.0)));
+            .extend(fields.iter().map(|(name, _)| Arc::clone(name)));
         for name in &self.members {
             if !account.reading.ignores(name) && !account.unread.contains(name) {
                 account.unread.push(Arc::clone(name));
             }
         }
-        self.warnings
-            .extend(account.unread_warning().filter(|_| is_of_records));
+        if is_of_records {
+            self.warnings.extend(account.unread_warning());
+        }
         Ok(())
     }
 }
@@ -273,13 +282,10 @@ fn missing_answers(line: u32, field: Option<&Arc<str>>, has_answers: bool) -> Do
 
 /// An error if keys stand in URLs beside hosts or operations. No reading takes them out, and
 /// without them all calls would be judged as those of one object.
-fn refuse_buried_keys(
-    fields: &[(&Arc<str>, &Profile)],
-    around: &Surroundings,
-) -> Result<(), ReadError> {
+fn refuse_buried_keys(fields: &[(&Arc<str>, &Profile)], file: &FileFacts) -> Result<(), ReadError> {
     let buried = fields
         .iter()
-        .find_map(|(name, it)| Some((name, it.buries_keys(around)?)));
+        .find_map(|(name, profile)| Some((name, profile.buries_keys(file)?)));
     let Some((name, line)) = buried else {
         return Ok(());
     };
@@ -288,9 +294,7 @@ fn refuse_buried_keys(
          file as `testimony manual recording` shows. If all calls are on one object, a reading \
          says so with `ignore = [{name:?}]`"
     );
-    let (place, problem) = (
-        Place { line, column: 1 },
-        ReadProblem::CannotObey(why.into()),
-    );
+    let place = Place { line, column: 1 };
+    let problem = ReadProblem::CannotObey(why.into());
     Err(ReadError { place, problem })
 }

@@ -25,7 +25,7 @@ use crate::reading::fields::words;
 use crate::reading::outcomes::{denies, is_plain_ack, is_zero, lists, truth};
 use crate::value::Value;
 
-/// So many different answers that deny a write are doubted.
+/// The limit on distinct [`Denial`]s that get a doubt.
 const DENIALS_MAX: usize = 8;
 
 /// The answers to the completed updates of a file.
@@ -37,18 +37,25 @@ pub(super) struct Updates {
     /// Whether any write has a map as its argument.
     has_maps: bool,
     /// Whether any write was answered with a word such as `OK`.
-    has_thanks: bool,
+    has_plain_acks: bool,
     /// Whether a write or a removal says whether it swapped.
     pub(super) has_flags: bool,
     /// Whether a write without a condition was answered with 1, and with more.
     has_one: bool,
     has_more: bool,
-    /// The answers that may deny such a write, each with its first line and its number.
-    denials: Vec<(Value, u32, u64)>,
+    denials: Vec<Denial>,
     comparisons: Replies,
     conditional: Replies,
     /// How many conditional writes have a value in the field of answers.
     conditional_answers: u64,
+}
+
+/// An answer which may mean that an unconditional write had no effect.
+struct Denial {
+    answer: Value,
+    /// The first line with this answer.
+    line: u32,
+    times: u64,
 }
 
 /// The kinds of answers that some conditional updates got.
@@ -57,8 +64,9 @@ struct Replies {
     has_yes: bool,
     has_no: bool,
     has_bits: [bool; 2],
-    /// Whether any is neither yes nor no, and whether any is what its update expected.
+    /// Whether any answer is neither yes nor no.
     has_values: bool,
+    /// Whether any answer is the value that its update expected.
     has_expected: bool,
     /// The first line without an answer, and the first of a write for an absent key only.
     silent: Option<u32>,
@@ -76,31 +84,31 @@ fn has_removed(answer: &Value) -> Option<Value> {
     let Value::Map(members) = answer else {
         return None;
     };
-    let is_count = |name: &str| words(name).iter().any(|it| lists(OF_REMOVALS, it));
-    let count = members
+    let is_count = |name: &str| words(name).iter().any(|word| lists(OF_REMOVALS, word));
+    let (_, count) = members
         .iter()
-        .find(|it| matches!(it.1, Value::Int(0 | 1)) && is_count(&it.0))?;
-    (!holds_previous(answer)).then(|| Value::Bool(count.1 == Value::Int(1)))
+        .find(|(name, value)| matches!(value, Value::Int(0 | 1)) && is_count(name))?;
+    (!holds_previous(answer)).then(|| Value::Bool(*count == Value::Int(1)))
 }
 
 impl Updates {
-    /// Makes a plain write of one whose name has a clause, which then stands in a field.
+    /// Rewrites `put-if-absent` and `get-and-set` as a `put` with a flag of that name.
     pub(super) fn spell_out(pair: &mut Pair) {
-        let Some(Function::Other(name)) = pair.call.as_ref().map(|it| &it.event.f) else {
+        let Some(Function::Other(name)) = pair.call.as_ref().map(|call| &call.event.f) else {
             return;
         };
         if matches!(&**name, PUT_IF_ABSENT | GET_AND_SET) {
             let name = Arc::clone(name);
             pair.events_mut()
-                .for_each(|it| it.f = Function::from_name("put"));
+                .for_each(|event| event.f = Function::from_name("put"));
             if let Some(last) = pair.events_mut().last() {
                 push(last, name, Value::Bool(true));
             }
         }
     }
 
-    /// Moves an answer that no model gives this update among the fields without a part. A whole
-    /// operation has its answer in the value of its completion.
+    /// Moves an update's answer to the extra fields, if no model has such an answer. A record of a
+    /// whole operation has its answer in the value of its completion.
     pub(super) fn set_answer_aside(
         &mut self,
         pair: &mut Pair,
@@ -110,7 +118,8 @@ impl Updates {
         let (Some(call), Some(end)) = (&pair.call, &mut pair.end) else {
             return;
         };
-        let (call, end) = (&call.event, &mut end.event);
+        let call = &call.event;
+        let end = &mut end.event;
         let slot = if is_whole {
             &mut end.value
         } else {
@@ -122,12 +131,13 @@ impl Updates {
             *slot = Some(found);
         }
         let is_of_key = call.value.as_ref().is_none_or(is_zero);
-        let Some(answer) = slot.take_if(|it| writes(&call.f) || (is_of_key && truth(it).is_none()))
+        let Some(answer) =
+            slot.take_if(|answer| writes(&call.f) || (is_of_key && truth(answer).is_none()))
         else {
             return;
         };
-        self.has_thanks |= writes(&call.f) && is_plain_ack(&answer) && !is_zero(&answer);
-        // Only beside a condition does it matter whether a write was thanked.
+        self.has_plain_acks |= writes(&call.f) && is_plain_ack(&answer) && !is_zero(&answer);
+        // A plain acknowledgement such as `OK` matters only if the write may have a condition.
         if !is_plain_ack(&answer)
             || (answer != Value::Null && (call.extra.is_some() || end.extra.is_some()))
         {
@@ -135,9 +145,9 @@ impl Updates {
         }
     }
 
-    /// Gives the answer of any other call its place: where the model judges it, or else among the
-    /// fields without a part, where it is listed and doubted. A number from `add` or `append` may
-    /// be a count, an offset, a length or a code.
+    /// Moves the answer of a call other than a write or a removal: to `result` if the model judges
+    /// it, or else to the extra fields, where it is listed and doubted. A number from `add` or
+    /// `append` may be a count, an offset, a length or a code.
     pub(super) fn place_answer(
         pair: &mut Pair,
         is_whole: bool,
@@ -160,7 +170,7 @@ impl Updates {
         {
             return;
         }
-        let is_open = match call.f {
+        let is_ambiguous = match call.f {
             Function::Add => model == Some(Model::Set),
             Function::Append => {
                 model != Some(Model::Txn) && (is_whole || model == Some(Model::Log))
@@ -192,7 +202,7 @@ impl Updates {
             call.f == Function::Release || !matches!(call.value, None | Some(Value::Null));
         if let Some(answer) = end
             .value
-            .take_if(|answer| is_open && has_argument && !matches!(answer, Value::Bool(_)))
+            .take_if(|answer| is_ambiguous && has_argument && !matches!(answer, Value::Bool(_)))
         {
             push(end, name(), answer);
         }
@@ -205,10 +215,11 @@ impl Updates {
         };
         self.writes += u64::from(writes(&first.event.f));
         self.has_maps |= matches!(first.event.value, Some(Value::Map(_)));
-        let Some(placed) = pair.end.as_ref().filter(|it| it.event.kind == Kind::Ok) else {
+        let Some(placed) = pair.end.as_ref().filter(|end| end.event.kind == Kind::Ok) else {
             return;
         };
-        let (end, line) = (&placed.event, placed.line);
+        let end = &placed.event;
+        let line = placed.line;
         let answer = || reply(&first.event, end, answers);
         if expected.is_some() && writes(&end.f) && field(end, answers).is_some() {
             self.conditional_answers += 1;
@@ -232,10 +243,18 @@ impl Updates {
         self.has_more |= matches!(answer, Value::Int(2..));
         if matches!(answer, Value::Int(..=0)) || denies(answer) || yes_or_no(answer) == Some(false)
         {
-            match self.denials.iter().position(|it| it.0 == *answer) {
-                Some(at) => self.denials[at].2 += 1,
+            match self
+                .denials
+                .iter()
+                .position(|denial| denial.answer == *answer)
+            {
+                Some(at) => self.denials[at].times += 1,
                 None if self.denials.len() < DENIALS_MAX => {
-                    self.denials.push((answer.clone(), line, 1));
+                    self.denials.push(Denial {
+                        answer: answer.clone(),
+                        line,
+                        times: 1,
+                    });
                 }
                 None => {}
             }
@@ -266,9 +285,9 @@ impl Replies {
         !self.has_values && (self.has_bits[0] || self.silent_if_absent.is_none())
     }
 
-    /// Whether some are told yes and none no, so that no is what is left out.
-    fn omit_no(&self, has_thanks: bool) -> bool {
-        let [has_0, has_1] = self.has_bits.map(|it| it && self.are_bits());
-        (self.has_yes || has_1 || has_thanks) && !self.has_no && !has_0
+    /// Whether some answers are yes and none is no, so that a missing answer means no.
+    fn omit_no(&self, has_plain_acks: bool) -> bool {
+        let [has_0, has_1] = self.has_bits.map(|is_seen| is_seen && self.are_bits());
+        (self.has_yes || has_1 || has_plain_acks) && !self.has_no && !has_0
     }
 }

@@ -10,9 +10,9 @@ use crate::models::function::Function;
 use crate::packed::Pair;
 use crate::value::Value;
 
-/// So many different names are told apart.
+/// The limit on distinct lock names that are remembered.
 const NAMES_MAX: usize = 1_000;
-/// If so many locks have a value each, those are tokens.
+/// If at least this many acquires all have different values, the values are tokens, not names.
 const TOKENS_MIN: usize = 8;
 
 /// The names in the values of lock calls.
@@ -21,8 +21,9 @@ pub(in crate::conventions) struct LockNames {
     names: FxHashSet<Value>,
     acquired: usize,
     line: Option<u32>,
-    /// Whether a call has none, and whether any is not the number or the name of a client.
+    /// Whether any call lacks a value that could name a lock.
     has_unnamed: bool,
+    /// Whether any value is something other than the number or the name of a client.
     has_objects: bool,
     /// Where the values are maps: the member that may be the name.
     pub(in crate::conventions) member: Option<Arc<str>>,
@@ -31,7 +32,10 @@ pub(in crate::conventions) struct LockNames {
 impl LockNames {
     /// Looks at an `acquire` or a `release`.
     pub(super) fn see(&mut self, pair: &Pair) {
-        let Some(call) = pair.call.as_ref().filter(|_| !self.has_unnamed) else {
+        if self.has_unnamed {
+            return;
+        }
+        let Some(call) = &pair.call else {
             return;
         };
         // A record with one field for values has that of an `acquire` as its answer.
@@ -42,13 +46,18 @@ impl LockNames {
             .as_ref()
             .or_else(|| of_record?.event.value.as_ref());
         // The record of a call that did not complete has lost its value.
-        if name.is_none() && of_record.is_some_and(|it| it.event.kind != Kind::Ok) {
+        if name.is_none() && of_record.is_some_and(|end| end.event.kind != Kind::Ok) {
             return;
         }
-        let name = name.filter(|_| call.event.key.is_none());
-        let Some(name @ (Value::Str(_) | Value::Int(_))) = name.and_then(|it| self.within(it))
+        if call.event.key.is_some() {
+            self.has_unnamed = true;
+            return;
+        }
+        let Some(name @ (Value::Str(_) | Value::Int(_))) =
+            name.and_then(|value| self.within(value))
         else {
-            return self.has_unnamed = true;
+            self.has_unnamed = true;
+            return;
         };
         let is_holder = match (&call.event.process, name) {
             (Process::Client(client), _) if name.to_u64() == Some(*client) => true,
@@ -68,11 +77,11 @@ impl LockNames {
         let Value::Map(members) = value else {
             return Some(value);
         };
-        let mut names = members.iter().map(|it| &it.0);
+        let mut names = members.iter().map(|(name, _)| name);
         self.member = (self.member.take()).or_else(|| {
             names
-                .find(|it| may_name_object(it))
-                .map(|it| it.trim_start_matches(':').into())
+                .find(|name| may_name_object(name))
+                .map(|name| name.trim_start_matches(':').into())
         });
         value.member(self.member.as_ref()?)
     }
@@ -80,8 +89,8 @@ impl LockNames {
     /// The first line, if the values may be the names of several locks.
     pub(in crate::conventions) fn may_be_keys(&self) -> Option<u32> {
         let are_tokens = self.acquired >= TOKENS_MIN && self.names.len() >= self.acquired;
-        self.line.filter(|_| {
-            !self.has_unnamed && self.has_objects && self.names.len() > 1 && !are_tokens
-        })
+        let are_names =
+            !self.has_unnamed && self.has_objects && self.names.len() > 1 && !are_tokens;
+        if are_names { self.line } else { None }
     }
 }

@@ -1,4 +1,4 @@
-//! Answers that stand in the `value` of a completion, where others have the only field for them.
+//! Moves answers from a completion's `value`, where foreign formats have them, to our own fields.
 
 use std::sync::Arc;
 
@@ -11,19 +11,26 @@ use crate::packed::Pair;
 use crate::reading::errors::{ReadError, ReadProblem};
 use crate::value::Value;
 
+/// The acquires that were answered with 0 or 1.
+#[derive(Clone, Copy)]
+struct BitAnswers {
+    count: u64,
+    last_place: Place,
+    last_bit: i64,
+}
+
 /// The kinds of answer that completions carry throughout the file.
 #[derive(Default)]
 pub(super) struct AnswerFacts {
-    /// The new balance of an addition: any is answered with another number than the one added.
-    /// Then all are, for one that is equal may well be so by chance.
+    /// Whether additions answer with the new total. One answer that differs from its amount decides
+    /// this for the whole file, since the two may be equal by chance.
     pub(super) balances: bool,
     /// The first line on which an addition completes with a number.
     pub(super) first_number: Option<u32>,
-    /// Something of an `acquire` that got the lock, so that nothing means that it did not: Redis
+    /// Whether a successful `acquire` has an answer, so that a missing answer means refusal. Redis
     /// answers `OK` or nil.
     locks: bool,
-    /// How many locks were answered with 0 or 1, and the place and the number of the last.
-    bits: Option<(u64, Place, i64)>,
+    bits: Option<BitAnswers>,
     has_tokens: bool,
     /// Whether the removals of a set are answered with 0 and 1, so that 1 is no echo of the
     /// element.
@@ -31,7 +38,7 @@ pub(super) struct AnswerFacts {
 }
 
 impl AnswerFacts {
-    /// Whether answers to this function say anything about the others.
+    /// Whether the meaning of this function's answers has to be inferred from the whole file.
     pub(super) fn depends_on(f: &Function, model: Option<Model>) -> bool {
         let tells_number =
             |model: Model| model.tells(&Function::Add, true) == Tells::Result(Shape::Int);
@@ -62,8 +69,12 @@ impl AnswerFacts {
             self.locks |= !matches!(end.value, None | Some(Value::Null | Value::Bool(false)));
             match end.value {
                 Some(Value::Int(bit @ (0 | 1))) => {
-                    let before = self.bits.map_or(0, |(count, ..)| count);
-                    self.bits = Some((before + 1, placed.place(|it| it.value), bit));
+                    let before = self.bits.map_or(0, |bits| bits.count);
+                    self.bits = Some(BitAnswers {
+                        count: before + 1,
+                        last_place: placed.place(|columns| columns.value),
+                        last_bit: bit,
+                    });
                 }
                 Some(Value::Int(_) | Value::Number(_)) => self.has_tokens = true,
                 _ => {}
@@ -72,30 +83,31 @@ impl AnswerFacts {
     }
 
     /// 1 after `acquire` is the first fencing token, or it is how C and Redis write true. Where all
-    /// answers are 0 or 1, and there are more than the first token, a person has to say which.
+    /// answers are 0 or 1, and there are more than the first token, the user has to say which.
     pub(super) fn refuse_numbers_for_truth(&self) -> Result<(), ReadError> {
-        match self.bits.filter(|_| !self.has_tokens) {
-            None | Some((1, _, 1)) => Ok(()),
-            Some((_, place, _)) => Err(ReadError {
-                place,
-                problem: ReadProblem::TruthOrToken,
-            }),
+        let Some(bits) = self.bits else { return Ok(()) };
+        let is_first_token = bits.count == 1 && bits.last_bit == 1;
+        if self.has_tokens || is_first_token {
+            return Ok(());
         }
+        Err(ReadError {
+            place: bits.last_place,
+            problem: ReadProblem::TruthOrToken,
+        })
     }
 }
 
-/// Puts the answer of one completion right.
-pub(super) fn tell(event: &mut Event, call: &Event, model: Option<Model>, told: &AnswerFacts) {
+/// Moves the answer of a successful completion into the field that our format has for it.
+pub(super) fn normalize(event: &mut Event, call: &Event, model: Option<Model>, told: &AnswerFacts) {
     let f = model.unwrap_or(Model::Set).function(&event.f);
     let f = f.unwrap_or_else(|| event.f.clone());
     // These functions have no `result`, so a truth value there is what others have in `value`.
     if matches!(
         f,
         Function::Cas | Function::Release | Function::Enqueue | Function::Append
-    ) && let Some(truth) = event
-        .result
-        .take_if(|it| *it == Value::Bool(false) || (f == Function::Cas && *it == Value::Bool(true)))
-    {
+    ) && let Some(truth) = event.result.take_if(|result| {
+        *result == Value::Bool(false) || (f == Function::Cas && *result == Value::Bool(true))
+    }) {
         event.value = Some(truth);
     }
     match (&f, &event.value) {
@@ -116,9 +128,9 @@ pub(super) fn tell(event: &mut Event, call: &Event, model: Option<Model>, told: 
         (Function::Acquire, Some(Value::Map(parts))) if event.result.is_none() => {
             event.result = token(parts);
         }
-        // To be told that it was not the holder's to release is to have done nothing.
+        // A release that is answered with false had no effect.
         (Function::Release, Some(Value::Bool(false))) => event.kind = Kind::Fail,
-        // Nothing was written or put into the queue, or so one should think.
+        // False suggests that the update had no effect, but does not prove it.
         (Function::Write | Function::Enqueue | Function::Append, Some(Value::Bool(false)))
             if call.value != Some(Value::Bool(false)) =>
         {
@@ -131,7 +143,7 @@ pub(super) fn tell(event: &mut Event, call: &Event, model: Option<Model>, told: 
             event.value = event.result.take();
         }
         (Function::Read, Some(Value::Null)) => {
-            event.value = model.map_or(Some(Value::Null), |model| Some(nothing_yet(model, call)));
+            event.value = model.map_or(Some(Value::Null), |model| Some(empty_value(model, call)));
         }
         // Redis gives numbers back as text.
         (Function::Read, Some(Value::Str(text)))
@@ -165,7 +177,7 @@ fn whole_number(value: &Value) -> Option<i64> {
     }
 }
 
-/// The fencing token among what else a lock tells.
+/// The fencing token in a map with which an acquire was answered.
 fn token(parts: &[(Arc<str>, Value)]) -> Option<Value> {
     let names = ["fence", "token", "fencing-token", "fencing_token"];
     let is_token = |(name, value): &&(Arc<str>, Value)| {
@@ -174,7 +186,7 @@ fn token(parts: &[(Arc<str>, Value)]) -> Option<Value> {
     parts.iter().find(is_token).map(|(_, token)| token.clone())
 }
 
-/// Whether a value tells what an update came to, and does not repeat what it was called with.
+/// Whether a completion's value is the update's result, and not an echo of its argument.
 fn is_answer(f: &Function, value: &Value, call: &Event) -> bool {
     let repeats = call.value.as_ref() == Some(value);
     match (f, value) {
@@ -186,7 +198,7 @@ fn is_answer(f: &Function, value: &Value, call: &Event) -> bool {
 }
 
 /// The value that a read of a nonexistent object stands for.
-fn nothing_yet(model: Model, call: &Event) -> Value {
+fn empty_value(model: Model, call: &Event) -> Value {
     let with_argument = !matches!(call.value, None | Some(Value::Null));
     match model.tells(&Function::Read, with_argument) {
         Tells::Value(Shape::Int) => Value::Int(0),

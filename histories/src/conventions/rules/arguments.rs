@@ -16,18 +16,31 @@ const NOT_TOLD: &str = "(not told)";
 
 /// The functions whose calls leave their argument to the client.
 ///
-/// A call that timed out may have taken effect with any value. It is given one that was seen and
-/// that no other call explains, if there is one. So an order that explains everything is one;
-/// where none does, another value might, and a warning names those calls.
+/// A call that timed out may have taken effect with any value. It is given a value that was seen
+/// and that no other call explains, if there is one. A pass under this guess is sound. A violation
+/// might disappear under another guess, so a warning names those calls.
 pub(super) struct Chosen {
     model: Model,
-    /// By function: how many calls it has, how many lack an argument, and whether a completion
-    /// tells one.
-    functions: FxHashMap<Function, (u64, u64, bool)>,
-    /// The calls that lack an argument and may have taken effect: their pair, function, key and
-    /// line.
-    open: Vec<(u32, Function, Option<Value>, u32)>,
+    functions: FxHashMap<Function, ArgumentCounts>,
+    open: Vec<UnknownArgument>,
     guesses: FxHashMap<u32, Value>,
+}
+
+/// How many calls of one function lack their argument.
+#[derive(Default)]
+struct ArgumentCounts {
+    calls: u64,
+    lacking: u64,
+    /// Whether any completion supplies the argument that its call lacks.
+    is_supplied: bool,
+}
+
+/// A call that lacks its argument and may have taken effect.
+struct UnknownArgument {
+    number: u32,
+    f: Function,
+    key: Option<Value>,
+    line: u32,
 }
 
 impl Chosen {
@@ -44,35 +57,40 @@ impl Chosen {
         let (Some((call, end)), Some(placed)) = (pair.of_client(), &pair.call) else {
             return;
         };
-        let (all, lacking, is_told) = self.functions.entry(call.f.clone()).or_default();
-        *all += 1;
+        let counts = self.functions.entry(call.f.clone()).or_default();
+        counts.calls += 1;
         if !lacks_argument(call, self.model) {
             return;
         }
-        *lacking += 1;
+        counts.lacking += 1;
         if learnt(end).is_some() {
-            *is_told = true;
+            counts.is_supplied = true;
         } else if end.is_none_or(|end| end.kind == Kind::Info) {
-            let (f, key) = (call.f.clone(), call.key.clone());
-            self.open.push((number, f, key, placed.line));
+            self.open.push(UnknownArgument {
+                number,
+                f: call.f.clone(),
+                key: call.key.clone(),
+                line: placed.line,
+            });
         }
     }
 
-    /// A null beside other values is a value.
+    /// Whether the client chooses this function's argument. If only some calls have null and no
+    /// completion supplies a value, null is a real argument.
     fn is_chosen(&self, f: &Function) -> bool {
         let counts = self.functions.get(f);
-        counts.is_some_and(|(all, lacking, is_told)| *is_told || all == lacking)
+        counts.is_some_and(|counts| counts.is_supplied || counts.calls == counts.lacking)
     }
 
     /// The pairs whose argument was never learnt.
     pub(super) fn unlearnt(&self) -> Vec<u32> {
-        let open = self.open.iter().filter(|it| self.is_chosen(&it.1));
-        open.map(|it| it.0).collect()
+        let open = self.open.iter().filter(|call| self.is_chosen(&call.f));
+        open.map(|call| call.number).collect()
     }
 
-    /// Gives those calls values that were seen after them and that no other call explains.
+    /// Guesses each unknown argument: a value seen after the call, which no other call explains.
     pub(super) fn guess(&mut self, seen: Seen) {
-        let mut orphans: FxHashMap<Option<Value>, Vec<(u32, Value)>> = FxHashMap::default();
+        let mut orphans: FxHashMap<Option<Value>, Vec<Sighting>> = FxHashMap::default();
         for ((key, _), first) in seen.0 {
             orphans.entry(key).or_default().extend(first);
         }
@@ -81,12 +99,22 @@ impl Chosen {
             (key, VecDeque::from(values))
         };
         let mut orphans: FxHashMap<_, _> = orphans.into_iter().map(in_order).collect();
-        for (number, f, key, line) in &self.open {
-            let Some(of_key) = orphans.get_mut(key).filter(|_| self.is_chosen(f)) else {
+        for UnknownArgument {
+            number,
+            f,
+            key,
+            line,
+        } in &self.open
+        {
+            if !self.is_chosen(f) {
+                continue;
+            }
+            let Some(of_key) = orphans.get_mut(key) else {
                 continue;
             };
-            while of_key.pop_front_if(|(seen, _)| *seen < *line).is_some() {}
-            let guess = of_key.pop_front().map(|(_, value)| (*number, value));
+            // A call cannot have written a value that was seen before it.
+            while of_key.pop_front_if(|seen| seen.line < *line).is_some() {}
+            let guess = of_key.pop_front().map(|seen| (*number, seen.value));
             self.guesses.extend(guess);
         }
     }
@@ -106,12 +134,16 @@ impl Chosen {
     }
 }
 
-/// The values of each key: where each was first seen, unless a call has it.
+/// Where each value of each key was first seen in an answer; `None` if it is a call's argument.
 #[derive(Default)]
 pub(super) struct Seen(FxHashMap<(Option<Value>, Value), Option<Sighting>>);
 
 /// A line, and a value as it is spelt there.
-type Sighting = (u32, Value);
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct Sighting {
+    line: u32,
+    value: Value,
+}
 
 impl Seen {
     pub(super) fn see(&mut self, pair: &Pair) {
@@ -121,12 +153,15 @@ impl Seen {
         for value in parts(call) {
             self.0.insert((call.key.clone(), value.canonical()), None);
         }
-        let Some(end) = pair.end.as_ref().filter(|it| it.event.kind == Kind::Ok) else {
+        let Some(end) = pair.end.as_ref().filter(|end| end.event.kind == Kind::Ok) else {
             return;
         };
         for value in parts(&end.event) {
             let first = self.0.entry((call.key.clone(), value.canonical()));
-            if let Some((line, _)) = first.or_insert(Some((end.line, value))) {
+            if let Some(Sighting { line, .. }) = first.or_insert(Some(Sighting {
+                line: end.line,
+                value,
+            })) {
                 *line = end.line.min(*line);
             }
         }
@@ -157,7 +192,7 @@ fn parts(event: &Event) -> Vec<Value> {
     }
 }
 
-/// An argument of the shape that a function takes, with this value if that has it.
+/// Makes an argument of the shape that the function takes, using `value` if it fits.
 fn any_argument(model: Model, f: &Function, value: Value) -> Value {
     match (model.contents(), model.takes(f)) {
         (_, Takes::Needed(Shape::Pair)) => Value::list([Value::str(NOT_TOLD), value]),

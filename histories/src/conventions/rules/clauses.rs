@@ -25,18 +25,21 @@ pub(in crate::conventions) struct Clauses {
     pub(in crate::conventions) compares: bool,
     /// The fields whose maps describe a replaced value.
     pub(in crate::conventions) descriptions: Vec<Arc<str>>,
-    /// Those of 0, -1 and the empty text that are values, and no defaults of a recorder.
+    /// Which of 0, -1 and the empty string are real values in this file, and not defaults.
     pub(in crate::conventions) zeros: Vec<Value>,
-    /// The functions that have replaced nothing if they tell no previous value.
+    /// The functions for which a missing previous value means that the key was absent.
     pub(in crate::conventions) tell_previous: Vec<Function>,
     /// Whether a `remove` answers with the value that it removed, so that 0 and 1 are values too.
     pub(in crate::conventions) removals_tell_values: bool,
-    /// Whether a compare-and-set without an answer was refused, and whether another update was.
-    pub(in crate::conventions) silence_refuses: [bool; 2],
-    /// Whether the answers 0 and 1 are no and yes, and whether others are the value that was found.
+    /// Whether a compare-and-set without an answer was refused.
+    pub(in crate::conventions) silence_refuses_cas: bool,
+    /// Whether a conditional write or removal without an answer was refused.
+    pub(in crate::conventions) silence_refuses_update: bool,
+    /// Whether the answers 0 and 1 mean no and yes.
     pub(in crate::conventions) are_bits: bool,
+    /// Whether a conditional update answers with the value that it found.
     pub(in crate::conventions) tell_found: bool,
-    /// Whether a write that took effect may then answer with its own value.
+    /// Whether a conditional write that took effect may answer with its own argument.
     pub(in crate::conventions) echoes_on_success: bool,
 }
 
@@ -46,21 +49,21 @@ impl Clauses {
             let expected = self.expected(call, end.as_deref());
             let is_conditional =
                 expected.is_some() || self.has_other_condition(call, end.as_deref());
-            match (expected.filter(|_| self.compares), &mut end) {
-                (Some(expected), end) => {
+            match (expected, &mut end) {
+                (Some(expected), end) if self.compares => {
                     if let Some(end) = end {
                         self.conclude(call, end, &expected);
                     }
-                    return compare(call, end.as_deref_mut(), expected);
+                    return rewrite_as_cas(call, end.as_deref_mut(), expected);
                 }
-                (None, Some(end)) if end.kind == Kind::Ok && is_conditional => {
+                (_, Some(end)) if end.kind == Kind::Ok && is_conditional => {
                     if self.took_effect(reply(call, end, &self.answers), None) == Some(false) {
                         end.kind = Kind::Fail;
                     }
                     end.value
-                        .take_if(|it| writes(&call.f) && truth(it).is_some());
+                        .take_if(|value| writes(&call.f) && truth(value).is_some());
                 }
-                (None, Some(end)) if end.kind == Kind::Ok && self.compares => {
+                (_, Some(end)) if end.kind == Kind::Ok && self.compares => {
                     self.replace(call, end);
                 }
                 _ => {}
@@ -69,7 +72,7 @@ impl Clauses {
         let Some(end) = end else { return };
         match &call.f {
             Function::Cas
-                if self.silence_refuses[0]
+                if self.silence_refuses_cas
                     && end.kind == Kind::Ok
                     && reply(call, end, "").is_none() =>
             {
@@ -77,7 +80,9 @@ impl Clauses {
             }
             Function::Cas => {}
             _ => {
-                end.swapped.take_if(|_| writes(&call.f) || removes(&call.f));
+                if writes(&call.f) || removes(&call.f) {
+                    end.swapped = None;
+                }
                 if let Some(answer) = self.answer(call, end) {
                     end.result = Some(answer);
                 }
@@ -86,18 +91,21 @@ impl Clauses {
     }
 
     /// The values that an update has in the fields of a clause.
-    fn told<'a>(
+    fn values_of<'a>(
         &'a self,
         clause: Clause,
         call: &'a Event,
         end: Option<&'a Event>,
     ) -> impl Iterator<Item = &'a Value> {
-        let names = self.fields.iter().filter(move |it| it.0 == clause);
+        let names = self
+            .fields
+            .iter()
+            .filter(move |(other, _)| *other == clause);
         let values = names.filter_map(move |(_, name)| {
             let value = field(call, name).or_else(|| field(end?, name))?;
             Some(self.described(name, value))
         });
-        values.filter(|it| **it != Value::Null)
+        values.filter(|value| **value != Value::Null)
     }
 
     /// The value that a field holds or describes.
@@ -106,9 +114,10 @@ impl Clauses {
         name: &Arc<str>,
         value: &'a Value,
     ) -> &'a Value {
-        match self.descriptions.contains(name) {
-            true => previous_within(name, value),
-            false => value,
+        if self.descriptions.contains(name) {
+            previous_within(name, value)
+        } else {
+            value
         }
     }
 
@@ -118,18 +127,18 @@ impl Clauses {
 
     /// The value that an update expects; null is an absent key.
     fn expected(&self, call: &Event, end: Option<&Event>) -> Option<Value> {
-        let mut flags = self.told(Clause::IfAbsent, call, end);
+        let mut flags = self.values_of(Clause::IfAbsent, call, end);
         let is_named = [Some(call), end]
             .into_iter()
             .flatten()
-            .any(|it| field(it, PUT_IF_ABSENT).is_some());
+            .any(|event| field(event, PUT_IF_ABSENT).is_some());
         if writes(&call.f)
-            && (is_named || flags.any(|it| Role::Told(Clause::IfAbsent).says_if_absent(it)))
+            && (is_named || flags.any(|flag| Role::Told(Clause::IfAbsent).says_if_absent(flag)))
         {
             return Some(Value::Null);
         }
-        self.told(Clause::Expected, call, end)
-            .find(|it| self.is_value(it))
+        self.values_of(Clause::Expected, call, end)
+            .find(|value| self.is_value(value))
             .cloned()
     }
 
@@ -140,13 +149,13 @@ impl Clauses {
             .filter_map(|name| field(call, name).or_else(|| field(end?, name)));
         values
             .into_iter()
-            .any(|it| Role::OtherCondition.condition(it).is_some())
+            .any(|value| Role::OtherCondition.condition(value).is_some())
     }
 
     /// Whether a conditional update with this answer took effect; `None` if that is unknown.
     fn took_effect(&self, answer: Option<Value>, expected: Option<&Value>) -> Option<bool> {
         let Some(answer) = answer else {
-            return Some(!self.silence_refuses[1]);
+            return Some(!self.silence_refuses_update);
         };
         match (yes_or_no(&answer), expected) {
             (Some(truth), _) => Some(truth),
@@ -157,7 +166,7 @@ impl Clauses {
         }
     }
 
-    /// Says whether a conditional update matched.
+    /// Sets `swapped` on the completion of a conditional update, according to its answer.
     fn conclude(&self, call: &Event, end: &mut Event, expected: &Value) {
         let is_refused = end.kind == Kind::Fail && end.result == Some(Value::Bool(false));
         let answer = reply(call, end, &self.answers);
@@ -169,18 +178,20 @@ impl Clauses {
         };
         match end.swapped {
             Some(swapped) => {
-                let is_found = |it: &Value| !swapped && self.tell_found && yes_or_no(it).is_none();
-                (end.kind, end.actual) = (Kind::Ok, end.actual.take().or(answer.filter(is_found)));
+                let is_found =
+                    |value: &Value| !swapped && self.tell_found && yes_or_no(value).is_none();
+                end.kind = Kind::Ok;
+                end.actual = end.actual.take().or(answer.filter(is_found));
             }
             None if end.kind == Kind::Ok => end.kind = Kind::Info,
             None => {}
         }
     }
 
-    /// A completed update that tells what it replaced has compared with that, and matched.
+    /// Rewrites an update that reports the value it replaced as a successful compare-and-set.
     fn replace(&self, call: &mut Event, end: &mut Event) {
-        let is_value = |it: &mut Value| {
-            self.removals_tell_values && removes(&call.f) && matches!(it, Value::Int(_))
+        let is_value = |value: &mut Value| {
+            self.removals_tell_values && removes(&call.f) && matches!(value, Value::Int(_))
         };
         let removed = end
             .value
@@ -189,23 +200,23 @@ impl Clauses {
         let is_named = field(call, GET_AND_SET)
             .or(field(end, GET_AND_SET))
             .is_some();
-        let previous = match is_named {
-            true => {
-                let in_value = end
-                    .value
-                    .as_ref()
-                    .filter(|it| Some(*it) != call.value.as_ref());
-                let told = field(call, &self.answers)
-                    .or(field(end, &self.answers))
-                    .or(in_value);
-                // A completion that repeats its argument may have replaced anything.
-                told.cloned().or(end.value.is_none().then_some(Value::Null))
-            }
-            false => {
-                let told = removed
-                    .or_else(|| self.told(Clause::Previous, call, Some(end)).next().cloned());
-                told.or_else(|| self.tell_previous.contains(&call.f).then_some(Value::Null))
-            }
+        let previous = if is_named {
+            let in_value = end
+                .value
+                .as_ref()
+                .filter(|value| Some(*value) != call.value.as_ref());
+            let told = field(call, &self.answers)
+                .or(field(end, &self.answers))
+                .or(in_value);
+            // A completion that repeats its argument may have replaced anything.
+            told.cloned().or(end.value.is_none().then_some(Value::Null))
+        } else {
+            let told = removed.or_else(|| {
+                self.values_of(Clause::Previous, call, Some(end))
+                    .next()
+                    .cloned()
+            });
+            told.or_else(|| self.tell_previous.contains(&call.f).then_some(Value::Null))
         };
         match previous {
             Some(Value::Null) if removes(&call.f) => {
@@ -217,7 +228,7 @@ impl Clauses {
                     || (self.is_value(&previous) && !is_plain_ack(&previous)) =>
             {
                 end.swapped = Some(true);
-                compare(call, Some(end), previous);
+                rewrite_as_cas(call, Some(end), previous);
             }
             _ => {}
         }
@@ -225,12 +236,12 @@ impl Clauses {
 
     /// The answer that a completed update has in a field of its own.
     fn answer(&self, call: &Event, end: &Event) -> Option<Value> {
-        let is_open =
+        let lacks_answer =
             end.kind == Kind::Ok && end.result.is_none() && end.value != Some(Value::Bool(false));
-        let told = self
-            .told(Clause::Answer, call, Some(end))
-            .next()
-            .filter(|_| is_open)?;
+        if !lacks_answer {
+            return None;
+        }
+        let told = self.values_of(Clause::Answer, call, Some(end)).next()?;
         match &call.f {
             f if removes(f) || self.model == Some(Model::Set) => truth(told).map(Value::Bool),
             Function::Append | Function::Send => Some(told.clone()),
@@ -240,14 +251,18 @@ impl Clauses {
 }
 
 /// Makes an update the compare-and-set of what it expects. A `remove` writes null.
-fn compare(call: &mut Event, end: Option<&mut Event>, expected: Value) {
-    let new = call.value.take().filter(|_| writes(&call.f));
-    (call.f, call.value) = (
-        Function::Cas,
-        Some(Value::list([expected, new.unwrap_or_default()])),
-    );
+fn rewrite_as_cas(call: &mut Event, end: Option<&mut Event>, expected: Value) {
+    let new = if writes(&call.f) {
+        call.value.take()
+    } else {
+        None
+    };
+    call.f = Function::Cas;
+    call.value = Some(Value::list([expected, new.unwrap_or_default()]));
     if let Some(end) = end {
-        (end.f, end.value, end.result) = (Function::Cas, None, None);
+        end.f = Function::Cas;
+        end.value = None;
+        end.result = None;
     }
 }
 
@@ -265,21 +280,26 @@ pub(in crate::conventions) fn yes_or_no(answer: &Value) -> Option<bool> {
 /// The value that an event has in a field without a part.
 pub(in crate::conventions) fn field<'a>(event: &'a Event, name: &str) -> Option<&'a Value> {
     let mut extra = event.extra.iter().flatten();
-    extra.find(|it| *it.0 == *name).map(|it| &it.1)
+    extra
+        .find(|(other, _)| **other == *name)
+        .map(|(_, value)| value)
 }
 
 /// The answer to a conditional update, in whichever field it is.
 pub(in crate::conventions) fn reply(call: &Event, end: &Event, answers: &str) -> Option<Value> {
-    let is_flag = |it: &&Value| match it {
+    let is_flag = |value: &&Value| match value {
         Value::List(pair) if pair.len() == 2 => false,
-        it => truth(it).is_some() && Some(*it) != call.value.as_ref(),
+        _ => truth(value).is_some() && Some(*value) != call.value.as_ref(),
     };
     let in_value = || end.value.as_ref().filter(is_flag);
     let told = field(end, answers)
         .or(field(call, answers))
         .or(end.result.as_ref())
         .or_else(in_value);
-    let told =
-        told.filter(|it| **it != Value::Null && !matches!(it, Value::Str(it) if it.is_empty()));
+    let told = told.filter(|answer| match answer {
+        Value::Null => false,
+        Value::Str(text) => !text.is_empty(),
+        _ => true,
+    });
     end.swapped.map(Value::Bool).or_else(|| told.cloned())
 }

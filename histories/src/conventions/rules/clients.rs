@@ -1,4 +1,4 @@
-//! Clients with names, such as `"client-a"` or `:writer`, get the numbers that ours have.
+//! Gives numbers to clients with names, such as `"client-a"` or `:writer`.
 
 use std::sync::Arc;
 
@@ -77,7 +77,7 @@ pub(crate) fn names_fault(name: &str) -> bool {
     words(name).iter().any(|word| lists(OF_FAULTS, word))
 }
 
-/// Whether clients of the model, or of any where none is told, call that.
+/// Whether the model has this function. Without a model, any bundled model may have it.
 pub(crate) fn is_known(model: Option<Model>, f: &Function) -> bool {
     let knows = |model: Model| model.function(f).is_some();
     let mut bundled = Model::all()
@@ -99,7 +99,7 @@ fn numbers<'a>(
     });
     let mut used: FxHashSet<u64> = numbered.collect();
     let own = |name: &str| {
-        let digits = name.trim_start_matches(|c: char| !c.is_ascii_digit());
+        let digits = name.trim_start_matches(|letter: char| !letter.is_ascii_digit());
         digits
             .parse::<u64>()
             .ok()
@@ -123,7 +123,7 @@ fn numbers<'a>(
     numbers
 }
 
-/// Gives an event to the first process of its thread, of so many threads.
+/// Replaces an event's process by its Jepsen thread, which is the process modulo `threads`.
 pub(super) fn give_to_thread(event: &mut Event, threads: u64, keeps_name: bool) {
     if let Process::Client(process) = event.process
         && process >= threads

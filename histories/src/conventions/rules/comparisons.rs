@@ -9,8 +9,8 @@ use crate::reading::options::FailedCas;
 use crate::reading::outcomes;
 use crate::value::Value;
 
-/// Makes an answer of a failed comparison, if it is one. Returns whether it was read as silent
-/// although its error has the look of a mismatch.
+/// Turns a failed compare-and-set into a completed mismatch, if its error or `failed_cas` says so.
+/// Returns true if it stays a plain failure although its error looks like a mismatch.
 pub(super) fn read(call: &Event, end: &mut Event, failed_cas: FailedCas) -> bool {
     let Some(expected) = expected(call) else {
         return false;
@@ -57,7 +57,7 @@ fn found(event: &Event) -> Option<Value> {
     if let Some(actual) = &event.actual {
         return Some(actual.clone());
     }
-    // A text behind the word may be a message, a number is none.
+    // A number after the error's keyword is the value found. A string may be just a message.
     match &event.error {
         Some(Value::List(parts)) if names_comparison(event) => match &parts[..] {
             [_, found @ (Value::Int(_) | Value::Number(_))] => Some(found.clone()),
@@ -84,12 +84,12 @@ fn word(event: &Event) -> Option<&str> {
     }
 }
 
-/// A comparison that did not match is an answer.
+/// Rewrites a failed compare-and-set as one that completed without swapping.
 fn refuse(event: &mut Event) {
     event.actual = found(event);
     outcomes::refuse(event);
     event.value = None;
-    // Our own format says that with a field.
+    // The error is redundant now that `swapped` is false.
     event
         .error
         .take_if(|error| *error == Value::str(outcomes::NO_MATCH));

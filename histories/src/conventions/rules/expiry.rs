@@ -22,10 +22,11 @@ struct KeyAccess {
     end: u64,
     /// From when on the key may be gone, if the operation gave it a time to live.
     deadline: Option<u64>,
-    /// Whether it has certainly ended every earlier time to live.
+    /// Whether the operation certainly cancelled every earlier time to live.
     replaces: bool,
-    /// Whether its answer fits an absent key, and whether later answers build on what it found.
+    /// Whether the operation's answer is one that an absent key would give.
     finds_nothing: bool,
+    /// Whether later answers depend on the state that the operation found, as with an append.
     accumulates: bool,
 }
 
@@ -50,17 +51,18 @@ impl<'a> Lifetimes<'a> {
         let Some((call, end)) = pair.of_client() else {
             return;
         };
-        if end.is_some_and(|it| it.kind == Kind::Fail) {
+        if end.is_some_and(|end| end.kind == Kind::Fail) {
             return;
         }
-        let (done, start) = (end.filter(|it| it.kind == Kind::Ok), call.time.unwrap_or(0));
-        let lives = self
-            .fields
-            .iter()
-            .filter(|_| !is_read(&call.f))
-            .find_map(|name| {
+        let done = end.filter(|end| end.kind == Kind::Ok);
+        let start = call.time.unwrap_or(0);
+        let lifetime = if is_read(&call.f) {
+            None
+        } else {
+            self.fields.iter().find_map(|name| {
                 self.nanoseconds(name, field(call, name).or_else(|| field(end?, name))?)
-            });
+            })
+        };
         let is_lock = matches!(
             call.f,
             Function::Acquire | Function::Release | Function::Renew
@@ -71,8 +73,8 @@ impl<'a> Lifetimes<'a> {
             .push(KeyAccess {
                 number,
                 start,
-                end: done.and_then(|it| it.time).unwrap_or(u64::MAX),
-                deadline: lives.map(|it| start.saturating_add(it)),
+                end: done.and_then(|end| end.time).unwrap_or(u64::MAX),
+                deadline: lifetime.map(|lifetime| start.saturating_add(lifetime)),
                 replaces: done.is_some()
                     && (writes(&call.f) || removes(&call.f) || call.f == Function::Release),
                 finds_nothing: done.is_some_and(|end| finds_nothing(call, end)),
@@ -80,12 +82,12 @@ impl<'a> Lifetimes<'a> {
             });
     }
 
-    /// The shortest time that a value may mean; `None` if it means that there is no limit.
+    /// The shortest time to live that a field's value may mean; `None` if it means no expiry.
     fn nanoseconds(&self, name: &str, value: &Value) -> Option<u64> {
         let words = words(name);
         let number = match value {
             Value::Null | Value::Bool(false) | Value::Int(..=0) => return None,
-            _ if words.iter().any(|it| lists(OF_DEADLINES, it)) => 0,
+            _ if words.iter().any(|word| lists(OF_DEADLINES, word)) => 0,
             Value::Int(number) => number.cast_unsigned(),
             Value::Str(text)
                 if self.has_unit
@@ -112,31 +114,35 @@ impl<'a> Lifetimes<'a> {
     pub(super) fn excused(self) -> FxHashSet<u32> {
         let mut excused = FxHashSet::default();
         for mut spans in self.keys.into_values() {
-            spans.sort_by_key(|it| it.end);
+            spans.sort_by_key(|span| span.end);
             // For each place: the latest start of a replacement before it, and the first deadline
             // from it on.
-            let (mut replaced, mut deadlines) = (vec![0], vec![None; spans.len() + 1]);
+            let mut replaced = vec![0];
+            let mut deadlines = vec![None; spans.len() + 1];
             for (at, span) in spans.iter().enumerate() {
                 replaced.push(replaced[at].max(if span.replaces { span.start } else { 0 }));
             }
             for (at, span) in spans.iter().enumerate().rev() {
                 deadlines[at] = span.deadline.into_iter().chain(deadlines[at + 1]).min();
             }
-            let ended_before = |time: u64| spans.partition_point(|it| it.end < time);
+            let ended_before = |time: u64| spans.partition_point(|span| span.end < time);
             let gone_from = |span: &KeyAccess| {
-                let deadline = deadlines[ended_before(replaced[ended_before(span.start)])];
+                // A replacement cancels the deadlines of all operations that ended before it began.
+                let last_replacement = replaced[ended_before(span.start)];
+                let deadline = deadlines[ended_before(last_replacement)];
                 deadline
-                    .filter(|it| *it <= span.end)
-                    .map(|it| it.max(span.start))
+                    .filter(|deadline| *deadline <= span.end)
+                    .map(|deadline| deadline.max(span.start))
             };
-            // A call that never ended may meet the expiry, but spoils nothing before it.
-            let builds_on_it = spans.iter().filter(|it| it.accumulates);
+            // Once an accumulating operation may have found the key expired, all later answers are
+            // excused. Earlier ones are not, even if that operation never ended.
+            let builds_on_it = spans.iter().filter(|span| span.accumulates);
             let spoilt = builds_on_it.filter_map(gone_from).min();
-            let is_excused = |it: &&KeyAccess| {
-                spoilt.is_some_and(|from| it.end >= from)
-                    || (it.finds_nothing && gone_from(it).is_some())
+            let is_excused = |span: &&KeyAccess| {
+                spoilt.is_some_and(|from| span.end >= from)
+                    || (span.finds_nothing && gone_from(span).is_some())
             };
-            excused.extend(spans.iter().filter(is_excused).map(|it| it.number));
+            excused.extend(spans.iter().filter(is_excused).map(|span| span.number));
         }
         excused
     }
@@ -154,13 +160,16 @@ fn finds_nothing(call: &Event, end: &Event) -> bool {
     }
 }
 
-/// Takes from a completed operation what it says about the state that it found.
+/// Weakens a completed operation so that it claims nothing about the state that it found.
 pub(super) fn excuse(call: &mut Event, end: &mut Event) {
     match (&call.f, &call.value) {
         _ if end.kind != Kind::Ok => {}
         (Function::Cas, Some(Value::List(pair))) if end.swapped == Some(true) => {
-            (call.value, end.value, end.swapped) = (pair.last().cloned(), None, None);
-            (call.f, end.f) = (Function::Write, Function::Write);
+            call.value = pair.last().cloned();
+            end.value = None;
+            end.swapped = None;
+            call.f = Function::Write;
+            end.f = Function::Write;
         }
         (f, _) if is_read(f) || *f == Function::Cas => end.kind = Kind::Fail,
         (Function::Acquire | Function::Release | Function::Renew, _) => end.kind = Kind::Info,
@@ -183,7 +192,8 @@ mod tests {
                 (state >> 33) % bound
             };
             let span = |number| {
-                let (start, writes) = (below(30), below(2) == 0);
+                let start = below(30);
+                let writes = below(2) == 0;
                 KeyAccess {
                     number,
                     start,
@@ -196,14 +206,16 @@ mod tests {
             };
             let spans: Vec<KeyAccess> = (0..8).map(span).collect();
             let excuses = |write: &KeyAccess, read: &KeyAccess| {
-                let is_between =
-                    |it: &KeyAccess| it.replaces && write.end < it.start && it.end < read.start;
-                write.deadline.is_some_and(|it| it <= read.end) && !spans.iter().any(is_between)
+                let is_between = |other: &KeyAccess| {
+                    other.replaces && write.end < other.start && other.end < read.start
+                };
+                write.deadline.is_some_and(|deadline| deadline <= read.end)
+                    && !spans.iter().any(is_between)
             };
-            let reads = spans
-                .iter()
-                .filter(|read| read.finds_nothing && spans.iter().any(|it| excuses(it, read)));
-            let expected: FxHashSet<u32> = reads.map(|it| it.number).collect();
+            let reads = spans.iter().filter(|read| {
+                read.finds_nothing && spans.iter().any(|write| excuses(write, read))
+            });
+            let expected: FxHashSet<u32> = reads.map(|read| read.number).collect();
             let mut lifetimes = Lifetimes::new(&[], true);
             lifetimes.keys.insert(None, spans);
             assert_eq!(lifetimes.excused(), expected, "seed {seed}");

@@ -18,33 +18,37 @@ use crate::value::Value;
 /// Evidence on key-value pairs that a file's syntax gives and its parsed values lose.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Pairs {
-    /// Nothing.
+    /// The syntax gives no evidence.
     #[default]
     Possible,
     /// A call has a set, which is never a pair.
     None,
-    /// One is tagged as a pair of a key and a value.
+    /// A value is tagged as a pair of a key and a value.
     Tagged,
 }
 
-/// The evidence of keys in the calls of a file. Numbers are those of the first such pair.
+/// The evidence on whether a file's values contain keys. Each `Option<u32>` is the number of the
+/// first operation of its kind.
 #[derive(Default)]
 pub(crate) struct Signs {
     pub(crate) pairs: Pairs,
     /// Whether any event has a key apart from its value.
     pub(crate) has_keys: bool,
     keyed: Option<u32>,
-    /// Of calls that take no argument: one that asks for `[k nil]`, and one that has no key.
+    /// The first call of a function without arguments that has the value `[k nil]`.
     keyed_read: Option<u32>,
+    /// The first call of a function without arguments that has no key.
     plain_read: Option<u32>,
     read: Option<u32>,
     has_others: bool,
     has_plain_calls: bool,
-    /// Whether a read has more or less than a key, or another call has no key.
+    /// Whether any call rules out that a read's whole value is its key.
     cannot_be_spelled: bool,
-    /// Whether a completion names the key of its call, so that one that names another is a mistake
-    /// and not a pair that was read; and the same once reads are spelled out.
-    repeats: [bool; 2],
+    /// Whether any completion repeats the key of its call. A completion with another key is then a
+    /// mistake, and not a pair that was read.
+    repeats: bool,
+    /// Like `repeats`, if a read of `k` is taken as `[k nil]`.
+    repeats_if_spelled: bool,
 }
 
 /// How keys are taken out of the values of a file.
@@ -54,20 +58,22 @@ pub(super) struct Split {
     /// `[:x nil]`.
     spells_out: bool,
     pub(super) is_keyed: bool,
-    /// The line of a call that shows it, unless a person said so.
+    /// The line of a call that shows that values contain keys; `None` if the user said so.
     witness: Option<u32>,
     repeats: bool,
 }
 
 impl Signs {
     pub(crate) fn see(&mut self, number: u32, call: &Event, end: Option<&Event>) {
-        let note = |first: &mut Option<u32>, is: bool| {
-            *first = is.then_some(number).into_iter().chain(*first).min();
+        let note = |first: &mut Option<u32>, applies: bool| {
+            if applies {
+                *first = Some(first.map_or(number, |first| first.min(number)));
+            }
         };
         let key = parts(call).map(|(key, _)| key);
         note(&mut self.keyed, key.is_some());
         self.has_plain_calls |= key.is_none();
-        if asks_for_nothing(&call.f) {
+        if takes_no_argument(&call.f) {
             note(&mut self.keyed_read, is_keyed_read(call));
             note(&mut self.plain_read, key.is_none());
         }
@@ -76,20 +82,20 @@ impl Signs {
         note(&mut self.read, is_read);
         self.has_others |= !is_read;
         self.cannot_be_spelled |= if is_read { named } else { key.or(named) }.is_none();
-        if !self.repeats[0]
+        if !self.repeats
             && let Some((told, _)) = end.filter(|end| end.kind == Kind::Ok).and_then(parts)
         {
-            self.repeats[0] |= key.is_some_and(|key| is_same(key, told));
-            self.repeats[1] |= key.or(named).is_some_and(|key| is_same(key, told));
+            self.repeats |= key.is_some_and(|key| is_same(key, told));
+            self.repeats_if_spelled |= key.or(named).is_some_and(|key| is_same(key, told));
         }
     }
 
-    /// Decides for the whole file.
+    /// Decides for the whole file whether its values contain keys.
     pub(super) fn split(&self, keyed: Keyed, packed: &Packed) -> Result<Split, ReadError> {
         let can_be_spelled = self.read.is_some() && self.has_others && !self.cannot_be_spelled;
         let spells_out = keyed != Keyed::No && can_be_spelled;
         let witness = match (self.pairs, self.keyed_read, self.plain_read) {
-            // Where a key has a place of its own, nothing stands for one.
+            // If keys have a field of their own, values are not searched for them.
             _ if keyed != Keyed::Detect || self.has_keys => None,
             (Pairs::None, ..) => None,
             _ if spells_out => self.read,
@@ -100,13 +106,18 @@ impl Signs {
             },
             (_, Some(keyed), None) => Some(keyed),
             (_, None, Some(_)) => None,
-            (_, None, None) => self.keyed.filter(|_| !self.has_plain_calls),
+            (_, None, None) if self.has_plain_calls => None,
+            (_, None, None) => self.keyed,
         };
         Ok(Split {
             spells_out,
             is_keyed: keyed == Keyed::Yes || witness.is_some(),
             witness: witness.map(|number| packed.line(number)),
-            repeats: self.repeats[usize::from(spells_out)],
+            repeats: if spells_out {
+                self.repeats_if_spelled
+            } else {
+                self.repeats
+            },
         })
     }
 }
@@ -128,10 +139,11 @@ impl Split {
             return Ok(());
         }
         if call.key.is_none() {
-            let Some((key, value)) = parted(call) else {
+            let Some((key, value)) = owned_parts(call) else {
                 return Err(without_key(placed, self.witness));
             };
-            (call.key, call.value) = (Some(key), Some(value));
+            call.key = Some(key);
+            call.value = Some(value);
         }
         if let Some(end) = end.filter(|end| end.key.is_none()) {
             complete(end, call, self.repeats);
@@ -156,7 +168,7 @@ pub(super) fn compose(fields: &[Arc<str>], call: &mut Event, end: Option<&mut Ev
         }
     };
     call.key = Some(match fields {
-        [one] => part(one),
+        [field] => part(field),
         several => Value::list(several.iter().map(part)),
     });
     if let Some(end) = end {
@@ -170,13 +182,14 @@ fn complete(event: &mut Event, call: &Event, repeats: bool) {
     if event.value == call.value {
         return;
     }
-    let Some((key, value)) = parted(event) else {
+    let Some((key, value)) = owned_parts(event) else {
         return;
     };
     let called = call.key.as_ref();
     let is_same = called.is_some_and(|called| is_same(called, &key));
     if is_same || (repeats && event.kind == Kind::Ok) {
-        (event.key, event.value) = (Some(key), Some(value));
+        event.key = Some(key);
+        event.value = Some(value);
     }
 }
 
@@ -196,8 +209,8 @@ fn is_same(one: &Value, other: &Value) -> bool {
     one == other || one.canonical() == other.canonical()
 }
 
-/// Whether a call of it has no argument, so that only a key can stand there.
-fn asks_for_nothing(f: &Function) -> bool {
+/// Whether the function takes no argument, so that a call's value can only hold a key.
+fn takes_no_argument(f: &Function) -> bool {
     match f {
         Function::Read | Function::Dequeue | Function::Acquire | Function::Release => true,
         Function::Other(word) => matches!(&**word, "get" | "drain"),
@@ -223,7 +236,7 @@ fn parts(event: &Event) -> Option<(&Value, Rest<'_>)> {
         return None;
     };
     let is_cas = event.f == Function::Cas;
-    // A refused comparison has its answer there.
+    // The completion of a compare-and-set may be `[k false]` or `[k true]`.
     let is_answer = |value: &Value| event.kind != Kind::Invoke && matches!(value, Value::Bool(_));
     match &parts[..] {
         [Value::Null, ..] => None,
@@ -235,8 +248,8 @@ fn parts(event: &Event) -> Option<(&Value, Rest<'_>)> {
     }
 }
 
-/// The same as values of their own.
-fn parted(event: &Event) -> Option<(Value, Value)> {
+/// Splits an event's value into a key and the rest, as [`parts`] does, and clones both.
+fn owned_parts(event: &Event) -> Option<(Value, Value)> {
     let (key, rest) = parts(event)?;
     let rest = match rest {
         Rest::One(value) => value.clone(),
@@ -245,7 +258,7 @@ fn parted(event: &Event) -> Option<(Value, Value)> {
     Some((key.clone(), rest))
 }
 
-/// A comparison whose argument the client chooses has none yet.
+/// Whether a value is the `[old new]` of a compare-and-set, or null because the client chooses it.
 fn is_pair(value: &Value) -> bool {
     match value {
         Value::Null => true,
@@ -254,7 +267,7 @@ fn is_pair(value: &Value) -> bool {
     }
 }
 
-/// The call that has no key where others have one: both readings are told.
+/// The error for a call without a key. `keyed` is the line of a call that has one.
 fn without_key(call: &Placed, keyed: Option<u32>) -> ReadError {
     let found = call.event.value.as_ref().unwrap_or(&Value::Null);
     let found = excerpt(&found.to_string());

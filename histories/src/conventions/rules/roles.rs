@@ -11,21 +11,21 @@ use crate::reading::fields::{Named, Part, words};
 use crate::reading::outcomes::{is_plain_ack, is_zero, lists, truth};
 use crate::value::Value;
 
-/// So many updates show what a field holds.
+/// How many updates are sampled to find out what a field holds.
 const SAMPLES_MAX: usize = 500;
 
 /// A field's possible role in an update.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(in crate::conventions) enum Role {
-    /// A reading says so.
+    /// The user's reading assigns this clause to the field.
     Told(Clause),
-    /// Its name says so, and its values have to agree.
+    /// The field's name suggests this clause, which its values still have to confirm.
     Named(Clause),
     /// A condition on something else than the value, such as a version.
     OtherCondition,
     /// Options of a call, of which `NX` is one.
     Options,
-    /// It is the field of answers.
+    /// The field holds the answers.
     Answers,
     None,
 }
@@ -33,10 +33,10 @@ pub(in crate::conventions) enum Role {
 impl Role {
     pub(in crate::conventions) fn of(name: &str, holds_answers: bool, told: &Reading) -> Self {
         let last = name.rsplit('.').next().unwrap_or(name);
-        let (words, part) = (words(last), told.part_of(name).or_else(|| Named::of(last)));
-        let (joined, has) = (words.concat(), |list| {
-            words.iter().any(|it| lists(list, it))
-        });
+        let words = words(last);
+        let part = told.part_of(name).or_else(|| Named::of(last));
+        let joined = words.concat();
+        let has = |list| words.iter().any(|word| lists(list, word));
         match told.clause_of(name) {
             _ if holds_answers => Role::Answers,
             Some(clause) => Role::Told(clause),
@@ -46,7 +46,7 @@ impl Role {
                 Role::Named(Clause::IfAbsent)
             }
             // `from` names a node as often as a value.
-            None if (part.is_some_and(|it| it.part == Part::Old) && joined != "from")
+            None if (part.is_some_and(|named| named.part == Part::Old) && joined != "from")
                 || lists(EXPECTED_VALUES, &joined) =>
             {
                 Role::Named(Clause::Expected)
@@ -81,7 +81,7 @@ impl Role {
             Role::Told(Clause::IfAbsent) | Role::Named(Clause::IfAbsent) => {
                 truth(value) == Some(true)
                     || names_if_absent(value)
-                    || matches!(value, Value::Str(it) if &**it == "*")
+                    || matches!(value, Value::Str(text) if &**text == "*")
             }
             Role::Options | Role::Named(Clause::Expected) => names_if_absent(value),
             _ => false,
@@ -89,20 +89,20 @@ impl Role {
     }
 }
 
-/// Whether a recorder may write this where an update has no such clause.
+/// Whether a value is a placeholder for an unused field, such as 0, `-` or `n/a`.
 pub(crate) fn is_blank(value: &Value) -> bool {
-    is_zero(value) || matches!(value, Value::Str(it) if matches!(&**it, "-" | "n/a" | "N/A"))
+    is_zero(value) || matches!(value, Value::Str(text) if matches!(&**text, "-" | "n/a" | "N/A"))
 }
 
 /// Whether a name tells of what an update replaced, as `prev_kv` does.
 fn names_previous(name: &str) -> bool {
     let words = words(name.rsplit('.').next().unwrap_or(name));
-    words.first().is_some_and(|it| lists(OF_PREVIOUS, it))
+    words.first().is_some_and(|word| lists(OF_PREVIOUS, word))
 }
 
 /// Whether an answer has a member for what its update replaced.
 pub(in crate::conventions) fn holds_previous(answer: &Value) -> bool {
-    matches!(answer, Value::Map(members) if members.iter().any(|it| names_previous(&it.0)))
+    matches!(answer, Value::Map(members) if members.iter().any(|(name, _)| names_previous(name)))
 }
 
 /// The replaced value in a field that describes it, as `{"prev_kv":{"value":7,"revision":3}}` does.
@@ -111,9 +111,10 @@ pub(in crate::conventions) fn previous_within<'a>(name: &str, value: &'a Value) 
     let Value::Map(members) = value else {
         return value;
     };
-    match members.iter().find(|it| names_previous(&it.0)) {
+    match members.iter().find(|(name, _)| names_previous(name)) {
         Some((name, member)) => previous_within(name, member),
-        None => (value.member("value").filter(|_| names_previous(name))).unwrap_or(&Value::Null),
+        None if names_previous(name) => value.member("value").unwrap_or(&Value::Null),
+        None => &Value::Null,
     }
 }
 
@@ -128,19 +129,19 @@ fn names_if_absent(value: &Value) -> bool {
 /// The values of one field across the operations of a file.
 pub(in crate::conventions) struct Usage {
     pub(in crate::conventions) role: Role,
-    /// Its values on the first updates, each with the number of its pair.
+    /// The field's values on the first updates, each with the number of its operation.
     pub(in crate::conventions) samples: Vec<(u32, Value)>,
-    /// How many writes have it.
+    /// How many writes have the field.
     pub(in crate::conventions) writes: u64,
-    /// Whether a read has something in it, so that it is about no update.
+    /// Whether a read has a value in the field, which is then not specific to updates.
     pub(in crate::conventions) is_on_reads: bool,
-    /// Whether any write says with it that it is for an absent key only.
+    /// Whether any write uses the field to say "only if absent".
     pub(in crate::conventions) says_if_absent: bool,
-    /// Whether any update has a map in it, with a member for what it replaced.
+    /// Whether the field ever holds a map with a member for the value that an update replaced.
     pub(in crate::conventions) holds_previous: bool,
-    /// Whether its name is one for the version of a key.
+    /// Whether the field's name suggests the version of a key.
     pub(in crate::conventions) is_version: bool,
-    /// The writes that have null in it, if it is a condition.
+    /// If the field is a condition, the numbers of the writes on which it is null.
     pub(in crate::conventions) nulls: Vec<u32>,
     latest: Option<u32>,
 }
@@ -161,7 +162,7 @@ impl Usage {
         }
     }
 
-    /// Whether a rule may read it, so that it has to stay on updates until the file has ended.
+    /// Whether a rule may read the field, so that it must stay on updates until the file has ended.
     pub(in crate::conventions) fn is_carried(&self) -> bool {
         self.is_version || !matches!(self.role, Role::None | Role::Named(Clause::Expiry))
     }
@@ -176,7 +177,7 @@ impl Usage {
         }
     }
 
-    /// Notes its value on an event of a pair.
+    /// Notes the field's value on an event of the operation with the number `pair`.
     #[inline]
     pub(in crate::conventions) fn note(&mut self, pair: u32, f: &Function, value: &Value) {
         if is_read(f) {

@@ -1,4 +1,4 @@
-//! Other words for what clients call.
+//! Synonyms for the names of functions, and classes of functions such as reads and writes.
 
 use crate::events::event::Event;
 use crate::models::function::Function;
@@ -41,9 +41,11 @@ pub(crate) fn of_store(word: &str) -> Option<Function> {
     let letters = word
         .bytes()
         .filter(u8::is_ascii_alphanumeric)
-        .map(|it| it.to_ascii_lowercase());
-    let command = COMMANDS.iter().find(|it| letters.clone().eq(it.0.bytes()));
-    command.map(|it| Function::from_name(it.1))
+        .map(|letter| letter.to_ascii_lowercase());
+    let command = COMMANDS
+        .iter()
+        .find(|(command, _)| letters.clone().eq(command.bytes()));
+    command.map(|(_, function)| Function::from_name(function))
 }
 
 /// Whether a function gives a key a value.
@@ -67,7 +69,7 @@ pub(crate) fn adds(f: &Function) -> bool {
     matches!(f, Function::Add | Function::Increment | Function::Decrement)
 }
 
-/// An increment by 5 adds 5.
+/// Rewrites an increment or a decrement by an amount as an `add`.
 pub(super) fn add_steps(call: &mut Event, end: Option<&mut Event>) {
     let sum = match (&call.f, &call.value) {
         (Function::Increment, Some(Value::Int(by))) => Some(*by),
@@ -83,10 +85,11 @@ pub(super) fn add_steps(call: &mut Event, end: Option<&mut Event>) {
             end.value = Some(sum.clone());
         }
     }
-    (call.f, call.value) = (Function::Add, Some(sum));
+    call.f = Function::Add;
+    call.value = Some(sum);
 }
 
-/// Whether a function only looks, so that without its answer nothing is known, and nothing changed.
+/// Whether a function is read-only, so that a call without an answer can be left out.
 pub(crate) fn is_read(f: &Function) -> bool {
     match f {
         Function::Read | Function::Contains => true,
@@ -122,7 +125,7 @@ pub(crate) fn finds(f: &Function) -> bool {
     }
 }
 
-/// Whether "no such key" tells what a function found.
+/// Whether "no such key" is an answer to this function, and not a failure.
 pub(crate) fn looks_up(f: &Function) -> bool {
     finds(f) || removes(f) || matches!(f, Function::Cas | Function::Contains)
 }

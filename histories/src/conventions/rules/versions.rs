@@ -7,15 +7,15 @@ use crate::value::Value;
 
 /// Whether a call shows that values stand behind versions: a read asks for `[nil nil]`, or an
 /// update has `[nil v]`. To compare with nil is to create, and shows nothing.
-pub(super) fn shows_one(call: &Event) -> bool {
+pub(super) fn shows_versions(call: &Event) -> bool {
     match call.f {
-        Function::Read => is_open(call),
+        Function::Read => is_pair_of_nulls(call),
         Function::Cas => false,
         _ => has_no_version(call),
     }
 }
 
-/// Takes the version away. No model knows it.
+/// Replaces `[version value]` by the value, since no model has versions.
 pub(super) fn drop(event: &mut Event) {
     if let Some(Value::List(parts)) = &event.value
         && let [_, value] = &parts[..]
@@ -24,7 +24,7 @@ pub(super) fn drop(event: &mut Event) {
     }
 }
 
-fn is_open(event: &Event) -> bool {
+fn is_pair_of_nulls(event: &Event) -> bool {
     matches!(&event.value, Some(Value::List(parts)) if **parts == [Value::Null, Value::Null])
 }
 

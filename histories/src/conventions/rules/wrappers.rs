@@ -28,34 +28,40 @@ const NOTHING: [&str; 11] = [
     "Ok(None)",
 ];
 
-/// So many arguments and answers show what those of a file look like.
-const LOOKED_AT: usize = 64;
+/// How many arguments and answers of a file are sampled.
+const SAMPLES_MAX: usize = 64;
 
-/// So many places in a record are tried as the value.
+/// The limit on members of a structured answer that are tried as the value.
 const PATHS_MAX: usize = 8;
 
 /// The placeholder for the value in its wrapper, as in `Some(*)`.
 const VALUE: char = '*';
+
+/// The answer of a read, and its line.
+struct AnswerAt {
+    value: Value,
+    line: u32,
+}
 
 /// The shapes of a file's arguments and answers.
 #[derive(Default)]
 pub(crate) struct Shapes {
     writes_maps: bool,
     writes_lists: bool,
-    /// Whether any update appends, so that answers are meant to have more than one argument.
+    /// Whether any update appends, so that an answer may rightly contain several arguments.
     pub(crate) has_appends: bool,
     /// The first arguments, and the first answers other than null with their lines.
     arguments: Vec<Value>,
-    answers: Vec<(Value, u32)>,
+    answers: Vec<AnswerAt>,
     /// The stand-ins for null that were read, with their lines, and those that were written.
-    read: Vec<(Value, u32)>,
+    read: Vec<AnswerAt>,
     written: Vec<Value>,
     reads_null: bool,
 }
 
 fn stands_for_nothing(value: &Value) -> bool {
     match value {
-        Value::Str(text) => NOTHING.iter().any(|it| it.eq_ignore_ascii_case(text)),
+        Value::Str(text) => NOTHING.iter().any(|word| word.eq_ignore_ascii_case(text)),
         other => matches!(other, Value::Int(0 | -1)),
     }
 }
@@ -65,7 +71,7 @@ impl Shapes {
     pub(crate) fn see_argument(&mut self, value: &Value) {
         self.writes_maps |= matches!(value, Value::Map(_));
         self.writes_lists |= matches!(value, Value::List(_));
-        if self.arguments.len() < LOOKED_AT {
+        if self.arguments.len() < SAMPLES_MAX {
             self.arguments.push(value.clone());
         }
         if stands_for_nothing(value) && !self.written.contains(value) {
@@ -75,29 +81,38 @@ impl Shapes {
 
     pub(crate) fn see_answer(&mut self, value: &Value, line: u32) {
         self.reads_null |= *value == Value::Null;
-        if self.answers.len() < LOOKED_AT && *value != Value::Null {
-            self.answers.push((value.clone(), line));
+        if self.answers.len() < SAMPLES_MAX && *value != Value::Null {
+            self.answers.push(AnswerAt {
+                value: value.clone(),
+                line,
+            });
         }
-        if stands_for_nothing(value) && self.read.iter().all(|it| it.0 != *value) {
-            self.read.push((value.clone(), line));
+        if stands_for_nothing(value) && self.read.iter().all(|seen| seen.value != *value) {
+            self.read.push(AnswerAt {
+                value: value.clone(),
+                line,
+            });
         }
     }
 
-    /// The line of an answer that is a written text in Base64, if no answer is one as it stands.
+    /// The line of an answer that is a written string in Base64, unless any answer matches a write.
     pub(crate) fn encoded_answer(&self) -> Option<u32> {
-        let texts = self.arguments.iter().filter_map(|it| match it {
+        let texts = self.arguments.iter().filter_map(|argument| match argument {
             Value::Str(text) if !text.is_empty() => Some(Value::str(&base64(text))),
             _ => None,
         });
-        self.answers
+        if self
+            .answers
             .iter()
-            .all(|it| !self.arguments.contains(&it.0))
-            .then_some(())?;
+            .any(|seen| self.arguments.contains(&seen.value))
+        {
+            return None;
+        }
         let encoded: Vec<Value> = texts.collect();
         self.answers
             .iter()
-            .find(|it| encoded.contains(&it.0))
-            .map(|it| it.1)
+            .find(|seen| encoded.contains(&seen.value))
+            .map(|seen| seen.line)
     }
 
     pub(crate) fn writes_lists(&self) -> bool {
@@ -123,7 +138,10 @@ impl Shapes {
             Value::Map(_) if !self.writes_maps => paths(answer, holds_one),
             Value::List(_) if holds_one && !self.writes_lists => paths(answer, holds_one),
             Value::Str(text) if holds_one && !self.has_appends => {
-                let patterns = self.arguments.iter().filter_map(|it| pattern(text, it));
+                let patterns = self
+                    .arguments
+                    .iter()
+                    .filter_map(|argument| pattern(text, argument));
                 patterns.take(1).collect()
             }
             _ => Vec::new(),
@@ -132,16 +150,22 @@ impl Shapes {
 
     /// The first answer that is a word such as `MISS`, if it has the look of "no such key" or
     /// recurs, and none of the first updates wrote it.
-    fn unfamiliar_stand_in(&self) -> Option<&(Value, u32)> {
-        self.answers.iter().find(|(answer, _)| {
+    fn unfamiliar_stand_in(&self) -> Option<&AnswerAt> {
+        self.answers.iter().find(|AnswerAt { value: answer, .. }| {
             let Value::Str(word) = answer else {
                 return false;
             };
-            let recurs = || self.answers.iter().filter(|it| it.0 == *answer).count() > 1;
+            let recurs = || {
+                self.answers
+                    .iter()
+                    .filter(|seen| seen.value == *answer)
+                    .count()
+                    > 1
+            };
             !self.has_appends
                 && !stands_for_nothing(answer)
                 && !self.arguments.contains(answer)
-                && !word.contains(|it: char| it.is_ascii_digit())
+                && !word.contains(|letter: char| letter.is_ascii_digit())
                 && (is_blank(answer)
                     || Meaning::of_familiar(word) == Some(Meaning::Absent)
                     || recurs())
@@ -153,24 +177,28 @@ impl Shapes {
     /// one value, so that a list is no answer unless one was written.
     pub(super) fn conclude(&self, holds_one: bool, ledger: &mut Ledger) {
         // A text is wrapped in every answer or in none.
-        let is_written = |it: &(Value, u32)| self.arguments.contains(&it.0);
+        let is_written = |seen: &AnswerAt| self.arguments.contains(&seen.value);
         let has_plain = self.answers.iter().any(is_written);
-        let may_be_wrapped = |it: &&(Value, u32)| !(has_plain && matches!(it.0, Value::Str(_)));
+        let may_be_wrapped = |seen: &&AnswerAt| !(has_plain && matches!(seen.value, Value::Str(_)));
         // The answer for a missing key may lack the place of the value.
         let answers = self.answers.iter().filter(may_be_wrapped).rev();
-        let answers = answers.map(|it| (it, self.places(&it.0, holds_one)));
-        let (record, members) = answers.max_by_key(|it| it.1.len()).unzip();
+        let answers = answers.map(|seen| (seen, self.places(&seen.value, holds_one)));
+        let (record, members) = answers.max_by_key(|(_, places)| places.len()).unzip();
         let members = members.unwrap_or_default();
         let is_value = |name: &&Arc<str>| {
-            !name.contains(VALUE) && Named::of(name).is_some_and(|it| it.part == Part::Value)
+            !name.contains(VALUE) && Named::of(name).is_some_and(|named| named.part == Part::Value)
         };
         let named = members
             .iter()
             .filter(is_value)
-            .find(|it| it.starts_with(['v', 'V']));
+            .find(|name| name.starts_with(['v', 'V']));
         if let Some(member) = named {
             ledger.infer(Entry::Unwrap(Arc::clone(member)));
-        } else if let Some((answer, line)) = record {
+        } else if let Some(AnswerAt {
+            value: answer,
+            line,
+        }) = record
+        {
             let answer = crate::events::place::excerpt(&answer.to_string());
             for member in members {
                 let question = format!("the answer {answer} has the shape of no written value");
@@ -178,10 +206,16 @@ impl Shapes {
                 ledger.doubt(Doubt::new(Concern::Violation, *line, question, otherwise));
             }
         }
-        // A file that knows null for "nothing" means its other answers.
-        let unwritten = self.read.iter().filter(|it| !self.written.contains(&it.0));
+        // If reads can return null, no other answer is a stand-in for it.
+        if !holds_one || self.reads_null {
+            return;
+        }
+        let unwritten = self
+            .read
+            .iter()
+            .filter(|seen| !self.written.contains(&seen.value));
         let unwritten = unwritten.chain(self.unfamiliar_stand_in());
-        for (value, line) in unwritten.filter(|_| holds_one && !self.reads_null) {
+        for AnswerAt { value, line } in unwritten {
             let question = format!("the answer {value} is never written and may mean \"nothing\"");
             let otherwise = Entry::Absent(value.clone());
             ledger.doubt(Doubt::new(Concern::Violation, *line, question, otherwise));
@@ -192,8 +226,11 @@ impl Shapes {
 /// The members or positions in a record, such as `kvs.0.value`, the outer ones first. Lists inside
 /// it are opened only if `opens_lists`, since they may be the value.
 fn paths(record: &Value, opens_lists: bool) -> Vec<Arc<str>> {
-    let (mut found, mut at) = (vec![(String::new(), record)], 0);
-    while let Some((path, value)) = found.get(at).cloned().filter(|_| found.len() <= PATHS_MAX) {
+    let mut found = vec![(String::new(), record)];
+    let mut at = 0;
+    while found.len() <= PATHS_MAX
+        && let Some((path, value)) = found.get(at).cloned()
+    {
         let inner = |name: &str| match at {
             0 => name.to_owned(),
             _ => format!("{path}.{name}"),
@@ -201,20 +238,26 @@ fn paths(record: &Value, opens_lists: bool) -> Vec<Arc<str>> {
         match value {
             Value::Map(entries) => {
                 let members = entries.iter().take(PATHS_MAX);
-                found.extend(members.map(|it| (inner(it.0.trim_start_matches(':')), &it.1)));
+                found.extend(
+                    members.map(|(name, member)| (inner(name.trim_start_matches(':')), member)),
+                );
             }
             Value::List(items) if opens_lists => {
                 found.extend(
                     (0..4)
                         .zip(&items[..])
-                        .map(|it| (inner(&it.0.to_string()), it.1)),
+                        .map(|(index, element)| (inner(&index.to_string()), element)),
                 );
             }
             _ => {}
         }
         at += 1;
     }
-    found.into_iter().skip(1).map(|it| it.0.into()).collect()
+    found
+        .into_iter()
+        .skip(1)
+        .map(|(path, _)| path.into())
+        .collect()
 }
 
 /// The text of an answer with `*` in the place of a written value, if that stands in it as a word.
@@ -236,7 +279,7 @@ pub(super) fn inside(answer: &Value, place: &str) -> Option<Value> {
     if let (Value::Str(text), Some((before, after))) = (answer, place.split_once(VALUE)) {
         let inner = text
             .strip_prefix(before)
-            .and_then(|it| it.strip_suffix(after));
+            .and_then(|rest| rest.strip_suffix(after));
         return match inner {
             Some(inner) => Some(inner.parse().map_or_else(|_| Value::str(inner), Value::Int)),
             None => stands_for_nothing(answer).then_some(Value::Null),
@@ -244,8 +287,8 @@ pub(super) fn inside(answer: &Value, place: &str) -> Option<Value> {
     }
     let member = |value: &Value, name: &str| match value {
         Value::Map(entries) => {
-            let entry = entries.iter().find(|it| is_same_word(&it.0, name));
-            entry.map(|it| it.1.clone())
+            let entry = entries.iter().find(|(key, _)| is_same_word(key, name));
+            entry.map(|(_, value)| value.clone())
         }
         Value::List(items) => items.get(name.parse::<usize>().ok()?).cloned(),
         _ => None,
@@ -257,12 +300,12 @@ pub(super) fn inside(answer: &Value, place: &str) -> Option<Value> {
     let nested = || {
         place
             .split('.')
-            .try_fold(answer.clone(), |it, name| member(&it, name))
+            .try_fold(answer.clone(), |outer, name| member(&outer, name))
     };
     is_record.then(|| member(answer, place).or_else(nested).unwrap_or_default())
 }
 
-/// Puts the value itself into the completion of a read.
+/// Unwraps the answer of a read: takes its `member`, and turns the stand-in `absent` into null.
 pub(super) fn open(end: &mut Event, member: Option<&str>, absent: Option<&Value>) {
     if end.kind != Kind::Ok || !finds(&end.f) {
         return;
@@ -271,7 +314,7 @@ pub(super) fn open(end: &mut Event, member: Option<&str>, absent: Option<&Value>
         .value
         .as_ref()
         .zip(member)
-        .and_then(|it| inside(it.0, it.1));
+        .and_then(|(answer, place)| inside(answer, place));
     end.value = value.or(end.value.take());
     if absent.is_some() && end.value.as_ref() == absent {
         end.value = Some(Value::Null);
@@ -283,7 +326,7 @@ fn base64(text: &str) -> String {
     let groups = text.as_bytes().chunks(3).flat_map(|bytes| {
         let bits = bytes
             .iter()
-            .fold(0, |bits, it| bits << 8 | usize::from(*it))
+            .fold(0, |bits, byte| bits << 8 | usize::from(*byte))
             << (8 * (3 - bytes.len()));
         (0..4).map(move |at| {
             if at > bytes.len() {

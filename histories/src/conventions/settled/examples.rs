@@ -1,4 +1,4 @@
-//! One operation of each function in words, so that a person sees how a file was understood.
+//! One operation of each function in words, so that the user sees how a file was understood.
 
 use std::fmt::Write;
 use std::time::Duration;
@@ -11,19 +11,26 @@ use crate::events::event::{Event, Kind, Process};
 use crate::events::place::excerpt;
 use crate::value::Value;
 
-/// So many functions are shown.
+/// The limit on functions that get an example.
 const FUNCTIONS_MAX: usize = 12;
 
 /// The first operation of each function that completed, or else its first.
 pub(super) fn of(glance: &Glance, events: &Events) -> Vec<Example> {
-    let mut numbers: Vec<u32> = glance.functions.values().map(|it| it.example).collect();
+    let mut numbers: Vec<u32> = glance
+        .functions
+        .values()
+        .map(|calls| calls.example)
+        .collect();
     numbers.sort_unstable();
     let example = |number: u32| {
         let mut pair = events.packed.pair(number);
         events.rules.apply(number, &mut pair).ok()?;
-        let mut places: Vec<_> = pair.events().map(|it| it.place(|it| it.event)).collect();
+        let mut places: Vec<_> = pair
+            .events()
+            .map(|placed| placed.place(|columns| columns.event))
+            .collect();
         places.dedup();
-        let understood = in_words(&pair.call?.event, pair.end.as_ref().map(|it| &it.event));
+        let understood = in_words(&pair.call?.event, pair.end.as_ref().map(|end| &end.event));
         Some(Example { places, understood })
     };
     numbers
@@ -47,23 +54,21 @@ fn in_words(call: &Event, end: Option<&Event>) -> String {
     part(
         &mut text,
         "argument",
-        call.value.as_ref().filter(|it| **it != Value::Null),
+        call.value.as_ref().filter(|value| **value != Value::Null),
     );
-    for (word, time) in [(", from", call.time), (" to", end.and_then(|it| it.time))] {
+    for (word, time) in [(", from", call.time), (" to", end.and_then(|end| end.time))] {
         if let Some(time) = time {
             let _ = write!(text, "{word} {:?}", Duration::from_nanos(time));
         }
     }
-    match end.map(|it| (it.kind, it)) {
+    match end.map(|end| (end.kind, end)) {
         Some((Kind::Ok, end)) => {
             text += ": completed";
-            let is_told = |it: &&Value| is_read(&call.f) || Some(*it) != call.value.as_ref();
+            let is_told = |value: &&Value| is_read(&call.f) || Some(*value) != call.value.as_ref();
             let answer = end.result.as_ref().or(end.value.as_ref().filter(is_told));
-            part(
-                &mut text,
-                "answer",
-                answer.filter(|_| end.swapped.is_none()),
-            );
+            if end.swapped.is_none() {
+                part(&mut text, "answer", answer);
+            }
             part(&mut text, "swapped", end.swapped.map(Value::Bool).as_ref());
             part(&mut text, "found", end.actual.as_ref());
         }

@@ -15,15 +15,15 @@ use crate::value::Value;
 /// The steps of one transaction.
 #[derive(Default)]
 struct TransactionSteps {
-    /// Its first call and its last completion among the events.
+    /// The indices of the transaction's first call and last completion among the events.
     first: usize,
     last: Option<usize>,
     micros: Vec<Micro>,
     /// The outcome given by its commit or abort.
     closed: Option<Kind>,
-    /// Whether any step is open, or did not complete.
+    /// How many steps have a call but no completion.
     open: u64,
-    is_troubled: bool,
+    has_unsuccessful_step: bool,
 }
 
 /// The identity of a transaction. Each client may number its transactions separately.
@@ -47,19 +47,24 @@ pub(crate) fn join(
     let has_commits = all.iter().any(|rows| rows.closed == Some(Kind::Ok));
     let mut is_kept: Vec<bool> = recording.events.iter().map(is_nemesis).collect();
     for (number, rows) in (0..).zip(all) {
-        let is_whole = !has_commits && !rows.is_troubled && rows.open == 0;
+        let is_whole = !has_commits && !rows.has_unsuccessful_step && rows.open == 0;
         let unclosed = if is_whole { Kind::Ok } else { Kind::Info };
-        let process = match has_clients {
-            true => recording.events[rows.first].process.clone(),
-            false => Process::Client(number),
+        let process = if has_clients {
+            recording.events[rows.first].process.clone()
+        } else {
+            Process::Client(number)
         };
         let call = (rows.first, Kind::Invoke, Micro::encode_call(&rows.micros));
         let kind = rows.closed.unwrap_or(unclosed);
         let end = rows.last.map(|at| (at, kind, Micro::encode(&rows.micros)));
         for (at, kind, value) in [call].into_iter().chain(end) {
             let event = &mut recording.events[at];
-            (event.process, event.kind, event.f) = (process.clone(), kind, Function::Txn);
-            (event.key, event.value, event.result) = (None, Some(value), None);
+            event.process = process.clone();
+            event.kind = kind;
+            event.f = Function::Txn;
+            event.key = None;
+            event.value = Some(value);
+            event.result = None;
             is_kept[at] = !rows.micros.is_empty();
         }
     }
@@ -83,7 +88,8 @@ fn gather(
     field: &str,
     has_clients: bool,
 ) -> Result<Vec<TransactionSteps>, ReadError> {
-    let (mut all, mut numbers) = (Vec::<TransactionSteps>::new(), FxHashMap::default());
+    let mut all = Vec::<TransactionSteps>::new();
+    let mut numbers = FxHashMap::default();
     let mut open: FxHashMap<&Process, (usize, &Event)> = FxHashMap::default();
     let events = recording.events.iter().enumerate();
     for (at, event) in events.filter(|(_, event)| !is_nemesis(event)) {
@@ -104,7 +110,8 @@ fn gather(
                     place: recording.place(at, |columns| columns.f),
                     problem: ReadProblem::NoStep(call.f.name().into()),
                 })?;
-            (all[number].last, all[number].open) = (Some(at), all[number].open - 1);
+            all[number].last = Some(at);
+            all[number].open -= 1;
         }
     }
     for (number, call) in open.into_values() {
@@ -114,7 +121,7 @@ fn gather(
 }
 
 impl TransactionSteps {
-    /// Takes a step; `None` if it is none.
+    /// Adds a step. Returns `None` if the call's function cannot be part of a transaction.
     fn take(&mut self, call: &Event, end: Option<&Event>) -> Option<()> {
         let kind = end.map_or(Kind::Info, |end| end.kind);
         let verb = match call.f.name() {
@@ -131,7 +138,7 @@ impl TransactionSteps {
             "put" | "set" => Verb::Write,
             word => Verb::from_name(word).filter(|verb| *verb != Verb::Select)?,
         };
-        self.is_troubled |= kind != Kind::Ok;
+        self.has_unsuccessful_step |= kind != Kind::Ok;
         let value = match (verb.reads(), end) {
             (true, Some(end)) if kind == Kind::Ok => end.value.as_ref().or(end.result.as_ref()),
             (true, _) => return Some(()),
@@ -140,7 +147,7 @@ impl TransactionSteps {
         if kind == Kind::Fail {
             self.closed.get_or_insert(Kind::Fail);
         }
-        let [key, value] = [call.key.as_ref(), value].map(|it| it.cloned().unwrap_or_default());
+        let [key, value] = [call.key.as_ref(), value].map(|part| part.cloned().unwrap_or_default());
         self.micros.push(Micro::new(verb, key, value));
         Some(())
     }

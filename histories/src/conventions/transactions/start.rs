@@ -14,14 +14,19 @@ use crate::value::Value;
 /// starts from its rows. They become the header's first values. An `init` that did not complete
 /// before the other transactions began stays a transaction of inserts.
 pub(super) fn take_first_rows(recording: &mut Recording) {
-    if recording.events.iter().all(|it| it.f.name() != "init") {
+    if recording
+        .events
+        .iter()
+        .all(|event| event.f.name() != "init")
+    {
         return;
     }
     let mut is_kept = vec![true; recording.events.len()];
-    let (mut first_values, mut open) = (FirstValues::new(), FxHashMap::default());
+    let mut first_values = FirstValues::new();
+    let mut open = FxHashMap::default();
     let mut begun = FxHashSet::default();
     let events = recording.events.iter_mut().enumerate();
-    for (at, event) in events.filter(|it| !is_nemesis(it.1)) {
+    for (at, event) in events.filter(|(_, event)| !is_nemesis(event)) {
         match event.f.name() {
             // Jepsen polls with these until the rows are everywhere, and does not judge them.
             "await-init" => is_kept[at] = false,
@@ -34,7 +39,8 @@ pub(super) fn take_first_rows(recording: &mut Recording) {
                     && begun.insert(database.clone())
                     && event.kind == Kind::Ok
                 {
-                    (is_kept[call], is_kept[at]) = (false, false);
+                    is_kept[call] = false;
+                    is_kept[at] = false;
                     first_values.extend(rows.into_iter().map(|(key, value)| match &database {
                         Some(database) => (Value::list([database.clone(), key]), value),
                         None => (key, value),
@@ -58,13 +64,14 @@ fn as_inserts(event: &mut Event) -> Option<Vec<(Value, Value)>> {
     if let Some(Value::List(pair)) = event.value.clone()
         && let [database, rows @ Value::Map(_)] = &pair[..]
     {
-        (event.key, event.value) = (Some(database.clone()), Some(rows.clone()));
+        event.key = Some(database.clone());
+        event.value = Some(rows.clone());
     }
     let rows = rows_of(
         event
             .value
             .as_ref()
-            .filter(|it| matches!(it, Value::Map(_)))?,
+            .filter(|value| matches!(value, Value::Map(_)))?,
     )?;
     let inserts = rows.iter().cloned();
     let inserts = inserts.map(|(key, value)| Micro::new(Verb::Insert, key, value));
@@ -75,10 +82,14 @@ fn as_inserts(event: &mut Event) -> Option<Vec<(Value, Value)>> {
 /// A process of an excerpt may start with a completion. Its call is put before all other events,
 /// which orders it after none. A completion that does not say what was called is left out.
 pub(crate) fn restore_calls(recording: &mut Recording) {
-    let time = recording.events.first().and_then(|it| it.time);
+    let time = recording.events.first().and_then(|event| event.time);
     let used: FxHashSet<u64> = recording.events.iter().map(|event| event.index).collect();
-    let (mut unused, mut met) = ((0..).filter(|it| !used.contains(it)), FxHashSet::default());
-    let (mut calls, mut is_kept) = (Vec::new(), vec![true; recording.events.len()]);
+    let mut unused = (0..).filter(|index| !used.contains(index));
+    let mut met = FxHashSet::default();
+    let mut calls = Vec::new();
+    let mut lines = Vec::new();
+    let mut columns = Vec::new();
+    let mut is_kept = vec![true; recording.events.len()];
     for (at, end) in recording.events.iter().enumerate() {
         if !end.is_of_client() || !met.insert(&end.process) || end.kind == Kind::Invoke {
             continue;
@@ -90,7 +101,7 @@ pub(crate) fn restore_calls(recording: &mut Recording) {
                 continue;
             }
             (_, Some(told)) => {
-                Some(Micro::decode(told).map_or(told.clone(), |it| Micro::encode_call(&it)))
+                Some(Micro::decode(told).map_or(told.clone(), |micros| Micro::encode_call(&micros)))
             }
         };
         let call = Event {
@@ -100,12 +111,12 @@ pub(crate) fn restore_calls(recording: &mut Recording) {
             value,
             ..Event::new(end.process.clone(), Kind::Invoke, end.f.clone())
         };
-        calls.push((call, recording.lines[at], recording.columns[at]));
+        calls.push(call);
+        lines.push(recording.lines[at]);
+        columns.push(recording.columns[at]);
     }
     keep_events(recording, &is_kept);
-    recording.lines.splice(0..0, calls.iter().map(|it| it.1));
-    recording.columns.splice(0..0, calls.iter().map(|it| it.2));
-    recording
-        .events
-        .splice(0..0, calls.into_iter().map(|it| it.0));
+    recording.lines.splice(0..0, lines);
+    recording.columns.splice(0..0, columns);
+    recording.events.splice(0..0, calls);
 }

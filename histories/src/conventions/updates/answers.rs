@@ -62,7 +62,7 @@ impl ClauseInference<'_> {
         };
         if fits_model {
             let question = format!("{name:?} is not read here, and may be the answer of an update");
-            self.doubt(Concern::Pass, (Clause::Answer, name), first.line, question);
+            self.doubt(Concern::Pass, Clause::Answer, name, first.line, question);
         } else if !is_set && let Some(update) = first_out_of_order(&updates, self.clock_error) {
             let question = format!(
                 "{name:?} may be the position of an element, and {} is not behind the earlier ones",
@@ -86,7 +86,7 @@ impl ClauseInference<'_> {
             self.clauses.tell_found = true;
             self.clauses.are_bits = false;
             self.clauses.echoes_on_success = replies.silent.is_none();
-            self.clauses.silence_refuses[1] = false;
+            self.clauses.silence_refuses_update = false;
             return;
         }
         let echoes = |update: &Sampled| update.call.value.as_ref() == Some(&update.value);
@@ -96,7 +96,7 @@ impl ClauseInference<'_> {
                 .get(&(update.call.key.clone(), update.value.clone()))
                 == Some(&true)
         };
-        // A revision is a written number by chance, so only a text puts a pass in doubt.
+        // A revision may equal a written number by chance, so only a string puts a pass in doubt.
         let is_text = |update: &&Sampled| matches!(update.value, Value::Str(_));
         let of_others = updates
             .iter()
@@ -124,7 +124,7 @@ impl ClauseInference<'_> {
             if let Some(Sampled { value, line, .. }) = update {
                 let question =
                     format!("the answer {value} may be the value that this update found");
-                self.doubt(concern, (Clause::Previous, &name), *line, question);
+                self.doubt(concern, Clause::Previous, &name, *line, question);
             }
         }
     }

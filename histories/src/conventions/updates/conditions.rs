@@ -29,10 +29,10 @@ fn is_expression(condition: &Value) -> bool {
         Value::Str(text) => {
             let operator = text
                 .split_once([':', '(', ' '])
-                .map(|it| it.0.to_lowercase());
+                .map(|(operator, _)| operator.to_lowercase());
             // An etag in Base64 ends in `=`.
             text.trim_end_matches('=').contains(['=', '<', '>'])
-                || operator.is_some_and(|it| lists(OPERATORS, &it))
+                || operator.is_some_and(|operator| lists(OPERATORS, &operator))
         }
         Value::Map(members) => !members.is_empty(),
         _ => false,
@@ -40,16 +40,18 @@ fn is_expression(condition: &Value) -> bool {
 }
 
 impl ClauseInference<'_> {
-    /// Doubts a field that is read as no clause, and may be a condition.
+    /// Forbids a pass if an unread field may be a condition that a successful update violated.
     pub(super) fn doubt_condition(
         &mut self,
-        (name, usage, role): (&Arc<str>, &Usage, Role),
+        name: &Arc<str>,
+        usage: &Usage,
+        role: Role,
         samples: &[Sampled],
     ) {
         let is_condition = matches!(role, Role::OtherCondition | Role::Named(Clause::Expected));
-        // Every write would tell the version that it made.
+        // A resulting version would be on every write. One that only some have may be a condition.
         let is_optional = usage.writes < self.updates.completed;
-        let creates = |it: &&Sampled| match (&it.value, role) {
+        let creates = |update: &&Sampled| match (&update.value, role) {
             (Value::Str(word), Role::Options) => lists(CREATING_MODES, &word.to_lowercase()),
             // Where plain writes lack the field, the version 0 is that of an absent key.
             (Value::Int(0), Role::OtherCondition) => {
@@ -61,8 +63,8 @@ impl ClauseInference<'_> {
             }
             _ => false,
         };
-        let holds_once = |it: &&Sampled| match (&it.value, role) {
-            _ if creates(it) => true,
+        let holds_once = |update: &&Sampled| match (&update.value, role) {
+            _ if creates(update) => true,
             (Value::Bool(_), _) => false,
             (value, _) if is_blank(value) => false,
             _ if is_condition => !ends_in(name, IF_PRESENT),
@@ -71,27 +73,30 @@ impl ClauseInference<'_> {
         let succeeded = samples
             .iter()
             .filter(|update| self.has_succeeded(&update.call, update.end.as_ref()));
-        let unread = (succeeded.clone()).find(|it| is_condition && is_expression(&it.value));
+        let unread =
+            (succeeded.clone()).find(|update| is_condition && is_expression(&update.value));
         let creations = succeeded
             .clone()
-            .filter(|it| writes(&it.call.f))
+            .filter(|update| writes(&update.call.f))
             .filter(creates);
         let unread = unread.or_else(|| self.first_on_written_key(creations.collect()));
         let mut seen = FxHashSet::default();
-        let mut versions = succeeded.filter(|it| writes(&it.call.f)).filter(holds_once);
-        let second = versions.find(|it| !seen.insert((&it.call.key, &it.value)));
+        let mut versions = succeeded
+            .filter(|update| writes(&update.call.f))
+            .filter(holds_once);
+        let second = versions.find(|update| !seen.insert((&update.call.key, &update.value)));
         // A key that was removed may count its versions anew.
-        let second = second.filter(|it| !self.is_removed(it.call.key.as_ref()));
+        let second = second.filter(|update| !self.is_removed(update.call.key.as_ref()));
         let (update, question) = match (unread, second) {
-            (Some(it), _) => (
-                it,
-                format!("this update succeeded with {name:?} as {}", it.value),
+            (Some(update), _) => (
+                update,
+                format!("this update succeeded with {name:?} as {}", update.value),
             ),
-            (_, Some(it)) => (
-                it,
+            (_, Some(update)) => (
+                update,
                 format!(
                     "a second update succeeded although {name:?} is {} again",
-                    it.value
+                    update.value
                 ),
             ),
             _ => return,
@@ -132,7 +137,10 @@ impl ClauseInference<'_> {
     }
 
     pub(super) fn has_succeeded(&self, call: &Event, end: Option<&Event>) -> bool {
-        let omits_no = self.updates.conditional.omit_no(self.updates.has_thanks);
+        let omits_no = self
+            .updates
+            .conditional
+            .omit_no(self.updates.has_plain_acks);
         end.is_some_and(|end| {
             let answer = reply(call, end, &self.clauses.answers);
             answer.map_or(!omits_no, |answer| {
@@ -143,8 +151,11 @@ impl ClauseInference<'_> {
 
     /// The first of these updates whose key had been written before, and is never removed.
     fn first_on_written_key<'s>(&self, updates: Vec<&'s Sampled>) -> Option<&'s Sampled> {
-        updates.first()?;
-        let (mut written, mut removed) = (FxHashMap::default(), FxHashSet::default());
+        if updates.is_empty() {
+            return None;
+        }
+        let mut written = FxHashMap::default();
+        let mut removed = FxHashSet::default();
         let mut see = |_, pair: &Pair| match (pair.of_client(), &pair.end) {
             (Some((call, _)), _) if removes(&call.f) => removed.extend([call.key.clone()]),
             (Some((call, _)), Some(end)) if writes(&call.f) && end.event.kind == Kind::Ok => {
@@ -154,10 +165,11 @@ impl ClauseInference<'_> {
             }
             _ => {}
         };
-        self.rules.look(self.packed, &mut see).ok()?;
-        updates.into_iter().find(|it| {
-            let first = written.get(&it.call.key);
-            first.is_some_and(|at| *at < (it.call.time, it.line)) && !removed.contains(&it.call.key)
+        self.rules.for_each_pair(self.packed, &mut see).ok()?;
+        updates.into_iter().find(|update| {
+            let first = written.get(&update.call.key);
+            first.is_some_and(|at| *at < (update.call.time, update.line))
+                && !removed.contains(&update.call.key)
         })
     }
 
@@ -166,8 +178,8 @@ impl ClauseInference<'_> {
         let mut see = |_, pair: &Pair| {
             is_removed |= pair
                 .of_client()
-                .is_some_and(|it| removes(&it.0.f) && it.0.key.as_ref() == key);
+                .is_some_and(|(call, _)| removes(&call.f) && call.key.as_ref() == key);
         };
-        self.rules.look(self.packed, &mut see).is_ok() && is_removed
+        self.rules.for_each_pair(self.packed, &mut see).is_ok() && is_removed
     }
 }

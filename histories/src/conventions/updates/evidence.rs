@@ -20,7 +20,7 @@ pub(super) struct Sampled {
     pub(super) line: u32,
 }
 
-/// The writes, in the whole file, to the keys and values of some samples.
+/// What the whole file writes, for comparison with the sampled values of a field.
 #[derive(Default)]
 pub(super) struct Written {
     /// For each key and value that a sample has, whether an update writes it.
@@ -34,27 +34,29 @@ pub(super) struct Written {
 }
 
 /// Whether a function replaces the value of a key.
-pub(super) fn is_of_value(f: &Function) -> bool {
+pub(super) fn replaces_value(f: &Function) -> bool {
     writes(f) || removes(f)
 }
 
 pub(super) fn ends_in(name: &str, list: &str) -> bool {
-    words(name).last().is_some_and(|it| lists(list, it))
+    words(name).last().is_some_and(|word| lists(list, word))
 }
 
 /// How the values that writes and removals have in a field compare with those that were written.
 pub(super) struct Evidence {
-    /// How many there are, how many were written, and how many repeat their own argument.
+    /// How many values were sampled.
     count: usize,
+    /// How many sampled values were written to their key.
     written: usize,
+    /// How many sampled values repeat the argument of their own update.
     echoes: usize,
     pub(super) are_bits: bool,
     pub(super) are_texts: bool,
-    /// Whether they are of a type that is written.
+    /// Whether all sampled values are of a type that the file writes.
     pub(super) are_alike: bool,
-    /// Whether they vary, and yet one recurs, as no revision does.
+    /// Whether the values vary and one repeats on its key, which a revision never does.
     pub(super) recur: bool,
-    /// Whether some writes lack one, and no more than may have replaced nothing.
+    /// Whether some writes lack the field, and few enough that they may have found the key absent.
     pub(super) has_firsts: bool,
     pub(super) zeros: Vec<Value>,
     pub(super) functions: Vec<Function>,
@@ -67,30 +69,38 @@ impl Evidence {
         written: &Written,
         updates: &Updates,
     ) -> Self {
-        let is_written = |it: &&Sampled| {
-            written.values.get(&(it.call.key.clone(), it.value.clone())) == Some(&true)
+        let is_written = |sample: &&Sampled| {
+            written
+                .values
+                .get(&(sample.call.key.clone(), sample.value.clone()))
+                == Some(&true)
         };
-        let all = samples.iter().filter(|it| is_of_value(&it.call.f));
+        let all = samples
+            .iter()
+            .filter(|sample| replaces_value(&sample.call.f));
         let (zeros, samples): (Vec<&Sampled>, Vec<&Sampled>) =
-            all.partition(|it| is_blank(&it.value));
+            all.partition(|sample| is_blank(&sample.value));
         // Where every write has the field, 0 stands for none.
         let lacking = updates.writes.saturating_sub(usage.writes);
         let zeros = zeros
             .iter()
             .copied()
-            .filter(|it| lacking > 0 && is_written(it));
+            .filter(|sample| lacking > 0 && is_written(sample));
         let samples: Vec<&Sampled> = samples.into_iter().chain(zeros.clone()).collect();
-        let different: FxHashSet<&Value> = samples.iter().map(|it| &it.value).collect();
-        let of_keys: FxHashSet<_> = samples.iter().map(|it| (&it.call.key, &it.value)).collect();
-        let is_text = |it: &&Value| matches!(it, Value::Str(_));
-        let is_alike = |it: &&Value| {
-            if is_text(it) {
+        let different: FxHashSet<&Value> = samples.iter().map(|sample| &sample.value).collect();
+        let of_keys: FxHashSet<_> = samples
+            .iter()
+            .map(|sample| (&sample.call.key, &sample.value))
+            .collect();
+        let is_text = |value: &&Value| matches!(value, Value::Str(_));
+        let is_alike = |value: &&Value| {
+            if is_text(value) {
                 written.has_texts
             } else {
-                written.has_others && !matches!(it, Value::Bool(_))
+                written.has_others && !matches!(value, Value::Bool(_))
             }
         };
-        let functions: FxHashSet<&Function> = samples.iter().map(|it| &it.call.f).collect();
+        let functions: FxHashSet<&Function> = samples.iter().map(|sample| &sample.call.f).collect();
         let mut plain = usage.writes;
         if usage.role == Role::Answers {
             plain = plain.saturating_sub(updates.conditional_answers);
@@ -101,17 +111,17 @@ impl Evidence {
             written: samples.iter().copied().filter(is_written).count(),
             echoes: samples
                 .iter()
-                .filter(|it| it.call.value.as_ref() == Some(&it.value))
+                .filter(|sample| sample.call.value.as_ref() == Some(&sample.value))
                 .count(),
             are_bits: different
                 .iter()
-                .all(|it| matches!(it, Value::Bool(_) | Value::Int(0 | 1))),
+                .all(|value| matches!(value, Value::Bool(_) | Value::Int(0 | 1))),
             are_texts: different.iter().all(is_text),
             are_alike: !different.is_empty() && different.iter().all(is_alike),
             recur: different.len() > 1 && of_keys.len() < samples.len(),
             has_firsts: (1..=2 * written.firsts).contains(&silent),
             zeros: zeros
-                .map(|it| it.value.clone())
+                .map(|sample| sample.value.clone())
                 .collect::<FxHashSet<_>>()
                 .into_iter()
                 .collect(),
@@ -119,7 +129,7 @@ impl Evidence {
         }
     }
 
-    /// Whether so many in a hundred were written, and most not by their own update.
+    /// Whether at least `percent` of the samples are written values, and at most half are echoes.
     pub(super) fn are_values(&self, percent: usize) -> bool {
         self.count > 0
             && 100 * self.written >= percent * self.count

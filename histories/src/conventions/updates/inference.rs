@@ -8,8 +8,8 @@ use std::sync::Arc;
 use rustc_hash::FxHashSet;
 
 use super::conditions::names_version;
-use super::evidence::{Evidence, Sampled, Written, ends_in, is_of_value};
-use super::{Replies, Updates};
+use super::evidence::{Evidence, Sampled, Written, ends_in, replaces_value};
+use super::{Denial, Replies, Updates};
 use crate::account::ledger::Ledger;
 use crate::account::unread::may_name_answer;
 use crate::account::words::{OFFSETS, PRESENCE, TOKENS, VERSION_MATCHES};
@@ -42,14 +42,22 @@ pub(in crate::conventions) struct ClauseInference<'a> {
     pub(in crate::conventions) starts_filled: bool,
 }
 
+/// A field that may be a clause, with its values on the first updates.
+struct SampledField<'a> {
+    name: &'a Arc<str>,
+    usage: &'a Usage,
+    role: Role,
+    samples: Vec<Sampled>,
+}
+
 impl ClauseInference<'_> {
-    /// The clauses. It takes one look at all operations if a field of updates may hold values.
+    /// Infers the clauses. This takes a pass over all operations if a field may hold values.
     pub(in crate::conventions) fn infer(mut self, extras: &Extras) -> Result<Clauses, ReadError> {
         self.clauses.answers = extras.answer();
         let mut fields = Vec::new();
         for (name, usage) in extras
             .usages()
-            .filter(|it| !matches!(&**it.0, PUT_IF_ABSENT | GET_AND_SET))
+            .filter(|&(name, _)| !matches!(&**name, PUT_IF_ABSENT | GET_AND_SET))
         {
             let role = match self.ledger.told.clause_of(name) {
                 Some(clause) => Role::Told(clause),
@@ -58,8 +66,8 @@ impl ClauseInference<'_> {
                 }
                 None => usage.role,
             };
-            let describes = |(_, it): &(u32, Value)| {
-                matches!(it, Value::Map(_)) && *previous_within(name, it) != Value::Null
+            let describes = |(_, value): &(u32, Value)| {
+                matches!(value, Value::Map(_)) && *previous_within(name, value) != Value::Null
             };
             if !self.updates.has_maps && usage.samples.iter().any(describes) {
                 self.clauses.descriptions.push(Arc::clone(name));
@@ -67,12 +75,13 @@ impl ClauseInference<'_> {
             let is_about_updates =
                 (may_name_answer(name) || names_version(name)) && !usage.is_on_reads;
             if role != Role::None || is_about_updates || names_answer(name) {
-                fields.push((
+                let samples = self.sampled(name, usage, &usage.samples)?;
+                fields.push(SampledField {
                     name,
                     usage,
                     role,
-                    self.sampled(name, usage, &usage.samples)?,
-                ));
+                    samples,
+                });
             }
         }
         let may_hold_values = |role| {
@@ -83,12 +92,18 @@ impl ClauseInference<'_> {
         };
         let of_values = fields
             .iter()
-            .filter(|it| may_hold_values(it.2))
-            .flat_map(|it| &it.3);
-        let written = self.written(of_values.filter(|it| is_of_value(&it.call.f)))?;
+            .filter(|field| may_hold_values(field.role))
+            .flat_map(|field| &field.samples);
+        let written = self.written(of_values.filter(|sample| replaces_value(&sample.call.f)))?;
         let mut conditional = Vec::new();
-        for (name, usage, role, mut samples) in fields {
-            // What a conditional write was told says nothing about the answers of plain ones.
+        for SampledField {
+            name,
+            usage,
+            role,
+            mut samples,
+        } in fields
+        {
+            // The answers of conditional writes are no evidence about those of plain writes.
             if usage.role == Role::Answers && !usage.holds_previous {
                 conditional.extend(samples.extract_if(.., |update| {
                     writes(&update.call.f)
@@ -99,7 +114,7 @@ impl ClauseInference<'_> {
                             .any(|event| extras.has_condition(event))
                 }));
             }
-            self.field((name, usage, role), &samples, &written);
+            self.infer_field(name, usage, role, &samples, &written);
             self.doubt_nulls(name, usage)?;
             if self.clauses.other_conditions.contains(name) {
                 self.doubt_versions(name, extras)?;
@@ -118,10 +133,11 @@ impl ClauseInference<'_> {
     ) -> Result<Vec<Sampled>, ReadError> {
         let mut samples = Vec::new();
         for (number, value) in values {
-            let opened = self
-                .rules
-                .unwrapped(value)
-                .filter(|_| usage.role == Role::Answers);
+            let opened = if usage.role == Role::Answers {
+                self.rules.unwrapped(value)
+            } else {
+                None
+            };
             let value = opened.as_ref().unwrap_or(value);
             let mut pair = self.packed.pair(*number);
             self.rules.apply(*number, &mut pair)?;
@@ -132,7 +148,7 @@ impl ClauseInference<'_> {
             else {
                 continue;
             };
-            let end = end.map(|it| it.event).filter(|it| it.kind == Kind::Ok);
+            let end = end.map(|end| end.event).filter(|end| end.kind == Kind::Ok);
             samples.push(Sampled {
                 value: self.clauses.described(name, value).canonical(),
                 line: call.line,
@@ -150,12 +166,12 @@ impl ClauseInference<'_> {
         let mut written = Written::default();
         written
             .values
-            .extend(samples.map(|it| ((it.call.key.clone(), it.value.clone()), false)));
+            .extend(samples.map(|sample| ((sample.call.key.clone(), sample.value.clone()), false)));
         if !self.clauses.compares || written.values.is_empty() {
             return Ok(written);
         }
         let mut keys = FxHashSet::default();
-        self.rules.look(self.packed, &mut |_, pair| {
+        self.rules.for_each_pair(self.packed, &mut |_, pair| {
             let Some((call, end)) = pair.of_client() else {
                 return;
             };
@@ -165,7 +181,8 @@ impl ClauseInference<'_> {
                 u64::from(removes(&call.f) || (writes(&call.f) && keys.insert(call.key.clone())));
             let value = match (&call.f, &call.value) {
                 (Function::Cas, Some(Value::List(pair))) => pair.last(),
-                (f, value) => value.as_ref().filter(|_| writes(f)),
+                (f, value) if writes(f) => value.as_ref(),
+                _ => None,
             };
             let Some(value) = value else { return };
             written.has_texts |= matches!(value, Value::Str(_));
@@ -180,16 +197,19 @@ impl ClauseInference<'_> {
         Ok(written)
     }
 
-    fn field(
+    fn infer_field(
         &mut self,
-        (name, usage, role): (&Arc<str>, &Usage, Role),
+        name: &Arc<str>,
+        usage: &Usage,
+        role: Role,
         samples: &[Sampled],
         written: &Written,
     ) {
-        let Some(line) = samples.first().map(|it| it.line) else {
-            return if usage.says_if_absent {
-                self.read(Clause::IfAbsent, name);
-            };
+        let Some(line) = samples.first().map(|sample| sample.line) else {
+            if usage.says_if_absent {
+                self.adopt_clause(Clause::IfAbsent, name);
+            }
+            return;
         };
         let evidence = Evidence::of(samples, usage, written, self.updates);
         let clause = match role {
@@ -198,7 +218,7 @@ impl ClauseInference<'_> {
             Role::Named(Clause::Expiry) => {
                 let question =
                     format!("with {name:?}, a key or a lock may expire, and no model has that");
-                return self.doubt(Concern::Violation, (Clause::Expiry, name), line, question);
+                return self.doubt(Concern::Violation, Clause::Expiry, name, line, question);
             }
             Role::Named(Clause::Answer) if are_tokens(samples) => Some(Clause::Answer),
             Role::Named(clause @ (Clause::Expected | Clause::Previous))
@@ -210,7 +230,7 @@ impl ClauseInference<'_> {
                 if evidence.are_values(100)
                     && evidence.has_firsts
                     && !evidence.are_bits
-                    && !self.updates.has_thanks =>
+                    && !self.updates.has_plain_acks =>
             {
                 Some(Clause::Previous)
             }
@@ -218,35 +238,39 @@ impl ClauseInference<'_> {
         };
         let is_settled =
             |clause| role != Role::Told(clause) && self.ledger.told.clause(clause).is_some();
-        match clause.filter(|it| !is_settled(*it)) {
+        match clause.filter(|clause| !is_settled(*clause)) {
             Some(clause) => {
-                self.read(clause, name);
+                self.adopt_clause(clause, name);
                 self.clauses.zeros.extend(evidence.zeros);
                 self.clauses.removals_tell_values |=
                     usage.role == Role::Answers && evidence.functions.iter().any(removes);
                 if clause == Clause::Previous
                     && evidence.has_firsts
-                    && !(usage.role == Role::Answers && self.updates.has_thanks)
+                    && !(usage.role == Role::Answers && self.updates.has_plain_acks)
                 {
                     self.clauses.tell_previous.extend(evidence.functions);
-                    // In etcd's second API it is a condition, which a plain write lacks.
+                    // In etcd's v2 API, `prevValue` is a condition, which a plain write lacks.
                     if role != Role::Told(clause) && words(name) == ["prev", "value"] {
                         let question = format!("{name:?} may be the value that an update expects");
-                        self.doubt(Concern::Violation, (Clause::Expected, name), line, question);
+                        self.doubt(Concern::Violation, Clause::Expected, name, line, question);
                     }
                 }
             }
-            None => self.doubt_field((name, usage, role), samples, &evidence),
+            None => self.doubt_field(name, usage, role, samples, &evidence),
         }
     }
 
-    fn read(&mut self, clause: Clause, name: &Arc<str>) {
+    fn adopt_clause(&mut self, clause: Clause, name: &Arc<str>) {
         self.clauses.fields.push((clause, Arc::clone(name)));
-        let names = self.clauses.fields.iter().filter(|it| it.0 == clause);
+        let names = self
+            .clauses
+            .fields
+            .iter()
+            .filter(|(other, _)| *other == clause);
         if self.ledger.told.clause(clause).is_none() {
             self.ledger.account.reading.set(Entry::Updates(
                 clause,
-                names.map(|it| Arc::clone(&it.1)).collect(),
+                names.map(|(_, field)| Arc::clone(field)).collect(),
             ));
         }
     }
@@ -254,7 +278,8 @@ impl ClauseInference<'_> {
     pub(super) fn doubt(
         &mut self,
         concern: Concern,
-        (clause, name): (Clause, &Arc<str>),
+        clause: Clause,
+        name: &Arc<str>,
         line: u32,
         question: String,
     ) {
@@ -271,7 +296,9 @@ impl ClauseInference<'_> {
     /// Doubts a pass that a field which is not read may change.
     fn doubt_field(
         &mut self,
-        (name, usage, role): (&Arc<str>, &Usage, Role),
+        name: &Arc<str>,
+        usage: &Usage,
+        role: Role,
         samples: &[Sampled],
         evidence: &Evidence,
     ) {
@@ -290,7 +317,7 @@ impl ClauseInference<'_> {
         let clause = match role {
             Role::None if may_be_answers(name, samples, usage.is_on_reads) => Some(Clause::Answer),
             _ if usage.is_on_reads => None,
-            // Versions are written values by chance.
+            // A version may equal a written value by chance.
             Role::None | Role::OtherCondition if !may_name_answer(name) => None,
             Role::OtherCondition if evidence.are_values(75) && !ends_in(name, VERSION_MATCHES) => {
                 Some(Clause::Expected)
@@ -302,7 +329,7 @@ impl ClauseInference<'_> {
             Role::None if evidence.are_texts && is_told_apart && evidence.are_values(50) => {
                 Some(Clause::Expected)
             }
-            // Small numbers are written ones by chance.
+            // Small numbers may equal written values by chance, so all of them have to match.
             Role::None if !evidence.are_bits && evidence.has_firsts && evidence.are_values(100) => {
                 Some(Clause::Expected)
             }
@@ -316,7 +343,8 @@ impl ClauseInference<'_> {
             };
             self.doubt(
                 Concern::Pass,
-                (clause, name),
+                clause,
+                name,
                 line,
                 format!("{name:?} is not read here, and may be {what}"),
             );
@@ -326,21 +354,25 @@ impl ClauseInference<'_> {
         }
         let is_told = self.ledger.told.clause(Clause::Expected).is_some();
         if clause.is_none() && !usage.is_on_reads && !is_told {
-            self.doubt_condition((name, usage, role), samples);
+            self.doubt_condition(name, usage, role, samples);
         }
     }
 
     /// Doubts a violation if conditional updates lack an answer, and have a flag that is not read.
     fn doubt_flag(&mut self, name: &Arc<str>, samples: &[Sampled]) {
-        let may_tell = |it: &Sampled| {
-            let replies = if it.call.f == Function::Cas {
+        let may_tell = |sample: &Sampled| {
+            let replies = if sample.call.f == Function::Cas {
                 &self.updates.comparisons
             } else {
                 &self.updates.conditional
             };
-            replies.silent.is_some() && truth(&it.value).is_some()
+            replies.silent.is_some() && truth(&sample.value).is_some()
         };
-        if samples.iter().all(may_tell) && samples.iter().any(|it| truth(&it.value) == Some(true)) {
+        if samples.iter().all(may_tell)
+            && samples
+                .iter()
+                .any(|sample| truth(&sample.value) == Some(true))
+        {
             let question = format!("the unread field {name:?} may say whether a condition held");
             let otherwise = Entry::Fields(Part::Swapped, vec![Arc::clone(name)], None);
             let doubt = Doubt::new(Concern::Violation, samples[0].line, question, otherwise);
@@ -354,23 +386,27 @@ impl ClauseInference<'_> {
         let Updates {
             comparisons,
             conditional,
-            has_thanks,
+            has_plain_acks,
             ..
         } = self.updates;
-        self.clauses.silence_refuses = [
-            self.silence(comparisons, false, has_field),
-            self.silence(conditional, *has_thanks, has_field),
-        ];
+        self.clauses.silence_refuses_cas = self.silence_refuses(comparisons, false, has_field);
+        self.clauses.silence_refuses_update =
+            self.silence_refuses(conditional, *has_plain_acks, has_field);
         self.clauses.are_bits = conditional.are_bits();
         self.clauses.tell_found = !self.clauses.are_bits
             && !conditional.has_yes
-            && !has_thanks
+            && !has_plain_acks
             && (conditional.has_expected || conditional.silent_if_absent.is_some());
         let name = &self.clauses.answers;
-        if self.clauses.fields.iter().any(|it| it.1 == *name) {
+        if self.clauses.fields.iter().any(|(_, field)| *field == *name) {
             return;
         }
-        for (answer, line, times) in &self.updates.denials {
+        for Denial {
+            answer,
+            line,
+            times,
+        } in &self.updates.denials
+        {
             let is_count = self.updates.has_one && !self.updates.has_more;
             // An answer that every write gets is a default of the recorder.
             if (*answer == Value::Int(0) && !is_count)
@@ -380,7 +416,7 @@ impl ClauseInference<'_> {
             }
             let entry =
                 |meaning| Entry::Outcome(format!("{name}={}", word_of(answer)).into(), meaning);
-            // If many writes have it and all take effect, it says whether their key is new.
+            // A frequent false or 0 may only say whether the key was new, and not mean failure.
             let is_usual =
                 truth(answer).is_some() && *times >= 3 && 5 * times >= self.updates.completed;
             let failed = (!is_usual).then_some((Concern::Pass, Meaning::Failed));
@@ -398,31 +434,38 @@ impl ClauseInference<'_> {
     }
 
     /// Whether a conditional update without an answer was refused, as where `false` is left out.
-    fn silence(&mut self, replies: &Replies, has_thanks: bool, has_field: bool) -> bool {
+    fn silence_refuses(
+        &mut self,
+        replies: &Replies,
+        has_plain_acks: bool,
+        has_field: bool,
+    ) -> bool {
         let flag = self
             .ledger
             .account
             .reading
             .fields(Part::Swapped)
             .and_then(<[_]>::first);
-        // Without a field for answers none is left out, and the outcome says it all.
+        // If the file has no field for answers, a missing answer means nothing.
         let has_field = has_field || flag.is_some();
         let word: Arc<str> = format!("{}=", flag.unwrap_or(&self.clauses.answers)).into();
         if let Some(meaning) = self.ledger.told_meaning(&word) {
             return meaning == Meaning::Refused;
         }
-        let refuses = replies.omit_no(has_thanks);
-        let (line, meanings) = match refuses {
-            true => (replies.silent, [Meaning::Completed, Meaning::Refused]),
-            false => (
-                replies
-                    .silent_if_absent
-                    .filter(|_| has_field && !replies.has_no && !replies.has_values),
+        let refuses = replies.omit_no(has_plain_acks);
+        let (line, meanings) = if refuses {
+            (replies.silent, [Meaning::Completed, Meaning::Refused])
+        } else if has_field && !replies.has_no && !replies.has_values {
+            (
+                replies.silent_if_absent,
                 [Meaning::Refused, Meaning::Completed],
-            ),
+            )
+        } else {
+            return false;
         };
         if let Some(line) = line {
-            let [otherwise, as_read] = meanings.map(|it| Entry::Outcome(Arc::clone(&word), it));
+            let [otherwise, as_read] =
+                meanings.map(|meaning| Entry::Outcome(Arc::clone(&word), meaning));
             let question =
                 "this update has a condition, and no answer says whether it held".to_owned();
             self.ledger.doubt(
@@ -443,35 +486,36 @@ fn names_answer(name: &str) -> bool {
 fn are_tokens(samples: &[Sampled]) -> bool {
     let mut locks = samples
         .iter()
-        .filter(|it| it.call.f == Function::Acquire && it.end.is_some())
+        .filter(|sample| sample.call.f == Function::Acquire && sample.end.is_some())
         .peekable();
-    locks.peek().is_some() && locks.all(|it| matches!(it.value, Value::Int(_)))
+    locks.peek().is_some() && locks.all(|sample| matches!(sample.value, Value::Int(_)))
 }
 
 /// Whether a field has the answers that locks, additions or removals lack.
 fn may_be_answers(name: &str, samples: &[Sampled], is_on_reads: bool) -> bool {
-    let lacks_answer = |it: &Sampled| {
-        it.end.as_ref().is_none_or(|end| {
-            end.result.is_none() && (end.value.is_none() || end.value == it.call.value)
+    let lacks_answer = |sample: &Sampled| {
+        sample.end.as_ref().is_none_or(|end| {
+            end.result.is_none() && (end.value.is_none() || end.value == sample.call.value)
         })
     };
-    let is_total =
-        |it: &Sampled| adds(&it.call.f) && matches!(it.value, Value::Int(_)) && lacks_answer(it);
+    let is_total = |sample: &Sampled| {
+        adds(&sample.call.f) && matches!(sample.value, Value::Int(_)) && lacks_answer(sample)
+    };
     // Where one struct serves all operations, `false` may be no more than its default.
-    let is_set = |it: &Sampled| {
-        removes(&it.call.f)
-            && lacks_answer(it)
-            && truth(&it.value).is_some_and(|it| it || !is_on_reads)
+    let is_set = |sample: &Sampled| {
+        removes(&sample.call.f)
+            && lacks_answer(sample)
+            && truth(&sample.value).is_some_and(|is_true| is_true || !is_on_reads)
     };
     // The epoch of a cluster also stands on the calls that got no lock.
     let is_of_cluster = !ends_in(name, "token")
-        && samples.iter().any(|it| {
-            it.call.f == Function::Acquire
-                && it
+        && samples.iter().any(|sample| {
+            sample.call.f == Function::Acquire
+                && sample
                     .end
                     .as_ref()
                     .is_none_or(|end| end.result == Some(Value::Bool(false)))
-                && !is_zero(&it.value)
+                && !is_zero(&sample.value)
         });
     (ends_in(name, TOKENS) && are_tokens(samples) && !is_of_cluster)
         || (ends_in(name, PRESENCE) && samples.iter().any(is_set))

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use rustc_hash::FxHashMap;
 
 use super::conditions::names_version;
-use super::evidence::is_of_value;
+use super::evidence::replaces_value;
 use super::inference::ClauseInference;
 use crate::conventions::extras::Extras;
 use crate::conventions::rules::clauses::field;
@@ -29,7 +29,8 @@ struct Versioned {
 }
 
 impl ClauseInference<'_> {
-    /// O(n log n), if a field shows the versions that `condition` expects.
+    /// Forbids a pass if an update succeeded with a stale version in the field `condition`. It
+    /// needs another field that shows the current versions. O(n log n).
     pub(super) fn doubt_versions(
         &mut self,
         condition: &Arc<str>,
@@ -45,7 +46,7 @@ impl ClauseInference<'_> {
             return Ok(());
         };
         let mut keys: FxHashMap<Option<Value>, Vec<Versioned>> = FxHashMap::default();
-        self.rules.look(self.packed, &mut |_, pair| {
+        self.rules.for_each_pair(self.packed, &mut |_, pair| {
             let (Some(call), Some(end)) = (&pair.call, &pair.end) else {
                 return;
             };
@@ -63,7 +64,7 @@ impl ClauseInference<'_> {
                         called: call.event.time.unwrap_or(call.line.into()),
                         returned: returned.saturating_add(self.clock_error.saturating_mul(2)),
                         line: call.line,
-                        has_updated: is_of_value(&call.event.f)
+                        has_updated: replaces_value(&call.event.f)
                             && self.has_succeeded(&call.event, Some(&end.event)),
                         expected: value(condition),
                         shown: value(version),
