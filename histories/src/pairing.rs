@@ -1,5 +1,4 @@
-//! From events to operations: pairs calls with what became of them, and checks that the model has
-//! the words for both.
+//! Pairs calls with their completions into operations, and checks both against the model.
 
 pub(crate) mod drains;
 pub(crate) mod errors;
@@ -12,7 +11,7 @@ use std::sync::Arc;
 use drains::Drains;
 
 use crate::events::event::{Answer, Call, Event, Kind, Process};
-use crate::events::place::{excerpt, index32};
+use crate::events::place::{Occurrences, excerpt, index32};
 use crate::events::recording::{Columns, Order, Recording, Warning};
 use crate::models::table::Model;
 use crate::operations::history::{Operation, Origin, Outcome, Position, RecordedHistory};
@@ -58,10 +57,14 @@ struct Pairing<'a> {
 /// Irregularities that do not keep a history from being judged.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Oddities {
-    fresh: Option<(u64, u32, u64)>,
-    named: Option<(Arc<str>, u32, u64)>,
-    differing: Option<(u32, u64)>,
-    unjudged: Option<(u32, u64)>,
+    fresh: Occurrences,
+    /// The first process that went on after an unknown outcome.
+    first_fresh: Option<u64>,
+    named: Occurrences,
+    /// The first named process that made a call.
+    first_named: Option<Arc<str>>,
+    differing: Occurrences,
+    unjudged: Occurrences,
 }
 
 impl<'a> Pairing<'a> {
@@ -82,7 +85,10 @@ impl<'a> Pairing<'a> {
 
     fn take(&mut self, index: usize) -> Result<(), HistoryError> {
         let event = &self.recording.events[index];
-        let time = event.time.filter(|_| self.recording.order == Order::Time);
+        let time = match self.recording.order {
+            Order::Time => event.time,
+            Order::Lines => None,
+        };
         if let Some(time) = time {
             self.ranks.time(time, &mut self.operations);
         }
@@ -116,7 +122,7 @@ impl<'a> Pairing<'a> {
             let line = self.recording.line(self.invocations[open as usize]);
             return Err(self.error(index, two_open_calls(process, line)));
         }
-        let input = self.complained(index, vocabulary::call(self.model, event))?;
+        let input = self.with_place(index, vocabulary::call(self.model, event))?;
         let operation = index32(self.operations.len());
         let caller = self.processes.call(process, operation);
         if caller.later {
@@ -162,16 +168,16 @@ impl<'a> Pairing<'a> {
             unused: asked.value.as_ref(),
             line: self.recording.line(self.invocations[open]),
         };
-        self.complained(index, same_call(self.model, event, process, &invocation))?;
+        self.with_place(index, same_call(self.model, event, process, &invocation))?;
         if event.kind == Kind::Ok && self.is_our_format(index, invocation.line) {
             let misplaced = vocabulary::misplaced(self.model, &invocation, event);
-            self.complained(index, misplaced.map_or(Ok(()), Err))?;
+            self.with_place(index, misplaced.map_or(Ok(()), Err))?;
         }
         let origin = self.origin(index);
         self.operations[open].end = Some(origin);
         let outcome = match event.kind {
             Kind::Invoke | Kind::Info => {
-                self.processes.lose(process);
+                self.processes.end_unknown(process);
                 return Ok(None);
             }
             Kind::Fail => Outcome::Failed,
@@ -182,9 +188,9 @@ impl<'a> Pairing<'a> {
         Ok(Some(RankStep::Return { operation }))
     }
 
-    /// Whether a completion stands in our own format, where every answer has its key. Only there
-    /// times order the lines, and each event has a line to itself: a table has an operation in one.
-    /// In what others write, an answer was put right before, as far as anybody can tell.
+    /// Whether a completion is in our own format, where each answer has a fixed field. Only there
+    /// are events both ordered by time and on lines of their own. The answers of foreign formats
+    /// have already been moved to the right fields.
     fn is_our_format(&self, completion: usize, called_on: u32) -> bool {
         self.recording.order == Order::Time && self.recording.line(completion) != called_on
     }
@@ -195,11 +201,18 @@ impl<'a> Pairing<'a> {
             self.oddities.value_differs(self.recording.line(index));
         }
         let tells = self.model.tells(&call.f, call.value.is_some());
-        let parts = [event.value.as_ref(), event.result.as_ref()];
-        if self.model != Model::Own && vocabulary::is_unjudged(tells, parts, event.swapped) {
+
+        if self.model != Model::Own
+            && vocabulary::is_unjudged(
+                tells,
+                event.value.as_ref(),
+                event.result.as_ref(),
+                event.swapped,
+            )
+        {
             self.oddities.answer_is_unjudged(self.recording.line(index));
         }
-        self.complained(index, vocabulary::answer(self.model, call, event))
+        self.with_place(index, vocabulary::answer(self.model, call, event))
     }
 
     fn finish(mut self) -> (RecordedHistory, Vec<Warning>) {
@@ -226,14 +239,14 @@ impl<'a> Pairing<'a> {
         }
     }
 
-    fn complained<T>(&self, index: usize, of: Result<T, Complaint>) -> Result<T, HistoryError> {
+    fn with_place<T>(&self, index: usize, of: Result<T, Complaint>) -> Result<T, HistoryError> {
         of.map_err(|complaint| self.error(index, complaint))
     }
 
-    fn error(&self, index: usize, (part, problem): Complaint) -> HistoryError {
+    fn error(&self, index: usize, complaint: Complaint) -> HistoryError {
         HistoryError {
-            place: self.recording.place(index, part),
-            problem,
+            place: self.recording.place(index, complaint.part),
+            problem: complaint.problem,
         }
     }
 }
@@ -259,45 +272,45 @@ impl Ranked for Vec<Operation<Call, Answer>> {
 impl Oddities {
     /// A process goes on after an unknown outcome.
     pub(crate) fn fresh_process(&mut self, process: u64, line: u32) {
-        self.fresh.get_or_insert((process, line, 0)).2 += 1;
+        self.first_fresh.get_or_insert(process);
+        self.fresh.note(line);
     }
 
-    /// An event of something with a name. A nemesis only takes note of what it did; a process that
-    /// calls may be meant for a client.
+    /// Notes an event of a named process. One that calls may have been meant as a client.
     pub(crate) fn named(&mut self, name: &Arc<str>, kind: Kind, line: u32) {
         if kind == Kind::Invoke {
-            let first = || (Arc::clone(name), line, 0);
-            self.named.get_or_insert_with(first).2 += 1;
+            self.first_named.get_or_insert_with(|| Arc::clone(name));
+            self.named.note(line);
         }
     }
 
     /// A completion does not repeat its invocation's value.
     pub(crate) fn value_differs(&mut self, line: u32) {
-        self.differing.get_or_insert((line, 0)).1 += 1;
+        self.differing.note(line);
     }
 
     /// A completion has an answer that the model does not judge.
     pub(crate) fn answer_is_unjudged(&mut self, line: u32) {
-        self.unjudged.get_or_insert((line, 0)).1 += 1;
+        self.unjudged.note(line);
     }
 
     pub(crate) fn warnings(self) -> Vec<Warning> {
-        let fresh = self
-            .fresh
-            .map(|(process, line, times)| Warning::FreshProcess {
-                process,
-                line,
-                times,
-            });
-        let named =
-            self.named
-                .map(|(name, line, times)| Warning::NamedCaller { name, line, times });
+        let fresh = self.first_fresh.map(|process| Warning::FreshProcess {
+            process,
+            line: self.fresh.line,
+            times: self.fresh.times,
+        });
+        let named = self.first_named.map(|name| Warning::NamedCaller {
+            name,
+            line: self.named.line,
+            times: self.named.times,
+        });
         let differing = self
             .differing
-            .map(|(line, times)| Warning::ValueDiffers { line, times });
+            .warning(|line, times| Warning::ValueDiffers { line, times });
         let unjudged = self
             .unjudged
-            .map(|(line, times)| Warning::AnswersUnjudged { line, times });
+            .warning(|line, times| Warning::AnswersUnjudged { line, times });
         [fresh, named, differing, unjudged]
             .into_iter()
             .flatten()
@@ -305,16 +318,16 @@ impl Oddities {
     }
 }
 
-/// A process calls while its call on that line is open.
+/// The error for a process that calls while its call on `line` is open.
 pub(crate) fn two_open_calls(process: u64, line: u32) -> Complaint {
     let problem = HistoryProblem::TwoOpenCalls { process, line };
-    (|columns| columns.process, problem)
+    Complaint::at(|columns| columns.process, problem)
 }
 
-/// A process returns from nothing.
+/// The error for a completion whose process has no open call.
 pub(crate) fn return_without_call(process: u64) -> Complaint {
     let problem = HistoryProblem::ReturnWithoutCall { process };
-    (|columns| columns.process, problem)
+    Complaint::at(|columns| columns.process, problem)
 }
 
 /// A completion must name its invocation's function, and may repeat its key.
@@ -331,7 +344,7 @@ pub(crate) fn same_call(
             line: invocation.line,
             called: excerpt(&called),
         };
-        Err((part, problem))
+        Err(Complaint::at(part, problem))
     };
     if event.f != *invocation.f && model.function(&event.f) != model.function(invocation.f) {
         return other(
@@ -341,8 +354,8 @@ pub(crate) fn same_call(
         );
     }
     let called = invocation.call.key.as_ref();
-    match vocabulary::key(event).filter(|_| event.kind == Kind::Ok) {
-        Some(key) if Some(&key) != called => {
+    match vocabulary::key(event) {
+        Some(key) if event.kind == Kind::Ok && Some(&key) != called => {
             let called = called.map_or("no key".to_owned(), |key| format!("key {key}"));
             other(|columns| columns.key, format!("key {key}"), called)
         }

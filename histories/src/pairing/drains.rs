@@ -7,9 +7,9 @@
 //! would miss a queue that is out of order. That the queue was empty in the end it does not say:
 //! another client may have enqueued, and most drains stop at the first error.
 //!
-//! Of a drain that never returned it is unknown how many it took: no more than was enqueued,
-//! perhaps, and not certainly dequeued. Dequeues that may happen at any time from their call on can
-//! do what later ones can, so those of the first such drain speak for all.
+//! A drain that never returned may have taken every element that was possibly enqueued and not
+//! certainly dequeued, so it becomes that many dequeues of unknown outcome. These may take effect
+//! at any later time, so only the first such drain of each queue needs them.
 //!
 //! This is done where events are paired, so that every format knows it, while the recording, and
 //! what it is converted to, keep the drain as it is.
@@ -25,24 +25,24 @@ use crate::value::Value;
 
 type Op = Operation<Call, Answer>;
 
-/// The drains of a history until all of it is known, by number among its operations; they rise.
-/// Until then each is an operation whose answer is the list of what it took.
+/// The ascending numbers of the operations that are drains. Until they are expanded, each is one
+/// operation whose answer lists the elements that it took.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Drains(Vec<u32>);
 
 impl Drains {
-    /// The next operation drains a queue.
+    /// Notes that this operation is a drain.
     pub(crate) fn note(&mut self, operation: u32) {
         self.0.push(operation);
     }
 
-    /// Whether there are none.
+    /// Whether the history has no drains.
     pub(crate) fn is_empty(&self) -> bool {
         self.0.is_empty()
     }
 
-    /// The operations with dequeues for drains. Queues begin as `initial`; `indices` are those of
-    /// all events, since what is told of an operation names it by its own. O(n log n).
+    /// Replaces each drain by dequeues. Queues begin as `initial`. `indices` are those of all
+    /// events, so that the new events can get unused ones. O(n log n).
     pub(crate) fn unfold(
         &self,
         operations: Vec<Op>,
@@ -60,7 +60,9 @@ impl Drains {
         for (number, mut operation) in operations.into_iter().enumerate() {
             operation.called = places.moved(operation.called);
             operation.returned = operation.returned.map(|at| places.moved(at));
-            operation.after = operation.after.and_then(|it| unfolded.last[it as usize]);
+            operation.after = operation
+                .after
+                .and_then(|earlier| unfolded.last[earlier as usize]);
             match drains.next_if(|(drain, _)| **drain as usize == number) {
                 None => unfolded.push(operation),
                 Some((_, taken)) => unfolded.drain(&operation, taken),
@@ -69,8 +71,8 @@ impl Drains {
         unfolded.operations
     }
 
-    /// The same of a history in columns that so many events made. Operation by operation: which
-    /// process drains has a queue that fits a test, and not ten million operations.
+    /// Like [`Drains::unfold`], for a compact history of `events` events. It expands all
+    /// operations, which is affordable because histories with drains are small.
     pub(crate) fn unfold_columns(
         &self,
         history: &CompactHistory,
@@ -78,8 +80,8 @@ impl Drains {
         events: u32,
     ) -> CompactHistory {
         let runs = history.origins.index_runs(events);
-        let indices = runs.flat_map(|(start, end, index)| {
-            (0..u64::from(end - start)).map(move |further| index.wrapping_add(further))
+        let indices = runs.flat_map(|(run, index)| {
+            (0..u64::from(run.end - run.start)).map(move |further| index.wrapping_add(further))
         });
         let operations = history.expand().into_operations();
         let unfolded = self.unfold(operations, initial, indices);
@@ -88,13 +90,14 @@ impl Drains {
         CompactHistory::of(history.model(), &unfolded)
     }
 
-    /// How many dequeues each drain is.
+    /// How many dequeues each drain becomes.
     fn taken(&self, operations: &[Op], initial: Option<&Value>) -> Vec<u32> {
         let drains = self.0.iter().map(|&drain| &operations[drain as usize]);
         let is_unknown = |op: &Op| op.outcome == Outcome::Unknown;
-        let mut left = match drains.clone().any(is_unknown) {
-            true => self.left(operations, initial),
-            false => FxHashMap::default(),
+        let mut left = if drains.clone().any(is_unknown) {
+            self.left(operations, initial)
+        } else {
+            FxHashMap::default()
         };
         let taken = |drain: &Op| match &drain.outcome {
             Outcome::Completed(answer) => elements(answer.value.as_ref()).len(),
@@ -114,40 +117,42 @@ impl Drains {
             let (values, side) = match &operation.outcome {
                 Outcome::Failed => continue,
                 _ if operation.input.f == Function::Enqueue => {
-                    (operation.input.value.iter().collect(), CAME)
+                    (operation.input.value.iter().collect(), ENQUEUED)
                 }
-                Outcome::Completed(answer) if drains => (elements(answer.value.as_ref()), WENT),
+                Outcome::Completed(answer) if drains => (elements(answer.value.as_ref()), DEQUEUED),
                 Outcome::Completed(answer) => (
                     answer
                         .value
                         .iter()
-                        .filter(|it| **it != Value::Null)
+                        .filter(|value| **value != Value::Null)
                         .collect(),
-                    WENT,
+                    DEQUEUED,
                 ),
-                Outcome::Unknown => (Vec::new(), WENT),
+                Outcome::Unknown => (Vec::new(), DEQUEUED),
             };
             let copies = queues.entry(&operation.input.key).or_insert_with(|| {
                 let mut copies = FxHashMap::default();
-                count(&mut copies, elements(initial), CAME);
+                count(&mut copies, elements(initial), ENQUEUED);
                 copies
             });
             count(copies, values, side);
         }
         let left = |copies: Copies| {
             let taken = |&[came, went]: &[usize; 2]| if came == 0 { went } else { went.min(came) };
-            let came: usize = copies.values().map(|it| it[CAME]).sum();
+            let came: usize = copies.values().map(|counts| counts[ENQUEUED]).sum();
             came.saturating_sub(copies.values().map(taken).sum())
         };
         let queues = queues.into_iter();
-        queues.map(|(key, it)| (key.clone(), left(it))).collect()
+        queues
+            .map(|(key, copies)| (key.clone(), left(copies)))
+            .collect()
     }
 }
 
 /// How often each value came into a queue, and how often it went.
 type Copies = FxHashMap<Value, [usize; 2]>;
-const CAME: usize = 0;
-const WENT: usize = 1;
+const ENQUEUED: usize = 0;
+const DEQUEUED: usize = 1;
 
 fn count(copies: &mut Copies, values: Vec<&Value>, side: usize) {
     for value in values {
@@ -162,24 +167,34 @@ fn elements(list: Option<&Value>) -> Vec<&Value> {
         _ => &[],
     };
     let items = items.iter();
-    items.filter(|item| **item != Value::Null).collect()
+    items.filter(|element| **element != Value::Null).collect()
 }
 
-/// Where events go to make room for the calls and returns of dequeues.
-struct Places(Vec<(Position, u32)>);
+/// Shifts the positions of events to make room for the calls and returns of the new dequeues.
+struct Places(Vec<Widening>);
+
+/// The call or the return of a drain, and how far the events after it move.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct Widening {
+    place: Position,
+    room: u32,
+}
 
 impl Places {
     fn of(operations: &[Op], drains: &[u32], taken: &[u32]) -> Self {
-        let mut wider: Vec<(Position, u32)> = Vec::new();
+        let mut wider: Vec<Widening> = Vec::new();
         for (&drain, taken) in drains.iter().zip(taken) {
             let drain = &operations[drain as usize];
             let places = [Some(drain.called), drain.returned];
             let places = places.into_iter().flatten();
-            wider.extend(places.map(|place| (place, taken.saturating_sub(1))));
+            wider.extend(places.map(|place| Widening {
+                place,
+                room: taken.saturating_sub(1),
+            }));
         }
         wider.sort_unstable();
         let mut sum: u32 = 0;
-        for (_, room) in &mut wider {
+        for Widening { room, .. } in &mut wider {
             sum = sum.checked_add(*room).expect(TOO_MANY);
             *room = sum;
         }
@@ -187,8 +202,8 @@ impl Places {
     }
 
     fn moved(&self, place: Position) -> Position {
-        let before = self.0.partition_point(|&(wider, _)| wider < place);
-        let room = before.checked_sub(1).map_or(0, |last| self.0[last].1);
+        let before = self.0.partition_point(|widening| widening.place < place);
+        let room = before.checked_sub(1).map_or(0, |last| self.0[last].room);
         place.checked_add(room).expect(TOO_MANY)
     }
 }
@@ -197,7 +212,7 @@ const TOO_MANY: &str = "a history holds at most 2^32 events";
 
 struct Unfolded {
     operations: Vec<Op>,
-    /// For each operation before, the last one that it became, or that came before it.
+    /// For each original operation, the new one that an `after` link to it must point to.
     last: Vec<Option<u32>>,
     unused: u64,
 }
@@ -209,7 +224,8 @@ impl Unfolded {
     }
 
     fn drain(&mut self, drain: &Op, taken: u32) {
-        let (mut after, first) = (drain.after, self.operations.len());
+        let mut after = drain.after;
+        let first = self.operations.len();
         let mut found = match &drain.outcome {
             Outcome::Completed(answer) => elements(answer.value.as_ref()),
             Outcome::Failed | Outcome::Unknown => Vec::new(),
@@ -229,8 +245,8 @@ impl Unfolded {
                     ..drain.input.clone()
                 },
                 called: drain.called + place,
-                // The last first: so no reader that looks at a part of the events sees one that is
-                // open, and comes after one that is not.
+                // The dequeues return in reverse order, so that no prefix of the events has an open
+                // dequeue that is linked after one which has returned.
                 returned: drain.returned.map(|at| at + (taken - 1 - place)),
                 after,
                 call: self.named(drain.call, place),
@@ -238,7 +254,7 @@ impl Unfolded {
                 process: drain.process,
                 outcome,
             };
-            // Of those that may never happen, none waits for another.
+            // A dequeue of unknown outcome may never happen, so nothing is linked after it.
             if matches!(dequeue.outcome, Outcome::Completed(_)) {
                 after = Some(index32(first) + place);
             }
@@ -247,7 +263,7 @@ impl Unfolded {
         self.last.push(after);
     }
 
-    /// An event of a drain as that of one of its dequeues. The first keeps the index.
+    /// The origin of an event of a drain's dequeue. Only the first dequeue keeps the drain's index.
     fn named(&mut self, event: Origin, place: u32) -> Origin {
         if place == 0 {
             return event;
@@ -258,7 +274,7 @@ impl Unfolded {
     }
 }
 
-/// A number that no event has for its index, nor any of the next 2^33.
+/// The start of a range of 2^33 indices that no event uses.
 fn first_unused(indices: impl Iterator<Item = u64>) -> u64 {
     const ROOM: u64 = 1 << 33;
     let mut indices: Vec<u64> = indices.collect();

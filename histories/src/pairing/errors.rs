@@ -28,7 +28,7 @@ pub enum HistoryProblem {
         /// The functions that the model has.
         known: Box<str>,
     },
-    /// A call on a map that does not say where.
+    /// A call on a map that names no key.
     #[error("{f} on a kv needs a \"key\"")]
     MissingKey {
         /// The function.
@@ -84,7 +84,7 @@ pub enum HistoryProblem {
         /// The event as it should be, in JSON.
         right: Box<str>,
     },
-    /// A comparison that matched, and found what it was not looking for.
+    /// A compare-and-set that swapped, but reports an actual value other than the expected one.
     #[error("{f} says that it swapped, but the \"actual\" value that it found was {found}")]
     SwappedFromAnother {
         /// The function.
@@ -103,7 +103,7 @@ pub enum HistoryProblem {
         /// The answer.
         found: Box<str>,
     },
-    /// A completion of nothing.
+    /// A completion whose process has no open call.
     #[error("process {process} returns without a call")]
     ReturnWithoutCall {
         /// The process.
@@ -123,7 +123,7 @@ pub enum HistoryProblem {
         /// The time.
         time: u64,
     },
-    /// A completion of something else.
+    /// A completion with another function or key than its call.
     #[error("process {process} returns from {returned}, but its call on line {line} was {called}")]
     OtherCall {
         /// The process.

@@ -24,12 +24,12 @@ pub struct OnlinePairing {
     model: Model,
     /// Events of one time, and those without a time among them.
     tied: Vec<PlacedEvent>,
-    /// Events without a time that follow them; they are among them if their time comes again.
+    /// Events without a time after `tied`. They join it if another event with its time follows.
     untimed: Vec<PlacedEvent>,
     /// The time of the events that were passed on last.
     passed: Option<u64>,
     clients: FxHashMap<u64, LiveProcess>,
-    /// Processes, and operations, so far.
+    /// How many process numbers have been given out.
     processes: u64,
     operations: u64,
 }
@@ -39,27 +39,27 @@ pub struct OnlinePairing {
 pub enum Paired {
     /// An operation is called.
     Call {
-        /// Its number among the operations.
+        /// The operation's number among the operations.
         operation: u64,
-        /// The process: a number of our own, for one that goes on after an unknown outcome counts
-        /// as another. Of a mutex it does not, and the number is that of the file.
+        /// The process, numbered anew because it counts as another one after an unknown outcome.
+        /// With a mutex or transactions it keeps the number that it has in the file.
         process: u64,
         /// The call that is made.
         call: Call,
         /// Operations that the process completes at the time of this call, and calls before it.
         after: Vec<u64>,
-        /// Where it stands.
+        /// The event's place in the file.
         origin: Origin,
     },
     /// An operation ends.
     End {
-        /// Its number.
+        /// The operation's number.
         operation: u64,
         /// The call that was made.
         call: Call,
         /// The call's outcome.
         outcome: Outcome<Answer>,
-        /// Where it stands.
+        /// The event's place in the file.
         origin: Origin,
     },
 }
@@ -86,7 +86,7 @@ struct Open {
 }
 
 impl OnlinePairing {
-    /// Nothing yet, of a model.
+    /// Starts to pair a history of this model.
     pub fn new(model: Model) -> Self {
         OnlinePairing {
             model,
@@ -126,7 +126,10 @@ impl OnlinePairing {
             (Some(time), tie) => {
                 if tie.is_none() && self.passed == Some(time) {
                     let problem = HistoryProblem::LateTie { time };
-                    return Err(error(&event, (|columns| columns.event, problem)));
+                    return Err(error(
+                        &event,
+                        Complaint::at(|columns| columns.event, problem),
+                    ));
                 }
                 self.flush(out)?;
                 self.tied.push(event);
@@ -135,7 +138,7 @@ impl OnlinePairing {
         }
     }
 
-    /// Takes all events so far as if none of their time could follow. One that does is an error.
+    /// Passes on all waiting events. A further event with the same time is then an error.
     ///
     /// # Errors
     /// As for [`OnlinePairing::push`].
@@ -257,7 +260,9 @@ impl OnlinePairing {
             }
             Kind::Fail => Outcome::Failed,
             Kind::Ok => {
-                client.completed.extend(tied.then_some(open.operation));
+                if tied {
+                    client.completed.push(open.operation);
+                }
                 let answer = vocabulary::answer(self.model, &open.call, event);
                 Outcome::Completed(answer.map_err(|wrong| error(placed, wrong))?)
             }
@@ -279,7 +284,8 @@ fn origin(placed: &PlacedEvent) -> Origin {
     }
 }
 
-fn error(placed: &PlacedEvent, (part, problem): Complaint) -> HistoryError {
+fn error(placed: &PlacedEvent, complaint: Complaint) -> HistoryError {
+    let Complaint { part, problem } = complaint;
     let column = match part(&placed.columns) {
         0 => placed.columns.event,
         column => column,

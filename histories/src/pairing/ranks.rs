@@ -31,27 +31,34 @@ pub(crate) trait Ranked {
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Ranks {
     next: Position,
-    /// The time of the present run.
+    /// The time of the current run of simultaneous events.
     now: Option<u64>,
     /// How much later than its time a return ranks.
     slack: u64,
-    /// Operations whose returns have no rank yet, each with the last time that it does not precede.
-    returns: VecDeque<(u64, u32)>,
+    returns: VecDeque<UnrankedReturn>,
     /// Events without a time behind the last one of the present run.
     waiting: Vec<RankStep>,
 }
 
-/// A step in the life of an operation.
+/// A return that has no rank yet.
+#[derive(Clone, Debug)]
+struct UnrankedReturn {
+    /// The latest time at which a call is still concurrent with this return.
+    due: u64,
+    operation: u32,
+}
+
+/// The call or the return of an operation.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum RankStep {
-    /// It is called by a process whose last operation that happened is `completed`.
+    /// An operation is called.
     Call {
         /// The operation.
         operation: u32,
-        /// The last one before.
+        /// The last operation that the same process completed.
         completed: Option<u32>,
     },
-    /// It returns.
+    /// An operation returns.
     Return {
         /// The operation.
         operation: u32,
@@ -74,7 +81,7 @@ impl Ranks {
             // An event without a time may have been as early as the last one, or as late as this.
             self.now = Some(time);
             for step in std::mem::take(&mut self.waiting) {
-                self.within(step, ranked);
+                self.add_to_run(step, ranked);
             }
             self.rank_returns(|due| due < time, ranked);
         } else {
@@ -83,37 +90,37 @@ impl Ranks {
         }
     }
 
-    /// The next step.
+    /// Takes the next call or return. `timed` says whether its event has a time.
     pub(crate) fn take(&mut self, step: RankStep, timed: bool, ranked: &mut impl Ranked) {
         match self.now {
-            Some(_) if timed => self.within(step, ranked),
+            Some(_) if timed => self.add_to_run(step, ranked),
             Some(_) => self.waiting.push(step),
-            None => self.alone(step, ranked),
+            None => self.rank_alone(step, ranked),
         }
     }
 
-    /// Ends the present run. Nothing waits any more.
+    /// Ends the current run of simultaneous events, and ranks all events that still wait.
     pub(crate) fn finish(&mut self, ranked: &mut impl Ranked) {
         if self.slack > 0 {
             self.time(self.now.unwrap_or(0), ranked);
         }
         self.rank_returns(|_| true, ranked);
         for step in std::mem::take(&mut self.waiting) {
-            self.alone(step, ranked);
+            self.rank_alone(step, ranked);
         }
         self.now = None;
     }
 
-    fn alone(&mut self, step: RankStep, ranked: &mut impl Ranked) {
-        self.within(step, ranked);
+    fn rank_alone(&mut self, step: RankStep, ranked: &mut impl Ranked) {
+        self.add_to_run(step, ranked);
         self.rank_returns(|_| true, ranked);
     }
 
-    fn within(&mut self, step: RankStep, ranked: &mut impl Ranked) {
+    fn add_to_run(&mut self, step: RankStep, ranked: &mut impl Ranked) {
         match step {
             RankStep::Return { operation } => {
                 let due = self.now.unwrap_or(0).saturating_add(self.slack);
-                self.returns.push_back((due, operation));
+                self.returns.push_back(UnrankedReturn { due, operation });
             }
             RankStep::Call {
                 operation,
@@ -122,7 +129,7 @@ impl Ranks {
                 let position = self.step();
                 ranked.set_called(operation, position);
                 // A return that has no rank yet will get a later one than this call.
-                if let Some(earlier) = completed.filter(|&it| !ranked.has_returned(it)) {
+                if let Some(earlier) = completed.filter(|&earlier| !ranked.has_returned(earlier)) {
                     ranked.link(operation, earlier);
                 }
             }
@@ -130,7 +137,9 @@ impl Ranks {
     }
 
     fn rank_returns(&mut self, is_past: impl Fn(u64) -> bool, ranked: &mut impl Ranked) {
-        while let Some((_, operation)) = self.returns.pop_front_if(|it| is_past(it.0)) {
+        while let Some(UnrankedReturn { operation, .. }) =
+            self.returns.pop_front_if(|unranked| is_past(unranked.due))
+        {
             let position = self.step();
             ranked.set_returned(operation, position);
         }

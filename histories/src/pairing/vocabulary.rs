@@ -17,17 +17,27 @@ use crate::value::Value;
 pub(crate) use misplaced::{is_unjudged, misplaced};
 
 /// A problem, and the part of the event that has it.
-pub(crate) type Complaint = (fn(&Columns) -> u32, HistoryProblem);
+pub(crate) struct Complaint {
+    /// Selects the column of the faulty part.
+    pub(crate) part: fn(&Columns) -> u32,
+    pub(crate) problem: HistoryProblem,
+}
+
+impl Complaint {
+    pub(crate) fn at(part: fn(&Columns) -> u32, problem: HistoryProblem) -> Self {
+        Complaint { part, problem }
+    }
+}
 
 /// The invocation that a completion must match.
 pub(crate) struct Invocation<'a> {
-    /// The word that called.
+    /// The function as the invocation spells it, before synonyms are resolved.
     pub(crate) f: &'a Function,
     /// The call that it made.
     pub(crate) call: &'a Call,
     /// A value that the invocation has though the function takes none.
     pub(crate) unused: Option<&'a Value>,
-    /// Where it stands.
+    /// The line of the invocation.
     pub(crate) line: u32,
 }
 
@@ -52,10 +62,10 @@ pub(crate) fn call(model: Model, event: &Event) -> Result<Call, Complaint> {
     }
     let f = model
         .function(&event.f)
-        .ok_or_else(|| (AT_F, unknown(model, &event.f)))?;
+        .ok_or_else(|| Complaint::at(AT_F, unknown(model, &event.f)))?;
     let key = key(event);
     if key.is_none() && model.row().needs_key {
-        return Err((AT_F, HistoryProblem::MissingKey { f }));
+        return Err(Complaint::at(AT_F, HistoryProblem::MissingKey { f }));
     }
     let value = argument(model, &f, event)?;
     let f = match f {
@@ -99,7 +109,7 @@ fn argument(model: Model, f: &Function, event: &Event) -> Result<Option<Value>, 
     }
 }
 
-/// A number of steps by so much each.
+/// Multiplies a count by the step `by`; `None` if it is not an integer or the product overflows.
 pub(crate) fn steps(number: &Value, by: i64) -> Option<Value> {
     match number {
         Value::Int(number) => number.checked_mul(by).map(Value::Int),
@@ -118,7 +128,10 @@ pub(crate) fn answer(model: Model, call: &Call, event: &Event) -> Result<Answer,
         Tells::Value(shape) => {
             let value = needed(f, "value", event.value.as_ref())?;
             if !shape.admits(&value) {
-                return Err((AT_VALUE, wrong_answer(f, "value", shape, &value)));
+                return Err(Complaint::at(
+                    AT_VALUE,
+                    wrong_answer(f, "value", shape, &value),
+                ));
             }
             Ok(Answer {
                 value: Some(value),
@@ -130,9 +143,10 @@ pub(crate) fn answer(model: Model, call: &Call, event: &Event) -> Result<Answer,
             ..Answer::default()
         }),
         Tells::Result(shape) => match told(event.result.as_ref()) {
-            Some(told) if !shape.admits(&told) => {
-                Err((AT_RESULT, wrong_answer(f, "result", shape, &told)))
-            }
+            Some(told) if !shape.admits(&told) => Err(Complaint::at(
+                AT_RESULT,
+                wrong_answer(f, "result", shape, &told),
+            )),
             result => Ok(Answer {
                 result,
                 ..Answer::default()
@@ -166,15 +180,15 @@ fn comparison(call: &Call, event: &Event) -> Result<Answer, Complaint> {
         Some(Value::List(pair)) => pair.first(),
         _ => None,
     };
-    let another = told(event.actual.as_ref()).filter(|it| Some(it) != expected);
-    if let (true, Some(another)) = (swapped, another) {
+    let another = told(event.actual.as_ref()).filter(|actual| Some(actual) != expected);
+    if swapped && let Some(another) = another {
         let problem = HistoryProblem::SwappedFromAnother {
             f: call.f.clone(),
             found: excerpt(&another),
         };
-        return Err((AT_F, problem));
+        return Err(Complaint::at(AT_F, problem));
     }
-    let actual = event.actual.as_ref().filter(|_| !swapped);
+    let actual = if swapped { None } else { event.actual.as_ref() };
     let actual = actual.map(Value::canonical);
     Ok(Answer {
         swapped: Some(swapped),
@@ -188,7 +202,7 @@ fn missing_argument(f: &Function, shape: Shape) -> Complaint {
         f: f.clone(),
         expected: shape.expected(),
     };
-    (AT_F, problem)
+    Complaint::at(AT_F, problem)
 }
 
 fn expect(
@@ -205,11 +219,11 @@ fn expect(
         expected,
         found: excerpt(&given),
     };
-    Err((AT_VALUE, problem))
+    Err(Complaint::at(AT_VALUE, problem))
 }
 
 fn missing(f: &Function, field: &'static str) -> Complaint {
-    (
+    Complaint::at(
         AT_F,
         HistoryProblem::MissingAnswer {
             f: f.clone(),

@@ -1,8 +1,8 @@
-//! Answers that stand where the format has something else.
+//! Detects answers that were recorded in the wrong field.
 //!
-//! People write what `contains` answered under `value`, as what was read is. To pass that over is
-//! to call a broken system right: nothing contradicts an answer that was not recorded. Our own
-//! format says where each answer belongs, so it is not guessed at.
+//! People put the answer of `contains` under `value`, as for a read. Ignoring it could let a broken
+//! system pass, since nothing contradicts a missing answer. Our own format says where each answer
+//! belongs, so such an event is refused.
 
 use std::sync::Arc;
 
@@ -32,7 +32,7 @@ pub(crate) fn misplaced(
         value.filter(|value| !repeats(invocation, event, value))
     };
     let (place, field, answer, shape) = match model.tells(&call.f, call.value.is_some()) {
-        // An explicit null was read: there was nothing.
+        // A null in `value` is an answer, so only a missing field is suspect.
         Tells::Value(shape) if event.value.is_none() => (AT_RESULT, "value", result()?, shape),
         Tells::Element if event.result.is_none() => (AT_VALUE, "result", unasked()?, Shape::Any),
         Tells::Result(shape) if is_untold(event.result.as_ref()) => {
@@ -51,9 +51,9 @@ pub(crate) fn misplaced(
         f: model.function(&event.f).unwrap_or_else(|| call.f.clone()),
         field,
         expected: shape.expected(),
-        right: right(invocation, event, field, &shape.like(answer)),
+        right: corrected_event(invocation, event, field, &shape.like(answer)),
     };
-    Some((place, problem))
+    Some(Complaint::at(place, problem))
 }
 
 /// An update that is `ok`, and whose answer says otherwise where the model would not look.
@@ -67,22 +67,35 @@ fn denial(model: Model, invocation: &Invocation<'_>, event: &Event) -> Option<Co
         Tells::Comparison => event.swapped == Some(true),
         _ => call.f == Function::Txn,
     };
-    let is_denial =
-        |it: &&Value| is_passed_over && denies(it) && !repeats(invocation, event, &it.canonical());
-    let in_value = event.value.as_ref().filter(|it| **it == Value::Bool(false));
+    let is_denial = |answer: &&Value| {
+        is_passed_over && denies(answer) && !repeats(invocation, event, &answer.canonical())
+    };
+    let in_value = event
+        .value
+        .as_ref()
+        .filter(|value| **value == Value::Bool(false));
     let (place, found) = match event.result.as_ref().filter(is_denial) {
         Some(found) => (AT_RESULT, found),
         None => (AT_VALUE, in_value.filter(is_denial)?),
     };
-    let (f, found) = (call.f.clone(), excerpt(found));
-    Some((place, HistoryProblem::DeniedSuccess { f, found }))
+    let f = call.f.clone();
+    let found = excerpt(found);
+    Some(Complaint::at(
+        place,
+        HistoryProblem::DeniedSuccess { f, found },
+    ))
 }
 
-/// Whether a completion has an answer that says something, and that the model does not judge.
-/// `parts` are its `value` and its `result`.
-pub(crate) fn is_unjudged(tells: Tells, parts: [Option<&Value>; 2], swapped: Option<bool>) -> bool {
-    let [value, result] = parts;
-    let says_more = |it: &Value| !is_plain_ack(it) && *it != Value::Bool(true) && Some(it) != value;
+/// Whether a completion has an informative answer that the model does not judge.
+pub(crate) fn is_unjudged(
+    tells: Tells,
+    value: Option<&Value>,
+    result: Option<&Value>,
+    swapped: Option<bool>,
+) -> bool {
+    let says_more = |answer: &Value| {
+        !is_plain_ack(answer) && *answer != Value::Bool(true) && Some(answer) != value
+    };
     match tells {
         Tells::Comparison => false,
         Tells::Element | Tells::Result(_) => swapped == Some(false),
@@ -103,7 +116,12 @@ fn repeats(invocation: &Invocation<'_>, event: &Event, value: &Value) -> bool {
 }
 
 /// The completion as it should be, as far as it is judged.
-fn right(invocation: &Invocation<'_>, event: &Event, field: &str, answer: &Value) -> Box<str> {
+fn corrected_event(
+    invocation: &Invocation<'_>,
+    event: &Event,
+    field: &str,
+    answer: &Value,
+) -> Box<str> {
     let process = match &event.process {
         Process::Client(number) => Value::from(*number),
         Process::Named(name) => Value::Str(Arc::clone(name)),
@@ -114,7 +132,7 @@ fn right(invocation: &Invocation<'_>, event: &Event, field: &str, answer: &Value
         (Function::Decrement, Some(sum)) => steps(sum, -1),
         (_, argument) => argument.clone(),
     };
-    let argument = argument.filter(|_| field != "value");
+    let argument = if field == "value" { None } else { argument };
     let parts = [
         ("process", Some(process)),
         ("type", Some(event.kind.name().into())),
@@ -128,7 +146,7 @@ fn right(invocation: &Invocation<'_>, event: &Event, field: &str, answer: &Value
     Value::Map(entries.collect()).to_string().into()
 }
 
-/// A value that is short enough for a message. Still a value: people copy what they are shown.
+/// Shortens a value for a message. The result is still valid JSON, since people copy it.
 fn short(value: &Value) -> Value {
     let text = value.to_string();
     match excerpt(value) {

@@ -28,9 +28,9 @@ pub(super) fn answer(call: &Call, event: &Event) -> Result<Answer, Complaint> {
             ..Answer::default()
         });
     }
-    // Were this taken for the answer, then an answer equal to the argument would be taken for none.
+    // `value` cannot hold the answer here, since one equal to the argument would look like an echo.
     match told(event.value.as_ref()).filter(|value| Some(value) != call.value.as_ref()) {
-        Some(value) if result.is_none() => Err((
+        Some(value) if result.is_none() => Err(Complaint::at(
             AT_VALUE,
             HistoryProblem::MisplacedAnswer {
                 f: call.f.clone(),
