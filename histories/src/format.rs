@@ -16,7 +16,7 @@ use crate::account::{Account, DraftReading};
 use crate::conventions::{Conventions, Raw, Settled};
 use crate::events::recording::{Recording, Warning};
 use crate::reading::definition::Entry;
-use crate::reading::encoding::{self, LOOKED_AT, Saved, Zeros};
+use crate::reading::encoding::{self, DETECTION_BYTES, Saved, Zeros};
 use crate::reading::fields::Part;
 use crate::reading::window::Window;
 
@@ -34,7 +34,7 @@ impl Format {
         if let Some(format) = sessions::detect_binary(bytes) {
             return format;
         }
-        let start = &bytes[..bytes.len().min(LOOKED_AT)];
+        let start = &bytes[..bytes.len().min(DETECTION_BYTES)];
         let text = match Saved::of(start) {
             Saved::Plainly => Cow::Borrowed(bytes),
             _ => encoding::plain(start),
@@ -51,7 +51,7 @@ pub fn read(bytes: &[u8], options: &ReadOptions) -> Result<Recording, ReadError>
     read_by(bytes, options, &Conventions::new())
 }
 
-/// Reads a history file of which more is known than it shows. O(n) in its length.
+/// Reads a history file under the user's conventions. O(n) in its length.
 ///
 /// # Errors
 /// Says the line, the column and what is wrong there.
@@ -63,7 +63,7 @@ pub fn read_by(
     read_accounted(bytes, options, conventions).map(|(recording, _)| recording)
 }
 
-/// The same as [`read_by`], with how the file was read unless its format states that.
+/// Like [`read_by`], and also returns the account of how a foreign file was interpreted.
 ///
 /// # Errors
 /// Says the line, the column and what is wrong there.
@@ -72,7 +72,7 @@ pub fn read_accounted(
     options: &ReadOptions,
     conventions: &Conventions,
 ) -> Result<(Recording, Option<Account>), ReadError> {
-    match read_told(bytes, options, conventions)? {
+    match parse_file(bytes, options, conventions)? {
         ParsedFile::Stated(recording) => Ok((*recording, None)),
         ParsedFile::Settled(mut settled) => {
             settled.unpack_all()?;
@@ -109,7 +109,7 @@ pub fn draft(
             ..draft
         });
     }
-    let format = format.filter(|it| matches!(it, Format::Records | Format::Table))?;
+    let format = format.filter(|format| matches!(format, Format::Records | Format::Table))?;
     let text = &mut Window::whole(text.trim_start_matches('\u{feff}'));
     records::draft(
         format,
@@ -120,7 +120,7 @@ pub fn draft(
 
 /// A file that has been read.
 pub(crate) enum ParsedFile {
-    /// Its format states what each part is, and a person has added nothing.
+    /// The format is unambiguous, and the user gave no instructions that change its events.
     Stated(Box<Recording>),
     Settled(Box<Settled>),
 }
@@ -140,14 +140,15 @@ pub fn rereads(options: &ReadOptions, conventions: &Conventions) -> bool {
     conventions.rereads() || options.failed_cas != FailedCas::Detect || options.keyed == Keyed::Yes
 }
 
-/// Reads a history file, and tells what its format leaves open.
-pub(crate) fn read_told(
+/// Decodes and parses a history file, and infers whatever its format leaves open.
+pub(crate) fn parse_file(
     bytes: &[u8],
     options: &ReadOptions,
     conventions: &Conventions,
 ) -> Result<ParsedFile, ReadError> {
     let binary = sessions::detect_binary(bytes);
-    if let Some(format) = binary.filter(|it| options.format.is_none_or(|told| told == *it)) {
+    if let Some(format) = binary.filter(|format| options.format.is_none_or(|told| told == *format))
+    {
         return read_foreign(format, bytes, options, conventions);
     }
     let bytes = encoding::plain(bytes);
@@ -188,7 +189,7 @@ fn read_foreign(
     if is_read_in_parts(format) {
         let text = &mut Window::whole(encoding::utf8(bytes)?);
         return read_window(format, text, options, conventions)
-            .map(|it| ParsedFile::Settled(it.into()));
+            .map(|settled| ParsedFile::Settled(settled.into()));
     }
     let mut raw = Raw::new(format, options, conventions)?;
     // The conventions form keys and transactions, for every format.
@@ -226,7 +227,8 @@ fn read_foreign(
         Some(recording) => raw.take_settled(recording)?,
         None => {}
     }
-    raw.settle().map(|it| ParsedFile::Settled(it.into()))
+    raw.settle()
+        .map(|settled| ParsedFile::Settled(settled.into()))
 }
 
 /// Whether a format can be read through a [`Window`].
@@ -235,7 +237,7 @@ pub(crate) fn is_read_in_parts(format: Format) -> bool {
     matches!(format, Edn | PorcupineKv | Records | Table)
 }
 
-/// Reads a file of such a format.
+/// Reads EDN, foreign JSON or a table through a [`Window`].
 pub(crate) fn read_window(
     format: Format,
     text: &mut Window<'_>,

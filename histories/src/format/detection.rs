@@ -3,11 +3,11 @@
 use crate::conventions::Conventions;
 use crate::events::place::{Place, excerpt};
 use crate::format::{jepsen, porcupine, records, sessions};
-use crate::reading::encoding::{self, LOOKED_AT};
+use crate::reading::encoding::{self, DETECTION_BYTES};
 use crate::reading::errors::{ReadError, ReadProblem};
 use crate::reading::options::Format;
 
-/// A file from its first character on that is no white space.
+/// A file's bytes without a byte order mark and leading white space.
 pub(crate) fn content(bytes: &[u8]) -> &[u8] {
     let plain = bytes.strip_prefix(encoding::BYTE_ORDER_MARK);
     plain.unwrap_or(bytes).trim_ascii_start()
@@ -17,7 +17,7 @@ pub(crate) fn content(bytes: &[u8]) -> &[u8] {
 pub(crate) fn detect(bytes: &[u8], conventions: &Conventions) -> Option<Format> {
     let binary = sessions::detect_binary(bytes);
     let bytes = content(bytes);
-    let start = String::from_utf8_lossy(&bytes[..bytes.len().min(LOOKED_AT)]);
+    let start = String::from_utf8_lossy(&bytes[..bytes.len().min(DETECTION_BYTES)]);
     if let Some(format) = binary.or_else(|| sessions::detect(&start)) {
         return Some(format);
     }
@@ -90,14 +90,14 @@ pub(crate) fn no_history(bytes: &[u8]) -> ReadError {
         [b'J', b'E', b'P', b'S', b'E', b'N', ..] => {
             "Jepsen's test.jepsen (history.edn stands beside it)"
         }
-        _ if bytes[..bytes.len().min(LOOKED_AT)].contains(&0) => "binary data",
+        _ if bytes[..bytes.len().min(DETECTION_BYTES)].contains(&0) => "binary data",
         _ => "",
     };
     let start = content(bytes);
     let problem = match found {
         "" if start.starts_with(b"<") => ReadProblem::ForeignText("a page of HTML or XML".into()),
         "" => {
-            let text = String::from_utf8_lossy(&start[..start.len().min(LOOKED_AT)]);
+            let text = String::from_utf8_lossy(&start[..start.len().min(DETECTION_BYTES)]);
             let line = text.lines().next().unwrap_or("").trim_end();
             ReadProblem::ForeignText(format!("text that begins with {:?}", excerpt(line)).into())
         }

@@ -23,7 +23,7 @@ mod writer;
 
 pub(crate) use events::{error_value, function, process};
 pub(crate) use reader::{event_of_line, first_operation, forms, own_header, read};
-pub(crate) use syntax::{Form, SyntaxError, What};
+pub(crate) use syntax::{Form, FormKind, SyntaxError};
 pub(crate) use writer::write;
 
 pub use crate::reading::outcomes::{MISMATCHES, NAMES_THE_VALUE};

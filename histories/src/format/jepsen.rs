@@ -10,7 +10,7 @@ use crate::events::place::{Place, excerpt, ordinal};
 use crate::events::recording::{Columns, Warning};
 use crate::format::edn::{self, Form, SyntaxError};
 use crate::packed::Placed;
-use crate::reading::encoding::lines;
+use crate::reading::encoding::{TextLine, lines};
 use crate::reading::errors::{ReadError, ReadProblem};
 use crate::value::Value;
 
@@ -33,15 +33,20 @@ pub(crate) fn read_text(text: &str, raw: &mut Raw<'_>) -> Result<(), ReadError> 
     let expected = "an event such as 0 :invoke :write 1, with tabs between its parts";
     let mut events = JepsenEvents { raw, count: 0 };
     let mut is_in_error = false;
-    for (number, line, whole) in lines(text) {
+    for TextLine {
+        number,
+        line,
+        has_newline,
+    } in lines(text)
+    {
         match JepsenLine::of(line, 0) {
             Some(words) => {
                 is_in_error = words.ends_in_free_text();
-                events.take(words, number, whole)?;
+                events.take(words, number, has_newline)?;
             }
             // Jepsen writes the text of an exception with its line breaks.
             None if is_in_error && !begins_as_event(line) => {}
-            None if !whole => events
+            None if !has_newline => events
                 .raw
                 .warnings
                 .push(Warning::TornLastLine { line: number }),
@@ -55,29 +60,33 @@ pub(crate) fn read_text(text: &str, raw: &mut Raw<'_>) -> Result<(), ReadError> 
 fn begins_as_event(line: &str) -> bool {
     let mut words = line.split_whitespace();
     let is_process = |word: &str| word == ":nemesis" || word.parse::<u64>().is_ok();
-    words.next().is_some_and(is_process) && words.next().is_some_and(|it| it.starts_with(':'))
+    words.next().is_some_and(is_process) && words.next().is_some_and(|word| word.starts_with(':'))
 }
 
-/// The `history.edn` of a run with the messages that its polls lack and its `history.txt` has, as
-/// Maelstrom's final polls do. `None` if it lacks none, or if the two files differ in their polls.
-/// Every event keeps its line. O(n).
+/// Copies the answers of polls from a run's `history.txt` into its `history.edn`, where Maelstrom's
+/// final polls lack them. Returns `None` if none is missing, or if the two files differ in their
+/// polls. Every event keeps its line. O(n).
 pub fn with_polled_messages(history: &str, text: &str) -> Option<String> {
     const UNANSWERED: &str = "[[:poll]]";
     let events = text
         .lines()
-        .filter(|it| it.contains(":poll"))
-        .filter_map(|it| JepsenLine::of(it, 0));
-    let mut polls = events.filter(|it| it.kind == Kind::Ok && it.f.text == ":poll");
+        .filter(|line| line.contains(":poll"))
+        .filter_map(|line| JepsenLine::of(line, 0));
+    let mut polls = events.filter(|event| event.kind == Kind::Ok && event.f.text == ":poll");
     let mut whole = String::with_capacity(history.len());
     for line in history.split_inclusive('\n') {
-        let event = line
-            .contains(":poll")
-            .then(|| edn::event_of_line(line.as_bytes()));
-        match event.flatten() {
+        let event = if line.contains(":poll") {
+            edn::event_of_line(line.as_bytes())
+        } else {
+            None
+        };
+        match event {
             Some((event, _)) if event.kind == Kind::Ok && event.f.name() == "poll" => {
                 let poll = polls.next()?;
                 let process = edn::process(poll.process.form().ok()?).ok()?;
-                (process == event.process && poll.value.form().is_ok()).then_some(())?;
+                if process != event.process || poll.value.form().is_err() {
+                    return None;
+                }
                 whole += &line.replacen(UNANSWERED, poll.value.text.trim(), 1);
             }
             _ => whole += line,
@@ -90,14 +99,23 @@ pub fn with_polled_messages(history: &str, text: &str) -> Option<String> {
 /// length.
 pub(crate) fn read_log(text: &str, raw: &mut Raw<'_>) -> Result<(), ReadError> {
     let mut events = JepsenEvents { raw, count: 0 };
-    for (number, line, whole) in lines(text) {
+    for TextLine {
+        number,
+        line,
+        has_newline,
+    } in lines(text)
+    {
         if let Some(words) = logged(line).and_then(|start| JepsenLine::of(&line[start..], start)) {
-            events.take(words, number, whole)?;
+            events.take(words, number, has_newline)?;
         }
     }
     events.raw.ledger.account.restarts = restarts(text);
     match lines(text).next() {
-        Some((line, found, _)) if events.count == 0 => Err(ReadError {
+        Some(TextLine {
+            number: line,
+            line: found,
+            ..
+        }) if events.count == 0 => Err(ReadError {
             place: Place { line, column: 1 },
             problem: ReadProblem::NoEventInLog(excerpt(found)),
         }),
@@ -116,7 +134,7 @@ pub(crate) fn restarts(text: &str) -> Vec<u32> {
     ];
     let mut starts = Vec::new();
     let mut is_in_run = false;
-    for (number, line, _) in lines(text) {
+    for TextLine { number, line, .. } in lines(text) {
         if is_in_run {
             is_in_run = logged(line).is_some() || !BOUNDS.iter().any(|bound| line.contains(bound));
         } else if line.contains(":invoke") && logged(line).is_some() {
@@ -160,10 +178,15 @@ struct JepsenEvents<'a, 'r> {
 }
 
 impl JepsenEvents<'_, '_> {
-    fn take(&mut self, words: JepsenLine<'_>, line: u32, whole: bool) -> Result<(), ReadError> {
+    fn take(
+        &mut self,
+        words: JepsenLine<'_>,
+        line: u32,
+        has_newline: bool,
+    ) -> Result<(), ReadError> {
         let (event, columns) = match words.event() {
             Ok(event) => event,
-            Err(_) if !whole => {
+            Err(_) if !has_newline => {
                 self.raw.warnings.push(Warning::TornLastLine { line });
                 return Ok(());
             }
@@ -173,7 +196,7 @@ impl JepsenEvents<'_, '_> {
                 return Err(ReadError { place, problem });
             }
         };
-        if !whole {
+        if !has_newline {
             self.raw.warnings.push(Warning::NoFinalNewline { line });
         }
         self.count += 1;
@@ -188,7 +211,9 @@ impl JepsenEvents<'_, '_> {
 
     fn finish(self, text: &str, expected: &'static str) -> Result<(), ReadError> {
         match lines(text).next() {
-            Some((number, line, _)) if self.count == 0 => Err(unexpected(expected, number, line)),
+            Some(TextLine { number, line, .. }) if self.count == 0 => {
+                Err(unexpected(expected, number, line))
+            }
             _ => Ok(()),
         }
     }
@@ -209,7 +234,7 @@ struct Token<'a> {
     text: &'a str,
 }
 
-/// An event in words.
+/// The unparsed parts of an event's line.
 struct JepsenLine<'a> {
     process: Token<'a>,
     kind: Kind,
@@ -233,7 +258,7 @@ impl<'a> Token<'a> {
         (Token { text, ..self }, Token { at, text: rest })
     }
 
-    /// The one form of EDN that it is.
+    /// Parses the token as exactly one EDN form.
     fn form(self) -> Result<Form<'a>, SyntaxError> {
         let forms = edn::forms(self.text).map_err(|error| SyntaxError {
             at: self.at + error.at,
@@ -288,7 +313,7 @@ impl<'a> JepsenLine<'a> {
         })
     }
 
-    /// Whether it ends in words, or in a form that is not closed, so that further lines may follow.
+    /// Whether the line ends in free text or an unclosed form, which may continue on later lines.
     fn ends_in_free_text(&self) -> bool {
         match self.error.text {
             "" => matches!(self.kind, Kind::Fail | Kind::Info) && self.value.form().is_err(),

@@ -5,9 +5,9 @@
 //! line, of a map from keys to strings in which each key starts as the empty string.
 
 use crate::events::event::{Event, Kind};
-use crate::events::place::{Place, excerpt, ordinal};
+use crate::events::place::{Occurrences, Place, excerpt, ordinal};
 use crate::events::recording::{Columns, Header, Order, Recording, Warning};
-use crate::format::edn::{self, Form, SyntaxError, What};
+use crate::format::edn::{self, Form, FormKind, SyntaxError};
 use crate::models::function::Function;
 use crate::models::table::Model;
 use crate::reading::errors::{ReadError, ReadProblem};
@@ -27,7 +27,7 @@ pub(crate) fn read_log(bytes: &[u8], options: &ReadOptions) -> Result<Recording,
         ..Header::default()
     };
     let mut gather = Gather::new(header, Order::Lines, options.sort_by_time);
-    let mut skipped: Option<(u32, u64)> = None;
+    let mut skipped = Occurrences::default();
     let mut events = 0;
     for (number, line) in (1..).zip(text.lines()) {
         if line.trim().is_empty() {
@@ -41,7 +41,7 @@ pub(crate) fn read_log(bytes: &[u8], options: &ReadOptions) -> Result<Recording,
             problem: error.problem,
         })?
         else {
-            skipped.get_or_insert((number, 0)).1 += 1;
+            skipped.note(number);
             continue;
         };
         events += 1;
@@ -54,7 +54,8 @@ pub(crate) fn read_log(bytes: &[u8], options: &ReadOptions) -> Result<Recording,
     if events == 0 {
         return Err(no_event(text));
     }
-    if let Some((line, times)) = skipped {
+    let Occurrences { line, times } = skipped;
+    if times > 0 {
         gather.warn(Warning::LinesSkipped { line, times });
     }
     gather.finish()
@@ -87,7 +88,8 @@ fn event_line(line: &str) -> Result<Option<(Event, Columns)>, SyntaxError> {
     };
     let rest = &line[start..];
     let mut words = rest.split_whitespace();
-    let (process, kind) = (words.next().unwrap_or(""), words.next().unwrap_or(""));
+    let process = words.next().unwrap_or("");
+    let kind = words.next().unwrap_or("");
     let Some(kind) = kind.strip_prefix(':').and_then(Kind::from_name) else {
         return Ok(None);
     };
@@ -121,21 +123,23 @@ pub(super) fn event_start(line: &str) -> Option<usize> {
     Some(line.len() - rest.len())
 }
 
-/// Process, kind, function, value, and perhaps an error.
+/// Makes an event from a line's forms: process, kind, function, value, and perhaps an error.
 fn from_forms(
     forms: Vec<Form<'_>>,
     kind: Kind,
     start: usize,
 ) -> Result<(Event, Columns), SyntaxError> {
     let mut forms = forms.into_iter();
-    let mut missing = |key| {
+    let mut next_form = |key| {
         forms.next().ok_or(SyntaxError {
             at: 0,
             problem: ReadProblem::MissingKey(key),
         })
     };
-    let (process, _, f) = (missing("process")?, missing("type")?, missing("f")?);
-    let value = missing("value")?;
+    let process = next_form("process")?;
+    next_form("type")?;
+    let f = next_form("f")?;
+    let value = next_form("value")?;
     let columns = Columns {
         event: ordinal(start),
         process: ordinal(start + process.at),
@@ -147,7 +151,7 @@ fn from_forms(
     match value {
         // An operation that timed out has a keyword here.
         Form {
-            what: What::Keyword(error),
+            what: FormKind::Keyword(error),
             ..
         } if kind == Kind::Info => {
             event.error = Some(Value::str(&error));

@@ -27,7 +27,7 @@ use crate::account::ledger::Why;
 use crate::account::words::NO_VALUE;
 use crate::account::{Concern, Doubt, DraftReading};
 use crate::conventions::{Raw, RecordShape, is_known, known, names_fault, of_store};
-use crate::events::place::Place;
+use crate::events::place::{Occurrences, Place};
 use crate::events::recording::{Counted, Order, Warning};
 use crate::models::function::Function;
 use crate::models::table::Model;
@@ -47,7 +47,7 @@ use record::Record;
 
 pub(crate) use table::has_columns;
 
-/// So many unread members beside the operations are remembered.
+/// The limit on remembered unread members of the object that encloses the operations.
 const MEMBERS_MAX: usize = 64;
 
 /// Reads objects of JSON. O(n) in their number.
@@ -65,21 +65,21 @@ pub(crate) fn read_table(text: &mut Window<'_>, raw: &mut Raw<'_>) -> Result<(),
     collector.finish(read)
 }
 
-/// The fields of the records that stand before the first error, and of the one that has it.
+/// Drafts a reading from the fields of all records up to and including the first invalid one.
 pub(crate) fn draft(
     format: Format,
     text: &mut Window<'_>,
     raw: &mut Raw<'_>,
 ) -> Option<DraftReading> {
     let mut collector = RecordCollector::new(raw);
-    // The error is why a draft is wanted.
+    // A draft is made for files that cannot be read, so errors are expected here.
     let _ = match format {
         Format::Table => table::read(text, &mut collector),
         _ => json::read(text, &mut collector),
     };
     let _ = collector.take_sample();
     Some(collector.layout.draft())
-        .filter(|it| !it.reading.entries().is_empty() || !it.unread.is_empty())
+        .filter(|draft| !draft.reading.entries().is_empty() || !draft.unread.is_empty())
 }
 
 /// Takes the records of a file.
@@ -90,25 +90,25 @@ struct RecordCollector<'a, 'r> {
     sample: Option<Vec<Record>>,
     /// Where the first event or operation stands.
     first: Option<Place>,
-    /// The first line of other records before it, and how many those are.
-    skipped: Option<(u32, u64)>,
+    /// The records before the first event or operation.
+    skipped: Occurrences,
     clock: Clock,
     outcomes: RecordOutcomes,
-    /// How many fields a person named as the key.
+    /// How many fields the user named as the key.
     key_fields: usize,
-    /// Whether a person said that each operation has a client of its own.
+    /// Whether the user said that each operation has a client of its own.
     separates_clients: bool,
     /// Whether functions are numbers, as in Porcupine's map, in which each key starts as the empty
     /// string.
     are_numbered: bool,
     /// Whether the first records have an operation. If not, markers may be misread operations.
     has_operations: bool,
-    /// Whether calls are called `invoke`.
+    /// Whether calls have the type `invoke`, as in Jepsen.
     are_invoked: bool,
     /// Whether any operation has a field for its end.
     has_ends: bool,
     /// An unread field that may hold ends.
-    later: Option<Arc<str>>,
+    possible_end: Option<Arc<str>>,
     /// Whether any record is of a compare-and-set.
     has_compared: bool,
     /// Whether reads have their answers in the field of values, and leave that of answers empty.
@@ -126,7 +126,7 @@ impl<'a, 'r> RecordCollector<'a, 'r> {
             layout: Layout::new(told.clone()).for_file(raw),
             sample: Some(Vec::new()),
             first: None,
-            skipped: None,
+            skipped: Occurrences::default(),
             clock: Clock::default(),
             outcomes: RecordOutcomes::default(),
             key_fields: told.fields(Part::Key).map_or(0, <[_]>::len),
@@ -135,7 +135,7 @@ impl<'a, 'r> RecordCollector<'a, 'r> {
             has_operations: false,
             are_invoked: false,
             has_ends: false,
-            later: None,
+            possible_end: None,
             has_compared: false,
             reads_into_values: false,
             returns: None,
@@ -164,10 +164,12 @@ impl<'a, 'r> RecordCollector<'a, 'r> {
             let mut records = rows.clone();
             records
                 .iter_mut()
-                .for_each(|it| collector.layout.arrange(it));
+                .for_each(|record| collector.layout.arrange(record));
             if let Some(mut returns) = collector.returns.clone() {
                 // An error is found again when the record is read.
-                records.iter_mut().for_each(|it| drop(returns.link(it)));
+                records
+                    .iter_mut()
+                    .for_each(|record| drop(returns.link(record)));
             }
             records
         };
@@ -200,7 +202,7 @@ impl<'a, 'r> RecordCollector<'a, 'r> {
             let sample = Sample::of(&records);
             sample.correct(&mut self.layout, are_events);
             self.reads_into_values = sample.reads_into_values();
-            self.outcomes.writes_troubles = sample.writes_troubles();
+            self.outcomes.writes_error_texts = sample.writes_error_texts();
             self.outcomes.has_empty_errors =
                 sample.omits_errors() || self.raw.ledger.told_meaning(EMPTY_ERROR).is_some();
             records = arranged(self);
@@ -211,7 +213,7 @@ impl<'a, 'r> RecordCollector<'a, 'r> {
         }
         let answered = records
             .iter()
-            .filter_map(|it| Some((it.reads(), it.cell(Part::Output)?)));
+            .filter_map(|record| Some((record.reads(), record.cell(Part::Output)?)));
         if let Some((_, cell)) =
             answered.min_by_key(|(reads, cell)| (*reads, cell.value == Value::Null))
         {
@@ -225,7 +227,7 @@ impl<'a, 'r> RecordCollector<'a, 'r> {
         self.clock.usual = self.are_invoked.then_some(Unit::Nanoseconds);
         let mut times = Vec::new();
         for record in &records {
-            self.foresee(record, are_events);
+            self.preview(record, are_events);
             for part in [Part::Time, Part::Start, Part::End] {
                 times.extend(record.cell(part).map(|cell| WrittenTime {
                     value: &cell.value,
@@ -238,7 +240,7 @@ impl<'a, 'r> RecordCollector<'a, 'r> {
         rows.iter_mut().try_for_each(|row| self.apply(row))
     }
 
-    /// Takes the field of answers from one of its cells, which has a value if any update's has.
+    /// Makes the field of `cell` the field of answers, and doubts it if it is always empty.
     fn name_answers(&mut self, cell: &record::Cell, has_fillers: bool, line: u32) {
         let name = &self.layout.fields[cell.field as usize].name;
         self.raw.name_answers(Arc::clone(name));
@@ -261,7 +263,7 @@ impl<'a, 'r> RecordCollector<'a, 'r> {
     }
 
     /// Shows a record of the sample to the clock and to the outcomes.
-    fn foresee(&mut self, record: &Record, are_events: bool) {
+    fn preview(&mut self, record: &Record, are_events: bool) {
         let Some(f) = &record.f else { return };
         self.raw.answers_updates |= !record.reads()
             && matches!(
@@ -269,7 +271,7 @@ impl<'a, 'r> RecordCollector<'a, 'r> {
                 Some(Value::Int(_) | Value::Number(_))
             );
         if !are_events || event::returns(record) {
-            self.outcomes.foresee(record, f, &mut self.raw.ledger);
+            self.outcomes.preview(record, f, &mut self.raw.ledger);
         }
         let Ok((start, end)) = self.layout.moments(record) else {
             return;
@@ -277,22 +279,23 @@ impl<'a, 'r> RecordCollector<'a, 'r> {
         if self.clock.knows(start) {
             self.clock.see(start, record.place(Part::Start));
         }
-        if let Some(end) = end.filter(|_| !are_events) {
+        if !are_events && let Some(end) = end {
             self.clock.see(end, record.place(Part::End));
         }
-        if self.later.is_none() {
+        if self.possible_end.is_none() {
             let is_time =
                 |cell: &&record::Cell| matches!(Moment::of(&cell.value, None), Ok(Some(_)));
             let cell = record
                 .cells
                 .iter()
-                .filter(|it| it.named.is_none())
+                .filter(|cell| cell.named.is_none())
                 .rfind(is_time);
-            self.later = cell.map(|it| Arc::clone(&self.layout.fields[it.field as usize].name));
+            self.possible_end =
+                cell.map(|cell| Arc::clone(&self.layout.fields[cell.field as usize].name));
         }
     }
 
-    /// Reads a record. What stands before the first event or operation tells of the run.
+    /// Reads a record. Those before the first event or operation may hold settings of the run.
     fn apply(&mut self, record: &mut Record) -> Result<(), ReadError> {
         self.layout.arrange(record);
         if self.first.is_none() {
@@ -302,19 +305,20 @@ impl<'a, 'r> RecordCollector<'a, 'r> {
                 shape_of(record)?
             };
             let Some(shape) = shape else {
-                self.skipped.get_or_insert((record.line, 0)).1 += 1;
+                self.skipped.note(record.line);
                 self.leave_out(record)?;
                 let listed = self.raw.members.len();
-                self.tell(record);
+                self.take_settings(record);
                 // The whole record has been counted as left out.
                 self.raw.members.truncate(listed);
                 return Ok(());
             };
-            (self.raw.shape, self.raw.has_clients) = (shape, shape == RecordShape::Events);
+            self.raw.shape = shape;
+            self.raw.has_clients = shape == RecordShape::Events;
             self.first = Some(record.start());
             let skipped = self
                 .skipped
-                .map(|(line, times)| Warning::LinesSkipped { line, times });
+                .warning(|line, times| Warning::LinesSkipped { line, times });
             self.raw.warnings.extend(skipped);
         }
         self.read(record)
@@ -374,7 +378,7 @@ impl<'a, 'r> RecordCollector<'a, 'r> {
 
     /// Takes file-wide settings from a record that is not an operation, and notes its other
     /// members.
-    fn tell(&mut self, record: &Record) {
+    fn take_settings(&mut self, record: &Record) {
         let header = &mut self.raw.header;
         for cell in &record.cells {
             let name = &self.layout.fields[cell.field as usize].name;
@@ -426,13 +430,17 @@ impl<'a, 'r> RecordCollector<'a, 'r> {
             )));
         }
         let Some(first) = self.first else {
-            let (line, column) = (self.skipped.map_or(1, |(line, _)| line), 1);
-            let (place, problem) = (Place { line, column }, ReadProblem::NoRecord);
+            let place = Place {
+                line: self.skipped.line.max(1),
+                column: 1,
+            };
+            let problem = ReadProblem::NoRecord;
             return Err(ReadError { place, problem });
         };
         let raw = self.raw;
         if raw.shape == RecordShape::Operations && !self.has_ends {
-            let problem = ReadProblem::NoEnd(self.later.as_deref().unwrap_or("FIELD").into());
+            let problem =
+                ReadProblem::NoEnd(self.possible_end.as_deref().unwrap_or("FIELD").into());
             return Err(ReadError {
                 place: first,
                 problem,
@@ -461,7 +469,7 @@ impl<'a, 'r> RecordCollector<'a, 'r> {
                 raw.ledger.infer(entry.clone());
             }
         }
-        raw.has_clients &= !self.returns.is_some_and(|it| it.lacks_clients);
+        raw.has_clients &= !self.returns.is_some_and(|returns| returns.lacks_clients);
         if !raw.has_clients {
             let question = "no field names the client".to_owned();
             let otherwise = Entry::Fields(Part::Process, Vec::new(), None);
@@ -484,13 +492,13 @@ fn shape_of(record: &Record) -> Result<Option<RecordShape>, ReadError> {
     if is_called && is_timed {
         return Ok(Some(RecordShape::Operations));
     }
-    // To pass over an operation that lacks something would make what others saw of it impossible.
-    let missing = match (is_called || has(Part::Process), is_timed, has(Part::F)) {
+    // Skipping an incomplete operation could cause a false violation, so it is an error.
+    let (part, name) = match (is_called || has(Part::Process), is_timed, has(Part::F)) {
         (false, false, _) => return Ok(None),
         (_, true, _) | (_, _, false) => (Part::F, "f"),
         _ => (Part::Start, "start"),
     };
-    Err(record.error(missing.0, ReadProblem::MissingPart(missing.1)))
+    Err(record.error(part, ReadProblem::MissingPart(name)))
 }
 
 fn names_operation(word: &str) -> bool {
@@ -515,7 +523,7 @@ fn holds_operation(value: &Value) -> bool {
     }
 }
 
-/// Whether a stated beginning is the value of each object. A map may give each key a value of its
+/// Whether a stated initial value applies to each object. A map may give each key a value of its
 /// own, and `[]`, `""` or a word such as `empty` may describe a store without keys.
 fn is_one_value(initial: &Value) -> bool {
     match initial {

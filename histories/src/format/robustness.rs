@@ -28,17 +28,23 @@ type Changes = BTreeMap<Arc<str>, Value>;
 /// Names the file and the line of a record that is malformed, or of a request whose effect is
 /// unknown: without it, correct events would seem to come from nowhere.
 pub fn read_etcd_report(files: &[(String, String)]) -> Result<Recording, String> {
-    let (mut report, mut strings) = (Robustness::default(), Strings::default());
+    let mut report = Robustness::default();
+    let mut strings = Strings::default();
     for (name, text) in files {
-        let (mut syntax, mut line) = (JsonSyntax::new(text, &mut strings), 1);
+        let mut syntax = JsonSyntax::new(text, &mut strings);
+        let mut line = 1;
         let mut start = 0;
         while syntax.next().is_some() {
             line += memchr::memchr_iter(b'\n', &text.as_bytes()[start..syntax.at]).count();
-            (start, report.place) = (syntax.at, format!("{name}:{line}"));
-            let record = syntax.value().map_err(|it| it.problem.to_string());
-            let taken = record.and_then(|record| match name.ends_with("watch.json") {
-                true => report.watch(GoJson(&record)),
-                false => report.request(GoJson(&record)),
+            start = syntax.at;
+            report.place = format!("{name}:{line}");
+            let record = syntax.value().map_err(|error| error.problem.to_string());
+            let taken = record.and_then(|record| {
+                if name.ends_with("watch.json") {
+                    report.watch(GoJson(&record))
+                } else {
+                    report.request(GoJson(&record))
+                }
             });
             taken.map_err(|problem| format!("{}: {problem}", report.place))?;
         }
@@ -53,10 +59,10 @@ struct GoJson<'a>(&'a Value);
 impl<'a> GoJson<'a> {
     fn at(self, name: &str) -> Self {
         let found = match self.0 {
-            Value::Map(fields) => fields.iter().find(|it| *it.0 == *name),
+            Value::Map(fields) => fields.iter().find(|(key, _)| **key == *name),
             _ => None,
         };
-        GoJson(found.map_or(&Value::Null, |it| &it.1))
+        GoJson(found.map_or(&Value::Null, |(_, value)| value))
     }
 
     fn items(self) -> impl Iterator<Item = GoJson<'a>> + Clone {
@@ -97,7 +103,7 @@ impl<'a> GoJson<'a> {
 
 /// An operation of the history.
 struct Translated {
-    /// Without one, it gets a process of its own.
+    /// The calling client. An operation without one gets a process of its own.
     process: Option<u64>,
     times: [u64; 2],
     call: Event,
@@ -114,14 +120,23 @@ struct Robustness {
     operations: Vec<Translated>,
     /// The keys that were put with each lease.
     leased: BTreeMap<Value, BTreeSet<Arc<str>>>,
-    /// How often each thing is not judged, and where first.
-    unjudged: BTreeMap<&'static str, (u64, String)>,
+    /// The parts of the report that are not judged, by their description.
+    unjudged: BTreeMap<&'static str, Unjudged>,
+}
+
+/// How often one kind of request or detail was left out, and the file and line of the first.
+struct Unjudged {
+    times: u64,
+    first: String,
 }
 
 impl Robustness {
     fn pass_over(&mut self, what: &'static str) {
-        let first = || (0, self.place.clone());
-        self.unjudged.entry(what).or_insert_with(first).0 += 1;
+        let first = || Unjudged {
+            times: 0,
+            first: self.place.clone(),
+        };
+        self.unjudged.entry(what).or_insert_with(first).times += 1;
     }
 
     /// Adds an operation whose outcome is unknown so far.
@@ -140,14 +155,17 @@ impl Robustness {
     }
 
     fn request(&mut self, record: GoJson<'_>) -> Result<(), String> {
-        let (input, output) = (record.at("Input"), record.at("Output"));
-        let (client, called) = (record.number("ClientId")?, record.number("Call")?);
+        let input = record.at("Input");
+        let output = record.at("Output");
+        let client = record.number("ClientId")?;
+        let called = record.number("Call")?;
         let has_error = output.at("Error").is_set() || output.at("ClientError").is_set();
-        let times = match has_error {
-            true => [called, called],
-            false => [called, record.number("Return")?.max(called)],
+        let times = if has_error {
+            [called, called]
+        } else {
+            [called, record.number("Return")?.max(called)]
         };
-        let output = Some(output).filter(|_| !has_error);
+        let output = if has_error { None } else { Some(output) };
         match &*input.at("Type").text() {
             "range" => return self.range(input.at("Range"), output, client, times),
             "txn" => return self.transaction(input.at("Txn"), output, client, times),
@@ -171,14 +189,18 @@ impl Robustness {
         client: u64,
         times: [u64; 2],
     ) -> Result<(), String> {
-        let Some(output) = output.filter(|_| !range.at("KeysOnly").is_set()) else {
-            self.pass_over("ranges that failed, or asked only for keys");
-            return Ok(());
+        let output = match output {
+            Some(output) if !range.at("KeysOnly").is_set() => output,
+            _ => {
+                self.pass_over("ranges that failed, or asked only for keys");
+                return Ok(());
+            }
         };
-        let (start, found) = (range.at("Start").text(), output.at("Range").at("KVs"));
+        let start = range.at("Start").text();
+        let found = output.at("Range").at("KVs");
         let behind = |key: Arc<str>| Value::str(&format!("{key}\0"));
-        let limit = range.number("Limit").ok().filter(|it| *it > 0);
-        let is_cut = limit.is_some_and(|it| found.items().count() as u64 >= it);
+        let limit = range.number("Limit").ok().filter(|limit| *limit > 0);
+        let is_cut = limit.is_some_and(|limit| found.items().count() as u64 >= limit);
         let end = match (&*range.at("End").text(), found.items().last()) {
             ("", _) => behind(Arc::clone(&start)),
             (_, Some(last)) if is_cut => behind(last.at("Key").text()),
@@ -186,19 +208,28 @@ impl Robustness {
             (end, _) => Value::str(end),
         };
         let mut listed = Vec::new();
-        for it in found.items() {
-            let (key, value) = (Value::Str(it.at("Key").text()), it.at("Value").stored());
-            listed.push(Value::list([it.number("ModRevision")?.into(), key, value]));
+        for entry in found.items() {
+            let key = Value::Str(entry.at("Key").text());
+            let value = entry.at("Value").stored();
+            listed.push(Value::list([
+                entry.number("ModRevision")?.into(),
+                key,
+                value,
+            ]));
         }
-        let past = range.number("Revision").ok().filter(|it| *it > 0);
+        let past = range
+            .number("Revision")
+            .ok()
+            .filter(|revision| *revision > 0);
         if past.is_none() {
             listed.push(Value::list([output.number("Revision")?.into()]));
         }
         let read = self.begin(Function::Read, times);
         read.call.key = Some(Value::list([Value::Str(start), end]));
         read.call.value = past.map(Value::from);
-        (read.process, read.ending, read.answer) =
-            (Some(client), Kind::Ok, Some(Value::list(listed)));
+        read.process = Some(client);
+        read.ending = Kind::Ok;
+        read.answer = Some(Value::list(listed));
         Ok(())
     }
 
@@ -219,7 +250,8 @@ impl Robustness {
             }
             return Ok(());
         };
-        let (told, revision) = (output.at("Txn"), output.number("Revision")?);
+        let told = output.at("Txn");
+        let revision = output.number("Revision")?;
         let branch = branches[usize::from(told.at("Failure").is_set())];
         if !told.is_set() || told.at("Results").items().count() != branch.items().count() {
             return Err("the transaction has not one result for each operation".to_owned());
@@ -229,13 +261,15 @@ impl Robustness {
             self.pass_over("transactions that changed nothing");
             return Ok(());
         }
-        let reads = |it: GoJson<'_>| &*it.at("Type").text() == "range-operation";
+        let reads = |step: GoJson<'_>| &*step.at("Type").text() == "range-operation";
         if txn.at("Conditions").items().next().is_some() || branch.items().any(reads) {
             self.pass_over("the conditions and ranges of transactions, whose changes are judged");
         }
-        let it = self.begin(Function::Batch, times);
-        (it.process, it.ending, it.answer) = (Some(client), Kind::Ok, Some(revision.into()));
-        update(it, changes);
+        let operation = self.begin(Function::Batch, times);
+        operation.process = Some(client);
+        operation.ending = Kind::Ok;
+        operation.answer = Some(revision.into());
+        update(operation, changes);
         Ok(())
     }
 
@@ -245,17 +279,18 @@ impl Robustness {
         branch: GoJson<'_>,
         results: Option<GoJson<'_>>,
     ) -> Result<Changes, String> {
-        let (mut changes, mut results) =
-            (Changes::new(), results.into_iter().flat_map(GoJson::items));
+        let mut changes = Changes::new();
+        let mut results = results.into_iter().flat_map(GoJson::items);
         for step in branch.items() {
-            let (put, result) = (step.at("Put"), results.next());
+            let put = step.at("Put");
+            let result = results.next();
             match &*step.at("Type").text() {
                 "put-operation" => {
                     changes.insert(put.at("Key").text(), put.at("Value").stored());
                     let leased = self.leased.entry(put.at("LeaseID").0.clone());
                     leased.or_default().insert(put.at("Key").text());
                 }
-                "delete-operation" if result.is_none_or(|it| it.at("Deleted").is_set()) => {
+                "delete-operation" if result.is_none_or(|result| result.at("Deleted").is_set()) => {
                     changes.insert(step.at("Delete").at("Key").text(), Value::Null);
                 }
                 "delete-operation" | "range-operation" => {}
@@ -267,11 +302,13 @@ impl Robustness {
 
     /// A report does not say when a watch was opened, so it begins with its first response.
     fn watch(&mut self, record: GoJson<'_>) -> Result<(), String> {
-        let (request, responses) = (record.at("Request"), record.at("Responses").items());
-        let (mut listed, mut times) = (Vec::new(), None::<[u64; 2]>);
-        for response in responses.filter(|it| !it.at("Error").is_set()) {
+        let request = record.at("Request");
+        let responses = record.at("Responses").items();
+        let mut listed = Vec::new();
+        let mut times = None::<[u64; 2]>;
+        for response in responses.filter(|response| !response.at("Error").is_set()) {
             let time = response.number("Time")?;
-            times = Some([times.map_or(time, |it| it[0].min(time)), time]);
+            times = Some([times.map_or(time, |times| times[0].min(time)), time]);
             let mut reached = None;
             for event in response.at("Events").items() {
                 let value = match &*event.at("Type").text() {
@@ -279,7 +316,8 @@ impl Robustness {
                     "delete-operation" => Value::Null,
                     other => return Err(format!("an event of type {other:?} cannot be judged")),
                 };
-                let (revision, key) = (event.number("Revision")?, event.at("Key").text());
+                let revision = event.number("Revision")?;
+                let key = event.at("Key").text();
                 listed.push(Value::list([revision.into(), Value::Str(key), value]));
                 reached = Some(revision);
                 if event.at("IsCreate").is_set() || event.at("PrevValue").is_set() {
@@ -289,47 +327,54 @@ impl Robustness {
             if response.at("IsProgressNotify").is_set() {
                 reached = Some(response.number("Revision")?);
             }
-            listed.extend(reached.map(|it| Value::list([it.into()])));
+            listed.extend(reached.map(|revision| Value::list([revision.into()])));
         }
         let Some(times) = times else {
             self.pass_over("watches that received nothing");
             return Ok(());
         };
         // The tests also ask for revisions below 0. etcd cancels those watches at once.
-        let from = Some(request.number("Revision")?).filter(|it| *it > 0);
+        let from = Some(request.number("Revision")?).filter(|revision| *revision > 0);
         let key = request.at("Key").text();
         let watch = self.begin(Function::Watch, times);
-        watch.call.key = Some(match request.at("WithPrefix").is_set() {
-            true => Value::Str(key),
-            false => Value::list([Value::str(&key), Value::str(&format!("{key}\0"))]),
+        watch.call.key = Some(if request.at("WithPrefix").is_set() {
+            Value::Str(key)
+        } else {
+            Value::list([Value::str(&key), Value::str(&format!("{key}\0"))])
         });
         watch.call.value = from.map(Value::from);
-        (watch.ending, watch.answer) = (Kind::Ok, Some(Value::list(listed)));
+        watch.ending = Kind::Ok;
+        watch.answer = Some(Value::list(listed));
         Ok(())
     }
 
     fn finish(self) -> Recording {
-        let known = self.operations.iter().filter_map(|it| it.process);
-        let (mut last, mut events) = (known.max().unwrap_or(0), Vec::new());
-        for mut it in self.operations {
-            if let Some(lease) = &it.revokes {
+        let known = self
+            .operations
+            .iter()
+            .filter_map(|operation| operation.process);
+        let mut last = known.max().unwrap_or(0);
+        let mut events = Vec::new();
+        for mut operation in self.operations {
+            if let Some(lease) = &operation.revokes {
                 let keys = self.leased.get(lease).into_iter().flatten();
                 update(
-                    &mut it,
+                    &mut operation,
                     keys.map(|key| (Arc::clone(key), Value::Null)).collect(),
                 );
             }
-            last = last.wrapping_add(it.process.is_none().into());
-            let mut call = it.call;
-            (call.process, call.time) = (
-                Process::Client(it.process.unwrap_or(last)),
-                Some(it.times[0]),
-            );
+            last = last.wrapping_add(operation.process.is_none().into());
+            let mut call = operation.call;
+            call.process = Process::Client(operation.process.unwrap_or(last));
+            call.time = Some(operation.times[0]);
             let mut end = call.clone();
-            (end.kind, end.time, end.extra) = (it.ending, Some(it.times[1]), None);
-            match call.f == Function::Read && call.value.is_none() {
-                true => end.value = it.answer,
-                false => end.result = it.answer,
+            end.kind = operation.ending;
+            end.time = Some(operation.times[1]);
+            end.extra = None;
+            if call.f == Function::Read && call.value.is_none() {
+                end.value = operation.answer;
+            } else {
+                end.result = operation.answer;
             }
             events.extend([call, end]);
         }
@@ -338,16 +383,19 @@ impl Robustness {
         for (event, index) in recording.events.iter_mut().zip(0..) {
             event.index = index;
         }
-        let unjudged = self.unjudged.iter().map(|(what, (times, first))| {
-            Value::str(&format!("{what} ({times}, the first at {first})"))
-        });
+        let unjudged = self
+            .unjudged
+            .iter()
+            .map(|(what, Unjudged { times, first })| {
+                Value::str(&format!("{what} ({times}, the first at {first})"))
+            });
         recording.header.model = Some(Model::Watch);
         recording.header.set("not-judged", Value::list(unjudged));
         recording
     }
 }
 
-/// Makes an operation the plainest call that has these changes.
+/// Makes an operation a `remove` or a `write` if it has one change, and otherwise a `batch`.
 fn update(operation: &mut Translated, changes: Changes) {
     let call = &mut operation.call;
     (call.f, call.key, call.value) = match &Vec::from_iter(changes)[..] {

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use super::syntax::{EdnSyntax, Form, Parsed, SyntaxError, What};
+use super::syntax::{EdnSyntax, Form, FormKind, Parsed, SyntaxError};
 use crate::account::ledger::{Ledger, MetNames};
 use crate::conventions::{Pairs, is_transaction, unnamed_process};
 use crate::events::event::{Event, Kind, Process};
@@ -17,17 +17,17 @@ use crate::reading::outcomes::{Meaning, NO_MATCH};
 use crate::reading::strings::Strings;
 use crate::value::Value;
 
-/// An event as it stands in a file, before keys are told from values.
+/// An event as it was parsed, before keys are split from values.
 #[derive(Debug)]
 pub(crate) struct Draft {
     pub(crate) event: Event,
-    /// Whether it has an index of its own.
+    /// Whether the event has an index of its own.
     pub(crate) indexed: bool,
-    /// Whether its value is one of a key and a value.
+    /// What the syntax shows about whether the event's value is a `[key value]` pair.
     pub(crate) pairs: Pairs,
-    /// Whether `:swapped` stands there, though it be nil.
+    /// Whether the event has the key `:swapped`, even with the value nil.
     pub(crate) told_swapped: bool,
-    /// Whether its error is the one that we write for a comparison that did not match.
+    /// Whether the event's error is the one that we write for a comparison that did not match.
     pub(crate) no_match: bool,
     pub(crate) offsets: Offsets,
 }
@@ -80,19 +80,28 @@ const KEYS: [(&str, Part); 12] = [
     ("error", Part::Error),
 ];
 
+/// A key that the user's reading assigns to a part.
+#[derive(Clone)]
+struct RenamedKey {
+    name: Arc<str>,
+    /// The key that this part usually has.
+    usual: &'static str,
+    /// Whether any event has had the key.
+    is_met: bool,
+}
+
 /// The meanings of a file's keys and types.
 #[derive(Default)]
 pub(crate) struct Keys {
-    /// Keys that a person named: each with the usual key of its part, and whether it was met.
-    told: Vec<(Arc<str>, &'static str, bool)>,
-    /// The words for outcomes that a person explained.
+    told: Vec<RenamedKey>,
+    /// The words for outcomes that the user explained.
     outcomes: Reading,
     met: MetNames,
     pub(super) strings: Strings,
 }
 
 impl Keys {
-    /// Fails with a part that events of EDN do not have.
+    /// The keys under the user's reading. Fails if that names a part which EDN events do not have.
     pub(crate) fn of(ledger: &Ledger) -> Result<Self, Part> {
         let reading = &ledger.told;
         let mut told = Vec::new();
@@ -107,8 +116,12 @@ impl Keys {
                 } else {
                     *part
                 };
-                let (usual, _) = KEYS.iter().find(|it| it.1 == part).ok_or(part)?;
-                told.extend(names.iter().map(|name| (Arc::clone(name), *usual, false)));
+                let (usual, _) = KEYS.iter().find(|(_, known)| *known == part).ok_or(part)?;
+                told.extend(names.iter().map(|name| RenamedKey {
+                    name: Arc::clone(name),
+                    usual,
+                    is_met: false,
+                }));
             }
         }
         Ok(Keys {
@@ -134,9 +147,12 @@ impl Keys {
         self.told.is_empty()
     }
 
-    /// A key that a person named, and that no event has.
+    /// A key that the user named, and that no event has.
     pub(crate) fn missing(&self) -> Option<&str> {
-        self.told.iter().find(|it| !it.2).map(|it| &*it.0)
+        self.told
+            .iter()
+            .find(|key| !key.is_met)
+            .map(|key| &*key.name)
     }
 }
 
@@ -150,13 +166,15 @@ pub(crate) fn event(syntax: &mut EdnSyntax<'_>, keys: &mut Keys) -> Parsed<Draft
         return parts.finish();
     }
     let form = syntax.form()?.untagged();
-    let What::Map(entries) = form.what else {
-        let (expected, found) = ("a map", excerpt(&form.value()?.to_string()));
-        let (at, problem) = (
-            parts.offsets.event,
-            ReadProblem::Expected { expected, found },
-        );
-        return Err(SyntaxError { at, problem });
+    let FormKind::Map(entries) = form.what else {
+        let found = excerpt(&form.value()?.to_string());
+        return Err(SyntaxError {
+            at: parts.offsets.event,
+            problem: ReadProblem::Expected {
+                expected: "a map",
+                found,
+            },
+        });
     };
     for (key, value) in entries {
         parts.entry(key, value, keys)?;
@@ -167,37 +185,40 @@ pub(crate) fn event(syntax: &mut EdnSyntax<'_>, keys: &mut Keys) -> Parsed<Draft
 impl<'a> EdnParts<'a> {
     fn entry(&mut self, key: Form<'a>, value: Form<'a>, keys: &mut Keys) -> Parsed<()> {
         let Some(word) = key.word() else {
-            let (expected, found) = ("a keyword", excerpt(&key.value()?.to_string()));
-            let (at, problem) = (
-                self.offsets.event,
-                ReadProblem::Expected { expected, found },
-            );
-            return Err(SyntaxError { at, problem });
+            let found = excerpt(&key.value()?.to_string());
+            return Err(SyntaxError {
+                at: self.offsets.event,
+                problem: ReadProblem::Expected {
+                    expected: "a keyword",
+                    found,
+                },
+            });
         };
-        let told = keys.told.iter_mut().find(|it| *it.0 == *word);
-        let meant = told.map_or(word, |(_, usual, is_met)| {
-            *is_met = true;
-            *usual
+        let told = keys.told.iter_mut().find(|renamed| *renamed.name == *word);
+        let meant = told.map_or(word, |renamed| {
+            renamed.is_met = true;
+            renamed.usual
         });
-        let is_new = match KEYS.iter().position(|it| it.0 == meant) {
+        let is_new = match KEYS.iter().position(|(usual, _)| *usual == meant) {
             Some(bit) => {
                 let is_new = self.seen & 1 << bit == 0;
                 self.seen |= 1 << bit;
-                self.tell(meant, value, keys)?;
+                self.set_part(meant, value, keys)?;
                 is_new
             }
             None => self.extra.push(keys.strings.shared(word), value.value()?),
         };
-        match is_new {
-            true => Ok(()),
-            false => Err(SyntaxError {
+        if is_new {
+            Ok(())
+        } else {
+            Err(SyntaxError {
                 at: key.at,
                 problem: ReadProblem::DuplicateKey(excerpt(word)),
-            }),
+            })
         }
     }
 
-    fn tell(&mut self, key: &str, form: Form<'a>, keys: &Keys) -> Parsed<()> {
+    fn set_part(&mut self, key: &str, form: Form<'a>, keys: &Keys) -> Parsed<()> {
         let at = form.at;
         match key {
             "index" => self.index = natural("index", form)?,
@@ -282,28 +303,28 @@ impl<'a> EdnParts<'a> {
 /// Whether a form is a pair that is tagged as one, under whatever other tags.
 fn is_tagged_tuple(form: &Form<'_>) -> bool {
     match &form.what {
-        What::Tagged(tag, form) => (is_tuple(tag) && is_pair(form)) || is_tagged_tuple(form),
+        FormKind::Tagged(tag, form) => (is_tuple(tag) && is_pair(form)) || is_tagged_tuple(form),
         _ => false,
     }
 }
 
 fn is_set(form: &Form<'_>) -> bool {
     match &form.what {
-        What::Set(_) => true,
-        What::Tagged(_, form) => is_set(form),
+        FormKind::Set(_) => true,
+        FormKind::Tagged(_, form) => is_set(form),
         _ => false,
     }
 }
 
 /// Where a transaction reads a set of several elements, which would be taken for a sorted list.
 fn set_that_was_read(value: &Form<'_>) -> Option<usize> {
-    let What::List(steps) = &value.what else {
+    let FormKind::List(steps) = &value.what else {
         return None;
     };
     steps.iter().find_map(|step| match &step.what {
-        What::List(parts) if let [verb, _, answer] = &parts[..] => {
+        FormKind::List(parts) if let [verb, _, answer] = &parts[..] => {
             let reads = verb.word().and_then(Verb::from_name) == Some(Verb::Read);
-            let is_set = matches!(&answer.what, What::Set(items) if items.len() > 1);
+            let is_set = matches!(&answer.what, FormKind::Set(items) if items.len() > 1);
             (reads && is_set).then_some(answer.at)
         }
         _ => None,
@@ -312,8 +333,8 @@ fn set_that_was_read(value: &Form<'_>) -> Option<usize> {
 
 fn is_pair(form: &Form<'_>) -> bool {
     match &form.what {
-        What::List(items) => items.len() == 2,
-        What::Tagged(_, form) => is_pair(form),
+        FormKind::List(items) => items.len() == 2,
+        FormKind::Tagged(_, form) => is_pair(form),
         _ => false,
     }
 }
@@ -324,22 +345,22 @@ fn is_tuple(tag: &str) -> bool {
     matches!(last, "tuple" | "Tuple" | "map-entry" | "MapEntry")
 }
 
-/// `:no-match`, or `[:no-match error]` where there is an error all the same.
+/// Whether an error is `:no-match` or `[:no-match error]`.
 fn says_no_match(error: &Form<'_>) -> bool {
     match &error.what {
-        What::List(items) => items.first().is_some_and(is_no_match),
+        FormKind::List(items) => items.first().is_some_and(is_no_match),
         _ => is_no_match(error),
     }
 }
 
 fn is_no_match(error: &Form<'_>) -> bool {
-    matches!(&error.what, What::Keyword(word) if &**word == NO_MATCH)
+    matches!(&error.what, FormKind::Keyword(word) if &**word == NO_MATCH)
 }
 
-/// An error for people: a keyword without its colon.
+/// Converts an error to a value. A keyword loses its colon.
 pub(crate) fn error_value(form: Form<'_>) -> Parsed<Value> {
     match form.what {
-        What::Keyword(word) => Ok(Value::str(&word)),
+        FormKind::Keyword(word) => Ok(Value::str(&word)),
         what => Form { at: form.at, what }.value(),
     }
 }
@@ -367,7 +388,7 @@ pub(crate) fn function(form: Form<'_>) -> Parsed<Function> {
 
 pub(crate) fn process(form: Form<'_>) -> Parsed<Process> {
     let process = match &form.what {
-        What::Number(number) => number.to_u64().map(Process::Client),
+        FormKind::Number(number) => number.to_u64().map(Process::Client),
         _ => form.word().map(|word| Process::Named(word.into())),
     };
     let expected = "a whole number (a client) or a keyword";
@@ -377,7 +398,7 @@ pub(crate) fn process(form: Form<'_>) -> Parsed<Process> {
 /// A time. One below zero wraps around, until the file has ended and its earliest time is known.
 fn time(form: Form<'_>) -> Parsed<Option<u64>> {
     match form.what {
-        What::Number(Value::Int(time @ ..-1)) => Ok(Some(time.cast_unsigned())),
+        FormKind::Number(Value::Int(time @ ..-1)) => Ok(Some(time.cast_unsigned())),
         _ => natural("time", form),
     }
 }
@@ -385,17 +406,17 @@ fn time(form: Form<'_>) -> Parsed<Option<u64>> {
 /// A number from 0 on; nil is none, and so is a negative one, which Jepsen writes for "absent".
 fn natural(key: &'static str, form: Form<'_>) -> Parsed<Option<u64>> {
     match &form.what {
-        What::Nil => Ok(None),
-        What::Number(Value::Int(..0)) => Ok(None),
-        What::Number(number) if number.to_u64().is_some() => Ok(number.to_u64()),
+        FormKind::Nil => Ok(None),
+        FormKind::Number(Value::Int(..0)) => Ok(None),
+        FormKind::Number(number) if number.to_u64().is_some() => Ok(number.to_u64()),
         _ => Err(wrong_type(form, key, "a whole number")),
     }
 }
 
 fn truth(key: &'static str, form: Form<'_>) -> Parsed<Option<bool>> {
     match form.what {
-        What::Nil => Ok(None),
-        What::Bool(truth) => Ok(Some(truth)),
+        FormKind::Nil => Ok(None),
+        FormKind::Bool(truth) => Ok(Some(truth)),
         _ => Err(wrong_type(form, key, "true or false")),
     }
 }

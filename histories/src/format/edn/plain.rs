@@ -1,6 +1,5 @@
-//! Reads the events that nearly all lines are, in one pass over their bytes: the usual keys, with
-//! whole numbers, keywords, plain strings and pairs of those. Any other map goes to the general
-//! parser.
+//! The fast path for common EDN events, in one pass over their bytes: the usual keys, with whole
+//! numbers, keywords, plain strings and pairs of those. Other maps go to the general parser.
 
 use crate::events::event::{Kind, Process};
 use crate::events::place::index32;
@@ -16,7 +15,8 @@ const LENGTH_MAX: usize = 1 << 16;
 /// returns the length of the map. `None`, with the event half filled, unless it is certainly plain.
 pub(super) fn event(text: &str, strings: &mut Strings, placed: &mut Placed) -> Option<usize> {
     let text = &text[..text.floor_char_boundary(LENGTH_MAX)];
-    let (mut cursor, mut seen) = (EdnCursor(text.as_bytes()), 0_u8);
+    let mut cursor = EdnCursor(text.as_bytes());
+    let mut seen = 0_u8;
     let Placed { event, columns, .. } = placed;
     let first = columns.event;
     let column =
@@ -33,37 +33,45 @@ pub(super) fn event(text: &str, strings: &mut Strings, placed: &mut Placed) -> O
         } else if cursor.key(b":value ") {
             columns.value = column(&cursor);
             event.value = Some(cursor.value(text, strings)?);
-            16
+            VALUE
         } else if cursor.key(b":process ") {
             columns.process = column(&cursor);
             event.process = Process::Client(cursor.natural()?);
             PROCESS
         } else if cursor.key(b":time ") {
             event.time = Some(cursor.natural()?);
-            32
+            TIME
         } else if cursor.key(b":index ") {
             event.index = cursor.natural()?;
             INDEX
         } else if cursor.key(b":key ") {
             columns.key = column(&cursor);
             event.key = Some(cursor.atom(text, strings)?);
-            64
+            KEY
         } else if cursor.key(b":node ") {
             event.node = Some(strings.shared(cursor.string(text)?));
-            128
+            NODE
         } else {
             return None;
         };
-        seen = (seen & bit == 0).then_some(seen | bit)?;
+        if seen & bit != 0 {
+            return None;
+        }
+        seen |= bit;
     }
     placed.is_indexed = seen & INDEX != 0;
     (seen & (PROCESS | TYPE | F) == PROCESS | TYPE | F).then_some(text.len() - cursor.0.len())
 }
 
+// One bit for each key of an event, to find repeated and missing keys.
 const PROCESS: u8 = 1;
 const TYPE: u8 = 2;
 const F: u8 = 4;
 const INDEX: u8 = 8;
+const VALUE: u8 = 16;
+const TIME: u8 = 32;
+const KEY: u8 = 64;
+const NODE: u8 = 128;
 
 /// The rest of a text. Methods that return a part of the text are given all of it, which saves
 /// checking their bytes for UTF-8.
@@ -84,13 +92,13 @@ impl<'a> EdnCursor<'a> {
         (self.peek()? == byte).then(|| self.0 = &self.0[1..])
     }
 
-    /// Passes over a key, if it is next. No method takes a further space for a value.
+    /// Skips `key` if it comes next. A second space after it makes the parsing of the value fail.
     #[inline(always)]
     fn key(&mut self, key: &[u8]) -> bool {
         self.0.strip_prefix(key).map(|rest| self.0 = rest).is_some()
     }
 
-    /// Passes over so many bytes, if a token ends behind them.
+    /// Skips `length` bytes. Returns `None` unless a token ends there.
     #[inline(always)]
     fn pass(&mut self, length: usize) -> Option<()> {
         self.0 = self.0.get(length..)?;
@@ -99,7 +107,11 @@ impl<'a> EdnCursor<'a> {
 
     #[inline(always)]
     fn word(&mut self, word: &[u8]) -> Option<()> {
-        self.0.starts_with(word).then(|| self.pass(word.len()))?
+        if self.0.starts_with(word) {
+            self.pass(word.len())
+        } else {
+            None
+        }
     }
 
     #[inline(always)]
@@ -115,7 +127,8 @@ impl<'a> EdnCursor<'a> {
     /// A keyword of small letters, digits and hyphens, with its colon.
     #[inline(always)]
     fn keyword(&mut self, text: &'a str) -> Option<&'a str> {
-        let (start, [b':', b'a'..=b'z', rest @ ..]) = (text.len() - self.0.len(), self.0) else {
+        let start = text.len() - self.0.len();
+        let [b':', b'a'..=b'z', rest @ ..] = self.0 else {
             return None;
         };
         let ends = |next: &u8| !matches!(next, b'a'..=b'z' | b'0'..=b'9' | b'-');
@@ -135,7 +148,9 @@ impl<'a> EdnCursor<'a> {
     /// A number of at most 19 digits, without a leading zero.
     #[inline(always)]
     fn natural(&mut self) -> Option<u64> {
-        let (first, mut number, mut digits) = (*self.0.first()?, 0_u64, 0);
+        let first = *self.0.first()?;
+        let mut number = 0_u64;
+        let mut digits = 0;
         while let Some(digit @ b'0'..=b'9') = self.0.get(digits) {
             number = number
                 .wrapping_mul(10)

@@ -29,7 +29,8 @@ pub(crate) fn read(
         return Err(ReadError::of_file(ReadProblem::Empty));
     }
     if let Some((header, order)) = own_header(text.text())? {
-        (raw.header, raw.order) = (header, order);
+        raw.header = header;
+        raw.order = order;
         if options.keyed != Keyed::Yes {
             raw.shape = RecordShape::Settled;
         }
@@ -39,7 +40,7 @@ pub(crate) fn read(
         ReadError::of_file(ReadProblem::CannotObey(why.into()))
     })?;
     let is_ours = raw.shape == RecordShape::Settled;
-    let scanners = relay::scanners(raw.threads().0, || EdnScanner {
+    let scanners = relay::scanners(raw.threads(), || EdnScanner {
         keys: keys.fresh(),
         is_ours,
         events: Vec::new(),
@@ -158,27 +159,33 @@ impl Maps<'_, '_> {
 
     /// Reads the event at `at`, and as many behind it as can be read in parts.
     fn event(&mut self, raw: &mut Raw<'_>) -> Result<(), ReadError> {
-        let (start, size) = (self.at, raw.threads().1);
-        // Scanners do not report which of the keys that a person named they have met.
+        let start = self.at;
+        let size = raw.block_bytes();
+        // Scanners do not report which of the keys that the user named they have met.
         if self.text.has_parts(start, size) && self.keys.missing().is_none() {
             self.scanners.iter_mut().for_each(EdnScanner::clear);
-            let parts = (start, size, Starts::FirstKey);
-            self.at = self
-                .text
-                .read_in_parts(parts, &mut self.scanners, |scanner| {
+
+            self.at = self.text.read_in_parts(
+                start,
+                size,
+                Starts::FirstKey,
+                &mut self.scanners,
+                |scanner| {
                     raw.note_pairs(scanner.pairs);
                     let taken = scanner
                         .events
                         .iter_mut()
-                        .try_for_each(|it| raw.take_event(it, None));
+                        .try_for_each(|slot| raw.take_event(slot, None));
                     scanner.clear();
                     taken
-                })?;
+                },
+            )?;
             if self.at > start {
                 return Ok(());
             }
         }
-        let (mut placed, is_ours) = (None, raw.shape == RecordShape::Settled);
+        let mut placed = None;
+        let is_ours = raw.shape == RecordShape::Settled;
         let read = map(self.text, start, &mut self.keys, is_ours, &mut placed);
         let (end, pairs) = read.map_err(|SyntaxError { at, problem }| {
             let place = self.text.place(at);
@@ -190,7 +197,7 @@ impl Maps<'_, '_> {
     }
 }
 
-/// Reads the maps of a part.
+/// Parses the events in one part of a file, on one thread.
 struct EdnScanner {
     keys: Keys,
     is_ours: bool,
@@ -260,7 +267,8 @@ fn map(
     let mut syntax = EdnSyntax::new(text.text());
     syntax.at = at;
     let draft = events::event(&mut syntax, keys)?;
-    let (offsets, column) = (draft.offsets, text.columns(place, at, syntax.at));
+    let offsets = draft.offsets;
+    let column = text.columns(place, at, syntax.at);
     let column = |offset| if offset == 0 { 0 } else { column(offset) };
     placed.columns = Columns {
         event: place.column,
@@ -270,7 +278,8 @@ fn map(
         value: column(offsets.value),
         result: column(offsets.result),
     };
-    (placed.event, placed.is_indexed) = (draft.event, draft.indexed);
+    placed.event = draft.event;
+    placed.is_indexed = draft.indexed;
     if is_ours {
         settle(&mut placed.event, draft.told_swapped, draft.no_match);
     }
@@ -278,7 +287,7 @@ fn map(
     Ok((syntax.at, if shows { draft.pairs } else { Pairs::Possible }))
 }
 
-/// Says whether a compare-and-set in our own EDN matched.
+/// Sets `swapped` on the completion of a compare-and-set in our own EDN.
 fn settle(event: &mut Event, told_swapped: bool, no_match: bool) {
     if event.f != Function::Cas || !event.is_of_client() {
         return;
@@ -288,7 +297,7 @@ fn settle(event: &mut Event, told_swapped: bool, no_match: bool) {
         Kind::Fail if no_match => {
             refuse(event);
             event.error = match event.error.take() {
-                // `[:no-match error]` has an error all the same.
+                // Keep the real error of `[:no-match error]`.
                 Some(Value::List(parts)) => parts.get(1).cloned(),
                 _ => None,
             };
@@ -313,7 +322,7 @@ pub(crate) fn event_of_line(line: &[u8]) -> Option<(Event, bool)> {
     let draft = events::event(&mut syntax, &mut Keys::default()).ok()?;
     let is_alone = syntax.next().ok()?.is_none();
     // A time below zero means something only beside the other times of its file.
-    let is_whole = is_alone && draft.event.time.is_none_or(|it| it.cast_signed() >= 0);
+    let is_whole = is_alone && draft.event.time.is_none_or(|time| time.cast_signed() >= 0);
     is_whole.then_some((draft.event, draft.indexed))
 }
 
@@ -328,7 +337,9 @@ pub(crate) fn first_operation(text: &str) -> Option<String> {
     };
     let plain = entries
         .iter()
-        .map(|it| (it.0.trim_start_matches(':').into(), it.1.clone()));
-    let begins = |it: &Value| is_transaction(it) || matches!(&*word_of(it), "invoke" | "nemesis");
-    (!entries.iter().any(|it| begins(&it.1))).then(|| Value::Map(plain.collect()).to_string())
+        .map(|(key, value)| (key.trim_start_matches(':').into(), value.clone()));
+    let begins =
+        |value: &Value| is_transaction(value) || matches!(&*word_of(value), "invoke" | "nemesis");
+    (!entries.iter().any(|(_, value)| begins(value)))
+        .then(|| Value::Map(plain.collect()).to_string())
 }

@@ -23,11 +23,11 @@ pub(crate) type Parsed<T> = Result<T, SyntaxError>;
 #[derive(Debug)]
 pub(crate) struct Form<'a> {
     pub(crate) at: usize,
-    pub(crate) what: What<'a>,
+    pub(crate) what: FormKind<'a>,
 }
 
 #[derive(Debug)]
-pub(crate) enum What<'a> {
+pub(crate) enum FormKind<'a> {
     Nil,
     Bool(bool),
     Number(Value),
@@ -50,27 +50,27 @@ impl Form<'_> {
     /// tags are dropped.
     pub(crate) fn value(self) -> Parsed<Value> {
         Ok(match self.what {
-            What::Nil => Value::Null,
-            What::Bool(truth) => Value::Bool(truth),
-            What::Number(number) => number,
-            What::Str(text) | What::Char(text) | What::Symbol(text) => Value::Str(text),
-            What::Keyword(name) => Value::Str(Arc::from(format!(":{name}"))),
-            What::List(items) => Value::List(values(items)?.into()),
-            What::Set(items) => {
+            FormKind::Nil => Value::Null,
+            FormKind::Bool(truth) => Value::Bool(truth),
+            FormKind::Number(number) => number,
+            FormKind::Str(text) | FormKind::Char(text) | FormKind::Symbol(text) => Value::Str(text),
+            FormKind::Keyword(name) => Value::Str(Arc::from(format!(":{name}"))),
+            FormKind::List(items) => Value::List(values(items)?.into()),
+            FormKind::Set(items) => {
                 let mut items = values(items)?;
                 items.sort();
                 Value::List(items.into())
             }
-            What::Map(entries) => map(entries)?,
-            What::Tagged(_, form) => form.value()?,
+            FormKind::Map(entries) => map(entries)?,
+            FormKind::Tagged(_, form) => form.value()?,
         })
     }
 
     /// The text of a keyword, string or symbol.
     pub(crate) fn word(&self) -> Option<&str> {
         match &self.what {
-            What::Keyword(word) => Some(word),
-            What::Str(word) | What::Symbol(word) => Some(word),
+            FormKind::Keyword(word) => Some(word),
+            FormKind::Str(word) | FormKind::Symbol(word) => Some(word),
             _ => None,
         }
     }
@@ -78,7 +78,7 @@ impl Form<'_> {
     /// The form without its tags.
     pub(crate) fn untagged(self) -> Self {
         match self.what {
-            What::Tagged(_, form) => form.untagged(),
+            FormKind::Tagged(_, form) => form.untagged(),
             _ => self,
         }
     }
@@ -149,7 +149,7 @@ impl<'a> EdnSyntax<'a> {
                 }
                 [b'#', b'_', ..] => {
                     let start = self.at;
-                    self.nested(2, |syntax| syntax.some_form(start))?;
+                    self.nested(2, |syntax| syntax.required_form(start))?;
                 }
                 _ => return Ok(rest.first().copied()),
             }
@@ -162,10 +162,10 @@ impl<'a> EdnSyntax<'a> {
         let at = self.at;
         let what = match self.text.as_bytes()[at..] {
             [] => return Err(self.error(ReadProblem::Unfinished("a form"))),
-            [b'"', ..] => What::Str(self.string()?),
-            [b'\\', ..] => What::Char(self.character()?),
-            [b'[', ..] => What::List(self.forms(1, b']', "a vector")?),
-            [b'(', ..] => What::List(self.forms(1, b')', "a list")?),
+            [b'"', ..] => FormKind::Str(self.string()?),
+            [b'\\', ..] => FormKind::Char(self.character()?),
+            [b'[', ..] => FormKind::List(self.forms(1, b']', "a vector")?),
+            [b'(', ..] => FormKind::List(self.forms(1, b')', "a list")?),
             [b'{', ..] => self.map(1)?,
             [b'#', ..] => self.dispatch()?,
             [b')' | b']' | b'}' | b'@' | b'^' | b'`' | b'~' | b'\'', ..] => {
@@ -193,7 +193,7 @@ impl<'a> EdnSyntax<'a> {
         }
     }
 
-    /// The next character is not what is expected.
+    /// The error for an unexpected next character.
     pub(crate) fn expected(&self, expected: &'static str) -> SyntaxError {
         self.error(match self.text[self.at..].chars().next() {
             None => ReadProblem::Unfinished("a form"),
@@ -204,8 +204,8 @@ impl<'a> EdnSyntax<'a> {
         })
     }
 
-    /// A form, which the thing that starts at `start` needs.
-    fn some_form(&mut self, start: usize) -> Parsed<Form<'a>> {
+    /// Reads the form that a tag or `#_` at `start` applies to. An early end is reported there.
+    fn required_form(&mut self, start: usize) -> Parsed<Form<'a>> {
         match self.next()? {
             None => Err(SyntaxError {
                 at: start,
@@ -215,7 +215,7 @@ impl<'a> EdnSyntax<'a> {
         }
     }
 
-    /// Passes over an opening of so many bytes and reads what is in it, one level deeper.
+    /// Skips a delimiter of `opening` bytes, and calls `read` one nesting level deeper.
     fn nested<T>(
         &mut self,
         opening: usize,
@@ -251,16 +251,16 @@ impl<'a> EdnSyntax<'a> {
         })
     }
 
-    fn map(&mut self, opening: usize) -> Parsed<What<'a>> {
+    fn map(&mut self, opening: usize) -> Parsed<FormKind<'a>> {
         let mut entries = Vec::new();
         self.entries(opening, |key, value| {
             entries.push((key, value));
             Ok(())
         })?;
-        Ok(What::Map(entries))
+        Ok(FormKind::Map(entries))
     }
 
-    /// Reads a map whose opening has so many bytes, and hands on each key with its value.
+    /// Reads a map after a delimiter of `opening` bytes, and calls `take` with each entry.
     pub(crate) fn entries(
         &mut self,
         opening: usize,
@@ -292,38 +292,40 @@ impl<'a> EdnSyntax<'a> {
     }
 
     /// Parses a form that starts with `#`.
-    fn dispatch(&mut self) -> Parsed<What<'a>> {
+    fn dispatch(&mut self) -> Parsed<FormKind<'a>> {
         let start = self.at;
         match self.text.as_bytes().get(start + 1) {
-            Some(b'{') => Ok(What::Set(self.forms(2, b'}', "a set")?)),
+            Some(b'{') => Ok(FormKind::Set(self.forms(2, b'}', "a set")?)),
             Some(b'"') => {
                 self.at += 1;
-                Ok(What::Str(self.string()?))
+                Ok(FormKind::Str(self.string()?))
             }
             Some(b'#') => {
                 self.at += 2;
                 let token = self.take_token();
-                Ok(What::Symbol(Arc::from(format!("##{token}"))))
+                Ok(FormKind::Symbol(Arc::from(format!("##{token}"))))
             }
             _ => self.nested(0, |syntax| {
                 let tag = syntax.tag()?;
-                let form = syntax.some_form(start)?;
+                let form = syntax.required_form(start)?;
                 Ok(match tag.strip_prefix(':') {
                     Some(namespace) => qualified(namespace, form),
-                    None if &*tag == "inst" => What::Tagged(tag, Box::new(atoms::instant(form))),
-                    None => What::Tagged(tag, Box::new(form)),
+                    None if &*tag == "inst" => {
+                        FormKind::Tagged(tag, Box::new(atoms::instant(form)))
+                    }
+                    None => FormKind::Tagged(tag, Box::new(form)),
                 })
             }),
         }
     }
 
-    fn token(&mut self) -> Parsed<What<'a>> {
+    fn token(&mut self) -> Parsed<FormKind<'a>> {
         let start = self.at;
         let token = self.take_token();
         if let [b'1'..=b'9', ..] | [b'0'] = token.as_bytes()
             && let Ok(number) = token.parse()
         {
-            return Ok(What::Number(Value::Int(number)));
+            return Ok(FormKind::Number(Value::Int(number)));
         }
         let digits = token.strip_prefix(['+', '-']).unwrap_or(token);
         if digits.starts_with(|first: char| first.is_ascii_digit()) {
@@ -340,12 +342,12 @@ impl<'a> EdnSyntax<'a> {
                 self.at = start;
                 return Err(self.expected("a form"));
             }
-            "nil" => What::Nil,
-            "true" => What::Bool(true),
-            "false" => What::Bool(false),
+            "nil" => FormKind::Nil,
+            "true" => FormKind::Bool(true),
+            "false" => FormKind::Bool(false),
             _ => match token.strip_prefix(':') {
-                Some(name) => What::Keyword(Cow::Borrowed(name)),
-                None => What::Symbol(Arc::from(token)),
+                Some(name) => FormKind::Keyword(Cow::Borrowed(name)),
+                None => FormKind::Symbol(Arc::from(token)),
             },
         })
     }
@@ -472,22 +474,22 @@ fn unit(text: &[u8]) -> Option<u32> {
 }
 
 /// `#:ns{:a 1}` is `{:ns/a 1}`.
-fn qualified<'a>(namespace: &str, form: Form<'a>) -> What<'a> {
-    let What::Map(entries) = form.what else {
+fn qualified<'a>(namespace: &str, form: Form<'a>) -> FormKind<'a> {
+    let FormKind::Map(entries) = form.what else {
         return form.what;
     };
     let qualify = |(key, value): (Form<'a>, Form<'a>)| match &key.what {
-        What::Keyword(name) if !name.contains('/') => {
+        FormKind::Keyword(name) if !name.contains('/') => {
             let name = Cow::Owned(format!("{namespace}/{name}"));
             (
                 Form {
                     at: key.at,
-                    what: What::Keyword(name),
+                    what: FormKind::Keyword(name),
                 },
                 value,
             )
         }
         _ => (key, value),
     };
-    What::Map(entries.into_iter().map(qualify).collect())
+    FormKind::Map(entries.into_iter().map(qualify).collect())
 }

@@ -57,8 +57,12 @@ fn write_event(out: &mut Vec<u8>, event: &Event) {
     out.extend_from_slice(b", :f ");
     word(out, event.f.name());
     field(out, "key", event.key.as_ref());
-    let transaction = event.value.as_ref().filter(|_| event.f == Function::Txn);
-    match transaction.and_then(Micro::decode) {
+    let micros = if event.f == Function::Txn {
+        event.value.as_ref().and_then(Micro::decode)
+    } else {
+        None
+    };
+    match micros {
         Some(micros) => transaction_field(out, &micros),
         None => field(out, "value", event.value.as_ref()),
     }
@@ -70,9 +74,10 @@ fn write_event(out: &mut Vec<u8>, event: &Event) {
     if let Some(node) = &event.node {
         field(out, "node", Some(&Value::Str(node.clone())));
     }
-    match (refused, &event.error) {
-        (true, error) => no_match(out, error.as_ref()),
-        (false, error) => field(out, "error", error.as_ref()),
+    if refused {
+        no_match(out, event.error.as_ref());
+    } else {
+        field(out, "error", event.error.as_ref());
     }
     for (key, value) in event.extra.as_deref().unwrap_or_default() {
         field(out, key, Some(value));
@@ -80,7 +85,7 @@ fn write_event(out: &mut Vec<u8>, event: &Event) {
     out.extend_from_slice(b"}\n");
 }
 
-/// Elle knows a micro-operation by its keyword.
+/// Writes a transaction's `:value`, with keywords as verbs because Elle requires them.
 fn transaction_field(out: &mut Vec<u8>, micros: &[Micro]) {
     out.extend_from_slice(b", :value [");
     for (at, micro) in micros.iter().enumerate() {
@@ -159,21 +164,21 @@ fn value(out: &mut Vec<u8>, given: &Value) {
         Value::Str(text) => string(out, text),
         Value::List(items) => {
             out.push(b'[');
-            for (i, item) in items.iter().enumerate() {
+            for (i, element) in items.iter().enumerate() {
                 if i > 0 {
                     out.push(b' ');
                 }
-                value(out, item);
+                value(out, element);
             }
             out.push(b']');
         }
         Value::Map(entries) => {
             out.push(b'{');
-            for (i, (key, item)) in entries.iter().enumerate() {
+            for (i, (key, element)) in entries.iter().enumerate() {
                 out.extend_from_slice(if i > 0 { b", " } else { b"" });
                 string(out, key);
                 out.push(b' ');
-                value(out, item);
+                value(out, element);
             }
             out.push(b'}');
         }

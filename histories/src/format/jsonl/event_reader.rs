@@ -19,9 +19,9 @@ use crate::reading::strings::Strings;
 #[derive(Debug, Default)]
 pub struct EventReader {
     fed: Vec<u8>,
-    /// How much of it has been read.
+    /// How many bytes of `fed` have been read.
     read: usize,
-    /// How much of it is known to hold no further end of a line.
+    /// How many bytes of `fed` have been searched for a newline.
     searched: usize,
     lines: ReaderState,
 }
@@ -63,8 +63,10 @@ impl EventReader {
     /// Names the place of what cannot be read.
     pub fn next_event(&mut self) -> Result<Option<PlacedEvent>, ReadError> {
         while let Some(end) = memchr::memchr(b'\n', &self.fed[self.searched..]) {
-            let (start, end) = (self.read, self.searched + end);
-            (self.read, self.searched) = (end + 1, end + 1);
+            let start = self.read;
+            let end = self.searched + end;
+            self.read = end + 1;
+            self.searched = end + 1;
             let event = self.lines.take(&self.fed[start..end])?;
             if event.is_some() {
                 return Ok(event);
@@ -74,14 +76,15 @@ impl EventReader {
         Ok(None)
     }
 
-    /// Takes what was fed for all there will ever be: reads a last line that has no newline. A torn
-    /// one is dropped. The warning says either.
+    /// Ends the input. A last line without a newline is read if it is complete, and dropped if it
+    /// is torn. The warning says which.
     ///
     /// # Errors
     /// Names the place of what cannot be read; so does the lack of a header.
     pub fn finish(&mut self) -> Result<(Option<PlacedEvent>, Option<Warning>), ReadError> {
         let line = self.fed.split_off(self.read);
-        (self.read, self.searched) = (0, 0);
+        self.read = 0;
+        self.searched = 0;
         self.fed.clear();
         if self.lines.is_torn(&line) {
             let line = self.lines.number.saturating_add(1);

@@ -140,7 +140,7 @@ pub(crate) fn header(line: &[u8], strings: &mut Strings) -> Parsed<Header> {
                 version = Some((value_at, value));
                 Ok(())
             }
-            _ => tell_header(&mut header, key, value),
+            _ => set_header_key(&mut header, key, value),
         };
         told.map_err(|problem| LineError {
             at: value_at,
@@ -175,7 +175,7 @@ fn object_start(syntax: &mut JsonSyntax<'_, '_>) -> Parsed<usize> {
     }
 }
 
-fn tell_header(header: &mut Header, key: Arc<str>, value: Value) -> Result<(), ReadProblem> {
+fn set_header_key(header: &mut Header, key: Arc<str>, value: Value) -> Result<(), ReadProblem> {
     match &*key {
         "model" => {
             let name = text("model", value)?;
@@ -204,7 +204,7 @@ fn nodes(value: &Value) -> Result<Vec<Arc<str>>, ReadProblem> {
         Value::Null => Ok(Vec::new()),
         Value::List(items) => items
             .iter()
-            .map(|item| match item {
+            .map(|element| match element {
                 Value::Str(name) => Ok(Arc::clone(name)),
                 _ => Err(wrong()),
             })
@@ -218,9 +218,10 @@ impl JsonParts {
         let Some(field) = KnownKey::from_name(key) else {
             let key = syntax.shared(key);
             let value = syntax.value()?;
-            return match self.extra.push(Arc::clone(&key), value) {
-                true => Ok(()),
-                false => Err(duplicate(at, &key)),
+            return if self.extra.push(Arc::clone(&key), value) {
+                Ok(())
+            } else {
+                Err(duplicate(at, &key))
             };
         };
         let bit = 1 << field as u16;
@@ -379,7 +380,7 @@ fn time(value: &Value, shift: u64) -> Result<Option<u64>, ReadProblem> {
     let time = match value {
         Value::Null => return Ok(None),
         Value::Int(time) => shift.checked_add_signed(*time),
-        other => other.to_u64().and_then(|it| it.checked_add(shift)),
+        other => other.to_u64().and_then(|time| time.checked_add(shift)),
     };
     let expected = "a whole number of 64 bits (nanoseconds, as of `time.monotonic_ns()`) that is \
         not below the first time";

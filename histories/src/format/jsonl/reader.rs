@@ -17,7 +17,9 @@ pub(crate) fn read(bytes: &[u8], options: &ReadOptions) -> Result<Recording, Rea
     let header = header(&mut lines, &mut strings)?;
     let mut gather = Gather::new(header, Order::Time, options.sort_by_time);
     gather.reserve(memchr::memchr_iter(b'\n', bytes).count());
-    let mut shift = options.sort_by_time.then(|| deepest(bytes, &mut strings));
+    let mut shift = options
+        .sort_by_time
+        .then(|| shift_to_zero(bytes, &mut strings));
     for (number, line) in lines.by_ref() {
         match line::next_event(line, &mut strings, &mut shift) {
             Ok(EventLine {
@@ -45,11 +47,13 @@ pub(crate) fn read(bytes: &[u8], options: &ReadOptions) -> Result<Recording, Rea
     gather.finish()
 }
 
-/// How far the earliest time of a file in any order is below zero.
-fn deepest(bytes: &[u8], strings: &mut Strings) -> u64 {
-    let signed = Lines::of(bytes).skip(1).filter(|it| it.1.contains(&b'-'));
+/// How far the earliest time of an unsorted file is below zero; 0 if no time is negative.
+fn shift_to_zero(bytes: &[u8], strings: &mut Strings) -> u64 {
+    let signed = Lines::of(bytes)
+        .skip(1)
+        .filter(|(_, text)| text.contains(&b'-'));
     let depths =
-        signed.filter_map(|it| line::below_zero(&line::event(it.1, strings).err()?.problem));
+        signed.filter_map(|(_, text)| line::below_zero(&line::event(text, strings).err()?.problem));
     depths.max().unwrap_or(0)
 }
 

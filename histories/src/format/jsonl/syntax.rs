@@ -56,7 +56,8 @@ impl<'a, 's> JsonSyntax<'a, 's> {
         Ok(key)
     }
 
-    /// Does the same if the key is this one, which must need no escape. Returns whether it is.
+    /// Skips the next key and its colon if it is `key`, which must need no escape. Returns whether
+    /// it was.
     #[inline]
     pub(crate) fn has_key(&mut self, key: &str) -> bool {
         let rest = self.text.as_bytes()[self.at..].strip_prefix(b"\"");
@@ -249,7 +250,8 @@ impl<'a, 's> JsonSyntax<'a, 's> {
     #[inline]
     fn short_number(&mut self) -> Option<Value> {
         let rest = &self.text.as_bytes()[self.at..];
-        let (mut number, mut digits) = (0_i64, 0);
+        let mut number = 0_i64;
+        let mut digits = 0;
         while let Some(digit @ b'0'..=b'9') = rest.get(digits) {
             number = number
                 .wrapping_mul(10)
@@ -257,7 +259,10 @@ impl<'a, 's> JsonSyntax<'a, 's> {
             digits += 1;
         }
         let is_whole = !matches!(rest.get(digits), Some(b'.' | b'e' | b'E'));
-        (is_whole && digits <= 18).then(|| self.at += digits)?;
+        if !is_whole || digits > 18 {
+            return None;
+        }
+        self.at += digits;
         Some(Value::Int(number))
     }
 
@@ -395,13 +400,13 @@ impl<'a, 's> JsonSyntax<'a, 's> {
         None
     }
 
-    /// Where that byte stands.
+    /// Skips white space, and returns the offset of the next byte.
     pub(crate) fn at_next(&mut self) -> usize {
         self.next();
         self.at
     }
 
-    /// The next character is none of those expected, or there is none and `what` breaks off.
+    /// The error for an unexpected character, or for a text that ends in the middle of `what`.
     #[cold]
     pub(crate) fn unexpected(&self, what: &'static str, expected: &'static str) -> LineError {
         let problem = match self.text[self.at..].chars().next() {

@@ -47,7 +47,7 @@ impl Moment {
             Value::Number(digits) => billionths(digits),
             Value::Str(text) if text.trim().is_empty() => return Ok(None),
             Value::Str(text) => match billionths(text.trim()) {
-                // Go's year 1 is no time.
+                // Go writes an unset time as a date in the year 1.
                 None if text.starts_with("0001-01-01") => return Ok(None),
                 None => {
                     let date = date::nanoseconds(text.trim()).ok_or_else(|| no_time(text));
@@ -64,12 +64,12 @@ impl Moment {
         }))
     }
 
-    /// Whether it is in the unit of the file, whatever that is.
+    /// Whether the time is a bare number, whose unit has to be inferred for the whole file.
     pub(super) fn is_counted(self) -> bool {
         matches!(self, Moment::Counted(_))
     }
 
-    /// Whether it is a date of our days, so that its unit is known.
+    /// Whether the time's unit is known, because it is stated or the number fits a recent date.
     pub(super) fn is_date(self) -> bool {
         match self {
             Moment::Known(_) => true,
@@ -77,7 +77,7 @@ impl Moment {
         }
     }
 
-    /// The time so much later.
+    /// Adds a duration. Returns `None` if the two units cannot be reconciled.
     pub(super) fn after(self, duration: Moment) -> Option<Self> {
         match (self, duration) {
             (Moment::Known(start), Moment::Known(took)) => {
@@ -94,7 +94,7 @@ impl Moment {
         }
     }
 
-    /// The time so much earlier.
+    /// Subtracts a duration. Returns `None` if the two units cannot be reconciled.
     pub(super) fn before(self, duration: Moment) -> Option<Self> {
         self.after(match duration {
             Moment::Known(took) => Moment::Known(took.saturating_neg()),
@@ -108,18 +108,20 @@ impl Moment {
         number
     }
 
-    /// Whether it is -1, in any unit.
+    /// Whether the time is -1, in any unit.
     fn is_minus_one(self) -> bool {
         match self {
-            Moment::Known(time) => time < 0 && Unit::ALL.iter().any(|it| time == -it.nanoseconds()),
+            Moment::Known(time) => {
+                time < 0 && Unit::ALL.iter().any(|unit| time == -unit.nanoseconds())
+            }
             Moment::Counted(number) => number == -FINE,
         }
     }
 
-    /// Whether an operation that starts then has not ended at this time: 0 and -1 stand for
-    /// "never".
+    /// Whether this end time is a placeholder such as 0 or -1 for an operation that never ended.
     pub(super) fn is_never(self, start: Moment) -> bool {
-        let (end, is_alike) = (self.number(), self.is_counted() == start.is_counted());
+        let end = self.number();
+        let is_alike = self.is_counted() == start.is_counted();
         end <= 0 && end < start.number() && is_alike && (start.number() >= 0 || self.is_minus_one())
     }
 }
@@ -131,7 +133,7 @@ fn no_time(found: &str) -> ReadProblem {
     }
 }
 
-/// A time with all its digits.
+/// A time exactly as the file spells it, before rounding.
 pub(super) struct WrittenTime<'a> {
     pub(super) value: &'a Value,
     pub(super) unit: Option<Unit>,
@@ -172,13 +174,20 @@ impl ExactTime {
     }
 }
 
+/// The earliest or the latest time of a file, and the place that an error about it names.
+#[derive(Clone, Copy)]
+struct TimeBound {
+    number: i128,
+    place: Place,
+}
+
 /// The range and the unit of a file's times.
 #[derive(Default)]
 pub(super) struct Clock {
     /// The least and the greatest number without a unit, and where they stand.
-    counted: Option<[(Fine, Place); 2]>,
+    counted: Option<[TimeBound; 2]>,
     /// The earliest time whose unit is known.
-    known: Option<(i128, Place)>,
+    known: Option<TimeBound>,
     has_fractions: bool,
     /// Whether times go below zero, as Java's `nanoTime` may.
     is_below_zero: bool,
@@ -194,33 +203,37 @@ impl Clock {
         self.is_below_zero |= moment.number() < 0;
         match moment {
             Moment::Known(time) => {
-                let earliest = self.known.get_or_insert((time, place));
-                earliest.0 = earliest.0.min(time);
+                let earliest = self.known.get_or_insert(TimeBound {
+                    number: time,
+                    place,
+                });
+                earliest.number = earliest.number.min(time);
             }
             Moment::Counted(number) => {
-                let [least, most] = self.counted.get_or_insert([(number, place); 2]);
-                if number < least.0 {
-                    *least = (number, place);
+                let [least, most] = self.counted.get_or_insert([TimeBound { number, place }; 2]);
+                if number < least.number {
+                    *least = TimeBound { number, place };
                 }
-                if number > most.0 {
-                    *most = (number, place);
+                if number > most.number {
+                    *most = TimeBound { number, place };
                 }
                 self.has_fractions |= number % FINE != 0;
             }
         }
     }
 
-    /// Whether the time of an event is one. Jepsen writes -1 for "unknown", unless other times
-    /// have shown that the clock goes below zero.
+    /// Whether an event's time is a real time. Jepsen writes -1 for "unknown", so -1 counts only
+    /// after other times have shown that the clock goes below zero.
     pub(super) fn knows(&self, moment: Moment) -> bool {
         self.is_below_zero || !moment.is_minus_one()
     }
 
-    /// Whether the numbers so far may count the usual nanoseconds. No test is over within a
-    /// millisecond.
+    /// Whether the times so far, read as nanoseconds, span at least a millisecond, as any test
+    /// does.
     fn has_usual_span(&self) -> bool {
-        self.counted
-            .is_some_and(|[(least, _), (most, _)]| most.saturating_sub(least) >= 1_000_000 * FINE)
+        self.counted.is_some_and(|[least, most]| {
+            most.number.saturating_sub(least.number) >= 1_000_000 * FINE
+        })
     }
 
     /// The first records have been seen. Refuses their times if whole nanoseconds cannot tell them
@@ -234,10 +247,10 @@ impl Clock {
             let unit = time.unit.unwrap_or_else(|| self.suggested());
             exact.extend(ExactTime::of(time, unit));
         }
-        exact.sort_by(|one, other| {
-            one.whole
-                .cmp(&other.whole)
-                .then(one.rest.total_cmp(&other.rest))
+        exact.sort_by(|left, right| {
+            left.whole
+                .cmp(&right.whole)
+                .then(left.rest.total_cmp(&right.rest))
         });
         for pair in exact.windows(2) {
             if let [earlier, later] = pair
@@ -259,10 +272,11 @@ impl Clock {
     fn suggested(&self) -> Unit {
         let date = self
             .counted
-            .and_then(|[least, _]| Unit::of_date(least.0 / FINE));
-        date.or(self.usual).unwrap_or(match self.has_fractions {
-            true => Unit::Seconds,
-            false => Unit::Nanoseconds,
+            .and_then(|[least, _]| Unit::of_date(least.number / FINE));
+        date.or(self.usual).unwrap_or(if self.has_fractions {
+            Unit::Seconds
+        } else {
+            Unit::Nanoseconds
         })
     }
 
@@ -283,18 +297,20 @@ impl Clock {
     /// A time in 64 bits. One below zero wraps around, until [`Clock::zero`] is taken off.
     pub(super) fn wrapped(&self, time: i128) -> u64 {
         let signed = || time.clamp(i64::MIN.into(), i64::MAX.into());
-        match self.is_below_zero {
-            true => i64::try_from(signed()).unwrap_or(0).cast_unsigned(),
-            false => u64::try_from(time).unwrap_or(u64::MAX),
+        if self.is_below_zero {
+            i64::try_from(signed()).unwrap_or(0).cast_unsigned()
+        } else {
+            u64::try_from(time).unwrap_or(u64::MAX)
         }
     }
 
-    /// Takes note of the time of an event, and returns it if it is one.
+    /// Notes an event's time, and returns it in nanoseconds unless it stands for "unknown".
     #[inline]
     pub(super) fn of_event(&mut self, moment: Moment, place: Place) -> Option<u64> {
-        let time = self
-            .knows(moment)
-            .then(|| self.nanoseconds(moment, place))?;
+        if !self.knows(moment) {
+            return None;
+        }
+        let time = self.nanoseconds(moment, place);
         Some(self.wrapped(time))
     }
 
@@ -303,31 +319,38 @@ impl Clock {
     pub(super) fn zero(&self) -> Result<u64, ReadError> {
         let start = match self.counted {
             None => {
-                let start = self.known.map_or(0, |(earliest, _)| earliest);
+                let start = self.known.map_or(0, |earliest| earliest.number);
                 Unit::of_date(start).map_or(start.min(0), |_| start)
             }
             Some([least, most]) => {
-                let units = [least, most].map(|(number, _)| Unit::of_date(number / FINE));
+                let units = [least, most].map(|bound| Unit::of_date(bound.number / FINE));
                 // Nanoseconds since a start pass through the range of dates in seconds.
                 let are_counted = units[0].is_none() && self.usual.is_some();
                 if (units[0] != units[1] && !are_counted) || self.known.is_some() {
-                    let line = self.known.map_or(least.1, |(_, place)| place).line;
-                    let (place, problem) = (most.1, ReadProblem::TimesOfTwoUnits { line });
-                    return Err(ReadError { place, problem });
+                    let line = self.known.unwrap_or(least).place.line;
+                    return Err(ReadError {
+                        place: most.place,
+                        problem: ReadProblem::TimesOfTwoUnits { line },
+                    });
                 }
-                let latest = most.0.saturating_mul(self.suggested().nanoseconds()) / FINE;
+                let latest = most.number.saturating_mul(self.suggested().nanoseconds()) / FINE;
                 let is_cut = self.usual.is_some() && units[0].is_none() && !self.has_usual_span();
                 let loses_digits = self.has_fractions && (is_cut || latest > u64::MAX.into());
                 if loses_digits || self.unit.is_some_and(|unit| unit != self.suggested()) {
-                    let (place, problem) = (most.1, ReadProblem::TimesWithoutUnit);
-                    return Err(ReadError { place, problem });
+                    return Err(ReadError {
+                        place: most.place,
+                        problem: ReadProblem::TimesWithoutUnit,
+                    });
                 }
-                let start = least.0.saturating_mul(self.suggested().nanoseconds()) / FINE;
+                let start = least.number.saturating_mul(self.suggested().nanoseconds()) / FINE;
                 units[0].map_or(start.min(0), |_| start)
             }
         };
-        // All such times would become one instant.
-        if let Some((earliest, place)) = self.known
+        // Times beyond 64 bits would all be clamped to one instant.
+        if let Some(TimeBound {
+            number: earliest,
+            place,
+        }) = self.known
             && !(i64::MIN.into()..u64::MAX.into()).contains(&earliest)
         {
             let expected = "times within 292 years of zero (is their unit right?)";
@@ -340,8 +363,8 @@ impl Clock {
         Ok(self.wrapped(start))
     }
 
-    /// Doubts a unit that nothing tells, and returns the warning about it. Only a promise that
-    /// names a duration depends on the unit, and an error of the clocks.
+    /// Raises doubts if the unit of the times was guessed, and returns the warning about it. Only
+    /// promises with a duration, and a clock error, depend on the unit.
     pub(super) fn doubt(
         &self,
         first: Place,
@@ -351,15 +374,18 @@ impl Clock {
         let Some([least, most]) = self.counted else {
             return Ok(None);
         };
-        let (unit, line) = (self.suggested(), first.line);
-        let span = most.0.saturating_sub(least.0) / FINE;
+        let unit = self.suggested();
+        let line = first.line;
+        let span = most.number.saturating_sub(least.number) / FINE;
         let is_usual = self.usual.is_some() && self.has_usual_span();
-        if Unit::of_date(least.0 / FINE).is_some() || is_usual {
+        if Unit::of_date(least.number / FINE).is_some() || is_usual {
             return Ok(None);
         }
         if clock_error > 0 && self.usual.is_none() {
-            let (place, problem) = (first, ReadProblem::TimesWithoutUnit);
-            return Err(ReadError { place, problem });
+            return Err(ReadError {
+                place: first,
+                problem: ReadProblem::TimesWithoutUnit,
+            });
         }
         let month = 30 * 86_400 * 1_000_000_000;
         let is_plausible = |other: &Unit| {

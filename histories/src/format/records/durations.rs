@@ -24,42 +24,68 @@ struct SampledSpan<'a> {
 
 /// Takes a field such as `timestamp` for the end if only that fits, and doubts what stays open.
 pub(super) fn settle(records: &[Record], layout: &mut Layout, ledger: &mut Ledger) {
-    let lasts = |it: &&Record| it.value(Part::End).is_none() && it.value(Part::Duration).is_some();
+    let lasts = |record: &&Record| {
+        record.value(Part::End).is_none() && record.value(Part::Duration).is_some()
+    };
     let records: Vec<&Record> = records.iter().filter(lasts).collect();
     let spans = records.iter().filter_map(|record| {
         let (start, end) = layout.moments(record).ok()?;
-        let (client, time) = (record.value(Part::Process), start.number());
+        let client = record.value(Part::Process);
+        let time = start.number();
         let took = end?.number().saturating_sub(time);
         Some(SampledSpan { client, time, took })
     });
     let spans: Vec<SampledSpan<'_>> = spans.collect();
     let Some(first) = records.first() else { return };
-    let (as_start, successions) = overlaps(&spans, |it| (it.time, it.time.saturating_add(it.took)));
-    let (as_end, _) = overlaps(&spans, |it| (it.time.saturating_sub(it.took), it.time));
-    let stamp = first
-        .cell(Part::Time)
-        .filter(|_| first.cell(Part::Start).is_none());
+    let as_start = overlaps(&spans, |span| {
+        (span.time, span.time.saturating_add(span.took))
+    });
+    let as_end = overlaps(&spans, |span| {
+        (span.time.saturating_sub(span.took), span.time)
+    });
+    let stamp = if first.cell(Part::Start).is_none() {
+        first.cell(Part::Time)
+    } else {
+        None
+    };
     let stamp = stamp.map(|cell| &mut layout.fields[cell.field as usize]);
-    match stamp.filter(|field| !field.is_told && as_end == 0) {
-        Some(field) if as_start > 0 => field.named.iter_mut().for_each(|it| it.part = Part::End),
+    match stamp.filter(|field| !field.is_told && as_end.overlapping == 0) {
+        Some(field) if as_start.overlapping > 0 => field
+            .named
+            .iter_mut()
+            .for_each(|named| named.part = Part::End),
         Some(field) => doubt_stamp(&field.name, &spans, first.line, ledger),
-        None if 2 * as_start > successions => doubt_unit(first, layout, ledger),
+        None if 2 * as_start.overlapping > as_start.successions => {
+            doubt_unit(first, layout, ledger);
+        }
         None => {}
     }
 }
 
-/// How many calls of a named client start before its previous one ends, and how many have one.
+#[derive(Default)]
+struct OverlapCounts {
+    /// How many calls follow an earlier call of the same client.
+    successions: usize,
+    /// How many calls start before their client's previous call ends.
+    overlapping: usize,
+}
+
+/// Counts the overlaps within each client, if `times` gives the start and the end of each call.
 fn overlaps(
     spans: &[SampledSpan<'_>],
     times: impl Fn(&SampledSpan<'_>) -> (i128, i128),
-) -> (usize, usize) {
-    let named = spans.iter().filter_map(|it| Some((times(it), it.client?)));
+) -> OverlapCounts {
+    let named = spans
+        .iter()
+        .filter_map(|span| Some((times(span), span.client?)));
     let mut named: Vec<_> = named.collect();
-    named.sort_by_key(|it| it.0);
-    let (mut ends, mut counts) = (FxHashMap::default(), (0, 0));
+    named.sort_by_key(|&(interval, _)| interval);
+    let mut ends = FxHashMap::default();
+    let mut counts = OverlapCounts::default();
     for ((start, end), client) in named {
         if let Some(before) = ends.insert(client, end) {
-            counts = (counts.0 + usize::from(start < before), counts.1 + 1);
+            counts.successions += 1;
+            counts.overlapping += usize::from(start < before);
         }
     }
     counts
@@ -68,10 +94,10 @@ fn overlaps(
 /// A recorder writes a record when its operation ends, so times that rise with the lines may be
 /// ends. They are likely to be, if the ends that were computed from them do not rise.
 fn doubt_stamp(name: &Arc<str>, spans: &[SampledSpan<'_>], line: u32, ledger: &mut Ledger) {
-    if !spans.is_sorted_by_key(|it| it.time) {
+    if !spans.is_sorted_by_key(|span| span.time) {
         return;
     }
-    let is_likely = !spans.is_sorted_by_key(|it| it.time.saturating_add(it.took));
+    let is_likely = !spans.is_sorted_by_key(|span| span.time.saturating_add(span.took));
     for concern in [Concern::Violation]
         .into_iter()
         .chain(is_likely.then_some(Concern::Pass))
@@ -85,7 +111,8 @@ fn doubt_stamp(name: &Arc<str>, spans: &[SampledSpan<'_>], line: u32, ledger: &m
 
 /// Durations that are too long make all operations concurrent, and then any history passes.
 fn doubt_unit(first: &Record, layout: &Layout, ledger: &mut Ledger) {
-    let has_no_unit = |cell: &&super::record::Cell| cell.named.is_some_and(|it| it.unit.is_none());
+    let has_no_unit =
+        |cell: &&super::record::Cell| cell.named.is_some_and(|named| named.unit.is_none());
     let Some(cell) = first.cell(Part::Duration).filter(has_no_unit) else {
         return;
     };

@@ -6,7 +6,9 @@ pub(super) mod returns;
 use super::RecordCollector;
 use super::record::Record;
 use crate::account::ledger::Why;
-use crate::conventions::{Said, is_known, is_read, names_fault, removes, unnamed_process, writes};
+use crate::conventions::{
+    SuggestedOutcome, is_known, is_read, names_fault, removes, unnamed_process, writes,
+};
 use crate::events::event::{Event, Kind};
 use crate::events::place::excerpt;
 use crate::models::function::Function;
@@ -21,10 +23,10 @@ use crate::value::Value;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum EventWord {
     Call,
-    /// It returned, and the rest of the record may say how it went.
+    /// The call returned, and the rest of the record may say how it went.
     Return,
     Told(Kind),
-    /// It ended in some other way.
+    /// The call ended with a word such as `timeout`, which is read as its status.
     Otherwise,
 }
 
@@ -56,14 +58,27 @@ impl EventWord {
     }
 }
 
-/// The kind of a usual event of this type, and whether its other fields say how it went.
-pub(super) fn usual_kind(word: &str) -> Option<(Kind, bool)> {
-    match EventWord::of(&Value::str(word))? {
-        EventWord::Call => Some((Kind::Invoke, false)),
-        EventWord::Told(kind) if kind != Kind::Fail => Some((kind, false)),
-        EventWord::Return => Some((Kind::Info, true)),
-        _ => None,
-    }
+/// The type of an event that the fast path can read.
+#[derive(Clone, Copy)]
+pub(super) struct UsualKind {
+    pub(super) kind: Kind,
+    /// Whether the type only says that the call returned, so that other fields give the outcome.
+    pub(super) is_return: bool,
+}
+
+/// The meaning of an event's type; `None` if the event needs the general reader.
+pub(super) fn usual_kind(word: &str) -> Option<UsualKind> {
+    let word = EventWord::of(&Value::str(word))?;
+    let kind = match word {
+        EventWord::Call => Kind::Invoke,
+        EventWord::Told(kind) if kind != Kind::Fail => kind,
+        EventWord::Return => Kind::Info,
+        _ => return None,
+    };
+    Some(UsualKind {
+        kind,
+        is_return: word == EventWord::Return,
+    })
 }
 
 /// Whether a record is one of an event. One with a start and an end is a whole operation, whose
@@ -80,7 +95,7 @@ pub(super) fn is_event(record: &Record) -> bool {
 pub(super) fn invokes(record: &Record) -> Option<bool> {
     let word = record
         .value(Part::Type)
-        .filter(|it| EventWord::of(it) == Some(EventWord::Call))?;
+        .filter(|word| EventWord::of(word) == Some(EventWord::Call))?;
     Some(is_same_word(&word_of(word), "invoke"))
 }
 
@@ -131,7 +146,11 @@ impl RecordCollector<'_, '_> {
         let columns = record.columns();
         let f = match record.cell(Part::F) {
             None if is_txn => Function::Txn,
-            None if let Some(f) = record.f.clone().filter(|_| self.returns.is_some()) => f,
+            None if self.returns.is_some()
+                && let Some(f) = &record.f =>
+            {
+                f.clone()
+            }
             None => return Err(record.error(Part::F, ReadProblem::MissingPart("f"))),
             Some(_) => record.function()?,
         };
@@ -178,18 +197,21 @@ impl RecordCollector<'_, '_> {
     }
 
     /// The kind of event if its type states one, or else the outcome that the record suggests.
-    fn kind(&mut self, record: &Record, f: &Function) -> Result<(Kind, Said), ReadError> {
+    fn kind(
+        &mut self,
+        record: &Record,
+        f: &Function,
+    ) -> Result<(Kind, SuggestedOutcome), ReadError> {
         let value = record.cell(Part::Type).map(|cell| &cell.value);
         let ledger = &mut self.raw.ledger;
         let is_told = |value: &Value| ledger.told_meaning(&word_of(value)).is_some();
         let otherwise = |value| is_told(value).then_some(EventWord::Otherwise);
-        let word = value.and_then(|it| EventWord::of(it).or_else(|| otherwise(it)));
+        let word = value.and_then(|value| EventWord::of(value).or_else(|| otherwise(value)));
         let (Some(word), Some(value)) = (word, value) else {
             let found = value.map_or("nothing".into(), |value| excerpt(&value.to_string()));
-            let (key, expected) = ("type", "invoke, ok, fail or info");
             let problem = ReadProblem::WrongType {
-                key,
-                expected,
+                key: "type",
+                expected: "invoke, ok, fail or info",
                 found,
             };
             return Err(record.error(Part::Type, problem));
@@ -218,16 +240,16 @@ impl RecordCollector<'_, '_> {
         record: &mut Record,
         end: &mut Event,
         answer: Option<&Value>,
-        said: &mut Said,
+        said: &mut SuggestedOutcome,
     ) {
         self.has_compared = true;
-        let (flag, is_empty) = (record.flag(), |it: &Value| {
-            is_zero(it) && *it != Value::Int(0) && *it != Value::Int(-1)
-        });
-        let answer = flag.as_ref().or(answer).filter(|it| !is_empty(it));
+        let flag = record.flag();
+        let is_empty =
+            |value: &Value| is_zero(value) && *value != Value::Int(0) && *value != Value::Int(-1);
+        let answer = flag.as_ref().or(answer).filter(|answer| !is_empty(answer));
         end.swapped = match answer {
             Some(Value::Bool(swapped)) => Some(*swapped),
-            // The whole file shows what it means that a comparison has no answer.
+            // The meaning of a missing answer is inferred later, from the whole file.
             None => (self.raw.model() == Some(Model::Own)).then_some(true),
             Some(_) => None,
         };
@@ -235,26 +257,30 @@ impl RecordCollector<'_, '_> {
         else {
             return;
         };
-        let (word, ledger) = (word_of(answer), &mut self.raw.ledger);
+        let word = word_of(answer);
+        let ledger = &mut self.raw.ledger;
         let familiar =
             Meaning::of_familiar(&word).or(says_swapped(&word).then_some(Meaning::Completed));
-        let familiar = familiar.filter(|_| matches!(answer, Value::Str(_)));
-        let meant = match familiar.filter(|_| ledger.told_meaning(&word).is_none()) {
-            Some(meaning) => (meaning, Why::Word(word)),
-            None => ledger.unfamiliar(word),
+        let (meaning, why) = match (familiar, answer) {
+            (Some(meaning), Value::Str(_)) if ledger.told_meaning(&word).is_none() => {
+                (meaning, Why::Word(word))
+            }
+            _ => ledger.unfamiliar(word),
         };
         // A number may be the value that was found.
-        if let (Why::Unfamiliar(word), Value::Str(_) | Value::Int(1)) = (&meant.1, answer) {
+        if let (Why::Unfamiliar(word), Value::Str(_) | Value::Int(1)) = (&why, answer) {
             ledger.note_answer(word, record.line);
         }
-        end.swapped = (meant.0 == Meaning::Completed).then_some(true);
-        *said = Some(meant);
+        end.swapped = (meaning == Meaning::Completed).then_some(true);
+        *said = Some((meaning, why));
     }
 
-    /// An answer under a name of its own stands where others write it: in the value of a
-    /// completion.
+    /// Puts the answer from a record's answer field into its completion's `value` or `result`.
     pub(super) fn answer(&self, event: &mut Event, answer: Option<Value>) {
-        let Some(answer) = answer.filter(|_| event.kind != Kind::Invoke) else {
+        if event.kind == Kind::Invoke {
+            return;
+        }
+        let Some(answer) = answer else {
             return;
         };
         let has_value = event
@@ -266,9 +292,10 @@ impl RecordCollector<'_, '_> {
             f => removes(f) && event.key.is_some() && truth(&answer).is_none(),
         };
         let is_aside = has_no_place && self.raw.model() != Some(Model::Own);
-        match has_value || is_aside || (self.are_invoked && !is_read(&event.f)) {
-            true => event.result = Some(answer),
-            false => event.value = Some(answer),
+        if has_value || is_aside || (self.are_invoked && !is_read(&event.f)) {
+            event.result = Some(answer);
+        } else {
+            event.value = Some(answer);
         }
     }
 }

@@ -10,11 +10,11 @@ use crate::conventions::{is_blank, writes};
 use crate::models::function::Function;
 use crate::reading::fields::{Named, Part};
 use crate::reading::outcomes::{
-    Meaning, is_no_error, is_trouble, is_zero, looks_like_failure, names_success, truth,
+    Meaning, is_error_text, is_no_error, is_zero, looks_like_failure, names_success, truth,
 };
 use crate::value::Value;
 
-/// So many records are looked at.
+/// How many records at the start of a file are used to infer its layout.
 pub(super) const SAMPLE: usize = 2_000;
 
 /// The first records, with the parts that the names of their fields give them.
@@ -28,7 +28,7 @@ impl<'a> Sample<'a> {
     pub(super) fn of(records: &'a [Record]) -> Self {
         let updates = records.iter().filter(|record| !record.asks());
         let arguments =
-            updates.flat_map(|record| [Part::Value, Part::New].map(|it| record.value(it)));
+            updates.flat_map(|record| [Part::Value, Part::New].map(|part| record.value(part)));
         let written = arguments.flatten().flat_map(|value| match value {
             Value::List(parts) => parts.iter().chain([value]).collect(),
             value => vec![value],
@@ -40,9 +40,9 @@ impl<'a> Sample<'a> {
     }
 
     /// Whether values that look like errors are written, so that a read may answer with one.
-    pub(super) fn writes_troubles(&self) -> bool {
+    pub(super) fn writes_error_texts(&self) -> bool {
         let mut written = self.written.iter();
-        written.any(|value| matches!(value, Value::Str(text) if is_trouble(text)))
+        written.any(|value| matches!(value, Value::Str(text) if is_error_text(text)))
     }
 
     /// Whether a record has no error at all. Go writes that as null, and most errors as `{}`.
@@ -50,10 +50,10 @@ impl<'a> Sample<'a> {
         let mut ends = self
             .records
             .iter()
-            .filter(|it| it.f.is_some() && invokes(it).is_none());
-        ends.any(|it| {
-            it.value(Part::Error)
-                .is_none_or(|it| !matches!(it, Value::Map(_)) && is_no_error(it))
+            .filter(|record| record.f.is_some() && invokes(record).is_none());
+        ends.any(|end| {
+            end.value(Part::Error)
+                .is_none_or(|error| !matches!(error, Value::Map(_)) && is_no_error(error))
         })
     }
 
@@ -62,8 +62,8 @@ impl<'a> Sample<'a> {
         let cells = self
             .records
             .iter()
-            .filter(|it| keeps(it))
-            .flat_map(|it| &it.cells);
+            .filter(|record| keeps(record))
+            .flat_map(|record| &record.cells);
         let cells = cells.filter(|cell| {
             cell.field as usize == field && cell.value != Value::Null && !cell.is_supplied()
         });
@@ -89,10 +89,10 @@ impl<'a> Sample<'a> {
     /// Whether a field holds the answers that reads lack: it stands on reads alone, and has values
     /// that were written.
     fn holds_answers(&self, field: usize) -> bool {
-        let answered = |it: &Record| {
+        let answered = |record: &Record| {
             [Part::Output, Part::Value]
                 .iter()
-                .any(|p| it.value(*p).is_some())
+                .any(|part| record.value(*part).is_some())
         };
         let values = self.values(field, Record::reads);
         !self
@@ -104,43 +104,47 @@ impl<'a> Sample<'a> {
             && values.iter().all(|value| self.written.contains(value))
     }
 
-    /// Whether reads have nothing in the field of answers, and written values as their own.
+    /// Whether reads leave the answer field empty, and have written values in the argument field.
     pub(super) fn reads_into_values(&self) -> bool {
-        let reads = || self.records.iter().filter(|it| it.reads());
+        let reads = || self.records.iter().filter(|record| record.reads());
         let is_answered = |read: &Record| {
             read.value(Part::Output)
                 .is_some_and(|answer| !is_blank(answer))
         };
-        let mut values = reads().filter_map(|it| it.value(Part::Value));
+        let mut values = reads().filter_map(|read| read.value(Part::Value));
         !reads().any(is_answered)
             && self
                 .records
                 .iter()
-                .any(|it| it.f.as_ref().is_some_and(writes))
-            && values.any(|it| !is_zero(it) && self.written.contains(it))
+                .any(|record| record.f.as_ref().is_some_and(writes))
+            && values.any(|value| !is_zero(value) && self.written.contains(value))
     }
 
     /// Whether a status is a flag that only comparisons have, beside the status of their call.
     fn tells_swaps(&self, field: usize) -> bool {
-        let is_second = |it: &Record| {
-            it.f == Some(Function::Cas) && it.outranked(Part::Status).next().is_some()
+        let is_second = |record: &Record| {
+            record.f == Some(Function::Cas) && record.outranked(Part::Status).next().is_some()
         };
         let flags = self.values(field, is_second);
         !flags.is_empty()
-            && flags.iter().all(|it| truth(it).is_some())
+            && flags.iter().all(|flag| truth(flag).is_some())
             && self
-                .values(field, |it| it.f != Some(Function::Cas))
+                .values(field, |record| record.f != Some(Function::Cas))
                 .is_empty()
-            && self.records.iter().any(|it| it.f != Some(Function::Cas))
+            && self
+                .records
+                .iter()
+                .any(|record| record.f != Some(Function::Cas))
             && !self.has(Part::Swapped)
     }
 
-    /// Corrects the parts of fields that a person did not name.
+    /// Corrects the parts of fields that the user did not name.
     pub(super) fn correct(&self, layout: &mut Layout, are_events: bool) {
         let has_outcomes = self.has(Part::Status) || self.has(Part::Error);
         let has_two_ends = |field: usize| {
-            let ends = |it: &Record| {
-                it.cell(Part::End)
+            let ends = |record: &Record| {
+                record
+                    .cell(Part::End)
                     .is_some_and(|end| end.field as usize != field)
             };
             !self.values(field, ends).is_empty()
@@ -163,7 +167,8 @@ impl<'a> Sample<'a> {
                 }
                 Some(Part::Status) if self.tells_swaps(number) => Some(Part::Swapped),
                 Some(Part::Node | Part::Index) => {
-                    let of_calls = self.values(number, |it| !are_events || invokes(it).is_some());
+                    let of_calls =
+                        self.values(number, |record| !are_events || invokes(record).is_some());
                     if !may_hide_key(&field.name, &of_calls, self.has(Part::Key)) {
                         continue;
                     }
@@ -178,16 +183,19 @@ impl<'a> Sample<'a> {
                 }
                 _ => continue,
             };
-            give(layout, number, part);
+            assign_part(layout, number, part);
         }
         if let [only] = answers[..] {
-            give(layout, only, Some(Part::Output));
+            assign_part(layout, only, Some(Part::Output));
         }
     }
 }
 
-fn give(layout: &mut Layout, number: usize, part: Option<Part>) {
-    let (rank, unit) = (2 * Named::USUAL, None);
-    let usual = part.map(|part| Named { part, rank, unit });
+fn assign_part(layout: &mut Layout, number: usize, part: Option<Part>) {
+    let usual = part.map(|part| Named {
+        part,
+        rank: 2 * Named::USUAL,
+        unit: None,
+    });
     layout.fields[number].named = layout.part_of(&layout.fields[number].name, usual);
 }

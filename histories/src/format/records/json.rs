@@ -155,19 +155,23 @@ impl Objects<'_, '_, '_, '_> {
             return Ok(());
         }
         for RecordScanner { parser, .. } in &mut self.scanners {
-            (parser.has_records, parser.is_in_list) = (true, is_in_list);
-            // Its copy of the layout may have numbered a new field otherwise.
+            parser.has_records = true;
+            parser.is_in_list = is_in_list;
+            // The scanner's copy of the layout may have given a new field another number.
             parser.keys.clear();
         }
-        let start = (self.at, Starts::FirstKey);
-        let at = self
-            .collector
-            .read_in_parts(self.text, start, &mut self.scanners)?;
+
+        let at = self.collector.read_in_parts(
+            self.text,
+            self.at,
+            Starts::FirstKey,
+            &mut self.scanners,
+        )?;
         self.at = self.text.advance(at)?;
         Ok(())
     }
 
-    /// An object is a record, or has a list of them.
+    /// Reads an object, which either is a record or contains the list of records.
     fn object(&mut self) -> Result<(), ReadError> {
         let start = self.at;
         if self.text.text().as_bytes().get(start) != Some(&b'{') {
@@ -181,7 +185,7 @@ impl Objects<'_, '_, '_, '_> {
         let has_list;
         (self.at, has_list) = read.map_err(|error| self.placed(error))?;
         if has_list {
-            self.collector.tell(&self.record);
+            self.collector.take_settings(&self.record);
             self.fields.has_records = true;
             self.list()?;
             return self.rest_of_the_run();
@@ -199,7 +203,7 @@ impl Objects<'_, '_, '_, '_> {
             })?;
             let field = self.collector.layout.field(&key);
             self.record.cells = vec![Cell::new(field, value, 0)];
-            self.collector.tell(&self.record);
+            self.collector.take_settings(&self.record);
         }
         Ok(())
     }
@@ -228,16 +232,22 @@ impl Fields {
     ) -> Result<(usize, bool), LineError> {
         let place = text.place(start);
         record.begin(place);
-        let (may_list, mut has_list) = (!self.has_records, false);
+        let may_list = !self.has_records;
+        let mut has_list = false;
         let mut syntax = JsonSyntax::new(text.text(), &mut self.strings);
         syntax.at = start;
         let read = syntax.members(|syntax| {
-            let (at, position) = (syntax.at, record.cells.len());
+            let at = syntax.at;
+            let position = record.cells.len();
             let is_next = |field: &u32| {
                 let field = layout.fields.get(*field as usize);
                 field.is_some_and(|field| field.is_plain && syntax.has_key(&field.name))
             };
-            let expected = self.expected.get(position).filter(|_| !may_list);
+            let expected = if may_list {
+                None
+            } else {
+                self.expected.get(position)
+            };
             let field = match expected.copied().filter(is_next) {
                 Some(field) => field,
                 None => {
@@ -260,7 +270,7 @@ impl Fields {
                     syntax.recurring()?
                 }
             };
-            if layout.meet(field, (place.line, place.column)) {
+            if layout.meet(field, place) {
                 return Err(duplicate(at, &layout.fields[field as usize].name));
             }
             record.cells.push(Cell::new(field, value, distance));
@@ -286,7 +296,9 @@ impl Parser for Fields {
         layout: &mut Layout,
         record: &mut Record,
     ) -> Option<usize> {
-        text.text().as_bytes().get(at).filter(|it| **it == b'{')?;
+        if text.text().as_bytes().get(at) != Some(&b'{') {
+            return None;
+        }
         let (end, _) = self.read(text, at, layout, record).ok()?;
         self.next_object(text.text(), end)
     }
@@ -296,32 +308,45 @@ impl Parser for Fields {
         text: &mut Window<'_>,
         start: usize,
         layout: &mut Layout,
-        (reader, record): (&mut UsualReader, &mut UsualRecord),
+        reader: &mut UsualReader,
+        record: &mut UsualRecord,
     ) -> Option<usize> {
         let place = text.place(start);
         reader.begin(record, place);
         let fields = layout.fields[..layout.fields.len().min(64)].iter();
         self.keys
             .extend(fields.skip(self.keys.len()).map(QuotedKey::of));
-        let (text, mut at) = (text.text(), start);
-        let (bytes, mut seen, mut field, mut follows) = (text.as_bytes(), 0_u64, 0, b'{');
+        let text = text.text();
+        let mut at = start;
+        let bytes = text.as_bytes();
+        let mut seen = 0_u64;
+        let mut field = 0;
+        let mut follows = b'{';
         while *bytes.get(at)? == follows {
-            (at, follows) = (behind_spaces(bytes, at + 1), b',');
+            at = behind_spaces(bytes, at + 1);
+            follows = b',';
             // Most records have their fields in the order in which the first had them.
             let is_next = |field: &usize| self.keys[*field].begins(&bytes[at..]);
             field = (field..self.keys.len()).chain(0..field).find(is_next)?;
-            seen = (seen >> field & 1 == 0).then_some(seen | 1 << field)?;
+            if seen >> field & 1 == 1 {
+                return None;
+            }
+            seen |= 1 << field;
             at = behind_spaces(bytes, at + self.keys[field].length);
             let column = place.column.checked_add(u32::try_from(at - start).ok()?)?;
             let (token, end) = token(text, at)?;
-            reader.cell((u32::try_from(field).ok()?, column), token, layout, record)?;
-            (at, field) = (behind_spaces(bytes, end), field + 1);
+            reader.cell(u32::try_from(field).ok()?, column, token, layout, record)?;
+            at = behind_spaces(bytes, end);
+            field += 1;
         }
-        (seen != 0 && bytes[at] == b'}').then(|| self.next_object(text, at + 1))?
+        if seen == 0 || bytes[at] != b'}' {
+            return None;
+        }
+        self.next_object(text, at + 1)
     }
 }
 
-/// The name of a field with its quotes and its colon, if that fits one comparison of numbers.
+/// A field's `"name":` as masked integers, so that up to 32 bytes are compared at once.
 struct QuotedKey {
     bytes: [u128; 2],
     masks: [u128; 2],
@@ -330,20 +355,21 @@ struct QuotedKey {
 
 impl QuotedKey {
     fn of(field: &Field) -> Self {
-        let (key, mut bytes, mut masks) = (format!("\"{}\":", field.name), [0; 32], [0; 32]);
+        let key = format!("\"{}\":", field.name);
+        let mut bytes = [0; 32];
+        let mut masks = [0; 32];
         let length = key.len();
         // A member of a map has a dot in its name here, and not in the file.
         if field.is_plain && length <= bytes.len() && !field.name.contains('.') {
             bytes[..length].copy_from_slice(key.as_bytes());
             masks[..length].fill(u8::MAX);
         } else {
-            // No bytes match under an empty mask.
+            // A set bit outside the empty mask makes sure that this key never matches.
             bytes[0] = 1;
         }
-        let (bytes, masks) = (halves(&bytes), halves(&masks));
         QuotedKey {
-            bytes,
-            masks,
+            bytes: halves(&bytes),
+            masks: halves(&masks),
             length,
         }
     }
@@ -351,7 +377,9 @@ impl QuotedKey {
     #[inline(always)]
     fn begins(&self, text: &[u8]) -> bool {
         let text = text.first_chunk().map(halves);
-        text.is_some_and(|it| [it[0] & self.masks[0], it[1] & self.masks[1]] == self.bytes)
+        text.is_some_and(|halves| {
+            [halves[0] & self.masks[0], halves[1] & self.masks[1]] == self.bytes
+        })
     }
 }
 
@@ -376,10 +404,11 @@ fn token(text: &str, at: usize) -> Option<(Found<'_>, usize)> {
     if let [b'"', inside @ ..] = rest {
         let length = inside
             .iter()
-            .position(|it| matches!(it, b'"' | b'\\' | ..0x20))?;
-        let word = text
-            .get(at + 1..at + 1 + length)
-            .filter(|_| inside[length] == b'"')?;
+            .position(|byte| matches!(byte, b'"' | b'\\' | ..0x20))?;
+        if inside[length] != b'"' {
+            return None;
+        }
+        let word = text.get(at + 1..at + 1 + length)?;
         return Some((Found::Text(word), at + length + 2));
     }
     let (value, length) = match Found::natural(rest) {
@@ -392,7 +421,9 @@ fn token(text: &str, at: usize) -> Option<(Found<'_>, usize)> {
 
 #[inline(never)]
 fn rarer_value(text: &str) -> Option<(Value, usize)> {
-    matches!(text.as_bytes().first()?, b'-' | b'0'..=b'9' | b't' | b'f').then_some(())?;
+    if !matches!(text.as_bytes().first()?, b'-' | b'0'..=b'9' | b't' | b'f') {
+        return None;
+    }
     let mut strings = Strings::default();
     let mut syntax = JsonSyntax::new(text, &mut strings);
     Some((syntax.value().ok()?, syntax.at))

@@ -8,7 +8,7 @@ use super::record::{self, Cell, Record};
 use crate::account::DraftReading;
 use crate::account::ledger::MetNames;
 use crate::conventions::{Raw, of_store};
-use crate::events::place::index32;
+use crate::events::place::{Place, index32};
 use crate::models::function::Function;
 use crate::models::table::Model;
 use crate::reading::definition::{Entry, Reading};
@@ -21,16 +21,18 @@ use crate::value::Value;
 pub(super) struct Field {
     pub(super) name: Arc<str>,
     pub(super) named: Option<Named>,
-    /// Whether a person named it or one of its members, and whether its members are named.
+    /// Whether the user's reading gives the field a part.
     pub(super) is_told: bool,
+    /// Whether a map in the field is always split into its members.
     is_opened: bool,
     /// Whether JSON writes its name without an escape.
     pub(super) is_plain: bool,
-    /// Whether any record has it, and whether any was read from it.
+    /// Whether any record has the field.
     pub(super) is_met: bool,
+    /// Whether any record took one of its parts from the field.
     pub(super) is_read: bool,
-    /// The line and the column of the record that had it last.
-    latest: (u32, u32),
+    /// The place of the latest record that had the field, to detect a repeated key.
+    latest: Place,
 }
 
 pub(super) struct Layout {
@@ -41,7 +43,7 @@ pub(super) struct Layout {
     members: FxHashMap<(u32, Arc<str>), u32>,
     /// Whether clients write maps; then one that was read may be a value as it is.
     writes_maps: bool,
-    /// Whether one of them has the look of an answer.
+    /// Whether a written map has only members that are named like those of an answer.
     writes_answers: bool,
     /// Whether answers have been taken apart, and whether they are wrapped in `Ok`.
     opens_answers: bool,
@@ -50,11 +52,11 @@ pub(super) struct Layout {
     keeps_names: bool,
     /// The function that each name of an operation means.
     functions: FxHashMap<Arc<str>, Function>,
-    /// Whether a person said what the numbers of operations mean.
+    /// Whether the user said what the numbers of operations mean.
     pub(super) renames_numbers: bool,
     /// Whether null differs from a missing field, as it does in JSON and not in a table.
     pub(super) spells_null: bool,
-    /// The unit that a person gave for times whose fields name none.
+    /// The unit that the user gave for times whose fields name none.
     pub(super) unit: Option<Unit>,
 }
 
@@ -79,7 +81,7 @@ fn in_answer(named: Named) -> Option<Named> {
     Some(Named { part, ..named })
 }
 
-/// The parts that records with only these lack for a history: what was called, and when.
+/// Which of the required parts (function, start and end) cannot be derived from `parts`.
 pub(super) fn lacking(parts: &[Part]) -> Vec<Part> {
     let has = |part| parts.contains(&part);
     let are_events = has(Part::F) && has(Part::Type) && has(Part::Process);
@@ -92,8 +94,8 @@ pub(super) fn lacking(parts: &[Part]) -> Vec<Part> {
     ];
     needed
         .into_iter()
-        .filter(|it| !it.1)
-        .map(|it| it.0)
+        .filter(|(_, is_present)| !is_present)
+        .map(|(part, _)| part)
         .collect()
 }
 
@@ -154,7 +156,7 @@ impl Layout {
         }
     }
 
-    /// A number that grows whenever a record shows something that later records are read by.
+    /// A number that grows whenever the layout changes in a way that affects later records.
     pub(super) fn version(&self) -> usize {
         let learnt = [
             self.writes_maps,
@@ -162,10 +164,10 @@ impl Layout {
             self.opens_answers,
             self.has_tags,
         ];
-        self.fields.len() + learnt.iter().filter(|it| **it).count()
+        self.fields.len() + learnt.iter().filter(|is_learnt| **is_learnt).count()
     }
 
-    /// The part of a field: what a person said, or else what `usual` says unless a person ruled
+    /// The part of a field: what the user said, or else what `usual` says unless the user ruled
     /// that out.
     pub(super) fn part_of(&self, name: &str, usual: Option<Named>) -> Option<Named> {
         let is_allowed = |named: &Named| match self.told.fields(named.part) {
@@ -207,7 +209,7 @@ impl Layout {
             is_plain: !name.contains(|next| matches!(next, '"' | '\\' | ..' ')),
             is_met: false,
             is_read: false,
-            latest: (0, 0),
+            latest: Place::default(),
             name: Arc::clone(&name),
         });
         self.numbers.insert(name, number);
@@ -215,7 +217,7 @@ impl Layout {
     }
 
     /// Notes that the record at a place has a field. Returns whether it has it twice.
-    pub(super) fn meet(&mut self, field: u32, place: (u32, u32)) -> bool {
+    pub(super) fn meet(&mut self, field: u32, place: Place) -> bool {
         let field = &mut self.fields[field as usize];
         field.is_met = true;
         std::mem::replace(&mut field.latest, place) == place
@@ -271,11 +273,10 @@ impl Layout {
         }
         let f = match told {
             Some(Some(f)) => f.clone(),
-            // It keeps its name, by which it is then skipped.
+            // A skipped operation keeps its name, by which it is dropped later.
             Some(None) => Function::Other(Arc::clone(word)),
-            None => of_store(word)
-                .filter(|_| !self.keeps_names)
-                .unwrap_or_else(|| record::function(word)),
+            None if self.keeps_names => record::function(word),
+            None => of_store(word).unwrap_or_else(|| record::function(word)),
         };
         self.functions.insert(Arc::clone(word), f.clone());
         f
@@ -303,10 +304,8 @@ impl Layout {
     /// Takes an answer out of `{"Ok":7}`, which is how serde writes a `Result`. In `{"ok":true}`
     /// the member is the outcome itself, unless other answers are wrapped so.
     fn untag(&mut self, record: &mut Record, at: usize) {
-        let (cell, field) = (
-            &record.cells[at],
-            &self.fields[record.cells[at].field as usize],
-        );
+        let cell = &record.cells[at];
+        let field = &self.fields[record.cells[at].field as usize];
         let Value::Map(entries) = &cell.value else {
             return;
         };
@@ -316,7 +315,8 @@ impl Layout {
         let is_answer = field.part() == Some(Part::Output) && !field.is_opened;
         if is_answer && tag.eq_ignore_ascii_case("ok") && (self.has_tags || !is_flag) {
             self.has_tags = true;
-            let (inner, field) = (inner.clone(), cell.field);
+            let inner = inner.clone();
+            let field = cell.field;
             record.cells[at].value = inner;
             record.supply(Part::Status, field, Value::str("ok"));
         }
@@ -327,7 +327,9 @@ impl Layout {
         let Value::Map(entries) = &cell.value else {
             return;
         };
-        let (entries, parent, column) = (Arc::clone(entries), cell.field, cell.column);
+        let entries = Arc::clone(entries);
+        let parent = cell.field;
+        let column = cell.column;
         let field = &self.fields[parent as usize];
         let is_answer = field.part() == Some(Part::Output);
         let inside = if is_answer { in_answer } else { in_call };
@@ -340,7 +342,9 @@ impl Layout {
         let marks = || {
             entries
                 .iter()
-                .filter(|it| matches!(it.1, Value::Bool(_)) && familiar_mark(&it.0).is_some())
+                .filter(|(name, value)| {
+                    matches!(value, Value::Bool(_)) && familiar_mark(name).is_some()
+                })
                 .count()
         };
         let has_word = || {
@@ -361,7 +365,7 @@ impl Layout {
             {
                 true
             }
-            // Under this very name a map is what was written.
+            // In a field called `value`, a map is the written value itself.
             Some(Part::Value) => !is_nested && !field.is_called(&["value"]) && known(in_call) > 0,
             Some(Part::Output) if is_nested => false,
             Some(Part::Output) if self.writes_maps => {
@@ -405,7 +409,7 @@ impl Layout {
         }
     }
 
-    /// A field that a person named, and that the file does not have.
+    /// A field that the user named, and that the file does not have.
     pub(super) fn missing(&self) -> Option<&Arc<str>> {
         let told = self.told.entries().iter().flat_map(|entry| match entry {
             Entry::Fields(_, names, _) => &names[..],
@@ -426,38 +430,44 @@ impl Layout {
     /// The reading that the field names suggest, before any record is read.
     pub(super) fn draft(&self) -> DraftReading {
         let is_parent = |field: &Field| {
-            self.fields.iter().any(|it| {
-                it.name
+            self.fields.iter().any(|other| {
+                other
+                    .name
                     .strip_prefix(&*field.name)
-                    .is_some_and(|it| it.starts_with('.'))
+                    .is_some_and(|rest| rest.starts_with('.'))
             })
         };
-        let met = || self.fields.iter().filter(|it| it.is_met);
-        let unread = met().filter(|it| it.named.is_none() && !is_parent(it));
+        let met = || self.fields.iter().filter(|field| field.is_met);
+        let unread = met().filter(|field| field.named.is_none() && !is_parent(field));
         DraftReading {
-            reading: self.entries_of(|it| it.is_met && !is_parent(it)),
+            reading: self.entries_of(|field| field.is_met && !is_parent(field)),
             lacking: lacking(
                 &met()
                     .filter(|field| !is_parent(field))
                     .filter_map(Field::part)
                     .collect::<Vec<_>>(),
             ),
-            unread: unread.map(|it| Arc::clone(&it.name)).collect(),
+            unread: unread.map(|field| Arc::clone(&field.name)).collect(),
             needs_json: false,
         }
     }
 
     fn entries_of(&self, keeps: impl Fn(&Field) -> bool) -> Reading {
         let read = self.fields.iter().filter(|field| keeps(field));
-        let mut read: Vec<_> = read.filter_map(|it| Some((it.named?, &it.name))).collect();
+        let mut read: Vec<_> = read
+            .filter_map(|field| Some((field.named?, &field.name)))
+            .collect();
         read.sort_by_key(|(named, _)| (named.part, named.rank));
-        let parts = read.chunk_by(|one, other| one.0.part == other.0.part);
+        let parts = read.chunk_by(|(first, _), (second, _)| first.part == second.part);
         let entry = |fields: &[(Named, &Arc<str>)]| {
-            let names = fields.iter().map(|it| Arc::clone(it.1));
-            Entry::Fields(fields[0].0.part, names.collect(), None)
+            let names = fields.iter().map(|(_, name)| Arc::clone(name));
+            let (Named { part, .. }, _) = fields[0];
+            // An entry with several key fields means a composite key, but these are alternatives.
+            if part == Part::Key && fields.len() > 1 {
+                return None;
+            }
+            Some(Entry::Fields(part, names.collect(), None))
         };
-        // Several fields of the key would form it together, and these stand in for each other.
-        let is_plain = |it: &&[(Named, &Arc<str>)]| it.len() == 1 || it[0].0.part != Part::Key;
-        parts.filter(is_plain).map(entry).collect()
+        parts.filter_map(entry).collect()
     }
 }

@@ -5,7 +5,7 @@ use super::clock::Moment;
 use super::layout::Layout;
 use super::record::Record;
 use crate::account::ledger::Why;
-use crate::conventions::{Said, removes, writes};
+use crate::conventions::{SuggestedOutcome, removes, writes};
 use crate::events::event::{Event, Kind, Process};
 use crate::events::place::Place;
 use crate::events::recording::Columns;
@@ -34,9 +34,10 @@ impl RecordCollector<'_, '_> {
         record.spread(&f, &self.layout);
         let process = record.process();
         self.raw.has_clients |= process.is_some();
-        let nameless = match self.separates_clients {
-            true => self.raw.ledger.account.records,
-            false => NAMELESS,
+        let nameless = if self.separates_clients {
+            self.raw.ledger.account.records
+        } else {
+            NAMELESS
         };
         let process = process.unwrap_or(Process::Client(nameless));
         let placed = |event, value| {
@@ -55,8 +56,9 @@ impl RecordCollector<'_, '_> {
             end: placed(Event::new(process, Kind::Info, f), columns.result),
         };
         if let (Some(call), Some(end)) = (&mut pair.call, &mut pair.end) {
-            (call.event.time, end.event.time) = (Some(start), returned);
-            self.fill(record, (&mut call.event, &mut end.event), &mut said);
+            call.event.time = Some(start);
+            end.event.time = returned;
+            self.fill(record, &mut call.event, &mut end.event, &mut said);
         }
         self.raw.operation(&mut pair, said)
     }
@@ -65,8 +67,9 @@ impl RecordCollector<'_, '_> {
     fn fill(
         &mut self,
         record: &mut Record,
-        (call, end): (&mut Event, &mut Event),
-        said: &mut Said,
+        call: &mut Event,
+        end: &mut Event,
+        said: &mut SuggestedOutcome,
     ) {
         call.key = record
             .key(self.key_fields)
@@ -121,7 +124,8 @@ impl RecordCollector<'_, '_> {
         end: Option<(Moment, Place)>,
         place: Place,
     ) -> Result<(u64, Option<u64>), ReadError> {
-        let start = self.clock.nanoseconds(start.0, start.1);
+        let (start, start_place) = start;
+        let start = self.clock.nanoseconds(start, start_place);
         let end = end.map(|(end, place)| self.clock.nanoseconds(end, place));
         if end.is_some_and(|end| end < start) {
             // Times of two units are the likelier cause.
@@ -131,7 +135,7 @@ impl RecordCollector<'_, '_> {
         }
         Ok((
             self.clock.wrapped(start),
-            end.map(|it| self.clock.wrapped(it)),
+            end.map(|end| self.clock.wrapped(end)),
         ))
     }
 }
@@ -151,7 +155,11 @@ impl Layout {
             Some(_) => self.moment(record, Part::Time),
             None if record.cell(Part::Start).is_some() => self.moment(record, Part::Start),
             // Calls that have a start are completed by events that have an end.
-            None if self.fields.iter().any(|it| it.part() == Some(Part::Start)) => {
+            None if self
+                .fields
+                .iter()
+                .any(|field| field.part() == Some(Part::Start)) =>
+            {
                 self.moment(record, Part::End)
             }
             None => Ok(None),
@@ -205,7 +213,7 @@ pub(super) fn argument_and_answer(
         (true, None) => (None, argument),
         (true, Some(Value::Null)) if reads_into_values && argument.is_some() => (None, argument),
         // Programs write such a filler where a call has no argument.
-        (true, answer) => (argument.filter(|it| !is_plain_ack(it)), answer),
+        (true, answer) => (argument.filter(|argument| !is_plain_ack(argument)), answer),
         // Beside a condition, `OK` says that it held.
         (false, answer) if writes(f) || *f == Function::Cas => (argument, answer),
         (false, answer) => (argument, answer.filter(|answer| !is_plain_ack(answer))),

@@ -13,7 +13,7 @@ use crate::models::function::Function;
 use crate::reading::definition::Entry;
 use crate::reading::fields::Part;
 use crate::reading::outcomes::{
-    Meaning, is_no_error, is_trouble, is_vague, looks_like_failure, says_aborted, word_of,
+    Meaning, is_error_text, is_no_error, is_vague, looks_like_failure, says_aborted, word_of,
 };
 use crate::value::Value;
 
@@ -23,19 +23,19 @@ pub(super) const EMPTY_ERROR: &str = "{}";
 /// How the records of a file express outcomes.
 #[derive(Default)]
 pub(super) struct RecordOutcomes {
-    /// Whether we wrote them.
+    /// Whether the file is a table that Testimony wrote.
     pub(super) are_ours: bool,
     /// Whether an answer that looks like an error may be a value.
-    pub(super) writes_troubles: bool,
-    /// Whether an empty record is an error, since no error is written otherwise.
+    pub(super) writes_error_texts: bool,
+    /// Whether `{}` is a real error, because the file spells "no error" in another way.
     pub(super) has_empty_errors: bool,
     /// Whether any record says that its operation succeeded. Many programs write errors only.
     has_successes: bool,
-    /// Whether any says that it did not.
+    /// Whether any record says that its operation failed or has an unknown outcome.
     has_failures: bool,
-    /// The first that counts as completed only because it ended.
+    /// The first line that states no outcome, in a file that never states a success.
     ended: Option<u32>,
-    /// The first update among them.
+    /// The first line of an update that counts as completed only because it ended.
     ended_update: Option<u32>,
     /// The first read with neither an outcome nor an answer other than null.
     null_read: Option<u32>,
@@ -45,7 +45,7 @@ pub(super) struct RecordOutcomes {
 
 impl RecordOutcomes {
     /// Takes note of a record of the sample, before any is read.
-    pub(super) fn foresee(&mut self, record: &Record, f: &Function, ledger: &mut Ledger) {
+    pub(super) fn preview(&mut self, record: &Record, f: &Function, ledger: &mut Ledger) {
         let said = self.words(record, f, ledger);
         self.has_successes |= matches!(said, Some((Meaning::Completed, Why::Word(_))));
     }
@@ -67,20 +67,22 @@ impl RecordOutcomes {
         }
         let said = self.words_remembering_success(record, f, ledger);
         self.has_failures |= matches!(said, Some((Meaning::Unknown | Meaning::Failed, _)));
-        let said = said.unwrap_or_else(|| self.of_silence(record, f, ledger));
+        let (meaning, why) = said.unwrap_or_else(|| self.of_unstated(record, f, ledger));
         // Where one struct serves all operations, a write also says that it did not swap.
         let flag = record
             .cell(Part::Swapped)
-            .filter(|it| it.value == Value::Bool(false));
+            .filter(|cell| cell.value == Value::Bool(false));
         let flag = flag.map(|cell| &layout.fields[cell.field as usize]);
-        match flag.filter(|_| !is_read(f) && !matches!(f, Function::Cas | Function::Acquire)) {
+        match flag {
             Some(field)
-                if said.0 == Meaning::Completed
+                if !is_read(f)
+                    && !matches!(f, Function::Cas | Function::Acquire)
+                    && meaning == Meaning::Completed
                     && !field.is_called(&["swapped", "matched", "acquired", "granted"]) =>
             {
                 ledger.unfamiliar(format!("{}=false", field.name).into())
             }
-            _ => said,
+            _ => (meaning, why),
         }
     }
 
@@ -90,9 +92,10 @@ impl RecordOutcomes {
 
     /// A status that is known to mean success.
     pub(super) fn success(&self) -> Option<Value> {
-        match self.are_ours {
-            true => Some(Value::str(Meaning::Completed.name())),
-            false => self.success.clone(),
+        if self.are_ours {
+            Some(Value::str(Meaning::Completed.name()))
+        } else {
+            self.success.clone()
         }
     }
 
@@ -101,7 +104,7 @@ impl RecordOutcomes {
         self.ended_update.is_some() && !self.has_successes && ledger.told_meaning("").is_none()
     }
 
-    /// Nearly all records have the same status of success and nothing beside it.
+    /// Like `words`, but caches the latest status of success, which nearly all records repeat.
     #[inline]
     fn words_remembering_success(
         &mut self,
@@ -111,9 +114,13 @@ impl RecordOutcomes {
     ) -> Option<(Meaning, Why)> {
         let is_alone = record
             .value(Part::Error)
-            .is_none_or(|it| self.is_no_error(it))
+            .is_none_or(|error| self.is_no_error(error))
             && record.outranked(Part::Status).next().is_none();
-        let status = record.value(Part::Status).filter(|_| is_alone);
+        let status = if is_alone {
+            record.value(Part::Status)
+        } else {
+            None
+        };
         if status.is_some() && status == self.success.as_ref() {
             return Some((Meaning::Completed, Why::Stated));
         }
@@ -127,9 +134,9 @@ impl RecordOutcomes {
     }
 
     /// The outcome of a record that states none.
-    fn of_silence(&mut self, record: &Record, f: &Function, ledger: &Ledger) -> (Meaning, Why) {
+    fn of_unstated(&mut self, record: &Record, f: &Function, ledger: &Ledger) -> (Meaning, Why) {
         let none: Arc<str> = Arc::default();
-        // Where no record speaks of success, an answer does.
+        // If the file never states a success, an answer implies one.
         let has_answer = record.value(Part::Swapped).is_some()
             || (record.asks() && *f != Function::Acquire && record.value(Part::Value).is_some());
         match ledger.told_meaning("") {
@@ -146,13 +153,12 @@ impl RecordOutcomes {
         if !has_answer && !is_read(f) && *f != Function::Dequeue && *f != Function::Txn {
             self.ended_update.get_or_insert(record.line);
         }
-        // A null that nothing vouches for may be what a failed read leaves.
-        match is_read(f) && record.value(Part::Value).is_none() && record.answers_null() {
-            true => {
-                self.null_read.get_or_insert(record.line);
-                (Meaning::Unknown, Why::Word(none))
-            }
-            false => (Meaning::Completed, Why::Stated),
+        // Without a stated success, null may be the default that a failed read leaves.
+        if is_read(f) && record.value(Part::Value).is_none() && record.answers_null() {
+            self.null_read.get_or_insert(record.line);
+            (Meaning::Unknown, Why::Word(none))
+        } else {
+            (Meaning::Completed, Why::Stated)
         }
     }
 
@@ -191,7 +197,8 @@ impl RecordOutcomes {
                     .or(record.value(Part::Output))
                     .is_none()
         };
-        let second = others.find(|(meaning, word)| match first.0 {
+        let (first_meaning, _) = first;
+        let second = others.find(|(meaning, word)| match first_meaning {
             Some(Meaning::Completed) if meaning.is_none() => is_bare() && looks_like_failure(word),
             Some(Meaning::Completed)
                 if matches!(meaning, Some(Meaning::Failed | Meaning::Refused)) =>
@@ -221,16 +228,18 @@ impl RecordOutcomes {
         ledger: &mut Ledger,
     ) -> Option<(Meaning, Why)> {
         let answer = record.value(Part::Output)?;
-        let success = match record.asks() {
-            true => (Meaning::Completed, Why::Stated),
-            false => (Meaning::Completed, Why::Word(Arc::default())),
+        let success = if record.asks() {
+            (Meaning::Completed, Why::Stated)
+        } else {
+            (Meaning::Completed, Why::Word(Arc::default()))
         };
         let Value::Str(text) = answer else {
             return Some(success);
         };
-        let fails = match record.asks() {
-            true => !self.writes_troubles && *f != Function::Acquire && is_trouble(text),
-            false => is_trouble(text) || looks_like_failure(text),
+        let fails = if record.asks() {
+            !self.writes_error_texts && *f != Function::Acquire && is_error_text(text)
+        } else {
+            is_error_text(text) || looks_like_failure(text)
         };
         if !fails || record.value(Part::Value) == Some(answer) {
             return Some(success);
@@ -240,7 +249,7 @@ impl RecordOutcomes {
             Some(meaning) if meaning != Meaning::Absent || looks_up(f) => {
                 (meaning, Why::Word(word))
             }
-            // To doubt that an error's text is a value would doubt every such file.
+            // Raise no doubt here, or every file with error texts as answers would be undecided.
             _ if is_read(f) => (Meaning::Unknown, Why::Word(word)),
             _ => ledger.unfamiliar(word),
         })
@@ -259,7 +268,10 @@ impl RecordOutcomes {
                 entry(Meaning::Completed),
             ));
         }
-        let line = self.ended.filter(|_| !self.has_failures)?;
+        if self.has_failures {
+            return None;
+        }
+        let line = self.ended?;
         if let Some(line) = self.ended_update {
             let question = "nothing says whether this update succeeded".to_owned();
             let entry = |meaning| Entry::Outcome(Arc::default(), meaning);

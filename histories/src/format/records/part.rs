@@ -27,20 +27,22 @@ pub(super) trait Parser: Send {
         record: &mut Record,
     ) -> Option<usize>;
 
-    /// The same for a [usual](super::usual) record. It may leave the record half filled.
+    /// Like [`Parser::parse`], on the [fast path](super::usual). A failure may leave the record
+    /// half filled.
     fn parse_usual(
         &mut self,
         text: &mut Window<'_>,
         at: usize,
         layout: &mut Layout,
-        into: (&mut UsualReader, &mut UsualRecord),
+        reader: &mut UsualReader,
+        record: &mut UsualRecord,
     ) -> Option<usize>;
 }
 
-/// After so many unusual records in a row, only one in so many is tried as a usual one.
+/// After this many unusual records in a row, the fast path is tried only at this interval.
 const PAUSE_MAX: u32 = 64;
 
-/// The records of a part.
+/// Parses and holds the records in one part of a file, on one thread.
 pub(super) struct RecordScanner<P> {
     pub(super) parser: P,
     layout: Layout,
@@ -48,27 +50,29 @@ pub(super) struct RecordScanner<P> {
     reader: UsualReader,
     /// For each record of the part, whether it is usual.
     are_usual: Vec<bool>,
-    /// The first `counts` of these are the part's. The others keep their memory for the next part.
+    /// Reused buffers. Only the first `record_count` and `usual_count` belong to the current part.
     records: Vec<Record>,
     usual: Vec<UsualRecord>,
-    counts: [usize; 2],
-    /// How many unusual records have come in a row. A file that has no others is not parsed twice.
+    record_count: usize,
+    usual_count: usize,
+    /// How many records in a row the fast path has not read; see [`PAUSE_MAX`].
     unusual: u32,
 }
 
 impl<P: Parser> RecordScanner<P> {
     fn usual_record(&mut self, text: &mut Window<'_>, at: usize) -> Option<usize> {
-        if self.counts[1] == self.usual.len() {
+        if self.usual_count == self.usual.len() {
             self.usual.push(UsualRecord::default());
         }
-        let record = &mut self.usual[self.counts[1]];
-        let into = (&mut self.reader, &mut *record);
-        let next = self.parser.parse_usual(text, at, &mut self.layout, into);
-        let next = next.filter(|_| self.reader.end(record).is_some());
-        match next {
-            Some(_) => self.counts[1] += 1,
-            None => *record = UsualRecord::default(),
+        let record = &mut self.usual[self.usual_count];
+        let next = self
+            .parser
+            .parse_usual(text, at, &mut self.layout, &mut self.reader, record);
+        if next.is_none() || self.reader.end(record).is_none() {
+            *record = UsualRecord::default();
+            return None;
         }
+        self.usual_count += 1;
         next
     }
 }
@@ -83,10 +87,11 @@ impl<P: Parser> PartScanner for RecordScanner<P> {
             return Some(next);
         }
         self.unusual = self.unusual.wrapping_add(1);
-        if self.counts[0] == self.records.len() {
+        if self.record_count == self.records.len() {
             self.records.push(Record::default());
         }
-        let (record, version) = (&mut self.records[self.counts[0]], self.layout.version());
+        let record = &mut self.records[self.record_count];
+        let version = self.layout.version();
         let next = self.parser.parse(text, at, &mut self.layout, record)?;
         self.layout.arrange(record);
         record.span = match self.shape {
@@ -98,7 +103,10 @@ impl<P: Parser> PartScanner for RecordScanner<P> {
                 .flatten()
                 .map(|time| (time, None)),
         };
-        (self.layout.version() == version).then(|| self.counts[0] += 1)?;
+        if self.layout.version() != version {
+            return None;
+        }
+        self.record_count += 1;
         self.are_usual.push(false);
         Some(next)
     }
@@ -107,7 +115,7 @@ impl<P: Parser> PartScanner for RecordScanner<P> {
 impl RecordCollector<'_, '_> {
     /// A scanner for each thread.
     pub(super) fn scanners<P>(&self, mut parser: impl FnMut() -> P) -> Vec<RecordScanner<P>> {
-        relay::scanners(self.raw.threads().0, || RecordScanner {
+        relay::scanners(self.raw.threads(), || RecordScanner {
             parser: parser(),
             layout: self.layout.copy(),
             shape: self.raw.shape,
@@ -115,7 +123,8 @@ impl RecordCollector<'_, '_> {
             are_usual: Vec::new(),
             records: Vec::new(),
             usual: Vec::new(),
-            counts: [0; 2],
+            record_count: 0,
+            usual_count: 0,
             unusual: 0,
         })
     }
@@ -125,28 +134,32 @@ impl RecordCollector<'_, '_> {
     pub(super) fn read_in_parts<P: Parser>(
         &mut self,
         text: &mut Window<'_>,
-        (at, starts): (usize, Starts),
+        at: usize,
+        starts: Starts,
         scanners: &mut [RecordScanner<P>],
     ) -> Result<usize, ReadError> {
         // Rows have few bytes, and their records would outgrow the cache.
         let size = match starts {
-            Starts::Line => self.raw.threads().1.div_ceil(2),
-            Starts::FirstKey => self.raw.threads().1,
+            Starts::Line => self.raw.block_bytes().div_ceil(2),
+            Starts::FirstKey => self.raw.block_bytes(),
         };
         let is_settled = self.first.is_some() && self.layout.fields.len() <= FIELDS_MAX;
         if !is_settled || !text.has_parts(at, size) {
             return Ok(at);
         }
         for scanner in &mut *scanners {
-            (scanner.layout, scanner.shape) = (self.layout.copy(), self.raw.shape);
+            scanner.layout = self.layout.copy();
+            scanner.shape = self.raw.shape;
             scanner.reader.follow(self);
             // A part that was scanned and never taken has left its records behind.
-            scanner.usual[..scanner.counts[1]].fill_with(UsualRecord::default);
-            scanner.counts = [0; 2];
+            scanner.usual[..scanner.usual_count].fill_with(UsualRecord::default);
+            scanner.record_count = 0;
+            scanner.usual_count = 0;
             scanner.are_usual.clear();
         }
-        text.read_in_parts((at, size, starts), scanners, |scanner| {
-            let (mut records, mut usual) = (0, 0);
+        text.read_in_parts(at, size, starts, scanners, |scanner| {
+            let mut records = 0;
+            let mut usual = 0;
             for is_usual in scanner.are_usual.drain(..) {
                 if is_usual {
                     self.take_usual(&mut scanner.usual[usual])?;
@@ -156,7 +169,8 @@ impl RecordCollector<'_, '_> {
                     records += 1;
                 }
             }
-            scanner.counts = [0; 2];
+            scanner.record_count = 0;
+            scanner.usual_count = 0;
             Ok(())
         })
     }

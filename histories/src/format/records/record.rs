@@ -22,14 +22,14 @@ pub(super) struct Cell {
     pub(super) field: u32,
     pub(super) column: u32,
     pub(super) named: Option<Named>,
-    /// Whether its value was taken, or taken apart.
+    /// Whether the cell's value was taken, or taken apart.
     is_taken: bool,
 }
 
 impl Cell {
-    /// Whether its value stands nowhere in the file.
+    /// Whether the reader supplied the cell's value, which is then not in the file.
     pub(super) fn is_supplied(&self) -> bool {
-        self.named.is_some_and(|it| it.rank == usize::MAX)
+        self.named.is_some_and(|named| named.rank == usize::MAX)
     }
 
     pub(super) fn new(field: u32, value: Value, column: u32) -> Self {
@@ -50,46 +50,64 @@ pub(super) struct Record {
     places: [Option<u32>; PARTS],
     /// The function that it calls, once that is known.
     pub(super) f: Option<Function>,
-    /// Its start and its end, if a scanner has read them already.
+    /// The record's start and its end, if a scanner has read them already.
     pub(super) span: Option<(Moment, Option<Moment>)>,
     pub(super) line: u32,
-    /// Where it starts in its line.
+    /// Where the record starts in its line.
     pub(super) column: u32,
 }
 
 impl Record {
-    /// Makes it the empty record at a place.
+    /// Clears the record, to reuse it for the one that starts at `place`.
     pub(super) fn begin(&mut self, place: Place) {
         self.cells.clear();
-        (self.places, self.f, self.span) = ([None; PARTS], None, None);
-        (self.line, self.column) = (place.line, place.column);
+        self.places = [None; PARTS];
+        self.f = None;
+        self.span = None;
+        self.line = place.line;
+        self.column = place.column;
     }
 
-    /// Gives a cell its part. Of two cells for one part that counts which has a value, or else
-    /// whose name says more.
+    /// Assigns a part to a cell. If two cells have the same part, one with a value wins over null,
+    /// and then the one whose field name has the lower rank.
     #[inline]
     pub(super) fn place_cell(&mut self, at: usize, named: Option<Named>) {
         self.cells[at].named = named;
         let Some(named) = named else { return };
-        let merit = |cell: &Cell| (cell.value == Value::Null, cell.named.map(|it| it.rank));
+        let merit = |cell: &Cell| {
+            (
+                cell.value == Value::Null,
+                cell.named.map(|named| named.rank),
+            )
+        };
         let other = self.cell(named.part);
         if other.is_none_or(|other| merit(&self.cells[at]) < merit(other)) {
             self.places[named.part as usize] = u32::try_from(at).ok();
         }
     }
 
-    /// Gives it a status that outranks any other.
+    /// Gives the record a status that outranks any other.
     pub(super) fn state(&mut self, status: Value) {
-        let (part, rank, unit) = (Part::Status, 0, None);
         self.cells.push(Cell::new(u32::MAX, status, 0));
-        self.place_cell(self.cells.len() - 1, Some(Named { part, rank, unit }));
+        self.place_cell(
+            self.cells.len() - 1,
+            Some(Named {
+                part: Part::Status,
+                rank: 0,
+                unit: None,
+            }),
+        );
     }
 
-    /// Gives it a value for a part that it has none for, as if that stood in this field.
+    /// Gives the record a fallback value for a part, as if it stood in `field`.
     pub(super) fn supply(&mut self, part: Part, field: u32, value: Value) {
-        let (rank, unit) = (usize::MAX, None);
+        let named = Named {
+            part,
+            rank: usize::MAX,
+            unit: None,
+        };
         self.cells.push(Cell::new(field, value, 0));
-        self.place_cell(self.cells.len() - 1, Some(Named { part, rank, unit }));
+        self.place_cell(self.cells.len() - 1, Some(named));
     }
 
     pub(super) fn cell(&self, part: Part) -> Option<&Cell> {
@@ -108,7 +126,7 @@ impl Record {
         value.filter(|value| **value != Value::Null)
     }
 
-    /// The values of further fields for a part.
+    /// The values of the fields that also have this part, but lost to another field.
     pub(super) fn outranked(&self, part: Part) -> impl Iterator<Item = &Value> {
         let first = self.cell(part).map(|cell| cell.field);
         let cells = self.cells.iter().filter(move |cell| {
@@ -136,14 +154,14 @@ impl Record {
         self.take(part).filter(|value| *value != Value::Null)
     }
 
-    /// The key. Several fields that a person named form it together.
+    /// The key. Several fields that the user named form it together.
     pub(super) fn key(&mut self, fields: usize) -> Option<Value> {
         if fields < 2 {
             return self.take(Part::Key);
         }
         let mut parts = vec![Value::Null; fields];
         for at in 0..self.cells.len() {
-            if let Some(named) = self.cells[at].named.filter(|it| it.part == Part::Key)
+            if let Some(named) = self.cells[at].named.filter(|named| named.part == Part::Key)
                 && let Some(part) = parts.get_mut(named.rank)
             {
                 *part = self.remove(at);
@@ -155,7 +173,8 @@ impl Record {
 
     /// The fields that no part was read from, and the one that names a transaction.
     pub(super) fn rest(&mut self, layout: &Layout, are_events: bool) -> Option<Extra> {
-        let (places, f) = (&self.places, self.f.as_ref());
+        let places = &self.places;
+        let f = self.f.as_ref();
         let cells = (0..)
             .zip(&mut self.cells)
             .filter(|(at, cell)| match cell.named {
@@ -206,8 +225,10 @@ impl Record {
     }
 
     pub(super) fn start(&self) -> Place {
-        let (line, column) = (self.line, self.column);
-        Place { line, column }
+        Place {
+            line: self.line,
+            column: self.column,
+        }
     }
 
     /// The place of a part, or of the record where that is absent.
@@ -227,7 +248,7 @@ impl Record {
         ReadError { place, problem }
     }
 
-    /// The name of what it calls. Where `type` does not say what kind of event it is, it says that.
+    /// The name of the operation: the function field, or `type` if there is no such field.
     pub(super) fn called(&self) -> Option<&Value> {
         let cell = self.cell(Part::F).or_else(|| self.cell(Part::Type));
         cell.map(|cell| &cell.value)
@@ -250,31 +271,32 @@ impl Record {
         Err(self.error(part, problem))
     }
 
-    /// Whether its value is a transaction. elle-cli's examples then leave out function and process.
+    /// Whether the record's value is a transaction. elle-cli's examples then leave out function and
+    /// process.
     pub(super) fn has_micros(&self) -> bool {
         self.value(Part::Value).is_some_and(is_transaction)
     }
 
-    /// Whether it reads a value.
+    /// Whether the record reads a value.
     pub(super) fn reads(&self) -> bool {
         self.f
             .as_ref()
             .is_some_and(|f| matches!(f.name(), "read" | "get"))
     }
 
-    /// Whether it asks for something, so that its answer is a value.
+    /// Whether the record is a read, a dequeue or an acquire, whose answer is a value.
     pub(super) fn asks(&self) -> bool {
         let takes = |f: &Function| matches!(f, Function::Dequeue | Function::Acquire);
         self.f.as_ref().is_some_and(|f| is_read(f) || takes(f))
     }
 
-    /// Whether it has a field for the answer, and null in it.
+    /// Whether the record has a field for the answer, and null in it.
     pub(super) fn answers_null(&self) -> bool {
         let cell = self.cell(Part::Output).or_else(|| self.cell(Part::Value));
         cell.is_some_and(|cell| cell.value == Value::Null)
     }
 
-    /// Tells the key from the rest where a call's arguments are one list: `["x", 1]`.
+    /// Splits the key from the value if a call's arguments are one list, such as `["x", 1]`.
     pub(super) fn spread(&mut self, f: &Function, layout: &Layout) {
         let (Some(cell), None) = (self.cell(Part::Value), self.cell(Part::Key)) else {
             return;
@@ -293,14 +315,15 @@ impl Record {
             ([key, old, new], true) => (Some(key), Some(Value::list([old.clone(), new.clone()]))),
             _ => return,
         };
-        let (key, cell) = (key.cloned(), cell.clone());
+        let key = key.cloned();
+        let cell = cell.clone();
         self.take(Part::Value);
         for (part, value) in [(Part::Key, key), (Part::Value, value)] {
             let Some(value) = value else { continue };
             self.cells.push(Cell::new(cell.field, value, cell.column));
             self.place_cell(
                 self.cells.len() - 1,
-                cell.named.map(|it| Named { part, ..it }),
+                cell.named.map(|named| Named { part, ..named }),
             );
         }
     }
@@ -378,7 +401,7 @@ pub(super) fn process_named(client: Value) -> Process {
     }
 }
 
-/// A node, whatever it is written as.
+/// A node's name as a string, whatever its type in the file.
 pub(super) fn node_named(node: Value) -> Arc<str> {
     match node {
         Value::Str(name) => name,
@@ -386,7 +409,7 @@ pub(super) fn node_named(node: Value) -> Arc<str> {
     }
 }
 
-/// The function that a word means, in whatever letters.
+/// The function that a name stands for, ignoring case and resolving synonyms.
 pub(super) fn function(word: &str) -> Function {
     let word = word.trim().trim_start_matches(':');
     let joined: String = word.chars().filter(|next| next.is_alphanumeric()).collect();

@@ -1,8 +1,8 @@
 //! Records as rows of a table: CSV as programs and spreadsheets write it, with commas, semicolons,
 //! tabs or bars between the cells, and perhaps a title above the names of the columns.
 //!
-//! Cells are told apart here since it matters whether one stands in quotes: in our own tables `""`
-//! is an empty text, and nothing is nothing.
+//! This module has its own CSV parser because quoting matters: in our own tables `""` is the empty
+//! string, and an empty cell is null.
 
 pub(crate) mod writer;
 
@@ -59,7 +59,7 @@ pub(super) fn read(
         let parts: Vec<String> = heading
             .lacking
             .iter()
-            .map(|it| format!("the {}", it.name()))
+            .map(|part| format!("the {}", part.name()))
             .collect();
         return Err(ReadError::of_file(ReadProblem::LacksColumns(
             parts.join(" and ").into(),
@@ -70,10 +70,12 @@ pub(super) fn read(
         fields: &fields,
         strings: Strings::default(),
     };
-    let (mut scanners, mut rows) = (collector.scanners(rows), rows());
-    let (mut record, mut at) = (Record::default(), heading.end);
+    let mut scanners = collector.scanners(rows);
+    let mut rows = rows();
+    let mut record = Record::default();
+    let mut at = heading.end;
     loop {
-        at = collector.read_in_parts(window, (at, Starts::Line), &mut scanners)?;
+        at = collector.read_in_parts(window, at, Starts::Line, &mut scanners)?;
         at = window.advance(at)?;
         if at == window.text().len() {
             return window.confirm(at);
@@ -90,8 +92,10 @@ pub(super) fn read(
             return Ok(());
         }
         if let Some(place) = row.surplus {
-            let (cells, columns) = (row.cells, fields.len());
-            let problem = ReadProblem::RowTooLong { cells, columns };
+            let problem = ReadProblem::RowTooLong {
+                cells: row.cells,
+                columns: fields.len(),
+            };
             return Err(ReadError { place, problem });
         }
         collector.take(&mut record)?;
@@ -128,7 +132,9 @@ impl Rows<'_> {
         record.begin(place);
         let line = place.line as usize - 1;
         let mut cells = Cells::of(text.text(), self.heading.separator, at, line);
-        let (mut count, mut is_blank, mut surplus) = (0, true, None);
+        let mut count = 0;
+        let mut is_blank = true;
+        let mut surplus = None;
         let has_newline = cells.row(|cell| {
             let is_empty = || cell.text.trim().is_empty();
             is_blank = is_blank && is_empty();
@@ -170,18 +176,24 @@ impl Parser for Rows<'_> {
         text: &mut Window<'_>,
         start: usize,
         layout: &mut Layout,
-        (reader, record): (&mut UsualReader, &mut UsualRecord),
+        reader: &mut UsualReader,
+        record: &mut UsualRecord,
     ) -> Option<usize> {
         let place = text.place(start);
         reader.begin(record, place);
-        let (text, separator, mut at) = (text.text(), self.heading.separator, start);
+        let text = text.text();
+        let separator = self.heading.separator;
+        let mut at = start;
         for (number, field) in (1..).zip(self.fields) {
             let column = u32::try_from(at - start + 1).ok()?;
             let (token, end) = self.token(text, at)?;
             let is_last = number == self.fields.len();
-            (text.as_bytes()[end] == if is_last { b'\n' } else { separator }).then_some(())?;
+            let terminator = if is_last { b'\n' } else { separator };
+            if text.as_bytes()[end] != terminator {
+                return None;
+            }
             if let Some(field) = field {
-                reader.cell((*field, column), token, layout, record)?;
+                reader.cell(*field, column, token, layout, record)?;
             }
             at = end + 1;
         }
@@ -201,7 +213,10 @@ impl Rows<'_> {
             return Some((Found::Other(number), at + digits));
         }
         let length = rest.iter().position(|next| ends(next) || *next == b'"')?;
-        let cell = text.get(at..at + length).filter(|_| rest[length] != b'"')?;
+        if rest[length] == b'"' {
+            return None;
+        }
+        let cell = text.get(at..at + length)?;
         let token = match cell.trim_end_matches('\r') {
             "" => Found::Other(Value::Null),
             word if is_word(word) => Found::Text(word),
@@ -221,7 +236,7 @@ impl Rows<'_> {
     }
 }
 
-/// Whether a cell certainly stands for its own text.
+/// A quick test that a cell is a string, and not a number, a boolean or null.
 #[inline(always)]
 fn is_word(cell: &str) -> bool {
     match cell.as_bytes() {
@@ -234,9 +249,9 @@ fn is_word(cell: &str) -> bool {
 /// The names of the columns, and how cells are told apart.
 struct Heading {
     titles: Vec<String>,
-    /// How many of them have a part.
+    /// How many columns have a known part.
     known: usize,
-    /// The parts that a history needs, and none of them has.
+    /// The parts that a history needs and no column has.
     lacking: Vec<Part>,
     separator: u8,
     /// Where the rows begin.
@@ -248,13 +263,15 @@ impl Heading {
     /// The first line that names the parts of an event or an operation, or else the very first if
     /// it heads a table.
     fn find(text: &str, layout: &Layout) -> Option<Self> {
-        Heading::first(text, layout, TITLES_MAX, |it| it.lacking.is_empty())
-            .or_else(|| Heading::first(text, layout, 1, |it| it.heads_rows(text)))
+        Heading::first(text, layout, TITLES_MAX, |heading| {
+            heading.lacking.is_empty()
+        })
+        .or_else(|| Heading::first(text, layout, 1, |heading| heading.heads_rows(text)))
     }
 
-    /// Whether it has names, and the next row as many cells.
+    /// Whether the line has at least three plausible column names, and the next row as many cells.
     fn heads_rows(&self, text: &str) -> bool {
-        let is_name = |it: &String| it.starts_with(char::is_alphabetic) && it.len() <= 40;
+        let is_name = |title: &String| title.starts_with(char::is_alphabetic) && title.len() <= 40;
         let mut cells = 0;
         let row = Cells::of(text, self.separator, self.end, 1).row(|_| cells += 1);
         self.titles.len() >= 3
@@ -263,7 +280,7 @@ impl Heading {
             && cells == self.titles.len()
     }
 
-    /// The first of so many lines that fits.
+    /// The first heading within the first `lines` lines that `fits` accepts, with any separator.
     fn first(
         text: &str,
         layout: &Layout,
@@ -279,8 +296,10 @@ impl Heading {
                     .row(|cell| cells.push(cell))
                     .ok()?;
                 let titles = cells.iter().map(|cell| cell.text.trim());
-                let named = titles.clone().map(|it| layout.part_of(it, Named::of(it)));
-                let parts: Vec<Part> = named.flatten().map(|it| it.part).collect();
+                let named = titles
+                    .clone()
+                    .map(|title| layout.part_of(title, Named::of(title)));
+                let parts: Vec<Part> = named.flatten().map(|named| named.part).collect();
                 Some(Heading {
                     lacking: lacking(&parts),
                     titles: titles.map(str::to_owned).collect(),
@@ -294,7 +313,7 @@ impl Heading {
                 .into_iter()
                 .flatten()
                 .filter(&fits)
-                .max_by_key(|it| it.known);
+                .max_by_key(|heading| heading.known);
             if best.is_some() {
                 return best;
             }
@@ -305,8 +324,11 @@ impl Heading {
     /// The field of each column that is read. Of two columns with one name, the first is.
     fn fields(&self, layout: &mut Layout) -> Vec<Option<u32>> {
         let field = |title: &String| {
-            let field = (!title.is_empty()).then(|| layout.field(title))?;
-            (!layout.meet(field, (0, 1))).then_some(field)
+            if title.is_empty() {
+                return None;
+            }
+            let field = layout.field(title);
+            (!layout.meet(field, Place { line: 0, column: 1 })).then_some(field)
         };
         self.titles.iter().map(field).collect()
     }
@@ -359,7 +381,7 @@ fn value(text: &str, has_decimal_comma: bool) -> Value {
     }
 }
 
-/// Whether 1,000 may be a thousand, as it may where commas are no matter of course.
+/// Whether the digits after a comma come in threes, so that it may separate thousands.
 fn is_of_thousands(behind_comma: &str) -> bool {
     behind_comma.split(',').all(|digits| digits.len() == 3)
 }
@@ -373,7 +395,7 @@ fn is_number(text: &str) -> bool {
         && number.bytes().all(digits)
 }
 
-/// Whether a cell without quotes says this very text.
+/// Whether a string is read back unchanged from a cell without quotes.
 pub(crate) fn is_plain(text: &str) -> bool {
     value(text, false) == Value::str(text)
 }
@@ -468,7 +490,7 @@ impl<'a> Cells<'a> {
         at + rest.iter().position(ends).unwrap_or(rest.len())
     }
 
-    /// A text in quotes, from behind the first one on.
+    /// Reads a quoted cell, starting after its opening quote.
     fn quoted(&mut self, place: Place) -> Result<Cow<'a, str>, ReadError> {
         let mut text = Cow::Borrowed("");
         loop {

@@ -1,5 +1,5 @@
-//! Reads the records that nearly all are straight into their parts: fields that earlier records
-//! had, with plain values, of an operation that needs no second look.
+//! The fast path for *usual* records, which nearly all are: they have only known fields, plain
+//! values and an outcome that needs no inference. Their cells go straight into their parts.
 //!
 //! A [`Record`](super::record::Record) keeps every cell as a value and finds the parts afterwards,
 //! which takes more than twice as long. Whatever is not certain to be usual is read that way.
@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use super::RecordCollector;
 use super::clock::Moment;
-use super::event::usual_kind;
+use super::event::{UsualKind, usual_kind};
 use super::layout::Layout;
 use super::operation::argument_and_answer;
 use super::record::{node_named, process_named};
@@ -22,17 +22,17 @@ use crate::models::function::Function;
 use crate::packed::{Pair, Placed};
 use crate::reading::errors::ReadError;
 use crate::reading::fields::{Part, Unit};
-use crate::reading::outcomes::{Meaning, is_no_error, is_trouble, is_zero, looks_like_failure};
+use crate::reading::outcomes::{Meaning, is_error_text, is_no_error, is_zero, looks_like_failure};
 use crate::reading::strings::Strings;
 use crate::value::Value;
 
-/// So many words for types, and for operations, are remembered.
+/// The size of the caches for event types and for function names.
 const WORDS_MAX: usize = 16;
 
 /// The content of a cell. A text is not copied unless it is kept.
 pub(super) enum Found<'a> {
     Text(&'a str),
-    /// No list and no map.
+    /// Any other value but a list or a map.
     Other(Value),
 }
 
@@ -41,7 +41,7 @@ pub(super) enum Found<'a> {
 enum FieldUse {
     Part(Part, Option<Unit>),
     Unread,
-    /// A record that has it is unusual.
+    /// A record with this field needs the general reader.
     Unusual,
 }
 
@@ -51,15 +51,15 @@ pub(super) struct UsualRecord {
     line: u32,
     columns: Columns,
     process: Option<Process>,
-    /// Of an event: its kind, and whether it is a return that has completed its operation.
-    kind: Option<(Kind, bool)>,
+    /// The type of an event; `None` for a whole operation.
+    kind: Option<UsualKind>,
     f: Option<Function>,
     key: Option<Value>,
     value: Option<Value>,
     answer: Option<Value>,
     error: Option<Value>,
     node: Option<Arc<str>>,
-    /// Its start, or the time of an event, and its end; each with its column.
+    /// The record's start, or the time of an event, and its end; each with its column.
     times: [Option<(Moment, u32)>; 2],
     extra: Vec<(Arc<str>, Value)>,
 }
@@ -67,26 +67,26 @@ pub(super) struct UsualRecord {
 /// Fills in usual records on one thread.
 #[derive(Default)]
 pub(super) struct UsualReader {
-    /// By field.
+    /// How each field of the layout is read.
     uses: Vec<FieldUse>,
     are_events: bool,
     are_ours: bool,
     /// The status that is known to mean success.
     success: Option<Value>,
     trusts_silence: bool,
-    kinds: Words<(Kind, bool)>,
+    kinds: Words<UsualKind>,
     functions: Words<Function>,
     strings: Strings,
-    /// Of the present record: a bit for each part that it has, and what its cells have said.
+    /// One bit for each part that the current record has.
     parts: u32,
-    /// Whether its status is the known one of success; `None` if it has no status.
+    /// Whether the record's status is the known one of success; `None` if it has no status.
     has_succeeded: Option<bool>,
     duration: Option<Moment>,
-    /// Where a 0 that only a write may expect stands among the fields without a part.
+    /// The index in `extra` of a zero or empty expected value, which is kept only on a write.
     expected: Option<usize>,
 }
 
-/// Words, each with its meaning unless it is unusual.
+/// A cache of words and their meanings. `None` marks a word that needs the general reader.
 type Words<T> = Vec<(Box<str>, Option<T>)>;
 
 /// The meaning of a word, cached for the first few words.
@@ -96,10 +96,14 @@ fn remembered<T: Clone>(
     word: &str,
     meaning: impl FnOnce() -> Option<T>,
 ) -> Option<T> {
-    if let Some((_, known)) = words.iter().find(|it| is_same(&it.0, word)) {
+    if let Some((_, known)) = words.iter().find(|(cached, _)| is_same(cached, word)) {
         return known.clone();
     }
-    (words.len() < WORDS_MAX).then(|| words.push_mut((word.into(), meaning())).1.clone())?
+    if words.len() >= WORDS_MAX {
+        return None;
+    }
+    let (_, meaning) = words.push_mut((word.into(), meaning()));
+    meaning.clone()
 }
 
 /// Words are so short that a call of `memcmp` takes longer than this.
@@ -109,7 +113,7 @@ fn is_same(one: &str, other: &str) -> bool {
 }
 
 impl UsualReader {
-    /// Takes over what the collector has learnt.
+    /// Copies the collector's current knowledge of fields and outcomes.
     pub(super) fn follow(&mut self, collector: &RecordCollector<'_, '_>) {
         self.are_events = collector.raw.shape != RecordShape::Operations;
         self.are_ours = collector.outcomes.are_ours;
@@ -133,7 +137,9 @@ impl UsualReader {
     /// Begins the record at a place.
     #[inline]
     pub(super) fn begin(&mut self, record: &mut UsualRecord, place: Place) {
-        (self.parts, self.has_succeeded, self.duration) = (0, None, None);
+        self.parts = 0;
+        self.has_succeeded = None;
+        self.duration = None;
         record.line = place.line;
         self.expected = None;
         record.columns = Columns {
@@ -150,7 +156,8 @@ impl UsualReader {
     #[inline(always)]
     pub(super) fn cell(
         &mut self,
-        (field, column): (u32, u32),
+        field: u32,
+        column: u32,
         token: Found<'_>,
         layout: &mut Layout,
         record: &mut UsualRecord,
@@ -165,7 +172,8 @@ impl UsualReader {
             _ => return None,
         };
         self.parts |= 1 << part as u32;
-        let (columns, told) = (&mut record.columns, |it: &Value| *it != Value::Null);
+        let columns = &mut record.columns;
+        let told = |value: &Value| *value != Value::Null;
         match (part, token) {
             (Part::Type, Found::Text(word)) if self.are_events => {
                 record.kind = Some(remembered(&mut self.kinds, word, || usual_kind(word))?);
@@ -181,10 +189,17 @@ impl UsualReader {
                 columns.process = column;
                 record.process = Some(process_named(Some(self.value(token)).filter(told)?));
             }
-            (Part::Key, token) => (columns.key, record.key) = (column, Some(self.value(token))),
-            (Part::Value, token) => (columns.value, record.value) = (column, Some(token.owned())),
+            (Part::Key, token) => {
+                columns.key = column;
+                record.key = Some(self.value(token));
+            }
+            (Part::Value, token) => {
+                columns.value = column;
+                record.value = Some(token.owned());
+            }
             (Part::Output, token) => {
-                (columns.result, record.answer) = (column, Some(token.owned()));
+                columns.result = column;
+                record.answer = Some(token.owned());
             }
             (Part::Node, token) => {
                 record.node = Some(self.value(token)).filter(told).map(node_named);
@@ -192,7 +207,11 @@ impl UsualReader {
             (Part::Error, token) => record.error = Some(self.value(token)).filter(told),
             (Part::Status, Found::Other(Value::Null)) => {}
             (Part::Status, token) => {
-                self.has_succeeded = Some(self.success.as_ref().is_some_and(|it| token.is(it)));
+                self.has_succeeded = Some(
+                    self.success
+                        .as_ref()
+                        .is_some_and(|success| token.is(success)),
+                );
             }
             (Part::Start | Part::Time | Part::End | Part::Duration, token) => {
                 let moment = Moment::of(&token.owned(), unit.or(layout.unit)).ok()??;
@@ -230,7 +249,9 @@ impl UsualReader {
     #[inline]
     pub(super) fn end(&self, record: &mut UsualRecord) -> Option<()> {
         let has_two_starts = self.has(Part::Start) && self.has(Part::Time);
-        (self.has(Part::Process) && self.has(Part::F) && !has_two_starts).then_some(())?;
+        if !self.has(Part::Process) || !self.has(Part::F) || has_two_starts {
+            return None;
+        }
         if self.has(Part::Old) || self.has(Part::New) {
             match (record.f.as_ref().is_some_and(writes), self.expected) {
                 (true, _) if matches!(record.value, None | Some(Value::Null)) => return None,
@@ -244,19 +265,24 @@ impl UsualReader {
         } else {
             Part::Start
         };
-        if let (Some((_, column)), false) = (&mut record.times[0], self.has(expected)) {
+        if !self.has(expected)
+            && let Some((_, column)) = &mut record.times[0]
+        {
             *column = record.columns.event;
         }
         if self.are_events {
-            let (_, is_return) = record.kind.filter(|_| self.has(Part::Type))?;
-            (record.times[0].is_some() || !self.has(Part::End)).then_some(())?;
+            let has_only_end = record.times[0].is_none() && self.has(Part::End);
+            if !self.has(Part::Type) || has_only_end {
+                return None;
+            }
+            let is_return = record.kind?.is_return;
             return (!is_return || self.has_completed(record)).then_some(());
         }
         let (start, _) = record.times[0]?;
         if record.times[1].is_none() {
             let took = self
                 .duration
-                .filter(|it| !(it.is_counted() && start.is_date()))?;
+                .filter(|took| !(took.is_counted() && start.is_date()))?;
             record.times[1] = Some((start.after(took)?, record.columns.event));
         }
         let has_ended = record.times[1].is_some_and(|(end, _)| !end.is_never(start));
@@ -267,17 +293,15 @@ impl UsualReader {
     /// the operation as completed, and would learn nothing from it.
     #[inline]
     fn has_completed(&self, record: &UsualRecord) -> bool {
-        let (is_told, reads) = (
-            |it: &&Value| **it != Value::Null,
-            record.f.as_ref().is_some_and(is_read),
-        );
+        let is_told = |value: &&Value| **value != Value::Null;
+        let reads = record.f.as_ref().is_some_and(is_read);
         let is_success = match (self.has_succeeded, record.answer.as_ref().filter(is_told)) {
             (Some(has_succeeded), _) => has_succeeded,
             _ if self.are_ours => false,
             // As Go writes it, an error that is nil tells of success.
             _ if self.has(Part::Error) => true,
             (None, Some(Value::Str(text))) => {
-                !is_trouble(text) && (reads || !looks_like_failure(text))
+                !is_error_text(text) && (reads || !looks_like_failure(text))
             }
             (None, Some(_)) => true,
             (None, None) => {
@@ -293,7 +317,8 @@ impl Found<'_> {
     /// leading zero.
     #[inline(always)]
     pub(super) fn natural(bytes: &[u8]) -> Option<(Value, usize)> {
-        let (mut number, mut digits) = (0_i64, 0);
+        let mut number = 0_i64;
+        let mut digits = 0;
         while let Some(digit @ b'0'..=b'9') = bytes.get(digits) {
             number = number
                 .wrapping_mul(10)
@@ -334,7 +359,7 @@ impl UsualRecord {
         })
     }
 
-    /// Moves into an event what stands on the completion of an operation.
+    /// Moves the record's error and extra fields into an event.
     #[inline(always)]
     fn complete(&mut self, event: &mut Event) {
         event.error = self.error.take();
@@ -344,7 +369,8 @@ impl UsualRecord {
     }
 
     fn time(&mut self, end: usize) -> Option<(Moment, Place)> {
-        let ((moment, column), line) = (self.times[end].take()?, self.line);
+        let (moment, column) = self.times[end].take()?;
+        let line = self.line;
         Some((moment, Place { line, column }))
     }
 }
@@ -356,9 +382,12 @@ impl RecordCollector<'_, '_> {
         match (record.kind, times) {
             (Some(kind), [time, _]) => self.take_usual_event(record, kind, time),
             (None, [Some(start), end]) => {
-                let (line, column) = (record.line, record.columns.event);
-                let span = self.span(start, end, Place { line, column })?;
-                self.take_usual_operation(record, span)
+                let place = Place {
+                    line: record.line,
+                    column: record.columns.event,
+                };
+                let (start, returned) = self.span(start, end, place)?;
+                self.take_usual_operation(record, start, returned)
             }
             (None, [None, _]) => unreachable!("a usual operation has a start"),
         }
@@ -367,34 +396,38 @@ impl RecordCollector<'_, '_> {
     fn take_usual_event(
         &mut self,
         record: &mut UsualRecord,
-        (kind, is_return): (Kind, bool),
+        usual: UsualKind,
         time: Option<(Moment, Place)>,
     ) -> Result<(), ReadError> {
-        let mut slot = record.placed(kind);
+        let mut slot = record.placed(usual.kind);
         if let Some(Placed { event, .. }) = &mut slot {
             event.time = time.and_then(|(time, place)| self.clock.of_event(time, place));
-            (event.key, event.value) = (record.key.take(), record.value.take());
+            event.key = record.key.take();
+            event.value = record.value.take();
             event.node = record.node.take();
             self.answer(event, record.answer.take());
             record.complete(event);
         }
-        let said = is_return.then_some((Meaning::Completed, Why::Stated));
+        let said = usual.is_return.then_some((Meaning::Completed, Why::Stated));
         self.raw.take_event(&mut slot, said)
     }
 
     fn take_usual_operation(
         &mut self,
         record: &mut UsualRecord,
-        (start, returned): (u64, Option<u64>),
+        start: u64,
+        returned: Option<u64>,
     ) -> Result<(), ReadError> {
-        (self.has_ends, self.raw.has_clients) = (true, true);
+        self.has_ends = true;
+        self.raw.has_clients = true;
         let mut pair = Pair {
             call: record.placed(Kind::Invoke),
             end: record.placed(Kind::Info),
         };
         if let (Some(Placed { event: call, .. }), Some(end)) = (&mut pair.call, &mut pair.end) {
             end.columns.value = end.columns.result;
-            (call.time, end.event.time) = (Some(start), returned);
+            call.time = Some(start);
+            end.event.time = returned;
             call.key = record.key.take().filter(|key| *key != Value::Null);
             call.node = record.node.take();
             end.event.key.clone_from(&call.key);

@@ -19,7 +19,8 @@ pub(super) fn step(line: &str) -> Option<Micro> {
 
 pub(super) fn read(text: &str) -> Result<SessionCollector, ReadError> {
     let mut collector = SessionCollector::default();
-    let (mut session, mut is_open) = (0, false);
+    let mut session = 0;
+    let mut is_open = false;
     for (number, line) in lines(text) {
         if line.trim_matches(['-', '=']).is_empty() {
             session += u64::from(line.contains('='));
@@ -28,9 +29,9 @@ pub(super) fn read(text: &str) -> Result<SessionCollector, ReadError> {
         }
         let wrong = || expected("`r key value`, `w key value`, --- or ===", number, line);
         let micro = step(line).ok_or_else(wrong)?;
-        match collector.0.last_mut().filter(|_| is_open) {
-            Some(open) => open.micros.push(micro),
-            None => collector.begin(session, Some(number)).micros.push(micro),
+        match collector.transactions.last_mut() {
+            Some(open) if is_open => open.micros.push(micro),
+            _ => collector.begin(session, Some(number)).micros.push(micro),
         }
         is_open = true;
     }

@@ -17,7 +17,7 @@ pub fn join_cobra_logs(logs: &[Vec<u8>]) -> Vec<u8> {
     let logs: Vec<&[u8]> = logs
         .iter()
         .map(Vec::as_slice)
-        .filter(|it| !it.is_empty())
+        .filter(|log| !log.is_empty())
         .collect();
     logs.join(NEXT_SESSION)
 }
@@ -28,7 +28,8 @@ pub(super) fn is_log(bytes: &[u8]) -> bool {
 }
 
 pub(super) fn read(bytes: &[u8]) -> Result<SessionCollector, ReadError> {
-    let (mut collector, mut at) = (SessionCollector::default(), 0);
+    let mut collector = SessionCollector::default();
+    let mut at = 0;
     let ends = memchr::memmem::find_iter(bytes, NEXT_SESSION).chain([bytes.len()]);
     for (session, end) in (0..).zip(ends) {
         read_log(
@@ -52,23 +53,29 @@ fn read_log(
     let mut is_open = false;
     while let Ok([letter]) = log.take() {
         let mut number = || log.take().map(i64::from_be_bytes);
-        match (letter, into.0.last_mut().filter(|_| is_open)) {
+        match (letter, into.transactions.last_mut()) {
             (b'S', _) => {
                 number()?;
                 into.begin(session, None).is_committed = false;
                 is_open = true;
             }
-            (b'C' | b'A', Some(open)) => {
+            (b'C' | b'A', Some(open)) if is_open => {
                 number()?;
-                (open.is_committed, is_open) = (letter == b'C', false);
+                open.is_committed = letter == b'C';
+                is_open = false;
             }
-            (b'W', Some(open)) => {
-                let (write, key, _value) = (number()?, number()?, number()?);
+            (b'W', Some(open)) if is_open => {
+                let write = number()?;
+                let key = number()?;
+                let _value = number()?;
                 open.micros
                     .push(Micro::new(Verb::Write, key.into(), write.into()));
             }
-            (b'R', Some(open)) => {
-                let (writer, write, key, _value) = (number()?, number()?, number()?, number()?);
+            (b'R', Some(open)) if is_open => {
+                let writer = number()?;
+                let write = number()?;
+                let key = number()?;
+                let _value = number()?;
                 let is_initial = INITIAL.contains(&writer) || INITIAL.contains(&write);
                 let value = if is_initial {
                     Value::Null
@@ -85,7 +92,7 @@ fn read_log(
         }
     }
     // The client was killed, perhaps after its commit.
-    if let Some(open) = into.0.last_mut().filter(|_| is_open) {
+    if is_open && let Some(open) = into.transactions.last_mut() {
         open.is_cut_off = true;
     }
     Ok(())

@@ -13,9 +13,9 @@ use crate::reading::options::Format;
 use crate::value::Value;
 
 /// A transaction of a session.
-pub(super) struct Listed {
+pub(super) struct SessionTransaction {
     session: u64,
-    /// Where it begins; in a file without lines, its number.
+    /// The line on which the transaction begins; in a file without lines, its number.
     line: u32,
     pub(super) is_committed: bool,
     /// Whether the file ends before its outcome.
@@ -25,12 +25,14 @@ pub(super) struct Listed {
 
 /// Transactions in the order of their sessions.
 #[derive(Default)]
-pub(super) struct SessionCollector(pub(super) Vec<Listed>);
+pub(super) struct SessionCollector {
+    pub(super) transactions: Vec<SessionTransaction>,
+}
 
 impl SessionCollector {
-    pub(super) fn begin(&mut self, session: u64, line: Option<u32>) -> &mut Listed {
-        let line = line.unwrap_or(ordinal(self.0.len()));
-        self.0.push_mut(Listed {
+    pub(super) fn begin(&mut self, session: u64, line: Option<u32>) -> &mut SessionTransaction {
+        let line = line.unwrap_or(ordinal(self.transactions.len()));
+        self.transactions.push_mut(SessionTransaction {
             session,
             line,
             is_committed: true,
@@ -42,24 +44,32 @@ impl SessionCollector {
     /// Keys start as 0, which a first transaction may spell out. Where a later one writes 0, it is
     /// a value like any other.
     pub(super) fn starting_at_zero(mut self) -> Self {
-        let writes_zero = |it: &Micro| it.verb == Verb::Write && it.value == Value::Int(0);
+        let writes_zero = |micro: &Micro| micro.verb == Verb::Write && micro.value == Value::Int(0);
         if self
-            .0
+            .transactions
             .first()
             .is_some_and(|first| first.micros.iter().all(writes_zero))
         {
-            self.0.remove(0);
+            self.transactions.remove(0);
         }
-        for aborted in self.0.iter_mut().filter(|it| !it.is_committed) {
-            aborted.micros.retain(|it| !writes_zero(it));
+        for aborted in self
+            .transactions
+            .iter_mut()
+            .filter(|transaction| !transaction.is_committed)
+        {
+            aborted.micros.retain(|micro| !writes_zero(micro));
         }
         let zeros = self
-            .0
+            .transactions
             .iter()
-            .flat_map(|it| &it.micros)
-            .filter(|it| writes_zero(it));
-        let written: FxHashSet<Value> = zeros.map(|it| it.key.clone()).collect();
-        for micro in self.0.iter_mut().flat_map(|it| &mut it.micros) {
+            .flat_map(|transaction| &transaction.micros)
+            .filter(|micro| writes_zero(micro));
+        let written: FxHashSet<Value> = zeros.map(|micro| micro.key.clone()).collect();
+        for micro in self
+            .transactions
+            .iter_mut()
+            .flat_map(|transaction| &mut transaction.micros)
+        {
             if micro.value == Value::Int(0) && !written.contains(&micro.key) {
                 micro.value = Value::Null;
             }
@@ -77,9 +87,9 @@ impl SessionCollector {
         recording.header.set("source", Value::str(format.name()));
         // An aborted attempt comes before the retry that writes its values again.
         let (committed, aborted): (Vec<_>, Vec<_>) = self
-            .0
+            .transactions
             .into_iter()
-            .partition(|it| it.is_committed || it.is_cut_off);
+            .partition(|transaction| transaction.is_committed || transaction.is_cut_off);
         for listed in aborted.into_iter().chain(committed) {
             let end = match (listed.is_cut_off, listed.is_committed) {
                 (true, _) => Kind::Info,
@@ -109,7 +119,7 @@ pub(super) fn lines(text: &str) -> impl Iterator<Item = (u32, &str)> {
     let lines = text.trim_start_matches('\u{feff}').lines().map(str::trim);
     (1..)
         .zip(lines)
-        .filter(|(_, it)| !(it.is_empty() || it.starts_with('#') || it.starts_with("//")))
+        .filter(|(_, line)| !(line.is_empty() || line.starts_with('#') || line.starts_with("//")))
 }
 
 /// A number of 64 bits, signed or not, or a name.
@@ -119,7 +129,10 @@ pub(super) fn token(text: &str) -> Option<Value> {
         .parse()
         .map(Value::Int)
         .or_else(|_| text.parse::<u64>().map(Value::from));
-    let is_name = !text.is_empty() && text.chars().all(|c| c.is_alphanumeric() || c == '_');
+    let is_name = !text.is_empty()
+        && text
+            .chars()
+            .all(|letter| letter.is_alphanumeric() || letter == '_');
     number.ok().or_else(|| is_name.then(|| Value::str(text)))
 }
 
@@ -147,7 +160,7 @@ impl Binary<'_> {
         Ok(taken)
     }
 
-    /// An error whose column is the byte.
+    /// An error at the current byte, whose offset is reported as the column of line 1.
     pub(super) fn error(&self, problem: ReadProblem) -> ReadError {
         let place = Place {
             line: 1,

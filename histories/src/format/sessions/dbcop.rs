@@ -8,7 +8,7 @@ use crate::reading::errors::{ReadError, ReadProblem};
 use crate::reading::strings::Strings;
 use crate::value::Value;
 
-/// Five numbers and the length of a name, all of them small.
+/// Whether a file starts as dbcop's bincode does: with five small numbers and the length of a name.
 pub(super) fn is_bincode(bytes: &[u8]) -> bool {
     let is_small = |number: &[u8]| number[4..] == [0; 4];
     bytes
@@ -41,24 +41,25 @@ pub(super) fn read_bincode(bytes: &[u8]) -> Result<SessionCollector, ReadError> 
             listed.is_committed = truth(file)?;
         }
     }
-    match file.at == bytes.len() {
-        true => Ok(collector.starting_at_zero()),
-        false => Err(file.error(ReadProblem::Trailing)),
+    if file.at == bytes.len() {
+        Ok(collector.starting_at_zero())
+    } else {
+        Err(file.error(ReadProblem::Trailing))
     }
 }
 
 pub(super) fn is_text(line: &str) -> bool {
     let first = line
         .strip_prefix('[')
-        .and_then(|it| it.trim().split([' ', '\t', ']']).next());
+        .and_then(|inside| inside.trim().split([' ', '\t', ']']).next());
     first.and_then(event_of_text).is_some()
 }
 
-/// A list of sessions, bare or under `data`.
+/// Whether a text starts as dbcop's JSON does: with a list of sessions, bare or under `data`.
 pub(super) fn is_json(start: &str) -> bool {
     let dense: String = start
         .chars()
-        .filter(|c| !c.is_whitespace())
+        .filter(|letter| !letter.is_whitespace())
         .take(1 << 10)
         .collect();
     let sessions = dense
@@ -93,7 +94,8 @@ fn event_of_text(word: &str) -> Option<Micro> {
 }
 
 fn read_text(text: &str) -> Result<SessionCollector, ReadError> {
-    let (mut collector, mut session) = (SessionCollector::default(), 0);
+    let mut collector = SessionCollector::default();
+    let mut session = 0;
     for (number, mut rest) in lines(text) {
         if rest.trim_matches('-').is_empty() {
             session += 1;
@@ -101,7 +103,9 @@ fn read_text(text: &str) -> Result<SessionCollector, ReadError> {
         }
         while !rest.is_empty() && !rest.starts_with("//") {
             let wrong = || expected("a transaction such as [x:=1 y==2]", number, rest);
-            let parts = rest.strip_prefix('[').and_then(|it| it.split_once(']'));
+            let parts = rest
+                .strip_prefix('[')
+                .and_then(|inside| inside.split_once(']'));
             let (events, behind) = parts.ok_or_else(wrong)?;
             let micros: Option<_> = events.split_whitespace().map(event_of_text).collect();
             let listed = collector.begin(session, Some(number));
@@ -117,11 +121,14 @@ fn field<'a>(object: &'a Value, name: &str) -> Option<&'a Value> {
     let Value::Map(entries) = object else {
         return None;
     };
-    entries.iter().find(|it| *it.0 == *name).map(|it| &it.1)
+    entries
+        .iter()
+        .find(|(key, _)| **key == *name)
+        .map(|(_, value)| value)
 }
 
 fn event_of_json(event: &Value) -> Option<Micro> {
-    let read = field(event, "Read").map(|it| (Verb::Read, it));
+    let read = field(event, "Read").map(|access| (Verb::Read, access));
     let (verb, access) = read.or_else(|| Some((Verb::Write, field(event, "Write")?)))?;
     let part = |name| field(access, name).cloned();
     Some(Micro::new(verb, part("variable")?, part("version")?))

@@ -10,10 +10,17 @@ use crate::value::Value;
 /// The transaction of a write that was aborted.
 const ABORTED: Value = Value::Int(-1);
 
-/// The micro-operation of a line, its session and its transaction.
-fn step(line: &str) -> Option<(Micro, u64, Value)> {
+/// The contents of one line.
+struct PlumeStep {
+    micro: Micro,
+    session: u64,
+    transaction: Value,
+}
+
+fn step(line: &str) -> Option<PlumeStep> {
     let (verb, rest) = line.split_once('(')?;
-    let verb = Verb::from_name(verb.trim()).filter(|it| matches!(it, Verb::Read | Verb::Write))?;
+    let verb =
+        Verb::from_name(verb.trim()).filter(|verb| matches!(verb, Verb::Read | Verb::Write))?;
     let mut parts = rest.strip_suffix(')')?.split(',');
     let mut next = || token(parts.next()?);
     let micro = Micro::new(verb, next()?, next()?);
@@ -22,10 +29,11 @@ fn step(line: &str) -> Option<(Micro, u64, Value)> {
         other => other.to_u64()?,
     };
     let transaction = next()?;
-    parts
-        .next()
-        .is_none()
-        .then_some((micro, session, transaction))
+    parts.next().is_none().then_some(PlumeStep {
+        micro,
+        session,
+        transaction,
+    })
 }
 
 pub(super) fn read(text: &str) -> Result<SessionCollector, ReadError> {
@@ -33,13 +41,17 @@ pub(super) fn read(text: &str) -> Result<SessionCollector, ReadError> {
     let mut places = FxHashMap::default();
     for (number, line) in lines(text) {
         let wrong = || expected("r(key,value,session,transaction) or w(...)", number, line);
-        let (micro, session, transaction) = step(line).ok_or_else(wrong)?;
+        let PlumeStep {
+            micro,
+            session,
+            transaction,
+        } = step(line).ok_or_else(wrong)?;
         let is_committed = transaction != ABORTED;
         let place = *places.entry((session, transaction)).or_insert_with(|| {
             collector.begin(session, Some(number)).is_committed = is_committed;
-            collector.0.len() - 1
+            collector.transactions.len() - 1
         });
-        collector.0[place].micros.push(micro);
+        collector.transactions[place].micros.push(micro);
     }
     Ok(collector.starting_at_zero())
 }

@@ -1,17 +1,17 @@
-//! Numbers, characters and dates. What Clojure reads as one value has one spelling here, that which
-//! it prints: whoever writes EDN by hand may choose another.
+//! Numbers, characters and dates. All spellings of one value become the one that Clojure prints,
+//! since EDN that is written by hand may use others.
 
 use std::sync::Arc;
 
-use super::{Form, What};
+use super::{Form, FormKind};
 use crate::reading::date;
 use crate::value::Value;
 
 /// A number: `12`, `-1.5E-3`, `12N`, `1.5M`, `1/3`, `0xff`.
-pub(super) fn number(token: &str) -> Option<What<'static>> {
+pub(super) fn number(token: &str) -> Option<FormKind<'static>> {
     let token = token.strip_prefix('+').unwrap_or(token);
-    if let Some((over, under)) = token.split_once('/') {
-        return ratio(over, under);
+    if let Some((numerator, denominator)) = token.split_once('/') {
+        return ratio(numerator, denominator);
     }
     if let Some(digits) = token
         .strip_prefix("0x")
@@ -19,7 +19,7 @@ pub(super) fn number(token: &str) -> Option<What<'static>> {
     {
         return u64::from_str_radix(digits, 16)
             .ok()
-            .map(|number| What::Number(number.into()));
+            .map(|number| FormKind::Number(number.into()));
     }
     let json = match token.strip_suffix('M') {
         Some(decimal) if decimal.contains(['.', 'e', 'E']) => decimal.to_owned(),
@@ -28,29 +28,33 @@ pub(super) fn number(token: &str) -> Option<What<'static>> {
         None => token.strip_suffix('N').unwrap_or(token).to_owned(),
     };
     match Value::parse(&json) {
-        Ok(number @ (Value::Int(_) | Value::Number(_))) => Some(What::Number(number)),
+        Ok(number @ (Value::Int(_) | Value::Number(_))) => Some(FormKind::Number(number)),
         _ => None,
     }
 }
 
-/// A ratio in lowest terms, which is a number if nothing is left to divide by.
-fn ratio(over: &str, under: &str) -> Option<What<'static>> {
+/// Reduces a ratio to lowest terms. It becomes a number if the denominator is then 1.
+fn ratio(numerator: &str, denominator: &str) -> Option<FormKind<'static>> {
     let whole = |part: &str| matches!(Value::parse(part), Ok(Value::Int(_) | Value::Number(_)));
-    if !whole(over) || !whole(under) {
+    if !whole(numerator) || !whole(denominator) {
         return None;
     }
-    let (Ok(over), Ok(under)) = (over.parse::<i64>(), under.parse::<i64>()) else {
+    let (Ok(numerator), Ok(denominator)) = (numerator.parse::<i64>(), denominator.parse::<i64>())
+    else {
         // This is too large to have been written by hand.
-        return Some(What::Str(format!("{over}/{under}").into()));
+        return Some(FormKind::Str(format!("{numerator}/{denominator}").into()));
     };
-    let (over, under) = (i128::from(over), i128::from(under));
-    let divisor = common_divisor(over.abs(), under.abs()) * under.signum();
+    let numerator = i128::from(numerator);
+    let denominator = i128::from(denominator);
+    let divisor = common_divisor(numerator.abs(), denominator.abs()) * denominator.signum();
     if divisor == 0 {
         return None;
     }
-    match (over / divisor, under / divisor) {
+    match (numerator / divisor, denominator / divisor) {
         (whole, 1) => number(&whole.to_string()),
-        (over, under) => Some(What::Str(format!("{over}/{under}").into())),
+        (numerator, denominator) => {
+            Some(FormKind::Str(format!("{numerator}/{denominator}").into()))
+        }
     }
 }
 
@@ -91,7 +95,7 @@ pub(super) fn character(token: &str) -> Arc<str> {
 /// Parses the date after `#inst`, in which Clojure lets everything after the year be left out.
 pub(super) fn instant(form: Form<'_>) -> Form<'_> {
     const WHOLE: &str = "0000-01-01T00:00:00";
-    let What::Str(text) = &form.what else {
+    let FormKind::Str(text) = &form.what else {
         return form;
     };
     let (local, zone) = match text.get(11..).and_then(|time| time.find(['+', '-', 'Z'])) {
@@ -103,7 +107,7 @@ pub(super) fn instant(form: Form<'_>) -> Form<'_> {
     match nanoseconds.and_then(date::as_clojure_prints) {
         Some(text) => Form {
             at: form.at,
-            what: What::Str(text.into()),
+            what: FormKind::Str(text.into()),
         },
         None => form,
     }

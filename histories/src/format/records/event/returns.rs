@@ -11,6 +11,20 @@ use crate::reading::fields::Part;
 use crate::reading::outcomes::word_of;
 use crate::value::Value;
 
+/// The id by which a completion refers to its call, with the client if completions name it.
+#[derive(Clone, PartialEq, Eq, Hash)]
+pub(super) struct CallName {
+    id: Value,
+    client: Option<Value>,
+}
+
+/// The parts that a completion takes over from its call.
+#[derive(Clone)]
+struct AwaitedCall {
+    f: Option<Function>,
+    process: Value,
+}
+
 /// The calls that wait for their completion.
 #[derive(Clone)]
 pub(in crate::format::records) struct Returns {
@@ -19,9 +33,9 @@ pub(in crate::format::records) struct Returns {
     /// Whether completions name their client too, so that each client may count its own calls.
     names_client: bool,
     has_ids: bool,
-    /// By id and client: the function and the process of the call.
-    open: FxHashMap<(Value, Option<Value>), (Option<Function>, Value)>,
-    /// The processes of those calls.
+
+    open: FxHashMap<CallName, AwaitedCall>,
+    /// The processes that have an open call.
     busy: FxHashSet<Value>,
     /// Whether any call names no client.
     pub(in crate::format::records) lacks_clients: bool,
@@ -31,34 +45,41 @@ fn is_completion(record: &Record) -> bool {
     record
         .value(Part::Type)
         .and_then(EventWord::of)
-        .is_some_and(|it| it != EventWord::Call)
+        .is_some_and(|word| word != EventWord::Call)
 }
 
 fn id(record: &Record, field: u32) -> Option<&Value> {
-    let cell = record.cells.iter().find(|it| it.field == field);
-    cell.map(|it| &it.value).filter(|it| **it != Value::Null)
+    let cell = record.cells.iter().find(|cell| cell.field == field);
+    cell.map(|cell| &cell.value)
+        .filter(|value| **value != Value::Null)
 }
 
 impl Returns {
     /// How the completions among the first records name their calls, if they do not repeat them.
     pub(in crate::format::records) fn of(records: &[Record]) -> Option<Self> {
-        let lacks = |it: &&Record| it.value(Part::F).is_none() || it.value(Part::Process).is_none();
+        let lacks = |record: &&Record| {
+            record.value(Part::F).is_none() || record.value(Part::Process).is_none()
+        };
         let ends = || {
             records
                 .iter()
-                .filter(|it| is_completion(it) && !it.has_micros())
+                .filter(|record| is_completion(record) && !record.has_micros())
         };
         let first = ends().find(lacks)?;
-        let names_client = ends().all(|it| it.value(Part::Process).is_some());
+        let names_client = ends().all(|record| record.value(Part::Process).is_some());
         let ids = first
             .cells
             .iter()
-            .filter(|it| it.named.is_none_or(|it| it.part == Part::Index));
-        let client = first.cell(Part::Process).filter(|_| names_client);
+            .filter(|cell| cell.named.is_none_or(|named| named.part == Part::Index));
+        let client = if names_client {
+            first.cell(Part::Process)
+        } else {
+            None
+        };
         let by = |field| Returns {
             field,
             names_client,
-            has_ids: client.is_none_or(|it| it.field != field),
+            has_ids: client.is_none_or(|cell| cell.field != field),
             open: FxHashMap::default(),
             busy: FxHashSet::default(),
             lacks_clients: false,
@@ -66,8 +87,8 @@ impl Returns {
         client
             .into_iter()
             .chain(ids)
-            .map(|it| by(it.field))
-            .find(|it| it.pairs(records))
+            .map(|cell| by(cell.field))
+            .find(|returns| returns.pairs(records))
     }
 
     /// Whether each completion names a call that is open, and no two open calls are alike.
@@ -83,9 +104,16 @@ impl Returns {
             })
     }
 
-    pub(super) fn name(&self, record: &Record) -> Option<(Value, Option<Value>)> {
-        let client = record.value(Part::Process).filter(|_| self.names_client);
-        Some((id(record, self.field)?.clone(), client.cloned()))
+    pub(super) fn name(&self, record: &Record) -> Option<CallName> {
+        let client = if self.names_client {
+            record.value(Part::Process)
+        } else {
+            None
+        };
+        Some(CallName {
+            id: id(record, self.field)?.clone(),
+            client: client.cloned(),
+        })
     }
 
     /// Remembers a call, or gives a completion the function and the client of its call.
@@ -99,25 +127,29 @@ impl Returns {
         if let Some(at) = record
             .cells
             .iter()
-            .position(|it| it.field == self.field && it.named.is_none())
+            .position(|cell| cell.field == self.field && cell.named.is_none())
         {
             record.remove(at);
         }
         if invokes(record).is_some() {
             let process = self.idle_process(record.value(Part::Process));
-            give(record, self.field, &process);
-            self.open.insert(name, (record.f.clone(), process));
-        } else if let Some((f, process)) = self.open.remove(&name) {
-            give(record, self.field, &process);
+            set_process(record, self.field, &process);
+            self.open.insert(
+                name,
+                AwaitedCall {
+                    f: record.f.clone(),
+                    process,
+                },
+            );
+        } else if let Some(AwaitedCall { f, process }) = self.open.remove(&name) {
+            set_process(record, self.field, &process);
             self.busy.remove(&process);
             if record.value(Part::F).is_none() {
                 record.f = f;
             }
         } else if record.value(Part::F).is_none() {
-            let (expected, found) = (
-                "the id or the client of a call that is open",
-                excerpt(&name.0.to_string()),
-            );
+            let expected = "the id or the client of a call that is open";
+            let found = excerpt(&name.id.to_string());
             return Err(record.error(Part::Process, ReadProblem::Expected { expected, found }));
         }
         Ok(())
@@ -134,12 +166,12 @@ impl Returns {
         // Two open calls of a client that are told apart by nothing else are an error later.
         let mut processes = (0..if self.has_ids { i64::MAX } else { 1 }).map(process);
         processes
-            .find(|it| self.busy.insert(it.clone()))
+            .find(|process| self.busy.insert(process.clone()))
             .unwrap_or_else(|| process(0))
     }
 }
 
-fn give(record: &mut Record, field: u32, process: &Value) {
+fn set_process(record: &mut Record, field: u32, process: &Value) {
     if record.value(Part::Process) != Some(process) {
         record.take(Part::Process);
         record.supply(Part::Process, field, process.clone());

@@ -42,7 +42,7 @@ pub fn write_csv(recording: &Recording, out: &mut impl io::Write) -> io::Result<
 /// How many bytes are written at a time.
 const CHUNK: usize = 1 << 16;
 
-/// A call and what became of it; at least one of them.
+/// A call and its completion, of which one may be missing.
 #[derive(Clone, Copy)]
 struct TableRow<'a> {
     call: Option<&'a Event>,
@@ -94,17 +94,17 @@ impl TableRow<'_> {
             first.index.to_string().into(),
             process.into(),
             quoted(marked(first.f.name())),
-            some(key),
-            some(argument),
-            some(old),
-            some(new),
+            optional_field(key),
+            optional_field(argument),
+            optional_field(old),
+            optional_field(new),
             self.answer(),
-            some(self.completed().and_then(|end| end.actual.as_ref())),
+            optional_field(self.completed().and_then(|end| end.actual.as_ref())),
             self.outcome().into(),
             time(self.call),
             time(self.end),
             node.map_or("".into(), |node| quoted(marked(node))),
-            some(self.end.and_then(|end| end.error.as_ref())),
+            optional_field(self.end.and_then(|end| end.error.as_ref())),
         ];
         for (number, field) in fields.iter().enumerate() {
             text.push_str(if number > 0 { "," } else { "" });
@@ -132,7 +132,7 @@ impl TableRow<'_> {
             return swapped.to_string().into();
         }
         let asked = self.call.and_then(|call| told(call.value.as_ref()));
-        some(end.result.as_ref().or(match asked {
+        optional_field(end.result.as_ref().or(match asked {
             Some(_) => None,
             None => end.value.as_ref(),
         }))
@@ -161,14 +161,14 @@ fn told(value: Option<&Value>) -> Option<&Value> {
     value.filter(|value| **value != Value::Null)
 }
 
-fn some(value: Option<&Value>) -> Cow<'_, str> {
+fn optional_field(value: Option<&Value>) -> Cow<'_, str> {
     told(value).map_or("".into(), field)
 }
 
 fn field(value: &Value) -> Cow<'_, str> {
     match value {
         Value::Null => "".into(),
-        // Quotes tell a text from what else it might be.
+        // Quotes distinguish a string from the number, boolean or null that it looks like.
         Value::Str(text) if !is_plain(text) => in_quotes(&marked(text)),
         Value::Str(text) => quoted(marked(text)),
         other => quoted(other.to_string().into()),
@@ -178,13 +178,14 @@ fn field(value: &Value) -> Cow<'_, str> {
 /// Marks a text that a spreadsheet would take for a formula: a value that a client wrote must not
 /// run on the reader's machine.
 fn marked(text: &str) -> Cow<'_, str> {
-    match is_formula(text) {
-        true => format!("'{text}").into(),
-        false => text.into(),
+    if is_formula(text) {
+        format!("'{text}").into()
+    } else {
+        text.into()
     }
 }
 
-/// The text of a cell without that mark.
+/// Removes the apostrophe that [`marked`] puts before a text which looks like a formula.
 pub(crate) fn unmarked(cell: &str) -> &str {
     let text = cell.strip_prefix('\'');
     text.filter(|text| is_formula(text)).unwrap_or(cell)
@@ -198,7 +199,7 @@ fn is_formula(text: &str) -> bool {
 
 /// A text as a field, in quotes where it needs them.
 fn quoted(text: Cow<'_, str>) -> Cow<'_, str> {
-    let special = |c: char| matches!(c, ',' | '"' | '\r' | '\n');
+    let special = |letter: char| matches!(letter, ',' | '"' | '\r' | '\n');
     let padded = text.starts_with(' ') || text.ends_with(' ');
     if !text.is_empty() && !padded && !text.contains(special) {
         return text;
