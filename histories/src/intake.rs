@@ -28,7 +28,7 @@ use crate::format::jsonl::{below_zero, header, is_blank, placed};
 use crate::format::{self, detection};
 use crate::models::table::Model;
 use crate::pairing::errors::HistoryError;
-use crate::reading::encoding::{BYTE_ORDER_MARK, LOOKED_AT, Saved};
+use crate::reading::encoding::{BYTE_ORDER_MARK, DETECTION_BYTES, Saved};
 use crate::reading::errors::{ReadError, ReadProblem};
 use crate::reading::options::{Format, ReadOptions};
 use crate::reading::relay;
@@ -83,20 +83,20 @@ pub struct CompactRecording {
     pub warnings: Vec<Warning>,
 }
 
-/// A history file, and what its format leaves open.
+/// A history file that has been read, with facts about how it was interpreted.
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub struct Intake {
     /// The recording that was read.
     pub recording: CompactRecording,
-    /// Whether the format has a place for what objects start as, so that none means nothing.
+    /// Whether the format can state an initial value, so that objects start empty if none is given.
     pub tells_initial: bool,
     /// Whether the order of its events is that of clocks, which may have been apart.
     pub is_by_clocks: bool,
-    /// How it was read, unless its format states that and nothing was added.
+    /// How the file was interpreted; `None` for an unambiguous format without user instructions.
     pub account: Option<Account>,
-    /// Its transactions, if [`Conventions::transactions_in_columns`] allowed and the file is a
-    /// usual one. The recording then has no operations.
+    /// The file's transactions, if [`Conventions::transactions_in_columns`] allowed and the file is
+    /// a usual one. The recording then has no operations.
     pub transactions: Option<Transactions>,
     /// Whether each event is known to have a line to itself, and to need no other line.
     pub is_by_lines: bool,
@@ -136,18 +136,18 @@ pub enum CompactError {
     /// The file cannot be read.
     #[error(transparent)]
     Read(#[from] ReadError),
-    /// Its events contradict each other or the model.
+    /// The file's events contradict each other or the model.
     #[error(transparent)]
     History(#[from] HistoryError),
     /// Neither the options nor the header say what it is a history of, nor do its functions.
     #[error("the file names no model")]
     NoModel,
-    /// It names no model, and calls a function that no model has.
+    /// The file names no model, and calls a function that no model has.
     #[error("{place}: no model has the operation {name:?}")]
     UnknownOperation {
         /// Where the function is first called.
         place: Place,
-        /// Its name.
+        /// The function's name.
         name: Box<str>,
     },
 }
@@ -186,7 +186,7 @@ pub fn read_compact<R: Read + Send>(
     read_compact_by(open, options, &Conventions::new()).map(|intake| intake.recording)
 }
 
-/// Reads a history in any format of which more is known than it shows. O(n) in its length.
+/// Reads a history in any format under the user's conventions. O(n) in its length.
 ///
 /// # Errors
 /// As [`read_compact`].
@@ -208,7 +208,7 @@ pub fn read_compact_by<R: Read + Send>(
         Attempt::Suggests(model) => {
             match read_once(&mut open, options, conventions, Some(model))? {
                 Attempt::Read(intake) => Ok(*intake),
-                // The source has changed between the two.
+                // The file changed between the two attempts.
                 Attempt::Suggests(_) => Err(CompactError::NoModel),
             }
         }
@@ -261,18 +261,19 @@ fn read_once<'a>(
     let mut conventions = conventions.clone();
     conventions.model = conventions.model.or(options.model);
     conventions.drops_extras = true;
-    (conventions.threads, conventions.block) = (options.threads, Some(options.block));
+    conventions.threads = options.threads;
+    conventions.block = Some(options.block);
     let told = foreign::read(start, source, open, &options.read, &conventions)?;
     foreign::pair(told, options, conventions.takes_transactions)
         .map(|intake| Attempt::Read(Box::new(intake)))
 }
 
-/// As much of the beginning as tells the format.
+/// Reads enough of the start of a file to detect its format.
 fn beginning(source: &mut dyn Read) -> io::Result<Vec<u8>> {
     let mut start = Vec::new();
     loop {
-        let wanted = u64::try_from(LOOKED_AT).unwrap_or(u64::MAX);
-        let enough = detection::content(&start).len() >= LOOKED_AT;
+        let wanted = u64::try_from(DETECTION_BYTES).unwrap_or(u64::MAX);
+        let enough = detection::content(&start).len() >= DETECTION_BYTES;
         if enough || (&mut *source).take(wanted).read_to_end(&mut start)? == 0 {
             return Ok(start);
         }

@@ -73,8 +73,9 @@ impl NumberedBatch<'_> {
         &self,
         row: &EventRow,
         line: u32,
-        (part, problem): Complaint,
+        complaint: Complaint,
     ) -> HistoryError {
+        let Complaint { part, problem } = complaint;
         let columns = self.event(row).columns;
         let column = match part(&columns) {
             0 => columns.event,

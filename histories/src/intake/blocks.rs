@@ -2,7 +2,7 @@
 
 use std::io::{self, Read};
 
-/// Cuts what a source gives behind newlines.
+/// Splits a source of bytes into blocks that end at newlines.
 pub(crate) struct Blocks<R> {
     source: R,
     /// How many bytes are asked for at a time.

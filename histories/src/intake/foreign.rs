@@ -24,7 +24,7 @@ use crate::reading::options::ReadOptions;
 use crate::reading::relay;
 use crate::reading::window::{AHEAD, Window};
 
-/// So many events are paired at a time. Their rows still fit a processor's own cache.
+/// How many events are paired at a time. Their rows still fit a processor's own cache.
 const BATCH: usize = 4096;
 
 type Source<'a> = Box<dyn Read + Send + 'a>;
@@ -50,12 +50,15 @@ pub(super) fn read<'a>(
         match read {
             Ok(settled) => return Ok(ParsedFile::Settled(Box::new(settled))),
             Err(error) if error.problem == ReadProblem::OutOfMemory => return Err(error.into()),
-            // The whole text shows whether it is an error, and has the right words for it.
-            Err(_) => (start, source) = (Vec::new(), open()?),
+            // A window also gives up on valid but unusual input, so read the whole file instead.
+            Err(_) => {
+                source = open()?;
+                start = Vec::new();
+            }
         }
     }
     source.read_to_end(&mut start)?;
-    Ok(format::read_told(&start, options, conventions)?)
+    Ok(format::parse_file(&start, options, conventions)?)
 }
 
 fn read_from<'a, R: Read + Send + 'a>(
@@ -125,31 +128,39 @@ pub(super) fn pair(
         ParsedFile::Settled(settled) => *settled,
         ParsedFile::Stated(recording) => {
             let suggested = Words::of(&recording.events).suggested_model();
-            let model = model_of(&recording, options, suggested).ok_or(CompactError::NoModel)?;
-            return of_recording(*recording, model).map(Intake::stated);
+            let (model, model_from) =
+                model_of(&recording, options, suggested).ok_or(CompactError::NoModel)?;
+            return of_recording(*recording, model, model_from).map(Intake::stated);
         }
     };
     let model = model_of(&settled.recording, options, settled.suggested);
-    let model = model.ok_or_else(|| match &settled.stranger {
+    let (model, model_from) = model.ok_or_else(|| match &settled.unknown_function {
         Some((f, place)) => CompactError::UnknownOperation {
             place: *place,
             name: excerpt(f.name()),
         },
         None => CompactError::NoModel,
     })?;
-    let in_columns = takes_transactions && model.0 == Model::Txn && !settled.is_unpacked();
-    let scanned = in_columns.then(|| transactions::of_events(&settled, model.1, options.threads));
-    let (transactions, recording) = match scanned.flatten() {
+    let in_columns = takes_transactions && model == Model::Txn && !settled.is_unpacked();
+    let scanned = if in_columns {
+        transactions::of_events(&settled, model_from, options.threads)
+    } else {
+        None
+    };
+    let (transactions, recording) = match scanned {
         Some((transactions, recording)) => (Some(transactions), recording),
         // The rows of a batch know only the words of the bundled objects.
-        None if settled.is_unpacked() || matches!(model.0, Model::Own | Model::Txn) => {
+        None if settled.is_unpacked() || matches!(model, Model::Own | Model::Txn) => {
             settled.unpack_all()?;
             (
                 None,
-                of_recording(std::mem::take(&mut settled.recording), model)?,
+                of_recording(std::mem::take(&mut settled.recording), model, model_from)?,
             )
         }
-        None => (None, in_batches(&mut settled, model, options.threads)?),
+        None => (
+            None,
+            in_batches(&mut settled, model, model_from, options.threads)?,
+        ),
     };
     Ok(Intake {
         tells_initial: settled.tells_initial,
@@ -171,7 +182,8 @@ fn model_of(
 
 fn in_batches(
     settled: &mut Settled,
-    (model, model_from): (Model, ModelFrom),
+    model: Model,
+    model_from: ModelFrom,
     threads: usize,
 ) -> Result<CompactRecording, CompactError> {
     let Recording { header, order, .. } = &settled.recording;
@@ -229,7 +241,8 @@ fn recall(events: &Unpacker<'_>, position: usize) -> EventLine {
 
 fn of_recording(
     recording: Recording,
-    (model, model_from): (Model, ModelFrom),
+    model: Model,
+    model_from: ModelFrom,
 ) -> Result<CompactRecording, CompactError> {
     let (history, oddities) = recording.history(model)?;
     let history = CompactHistory::of(model, &history);

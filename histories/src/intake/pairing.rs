@@ -1,8 +1,8 @@
-//! Rows to operations: what must be done in the order of the file.
+//! Pairs scanned rows into operations. This is the part of reading that must follow file order.
 //!
-//! The rules are those of `vocabulary.rs` and `pairing.rs`. They are asked about a model once, not
-//! about each event: a row that certainly fits is taken at once. Any other is read again as a whole
-//! event and put before the rules themselves, which find the error, its words and its place.
+//! The rules are those of `vocabulary.rs` and `pairing.rs`, cached once for the model. A row that
+//! certainly fits them is taken at once. Any other is parsed again as a whole event and checked by
+//! the rules themselves, so that errors have the same text and place.
 
 mod certain;
 
@@ -16,7 +16,7 @@ use crate::events::place::{Place, index32};
 use crate::events::recording::{Order, Warning};
 use crate::events::words::Words;
 use crate::format::jsonl::{event, placed};
-use crate::intake::row::{Batch, BatchEnd, EventRow, Who};
+use crate::intake::row::{Batch, BatchEnd, EventRow, RowProcess};
 use crate::models::function::Function;
 use crate::models::table::Model;
 use crate::models::word::Word;
@@ -33,7 +33,7 @@ use crate::reading::strings::Strings;
 use crate::value::Value;
 use compact::ValueId;
 
-/// A history in the making.
+/// Builds a compact history from batches of scanned rows.
 pub(crate) struct ColumnPairing {
     model: Model,
     rules: ModelRules,
@@ -49,20 +49,28 @@ pub(crate) struct ColumnPairing {
     initial: Option<Value>,
     ranks: Ranks,
     oddities: Oddities,
-    /// How many lines lie behind.
+    /// How many lines precede the current batch.
     lines: u32,
-    /// How many events.
+    /// How many events have been taken.
     events: u32,
     latest: Latest,
-    /// The highest index so far, unless one was not above all before it.
-    rising: Option<Option<u64>>,
-    /// The first event that makes no history. Nothing is paired behind it, but the file is read to
-    /// its end, for a line that cannot be read counts more.
-    fault: Option<HistoryError>,
+    latest_index: Option<u64>,
+    /// Whether each event's index was above that of the event before it.
+    indices_rise: bool,
+    /// The first pairing error. Pairing stops there, but the file is read to its end, because a
+    /// syntax error takes precedence.
+    first_error: Option<HistoryError>,
     called: Words,
-    nemesis: Vec<(u32, u32, Event)>,
+    nemesis: Vec<NemesisEvent>,
     completed: u64,
     warnings: Vec<Warning>,
+}
+
+/// An event of a named process, with its number among all events and its line.
+struct NemesisEvent {
+    number: u32,
+    line: u32,
+    event: Event,
 }
 
 /// The result of a finished pairing.
@@ -98,8 +106,9 @@ impl ColumnPairing {
             lines,
             events: 0,
             latest: Latest::default(),
-            rising: Some(None),
-            fault: None,
+            latest_index: None,
+            indices_rise: true,
+            first_error: None,
             called: Words::default(),
             nemesis: Vec::new(),
             completed: 0,
@@ -120,7 +129,10 @@ impl ColumnPairing {
 
     /// The time of a row, if times order the events.
     fn ordering_time(&self, row: &EventRow) -> Option<u64> {
-        row.time.filter(|_| self.order == Order::Time)
+        match self.order {
+            Order::Time => row.time,
+            Order::Lines => None,
+        }
     }
 
     /// Takes the next batch of JSON lines.
@@ -159,14 +171,14 @@ impl ColumnPairing {
         Ok(())
     }
 
-    /// The whole file has been taken.
+    /// Finishes the history after the last batch.
     pub(crate) fn close(mut self) -> Closed {
         self.ranks.finish(&mut self.history);
-        if self.rising.is_none() {
+        if !self.indices_rise {
             self.renumber_repeated();
         }
         (self.history.processes, self.history.clients) = self.processes.numbers_and_clients();
-        if !self.drains.is_empty() && self.fault.is_none() {
+        if !self.drains.is_empty() && self.first_error.is_none() {
             let initial = self.initial.as_ref();
             self.history = self
                 .drains
@@ -177,10 +189,10 @@ impl ColumnPairing {
         let nemesis = self
             .nemesis
             .into_iter()
-            .map(|(_, line, event)| (line, event));
+            .map(|named| (named.line, named.event));
         let mut warnings = self.warnings;
-        let history = match self.fault {
-            Some(fault) => Err(fault),
+        let history = match self.first_error {
+            Some(first_error) => Err(first_error),
             None => {
                 warnings.extend(self.oddities.warnings());
                 Ok(self.history)
@@ -220,26 +232,27 @@ impl ColumnPairing {
             time: row.time,
             line,
         };
-        self.rising = match self.rising {
-            Some(highest) if highest < Some(origin.index) => Some(Some(origin.index)),
-            _ => None,
-        };
+        self.indices_rise &= self.latest_index.replace(origin.index) < Some(origin.index);
         self.history.origins.event(number, origin);
-        match row.who {
-            Who::Client(process) => {
+        match row.process {
+            RowProcess::Client(process) => {
                 self.called.insert(row.word);
-                if self.fault.is_none() {
+                if self.first_error.is_none() {
                     let paired = self.pair(row, batch, process, number, origin);
-                    self.fault = paired.err();
+                    self.first_error = paired.err();
                 }
             }
-            Who::Named => {
+            RowProcess::Named => {
                 if let Some(mut event) = named.next() {
                     if let Process::Named(name) = &event.process {
                         self.oddities.named(name, event.kind, line);
                     }
                     event.index = origin.index;
-                    self.nemesis.push((number, line, event));
+                    self.nemesis.push(NemesisEvent {
+                        number,
+                        line,
+                        event,
+                    });
                 }
             }
         }
@@ -334,36 +347,36 @@ impl ColumnPairing {
         };
         let open = operation as usize;
         if !self.certainly_same(row, batch, open, self.words[state.code as usize]) {
-            self.ask(
-                (row, origin.line),
-                batch,
-                (open, state.code),
-                |event, call| same_call(self.model, event, process, call),
-            )?;
+            self.apply_rule(row, origin.line, batch, open, state.code, |event, call| {
+                same_call(self.model, event, process, call)
+            })?;
         }
         self.history.origins.end(open, number, origin.time);
         let (fate, answer) = match row.kind {
             Kind::Invoke | Kind::Info => {
-                self.processes.lose(process);
+                self.processes.end_unknown(process);
                 return Ok(None);
             }
             Kind::Fail => (Fate::Failed, ValueId::ABSENT),
-            Kind::Ok => self.answer((row, origin.line), batch, (open, state.code))?,
+            Kind::Ok => self.answer(row, origin.line, batch, open, state.code)?,
         };
         self.processes.end(process, row.kind == Kind::Ok);
         self.completed += u64::from(row.kind == Kind::Ok);
         let ended = &mut self.history.rows[open];
-        (ended.fate, ended.answer) = (fate, answer);
+        ended.fate = fate;
+        ended.answer = answer;
         Ok(Some(RankStep::Return { operation }))
     }
 
-    /// Puts a completion (and its line) before the rules themselves, with the call that it ends
-    /// (and the code of the process that made it).
-    fn ask<T>(
+    /// Parses a completion's row again as a whole event, and applies `rule` to it and its call.
+    /// `open` is the number of the operation, and `code` that of its process.
+    fn apply_rule<T>(
         &self,
-        (row, line): (&EventRow, u32),
+        row: &EventRow,
+        line: u32,
         batch: &NumberedBatch<'_>,
-        (open, code): (usize, u32),
+        open: usize,
+        code: u32,
         rule: impl FnOnce(&Event, &Invocation<'_>) -> Result<T, Complaint>,
     ) -> Result<T, HistoryError> {
         let f = self.words[code as usize].function();
@@ -383,9 +396,11 @@ impl ColumnPairing {
 
     fn answer(
         &mut self,
-        (row, line): (&EventRow, u32),
+        row: &EventRow,
+        line: u32,
         batch: &mut NumberedBatch<'_>,
-        (open, code): (usize, u32),
+        open: usize,
+        code: u32,
     ) -> Result<(Fate, ValueId), HistoryError> {
         if !self.repeats(row, batch, open) {
             self.oddities.value_differs(line);
@@ -398,7 +413,7 @@ impl ColumnPairing {
         {
             return Ok(certain);
         }
-        let answer = self.ask((row, line), batch, (open, code), |event, invocation| {
+        let answer = self.apply_rule(row, line, batch, open, code, |event, invocation| {
             // Only our own format has a key for each answer. There, times order the events, and
             // each event has a line to itself.
             if self.order == Order::Time && line != invocation.line {
@@ -419,7 +434,7 @@ impl ColumnPairing {
         let line = self.history.origins.line_of(repeated);
         self.warnings.push(Warning::IndicesRepeat { line });
         self.history.origins.renumber();
-        for (number, _, event) in &mut self.nemesis {
+        for NemesisEvent { number, event, .. } in &mut self.nemesis {
             event.index = u64::from(*number);
         }
     }

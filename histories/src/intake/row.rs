@@ -9,9 +9,9 @@ use crate::value::Value;
 /// The lines of a block, scanned.
 #[derive(Debug, Default)]
 pub(crate) struct Batch {
-    /// The text, for code that must look again.
+    /// The block's text, kept so that a row can be parsed again as a whole event.
     pub(crate) text: Vec<u8>,
-    /// Its events in order, up to the first line that cannot be read.
+    /// The block's events in order, up to the first line that cannot be read.
     pub(crate) rows: Vec<EventRow>,
     /// Values that rows refer to.
     pub(crate) held: Vec<Value>,
@@ -55,7 +55,7 @@ pub(crate) struct EventRow {
     pub(crate) line: u32,
     /// Where the line starts in the block's text; in a foreign file, the position of the event.
     pub(crate) start: usize,
-    pub(crate) who: Who,
+    pub(crate) process: RowProcess,
     pub(crate) kind: Kind,
     pub(crate) word: Word,
     pub(crate) swapped: Option<bool>,
@@ -67,19 +67,19 @@ pub(crate) struct EventRow {
     pub(crate) actual: Datum,
 }
 
-/// Whose event a row is.
+/// The process that a row belongs to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Who {
-    /// A client's.
+pub(crate) enum RowProcess {
+    /// The client with this number.
     Client(u64),
-    /// The next of [`Batch::named`].
+    /// A named process, whose event is the next in [`Batch::named`].
     Named,
 }
 
 /// A value that a row tells, in canonical form.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) enum Datum {
-    /// None.
+    /// The field is missing.
     #[default]
     Absent,
     /// `null`.
@@ -88,9 +88,9 @@ pub(crate) enum Datum {
     Truth(bool),
     /// An integer.
     Int(i64),
-    /// The one at this place in [`Batch::held`].
+    /// The value at this index in [`Batch::held`].
     Held(u32),
-    /// The one at this place in [`Batch::pairs`].
+    /// The value at this index in [`Batch::pairs`].
     Pair(u32),
 }
 
@@ -110,7 +110,11 @@ impl Batch {
     /// The words that its clients call.
     pub(crate) fn words(&self) -> Words {
         let mut words = Words::default();
-        for row in self.rows.iter().filter(|row| row.who != Who::Named) {
+        for row in self
+            .rows
+            .iter()
+            .filter(|row| row.process != RowProcess::Named)
+        {
             words.insert(row.word);
         }
         words

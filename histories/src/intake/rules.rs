@@ -12,7 +12,7 @@ pub(super) struct ModelRules {
     pub(super) calls: [Option<(Action, Takes)>; Word::ALL.len()],
     /// Words with the same number mean the same function.
     pub(super) functions: [usize; Word::ALL.len()],
-    /// Without an argument, and with one.
+    /// The kind of answer of each action: without an argument at index 0, and with one at index 1.
     pub(super) tells: [[Tells; 2]; Action::ALL.len()],
     pub(super) silent: [[bool; 2]; Action::ALL.len()],
 }

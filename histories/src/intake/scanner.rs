@@ -1,4 +1,4 @@
-//! Lines to rows.
+//! Scans JSON lines into rows of a fixed size.
 //!
 //! Nearly all lines of a recording have the same few keys, plain strings and integers. These are
 //! read here in one pass over their bytes. Whatever is not certain to be such a line goes to the
@@ -16,7 +16,7 @@ use crate::conventions::{Silent, Unpacker};
 use crate::events::event::{Event, Kind, Process};
 use crate::events::place::index32;
 use crate::format::jsonl::{event, is_blank, is_torn};
-use crate::intake::row::{Batch, BatchEnd, Datum, EventRow, Who};
+use crate::intake::row::{Batch, BatchEnd, Datum, EventRow, RowProcess};
 use crate::models::word::Word;
 use crate::reading::errors::ReadError;
 use crate::reading::strings::Strings;
@@ -28,7 +28,7 @@ pub(crate) struct Scanner {
     strings: Strings,
     /// Places of strings among the values of the present batch.
     places: HashTable<u32>,
-    /// The place of the latest of them. A completion mostly has the key of the call before it.
+    /// The index of the latest string. A completion mostly has the key of the call before it.
     latest: u32,
     /// The items so far of the lists that are being read.
     items: Vec<Value>,
@@ -67,7 +67,7 @@ impl Scanner {
             return;
         } else {
             match event(line, &mut self.strings) {
-                Ok(known) => self.known(&known.event, known.indexed, row),
+                Ok(known) => self.push_event(&known.event, known.indexed, row),
                 Err(error) if is_last && is_torn(line, &error) => {
                     self.batch.end = BatchEnd::Torn { line: number };
                     return;
@@ -94,7 +94,7 @@ impl Scanner {
         self.batch.rows.reserve(positions.len());
         let silent = events.each(positions, |start, placed| {
             let line = placed.line.saturating_sub(1);
-            self.known(
+            self.push_event(
                 &placed.event,
                 true,
                 EventRow {
@@ -107,14 +107,14 @@ impl Scanner {
         (std::mem::take(&mut self.batch), silent)
     }
 
-    /// Makes a row of an event that was read otherwise.
-    fn known(&mut self, event: &Event, is_indexed: bool, row: EventRow) {
-        let who = match event.process {
-            Process::Client(process) => Who::Client(process),
-            Process::Named(_) => Who::Named,
+    /// Adds a row for an event that a general parser has read.
+    fn push_event(&mut self, event: &Event, is_indexed: bool, row: EventRow) {
+        let process = match event.process {
+            Process::Client(process) => RowProcess::Client(process),
+            Process::Named(_) => RowProcess::Named,
         };
         let row = EventRow {
-            who,
+            process,
             kind: event.kind,
             word: Word::from_text(event.f.name().as_bytes()),
             swapped: event.swapped,
@@ -127,7 +127,7 @@ impl Scanner {
             ..row
         };
         self.batch.rows.push(row);
-        if who == Who::Named {
+        if process == RowProcess::Named {
             self.batch.named.push(event.clone());
         }
     }
@@ -173,7 +173,7 @@ impl Scanner {
         Datum::Held(place)
     }
 
-    /// The only copy of a string in the batch; `make` makes it.
+    /// Interns a string in the batch. `make` allocates it if it is new.
     fn text(&mut self, bytes: &[u8], make: impl FnOnce() -> Arc<str>) -> Datum {
         let Scanner { places, batch, .. } = self;
         let bytes_at = |place: &u32| match &batch.held[*place as usize] {
@@ -225,7 +225,7 @@ impl Scanner {
     ) -> Option<u16> {
         Some(match key {
             b"process" => {
-                row.who = Who::Client(cursor.natural()?);
+                row.process = RowProcess::Client(cursor.natural()?);
                 PROCESS
             }
             b"type" => {
@@ -311,7 +311,7 @@ impl Scanner {
             }
             let item = match cursor.peek()? {
                 b'[' if nests => self.list(cursor, false)?,
-                _ => self.value(cursor).map(|it| self.batch.value(it))?,
+                _ => self.value(cursor).map(|datum| self.batch.value(datum))?,
             };
             self.items.push(item);
         }
@@ -349,7 +349,7 @@ const MANDATORY: u16 = PROCESS | TYPE | F;
 const EMPTY: EventRow = EventRow {
     line: 0,
     start: 0,
-    who: Who::Named,
+    process: RowProcess::Named,
     kind: Kind::Invoke,
     word: Word::Other,
     swapped: None,

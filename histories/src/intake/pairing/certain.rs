@@ -11,7 +11,7 @@ use crate::pairing::vocabulary;
 use crate::reading::outcomes::denies;
 
 impl ColumnPairing {
-    /// The call that a row makes, if it certainly makes one.
+    /// The call in a row; `None` if the row may be invalid and needs the general rules.
     pub(super) fn certain_call(
         &mut self,
         row: &EventRow,
@@ -85,7 +85,8 @@ impl ColumnPairing {
 
     /// Whether a completion repeats its invocation's argument, as far as it says anything about it.
     pub(super) fn repeats(&self, row: &EventRow, batch: &NumberedBatch<'_>, open: usize) -> bool {
-        let (history, values) = (&self.history, &self.history.values);
+        let history = &self.history;
+        let values = &self.history.values;
         let compact::Row {
             action,
             argument,
@@ -95,7 +96,7 @@ impl ColumnPairing {
         let Some(told) = row.value.told() else {
             return true;
         };
-        if self.rules.silent[action as usize][with(argument)]
+        if self.rules.silent[action as usize][rule_index(argument)]
             || matches!(row.word, Word::Increment | Word::Decrement)
         {
             return true;
@@ -124,15 +125,14 @@ impl ColumnPairing {
             return false;
         }
         let call = &self.history.rows[open];
-        let tells = self.rules.tells[call.action as usize][with(call.argument)];
+        let tells = self.rules.tells[call.action as usize][rule_index(call.argument)];
         let is_compared = matches!(tells, Tells::Nothing | Tells::Value(_));
-        let told = |it: Datum| {
-            it.present()
-                .filter(|_| is_compared)
-                .map(|it| batch.scanned.value(it))
+        let told = |datum: Datum| {
+            (is_compared && datum != Datum::Absent).then(|| batch.scanned.value(datum))
         };
-        let (value, result) = (told(row.value), told(row.result));
-        vocabulary::is_unjudged(tells, [value.as_ref(), result.as_ref()], row.swapped)
+        let value = told(row.value);
+        let result = told(row.result);
+        vocabulary::is_unjudged(tells, value.as_ref(), result.as_ref(), row.swapped)
     }
 
     /// The answer of a completion, if it is unambiguous.
@@ -151,9 +151,9 @@ impl ColumnPairing {
                 || row
                     .result
                     .told()
-                    .is_some_and(|it| denies(&batch.scanned.value(it)))
+                    .is_some_and(|result| denies(&batch.scanned.value(result)))
         };
-        let told = match self.rules.tells[action as usize][with(argument)] {
+        let told = match self.rules.tells[action as usize][rule_index(argument)] {
             Tells::Nothing if may_deny() => return None,
             Tells::Nothing => None,
             Tells::Value(shape) => {
@@ -163,7 +163,7 @@ impl ColumnPairing {
             Tells::Element => Some(row.result.present()?),
             Tells::Result(shape) => match row.result.told() {
                 Some(result) if !batch.admits(shape, result) => return None,
-                // The answer, where it does not belong?
+                // The answer may be misplaced in `value`, which the general rules report.
                 None if row
                     .value
                     .told()
@@ -190,6 +190,6 @@ impl ColumnPairing {
 }
 
 /// The index of the rule for an operation with this argument.
-fn with(argument: ValueId) -> usize {
+fn rule_index(argument: ValueId) -> usize {
     usize::from(argument != ValueId::ABSENT)
 }

@@ -20,8 +20,11 @@ impl Transactions {
     /// them and no delete explains that. O(n).
     pub fn assume_first_values(&mut self) -> Vec<(Value, Value)> {
         let suggested = self.suggested_first_values();
-        let mut written = self.versions.iter().filter(|it| it.writer != NONE);
-        let has_deletes = written.any(|it| it.value == ValueId::NULL);
+        let mut written = self
+            .versions
+            .iter()
+            .filter(|version| version.writer != NONE);
+        let has_deletes = written.any(|version| version.value == ValueId::NULL);
         let is_plain = !has_deletes && !self.has_predicates() && self.first_values.is_empty();
         if is_plain || suggested.is_empty() {
             self.start_as_suggested();
@@ -30,7 +33,10 @@ impl Transactions {
         // Here a first value differs from an absent key, so the causes of absences change.
         let mut first_values = self.first_values.clone();
         first_values.extend(suggested.iter().cloned());
-        let all: Vec<Transaction> = self.numbers().map(|it| self.transaction(it)).collect();
+        let all: Vec<Transaction> = self
+            .numbers()
+            .map(|number| self.transaction(number))
+            .collect();
         match in_columns(&all, &first_values, None) {
             Ok(seeded) => *self = seeded,
             Err(_) => return Vec::new(),
@@ -40,7 +46,9 @@ impl Transactions {
 }
 
 fn micros(transactions: &[Transaction]) -> impl Iterator<Item = &Micro> {
-    transactions.iter().flat_map(|it| &it.input)
+    transactions
+        .iter()
+        .flat_map(|transaction| &transaction.input)
 }
 
 /// The keys that a micro-operation names, each with the value that it writes or reads.
@@ -60,9 +68,15 @@ pub(super) fn first_values(
         line: 1,
         ..Origin::default()
     };
-    let stated = header.first_values().map_err(|text| (on_top, text))?;
+    let stated = header
+        .first_values()
+        .map_err(|text| Mistake::at(on_top, text))?;
     let mut first_values = respell(stated, transactions);
-    if let Some(initial) = header.initial.as_ref().filter(|it| **it != Value::Null) {
+    if let Some(initial) = header
+        .initial
+        .as_ref()
+        .filter(|initial| **initial != Value::Null)
+    {
         start_all_as(&initial.canonical(), transactions, &mut first_values);
     }
     first_values.retain(|_, value| *value != Value::Null);
@@ -71,22 +85,25 @@ pub(super) fn first_values(
 
 /// The keys of a map have lost their type. Spells them as the other micro-operations do.
 fn respell(stated: FirstValues, transactions: &mut [Transaction]) -> FirstValues {
-    if stated.is_empty() && micros(transactions).all(|it| it.verb != Verb::Select) {
+    if stated.is_empty() && micros(transactions).all(|micro| micro.verb != Verb::Select) {
         return stated;
     }
-    let named = micros(transactions).filter(|it| it.verb != Verb::Select);
+    let named = micros(transactions).filter(|micro| micro.verb != Verb::Select);
     let mut names = KeySpellings::default();
-    named.for_each(|it| names.add(&it.key));
+    named.for_each(|micro| names.add(&micro.key));
     let stated: FirstValues = stated
         .into_iter()
-        .map(|it| (names.of(it.0), it.1))
+        .map(|(key, value)| (names.of(key), value))
         .collect();
-    stated.keys().for_each(|it| names.add(it));
-    for micro in transactions.iter_mut().flat_map(|it| &mut it.input) {
+    stated.keys().for_each(|key| names.add(key));
+    for micro in transactions
+        .iter_mut()
+        .flat_map(|transaction| &mut transaction.input)
+    {
         if micro.verb == Verb::Select
-            && let Some(rows) = micro.rows().filter(|it| !it.is_empty())
+            && let Some(rows) = micro.rows().filter(|rows| !rows.is_empty())
         {
-            *micro = micro.with_rows(rows.into_iter().map(|it| (names.of(it.0), it.1)));
+            *micro = micro.with_rows(rows.into_iter().map(|(key, value)| (names.of(key), value)));
         }
     }
     stated
@@ -127,32 +144,33 @@ pub(super) fn texts(key: &Value) -> impl Iterator<Item = Value> + use<> {
     [text(key)].into_iter().chain(placed)
 }
 
-/// Applies one first value to all keys but inserted rows. Where nothing tells it from an absent
-/// key, null stands for it, in answers too.
+/// Gives one first value to all keys but inserted rows. If the history never needs to distinguish
+/// that value from an absent key, reads of it are rewritten to null instead.
 fn start_all_as(initial: &Value, transactions: &mut [Transaction], first_values: &mut FirstValues) {
-    let (is_list, is_empty) = (
-        matches!(initial, Value::List(_)),
-        *initial == Value::list([]),
-    );
-    let tells_apart = |it: &Micro| match it.verb {
-        Verb::Write if it.value == *initial => true,
+    let is_list = matches!(initial, Value::List(_));
+    let is_empty = *initial == Value::list([]);
+    let tells_apart = |micro: &Micro| match micro.verb {
+        Verb::Write if micro.value == *initial => true,
         Verb::Append => is_list && !is_empty,
-        verb => !is_empty && (verb == Verb::Select || it.deletes()),
+        verb => !is_empty && (verb == Verb::Select || micro.deletes()),
     };
     if first_values.is_empty() && !micros(transactions).any(tells_apart) {
-        for read in transactions.iter_mut().flat_map(|it| &mut it.input) {
+        for read in transactions
+            .iter_mut()
+            .flat_map(|transaction| &mut transaction.input)
+        {
             if read.verb == Verb::Read && read.value == *initial {
                 read.value = Value::Null;
             }
         }
         return;
     }
-    let is_exempt = |it: &&Micro| match (it.verb, &it.value) {
+    let is_exempt = |micro: &&Micro| match (micro.verb, &micro.value) {
         (Verb::Append, _) | (Verb::Read, Value::List(_)) => !is_list,
         (verb, _) => verb == Verb::Insert,
     };
     let exempt = micros(transactions).filter(is_exempt);
-    let exempt: FxHashSet<&Value> = exempt.map(|it| &it.key).collect();
+    let exempt: FxHashSet<&Value> = exempt.map(|micro| &micro.key).collect();
     for (key, _) in micros(transactions).flat_map(rows) {
         if !exempt.contains(&key) {
             first_values.entry(key).or_insert_with(|| initial.clone());
@@ -171,7 +189,12 @@ pub(super) fn add_earlier_writers(transactions: &mut Vec<Transaction>, first_val
     let Some(first) = transactions.first() else {
         return;
     };
-    let names = unused_names(&mut transactions.iter().map(|it| (it.process, it.call, it.end)));
+    let mut recorded = transactions.iter().map(|transaction| RecordedAt {
+        process: transaction.process,
+        call: transaction.call,
+        end: transaction.end,
+    });
+    let names = unused_names(&mut recorded);
     let writer = |(write, (process, index))| Transaction {
         process,
         input: vec![write],
@@ -190,63 +213,88 @@ pub(super) fn add_earlier_writers(transactions: &mut Vec<Transaction>, first_val
     transactions.splice(0..0, writers);
 }
 
+/// The process of a recorded transaction, and the origins of its two events.
+pub(super) struct RecordedAt {
+    pub(super) process: u64,
+    pub(super) call: Origin,
+    pub(super) end: Option<Origin>,
+}
+
 /// Pairs of a process and an event's index that none of these transactions has.
 pub(super) fn unused_names(
-    transactions: &mut dyn Iterator<Item = (u64, Origin, Option<Origin>)>,
+    transactions: &mut dyn Iterator<Item = RecordedAt>,
 ) -> impl Iterator<Item = (u64, u64)> + use<> {
-    let (mut taken, mut used) = (FxHashSet::default(), FxHashSet::default());
-    for (process, call, end) in transactions {
+    let mut taken = FxHashSet::default();
+    let mut used = FxHashSet::default();
+    for RecordedAt { process, call, end } in transactions {
         taken.insert(process);
-        used.extend([Some(call), end].into_iter().flatten().map(|it| it.index));
+        used.extend(
+            [Some(call), end]
+                .into_iter()
+                .flatten()
+                .map(|origin| origin.index),
+        );
     }
-    let processes = (0..).filter(move |it| !taken.contains(it));
-    processes.zip((0..).filter(move |it| !used.contains(it)))
+    let processes = (0..).filter(move |process| !taken.contains(process));
+    processes.zip((0..).filter(move |index| !used.contains(index)))
 }
 
 fn earlier_writes(transactions: &[Transaction], first_values: &FirstValues) -> Vec<Micro> {
-    let registers = micros(transactions).filter(|it| overwrites(it));
-    let registers: FxHashSet<&Value> = registers.map(|it| &it.key).collect();
+    let registers = micros(transactions).filter(|micro| overwrites(micro));
+    let registers: FxHashSet<&Value> = registers.map(|micro| &micro.key).collect();
     let writes_of = |verb: Verb, (key, value): (Value, Value)| match value {
         Value::Null => Vec::new(),
         Value::List(list) if verb == Verb::Write && !registers.contains(&key) => {
-            let append = |it: &Value| Micro::new(Verb::Append, key.clone(), it.clone());
+            let append = |element: &Value| Micro::new(Verb::Append, key.clone(), element.clone());
             list.iter().map(append).collect()
         }
         value => vec![Micro::new(verb, key, value)],
     };
     let first = first_values.clone().into_iter();
-    let first = first.flat_map(|it| writes_of(Verb::Write, it));
-    let known = first.chain(micros(transactions).filter(|it| !it.verb.reads()).cloned());
-    let mut known: FxHashSet<(Value, Value)> = known.map(|it| (it.key, it.value)).collect();
+    let first = first.flat_map(|row| writes_of(Verb::Write, row));
+    let known = first.chain(
+        micros(transactions)
+            .filter(|micro| !micro.verb.reads())
+            .cloned(),
+    );
+    let mut known: FxHashSet<(Value, Value)> =
+        known.map(|write| (write.key, write.value)).collect();
     let completed = transactions.iter();
-    let completed = completed.filter(|it| it.outcome == Outcome::Completed(()));
+    let completed = completed.filter(|transaction| transaction.outcome == Outcome::Completed(()));
     let mut writes = Vec::new();
-    for read in completed.flat_map(|it| &it.input) {
+    for read in completed.flat_map(|transaction| &transaction.input) {
         let verb = match read.verb {
             Verb::Read => Verb::Write,
             Verb::Select => Verb::Insert,
             _ => continue,
         };
-        let shown = rows(read).into_iter().flat_map(|it| writes_of(verb, it));
-        writes.extend(shown.filter(|it| known.insert((it.key.clone(), it.value.clone()))));
+        let shown = rows(read).into_iter().flat_map(|row| writes_of(verb, row));
+        writes.extend(shown.filter(|write| known.insert((write.key.clone(), write.value.clone()))));
     }
     writes
 }
 
-/// An earlier delete leaves no value by which it could be found. So if the workload deletes, an
-/// absent key tells nothing; nor does a row that a query left out, if rows change.
+/// Drops the absences that a transaction before the excerpt could explain: reads of null if the
+/// workload deletes, and the rows that a query left out if rows can change.
 fn forget_absences(transactions: &mut [Transaction], earlier: &[Micro], first: &FirstValues) {
     let has_deletes = micros(transactions).any(Micro::deletes);
     let possible = transactions
         .iter()
-        .filter(|it| it.outcome != Outcome::Failed);
-    let mut writes = possible.flat_map(|it| &it.input).chain(earlier);
+        .filter(|transaction| transaction.outcome != Outcome::Failed);
+    let mut writes = possible
+        .flat_map(|transaction| &transaction.input)
+        .chain(earlier);
     let mut keys: FxHashSet<&Value> = first.keys().collect();
     let rows_change = has_deletes
-        || micros(transactions).any(|it| it.verb == Verb::Write)
-        || writes.any(|it| overwrites(it) && !keys.insert(&it.key));
-    for micros in transactions.iter_mut().map(|it| &mut it.input) {
-        micros.retain(|it| !(has_deletes && it.verb == Verb::Read && it.value == Value::Null));
+        || micros(transactions).any(|micro| micro.verb == Verb::Write)
+        || writes.any(|micro| overwrites(micro) && !keys.insert(&micro.key));
+    for micros in transactions
+        .iter_mut()
+        .map(|transaction| &mut transaction.input)
+    {
+        micros.retain(|micro| {
+            !(has_deletes && micro.verb == Verb::Read && micro.value == Value::Null)
+        });
         for select in micros.iter_mut() {
             if rows_change && select.query().is_some() {
                 select.key = Value::Null;

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use rustc_hash::{FxHashMap, FxHashSet};
 
-use crate::compact::absences::Query;
+use crate::compact::absences::{PendingAbsence, Query};
 use crate::compact::transactions::{Key, NONE, Span, Step, Transactions, Version};
 use crate::compact::{Fate, NEVER, ValueId};
 use crate::events::place::{excerpt, index32};
@@ -17,24 +17,34 @@ use crate::value::Value;
 const FEW: u32 = 32;
 
 /// An event, and what is wrong with it.
-pub(super) type Mistake = (Origin, String);
+#[derive(Debug)]
+pub(super) struct Mistake {
+    pub(super) origin: Origin,
+    pub(super) text: String,
+}
 
-/// Columns in the making.
+impl Mistake {
+    pub(super) fn at(origin: Origin, text: String) -> Self {
+        Mistake { origin, text }
+    }
+}
+
+/// Builds [`Transactions`] step by step.
 #[derive(Default)]
 pub(super) struct ColumnBuilder {
     pub(super) history: Transactions,
-    /// The number of a key, by the number of its name.
+    /// The number of each key, indexed by the value id of its name.
     numbers: Vec<u32>,
     keys: Vec<OpenKey>,
-    /// By version: the one of its key that was numbered before it.
+    /// For each version, the previously added version of the same key.
     earlier: Vec<u32>,
-    /// By version: an element that links to it.
+    /// For each version, a list element that a read showed right after it.
     next: Vec<u32>,
     many: FxHashMap<(u32, ValueId), u32>,
-    /// The transaction that takes steps now.
+    /// The transaction to which new steps are added.
     current: u32,
     /// The steps that found nothing and may have several causes, each with its predicate.
-    pub(super) absent: Vec<(usize, u32)>,
+    pub(super) absent: Vec<PendingAbsence>,
     predicates: FxHashMap<Value, u32>,
     is_odd_query: bool,
     /// By key: a transaction that writes null to it.
@@ -48,7 +58,7 @@ struct OpenKey {
     typed_by: u32,
 }
 
-/// A value in a message.
+/// A value as text, shortened for an error message.
 pub(super) fn shown(value: &Value) -> Box<str> {
     excerpt(&value.to_string())
 }
@@ -124,20 +134,28 @@ impl ColumnBuilder {
     }
 
     /// Adds a read that found nothing. Its version is known when all writes are.
-    pub(super) fn absent(&mut self, verb: Verb, name: &Value, by: u32) -> Result<(), String> {
-        self.absent.push((self.history.steps.len(), by));
+    pub(super) fn absent(
+        &mut self,
+        verb: Verb,
+        name: &Value,
+        predicate: u32,
+    ) -> Result<(), String> {
+        self.absent.push(PendingAbsence {
+            step: self.history.steps.len(),
+            predicate,
+        });
         self.single(verb, name, &Value::Null)
     }
 
-    /// Where the steps of a predicate read start, and the number of its predicate.
-    pub(super) fn begin_query(&mut self, spelt: &Value, predicate: &Predicate) -> (usize, u32) {
+    /// Begins a predicate read, and returns the number of its predicate.
+    pub(super) fn begin_query(&mut self, spelt: &Value, predicate: &Predicate) -> u32 {
         let known = &mut self.history.absences.predicates;
         let number = self.predicates.entry(spelt.clone()).or_insert_with(|| {
             known.push((spelt.clone(), predicate.clone()));
             index32(known.len() - 1)
         });
         self.history.has_predicates = true;
-        (self.history.steps.len(), *number)
+        *number
     }
 
     /// Notes a predicate read without a step for each of the matching keys that it left out.
@@ -153,7 +171,7 @@ impl ColumnBuilder {
         let own = self.history.steps(self.current).iter();
         let query = Query {
             transaction: self.current,
-            writes: index32(own.filter(|it| !it.reads()).count()),
+            writes: index32(own.filter(|step| !step.reads()).count()),
             predicate,
             found: index32(found.filter(is_among).count()),
         };
@@ -199,13 +217,14 @@ impl ColumnBuilder {
         Ok(())
     }
 
-    /// The last element, unless one has another element before it than in an earlier answer.
+    /// Links each element of a read list to its predecessor, and returns the last one's version.
+    /// Returns `None` if an earlier read showed another predecessor for an element.
     fn linked(&mut self, key: u32, elements: &[Value]) -> Option<u32> {
         let mut last = self.history.keys[key as usize].initial;
         for element in elements {
             let expected = self.next[last as usize];
             let known = self.history.versions.get(expected as usize);
-            if known.is_some_and(|it| self.history.values.is(it.value, element)) {
+            if known.is_some_and(|known| self.history.values.is(known.value, element)) {
                 last = expected;
                 continue;
             }
@@ -233,7 +252,7 @@ impl ColumnBuilder {
         self.numbers
             .get(name.at())
             .copied()
-            .filter(|it| *it != NONE)
+            .filter(|key| *key != NONE)
     }
 
     fn key(&mut self, name: &Value) -> u32 {
@@ -299,7 +318,9 @@ impl ColumnBuilder {
         }
         let version = self.fresh(value, self.keys[key as usize].latest);
         let open = &mut self.keys[key as usize];
-        (open.latest, open.versions) = (version, open.versions + 1);
+        open.latest = version;
+        open.versions += 1;
+        // When a key outgrows the linear search, all its versions enter the hash table.
         let unhashed = match open.versions {
             ..=FEW => 0,
             all if all == FEW + 1 => all,
@@ -337,7 +358,7 @@ impl ColumnBuilder {
                 if step.reads() {
                     continue;
                 }
-                // A failed call counts as never made, before its retry or after a time-out.
+                // A failed transaction may share a value with another, which is then its writer.
                 let earlier = self.history.writer(step.version);
                 if earlier == NONE || self.history.fate(earlier) == Fate::Failed {
                     self.history.versions[step.version as usize].writer = transaction;
@@ -360,21 +381,25 @@ impl ColumnBuilder {
         Ok(self.history)
     }
 
-    /// A client that records null for a value that it chose late would make any database look
-    /// broken.
+    /// Finds a key with a write of null and a read of an unwritten value. Its client probably
+    /// recorded null for a value that it chose late, which would make any database look broken.
     fn unfilled(&self) -> Option<Mistake> {
         self.nulled.iter().find_map(|(&key, &writer)| {
             let known = |version: u32| (version != NONE).then_some(version);
             let latest = known(self.keys[key as usize].latest);
-            let mut all = std::iter::successors(latest, |&it| known(self.earlier[it as usize]));
-            let read = all.find(|&it| self.history.writer(it) == NONE)?;
+            let mut all =
+                std::iter::successors(latest, |&version| known(self.earlier[version as usize]));
+            let read = all.find(|&version| self.history.writer(version) == NONE)?;
             let text = format!(
                 "null is written to key {}, and {} is read from it but never written; record the \
                  value that was written, or a delete as [\"delete\", key]",
                 shown(&self.history.name(key as usize)),
                 shown(&self.history.value(read))
             );
-            Some((self.history.origins.of_call(writer as usize), text))
+            Some(Mistake::at(
+                self.history.origins.of_call(writer as usize),
+                text,
+            ))
         })
     }
 
@@ -392,13 +417,16 @@ impl ColumnBuilder {
             shown(&key),
             self.history.origins.line(earlier as usize)
         );
-        (self.history.origins.of_call(later as usize), text)
+        Mistake::at(self.history.origins.of_call(later as usize), text)
     }
 
     /// A client that writes 7 and reads "7" from a text column would make any database look broken.
     fn misspelled(&self) -> Option<Mistake> {
         let history = &self.history;
-        let unwritten = history.versions.iter().filter(|it| it.writer == NONE);
+        let unwritten = history
+            .versions
+            .iter()
+            .filter(|version| version.writer == NONE);
         if unwritten.count() == history.keys.len() {
             return None;
         }
@@ -406,7 +434,7 @@ impl ColumnBuilder {
             history
                 .versions
                 .get(step.version as usize)
-                .filter(|it| it.writer == NONE)?;
+                .filter(|version| version.writer == NONE)?;
             let read = history.value(step.version);
             let other = match &read {
                 Value::Str(text) => Value::Int(text.parse().ok()?),
@@ -419,7 +447,7 @@ impl ColumnBuilder {
         };
         history.numbers().find_map(|reader| {
             let text = history.steps(reader).iter().find_map(mistake)?;
-            Some((history.origins.of_end(reader as usize)?, text))
+            Some(Mistake::at(history.origins.of_end(reader as usize)?, text))
         })
     }
 }

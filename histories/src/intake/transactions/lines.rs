@@ -9,7 +9,7 @@ use crate::events::event::{Event, Kind, Process};
 use crate::format::{edn, jsonl};
 use crate::models::function::Function;
 use crate::models::micro::{Micro, Verb};
-use crate::reading::outcomes::{is_trouble, looks_like_failure};
+use crate::reading::outcomes::{is_error_text, looks_like_failure};
 use crate::reading::strings::Strings;
 use crate::value::Value;
 
@@ -17,7 +17,8 @@ use crate::value::Value;
 #[derive(Default)]
 pub(super) struct Scanned {
     pub(super) lines: Vec<Line>,
-    /// Of unpacked events, the line of each in its file. Otherwise lines are counted.
+    /// The line number of each unpacked event. It is empty for scanned text, whose lines are
+    /// counted.
     pub(super) numbers: Vec<u32>,
     pub(super) parts: Vec<MicroOperation>,
     pub(super) values: Vec<Value>,
@@ -43,7 +44,7 @@ pub(super) struct MicroOperation {
     pub(super) verb: Verb,
     /// Whether the values behind the key are the elements of an answer; else there is one.
     pub(super) is_list: bool,
-    /// Its key, and then its values.
+    /// The range in [`Scanned::values`] that holds the key, followed by the values.
     pub(super) values: Range<usize>,
 }
 
@@ -55,7 +56,8 @@ impl Scanned {
         self.values.clear();
     }
 
-    /// Takes the events of a foreign file at these positions; `None` as for a block.
+    /// Takes the events of a foreign file at these positions. Returns `None` if one belongs to
+    /// neither a transaction nor a nemesis.
     pub(super) fn unpack(&mut self, events: &Unpacker<'_>, positions: Range<usize>) -> Option<()> {
         self.clear();
         let count = positions.len();
@@ -75,9 +77,10 @@ impl Scanned {
             let end = memchr::memchr(b'\n', rest).unwrap_or(rest.len());
             let text = &rest[..end];
             rest = rest.get(end + 1..).unwrap_or_default();
-            let usual = match is_edn {
-                true => TransactionCursor::<true>(text).event(self),
-                false => TransactionCursor::<false>(text).event(self),
+            let usual = if is_edn {
+                TransactionCursor::<true>(text).event(self)
+            } else {
+                TransactionCursor::<false>(text).event(self)
             };
             let line = usual
                 .map(Line::Client)
@@ -91,15 +94,16 @@ impl Scanned {
         if jsonl::is_blank(text) || is_edn && is_comment(text) {
             return Some(Line::Blank);
         }
-        let (event, is_indexed) = match is_edn {
-            true => edn::event_of_line(text)?,
-            false => jsonl::event(text, &mut self.strings)
+        let (event, is_indexed) = if is_edn {
+            edn::event_of_line(text)?
+        } else {
+            jsonl::event(text, &mut self.strings)
                 .ok()
-                .map(|it| (it.event, it.indexed))?,
+                .map(|parsed| (parsed.event, parsed.indexed))?
         };
         // Only the general reader can doubt a field that may mark another outcome.
         let is_mark = |(_, value): &(_, Value)| match value {
-            Value::Str(word) => looks_like_failure(word) || is_trouble(word),
+            Value::Str(word) => looks_like_failure(word) || is_error_text(word),
             other => matches!(other, Value::Bool(_)),
         };
         if is_edn && event.kind == Kind::Ok && event.extra.iter().flatten().any(is_mark) {
@@ -139,13 +143,12 @@ impl Scanned {
                 });
             }
         }
-        let (kind, time, parts) = (event.kind, event.time, first..self.parts.len());
         Some(Line::Client(ClientLine {
-            kind,
+            kind: event.kind,
             process,
             index,
-            time,
-            parts,
+            time: event.time,
+            parts: first..self.parts.len(),
         }))
     }
 }
@@ -162,7 +165,10 @@ struct TransactionCursor<'a, const EDN: bool>(&'a [u8]);
 impl<'a, const EDN: bool> TransactionCursor<'a, EDN> {
     fn event(&mut self, into: &mut Scanned) -> Option<ClientLine> {
         let first = into.parts.len();
-        let (mut kind, mut process, mut index, mut time) = (None, None, None, None);
+        let mut kind = None;
+        let mut process = None;
+        let mut index = None;
+        let mut time = None;
         let mut seen = 0_u8;
         self.expect(b'{')?;
         loop {
@@ -280,7 +286,7 @@ impl<'a, const EDN: bool> TransactionCursor<'a, EDN> {
         }
     }
 
-    /// Takes so many bytes, if a token ends behind them.
+    /// Consumes `length` bytes, and returns them if a token ends there.
     #[inline(always)]
     fn token(&mut self, length: usize) -> Option<&'a [u8]> {
         let (token, rest) = self.0.split_at_checked(length)?;
@@ -322,7 +328,8 @@ impl<'a, const EDN: bool> TransactionCursor<'a, EDN> {
     #[inline(always)]
     fn natural(&mut self) -> Option<u64> {
         let first = self.peek()?;
-        let (mut number, mut digits) = (0_u64, 0);
+        let mut number = 0_u64;
+        let mut digits = 0;
         while let Some(digit @ b'0'..=b'9') = self.0.get(digits) {
             number = number
                 .wrapping_mul(10)

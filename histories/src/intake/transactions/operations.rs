@@ -31,7 +31,7 @@ impl Transactions {
             let event = recording
                 .events
                 .iter()
-                .position(|it| it.index == mistake.0.index);
+                .position(|event| event.index == mistake.origin.index);
             let place = event.map(|event| recording.place(event, |columns| columns.value));
             HistoryError {
                 place: place.unwrap_or_default(),
@@ -55,7 +55,7 @@ impl Transactions {
         Transactions::under(&header, history)
     }
 
-    /// The same for keys that start as a header says.
+    /// Like [`Transactions::of_history`], with the initial values that a header states.
     ///
     /// # Errors
     /// Names the line of the first event that makes no history of transactions.
@@ -71,7 +71,7 @@ impl Transactions {
         Transactions::starting_as(&FirstValues::new(), transactions)
     }
 
-    /// The same for keys with first values.
+    /// Like [`Transactions::of`], for keys that start with these values.
     ///
     /// # Errors
     /// Names the line of the first mistake of the workload.
@@ -97,7 +97,10 @@ impl Transactions {
         if !self.has_predicates {
             return self.clone();
         }
-        let all: Vec<Transaction> = self.numbers().map(|it| self.transaction(it)).collect();
+        let all: Vec<Transaction> = self
+            .numbers()
+            .map(|number| self.transaction(number))
+            .collect();
         let again = in_columns(&all, &self.first_values, Some(defers));
         Transactions {
             stand_ins: self.stand_ins,
@@ -106,20 +109,21 @@ impl Transactions {
     }
 }
 
-fn on_its_line((origin, text): Mistake) -> HistoryError {
+fn on_its_line(mistake: Mistake) -> HistoryError {
     HistoryError {
         place: Place {
-            line: origin.line,
+            line: mistake.origin.line,
             column: 1,
         },
-        problem: HistoryProblem::Transaction(text.into()),
+        problem: HistoryProblem::Transaction(mistake.text.into()),
     }
 }
 
 fn of_history(history: &RecordedHistory, header: &Header) -> Result<Transactions, Mistake> {
     let operations = history.operations();
-    let is_of_bank = |it: &Operation<Call, Answer>| {
-        it.input.f == Function::Transfer || (it.input.f == Function::Read && it.input.key.is_none())
+    let is_of_bank = |operation: &Operation<Call, Answer>| {
+        operation.input.f == Function::Transfer
+            || (operation.input.f == Function::Read && operation.input.key.is_none())
     };
     let is_bank = !operations.is_empty() && operations.iter().all(is_of_bank);
     let mut transactions = Vec::with_capacity(operations.len());
@@ -133,10 +137,11 @@ fn of_history(history: &RecordedHistory, header: &Header) -> Result<Transactions
         let end = operation.end.unwrap_or(operation.call);
         let mut input = Vec::new();
         if !is_bank {
-            input = asked(&operation.input).map_err(|text| (operation.call, text))?;
-            input = answered(input, &operation.input, answer).map_err(|text| (end, text))?;
-        } else if let Some(balances) = answer.and_then(|it| it.value.as_ref()) {
-            expect_balances(balances).map_err(|text| (end, text))?;
+            input = asked(&operation.input).map_err(|text| Mistake::at(operation.call, text))?;
+            input =
+                answered(input, &operation.input, answer).map_err(|text| Mistake::at(end, text))?;
+        } else if let Some(balances) = answer.and_then(|answer| answer.value.as_ref()) {
+            expect_balances(balances).map_err(|text| Mistake::at(end, text))?;
             audits.push(Operation {
                 after: None,
                 ..operation.clone()
@@ -157,7 +162,7 @@ fn of_history(history: &RecordedHistory, header: &Header) -> Result<Transactions
 fn expect_balances(value: &Value) -> Result<(), String> {
     let is_balance = |value: &Value| matches!(value, Value::Int(_) | Value::Null);
     match value {
-        Value::Map(accounts) if accounts.iter().all(|it| is_balance(&it.1)) => Ok(()),
+        Value::Map(accounts) if accounts.iter().all(|(_, balance)| is_balance(balance)) => Ok(()),
         Value::List(balances) if balances.iter().all(is_balance) => Ok(()),
         _ => Err(format!(
             "a bank's read answers with whole balances, such as {{\"0\":60,\"1\":40}}, found {}",
@@ -290,7 +295,8 @@ fn fits_own_writes(micros: &[Micro]) -> bool {
     })
 }
 
-/// Without `defers`, left-out rows are deferred if they are many.
+/// Puts transactions into columns. `defers` says whether to defer the rows that predicate reads
+/// left out; with `None` they are deferred if they are many.
 pub(super) fn in_columns(
     transactions: &[Transaction],
     first_values: &FirstValues,
@@ -308,7 +314,8 @@ pub(super) fn in_columns(
             sessions.remove(&transaction.process);
         }
         let span = builder.call(session);
-        (span.called, span.returned) = (transaction.called, transaction.returned.unwrap_or(NEVER));
+        span.called = transaction.called;
+        span.returned = transaction.returned.unwrap_or(NEVER);
         note_origins(
             &mut builder.history.origins,
             number,
@@ -354,7 +361,7 @@ fn add_steps(
         let added = match micro.verb {
             Verb::Read | Verb::Select if fate != Fate::Completed => Ok(()),
             Verb::Delete => rows.add(micro, builder),
-            // It failed before its client had chosen the value, or left the first one in place.
+            // A failed write of null, or of the key's first value, adds no version.
             _ if fate == Fate::Failed && rows.is_nothing_new(micro) => Ok(()),
             Verb::Select => {
                 let recorded = builder.history.selecting.entry(number);
@@ -363,8 +370,12 @@ fn add_steps(
             }
             _ => rows.add(micro, builder),
         };
-        let end = transaction.end.filter(|_| micro.verb.reads());
-        added.map_err(|text| (end.unwrap_or(transaction.call), text))?;
+        let end = if micro.verb.reads() {
+            transaction.end
+        } else {
+            None
+        };
+        added.map_err(|text| Mistake::at(end.unwrap_or(transaction.call), text))?;
     }
     Ok(())
 }

@@ -4,9 +4,10 @@
 //! [`beginning`](super::beginning) and [`rows`](super::rows) do on values, in a fraction of their
 //! memory. It knows the usual cases only, and leaves all others and all mistakes to those two.
 
-use super::beginning::{KeySpellings, texts, unused_names};
+use super::beginning::{KeySpellings, RecordedAt, texts, unused_names};
 use super::builder::ColumnBuilder;
 use super::operations::note_origins;
+use crate::compact::absences::PendingAbsence;
 use crate::compact::origins::Origins;
 use crate::compact::transactions::{NONE, Span, Step, Transactions};
 use crate::compact::{Fate, NEVER, ValueId};
@@ -16,13 +17,14 @@ use crate::models::micro::{FirstValues, Verb};
 use crate::operations::history::Origin;
 use crate::value::Value;
 
-/// The history that the general reader would make, or `None`.
+/// Finishes the scanned columns. Returns `None` if the history needs the general reader.
 pub(super) fn finish(mut builder: ColumnBuilder, header: &Header) -> Option<Transactions> {
     let history = &builder.history;
     // By key: whether a read of null may have another cause than an empty start.
     let mut is_special = vec![false; history.keys.len()];
-    let deletes =
-        |it: &&Step| !it.reads() && history.versions[it.version as usize].value == ValueId::NULL;
+    let deletes = |step: &&Step| {
+        !step.reads() && history.versions[step.version as usize].value == ValueId::NULL
+    };
     for delete in history.steps.iter().filter(deletes) {
         is_special[delete.key()] = true;
     }
@@ -35,13 +37,17 @@ pub(super) fn finish(mut builder: ColumnBuilder, header: &Header) -> Option<Tran
     // By key: the version that the scanner made of its first value.
     let mut firsts = vec![NONE; history.keys.len()];
     for (name, value) in &first_values {
-        (!matches!(value, Value::List(_))).then_some(())?;
+        if matches!(value, Value::List(_)) {
+            return None;
+        }
         if let Some(key) = builder.known_key(name) {
-            (!history.keys[key as usize].is_list).then_some(())?;
+            if history.keys[key as usize].is_list {
+                return None;
+            }
             let version = history
                 .values
                 .find(value)
-                .and_then(|it| builder.find(key, it));
+                .and_then(|value| builder.find(key, value));
             firsts[key as usize] = version.unwrap_or(NONE);
             is_special[key as usize] = true;
         }
@@ -51,26 +57,31 @@ pub(super) fn finish(mut builder: ColumnBuilder, header: &Header) -> Option<Tran
     if header.is_excerpt() {
         add_earlier_writers(&mut builder.history)?;
         let moved = builder.history.stand_ins;
-        builder.absent.iter_mut().for_each(|it| it.0 += moved);
+        for read in &mut builder.absent {
+            read.step += moved;
+        }
     }
     builder.finish(&first_values).ok()
 }
 
 /// The first values of the header, with their keys spelt as the history does.
 fn stated(builder: &ColumnBuilder, header: &Header) -> Option<FirstValues> {
-    let (history, stated) = (&builder.history, header.first_values().ok()?);
+    let history = &builder.history;
+    let stated = header.first_values().ok()?;
     let names = || (0..history.keys.len()).map(|key| history.name(key));
     let is_plain = |name: &Value| matches!(name, Value::Str(text) if !text.starts_with(':'));
     let is_number = |name: &Value| matches!(name, Value::Int(_));
-    let all = |is: &dyn Fn(&Value) -> bool| stated.keys().all(is) && names().all(|it| is(&it));
+    let all = |is: &dyn Fn(&Value) -> bool| stated.keys().all(is) && names().all(|name| is(&name));
     if stated.is_empty() || all(&is_plain) || all(&is_number) {
         return Some(stated);
     }
     let mut spellings = KeySpellings::default();
     names().for_each(|name| spellings.add(&name));
-    // Of two keys with one text the first call decides, and the keys are not in that order.
+    // If two keys share a spelling, the one called first wins. That order is lost here, so give up.
     let is_alone = |name: Value| texts(&name).all(|text| spellings.of(text) == name);
-    let respelt = stated.into_iter().map(|it| (spellings.of(it.0), it.1));
+    let respelt = stated
+        .into_iter()
+        .map(|(key, value)| (spellings.of(key), value));
     names().all(is_alone).then(|| respelt.collect())
 }
 
@@ -82,25 +93,35 @@ fn restate_reads(
     firsts: &[u32],
     is_special: &[bool],
     forgets: bool,
-) -> Option<Vec<(usize, u32)>> {
-    let (mut steps, mut absent) = (Vec::with_capacity(history.steps.len()), Vec::new());
+) -> Option<Vec<PendingAbsence>> {
+    let mut steps = Vec::with_capacity(history.steps.len());
+    let mut absent = Vec::new();
     for transaction in history.numbers() {
         let first_step = steps.len();
         for mut step in history.steps(transaction).iter().copied() {
             let key = history.keys[step.key()];
             if step.version == firsts[step.key()] {
-                step.version = step.reads().then_some(key.initial)?;
+                if !step.reads() {
+                    return None;
+                }
+                step.version = key.initial;
             } else if step.version == key.initial && forgets {
                 // The columns do not tell an empty list, which stays, from null.
-                (!key.is_list).then_some(())?;
+                if key.is_list {
+                    return None;
+                }
                 continue;
             } else if step.version == key.initial && is_special[step.key()] {
-                absent.push((steps.len(), NONE));
+                absent.push(PendingAbsence {
+                    step: steps.len(),
+                    predicate: NONE,
+                });
             }
             steps.push(step);
         }
         let span = &mut history.spans[transaction as usize];
-        (span.first_step, span.steps) = (index32(first_step), index32(steps.len() - first_step));
+        span.first_step = index32(first_step);
+        span.steps = index32(steps.len() - first_step);
     }
     history.steps = steps;
     Some(absent)
@@ -109,17 +130,19 @@ fn restate_reads(
 /// Puts a transaction in front for each version that is read and never written.
 fn add_earlier_writers(history: &mut Transactions) -> Option<()> {
     let writes = earlier_writes(history)?;
-    let (count, first) = (index32(writes.len()), history.origins.of_call(0));
-    let recorded = history.numbers().map(|it| it as usize);
-    let mut recorded = recorded.map(|it| {
-        let process = history.processes[history.spans[it].session as usize];
-        (
+    let count = index32(writes.len());
+    let first = history.origins.of_call(0);
+    let recorded = history.numbers().map(|number| number as usize);
+    let mut recorded = recorded.map(|number| {
+        let process = history.processes[history.spans[number].session as usize];
+        RecordedAt {
             process,
-            history.origins.of_call(it),
-            history.origins.of_end(it),
-        )
+            call: history.origins.of_call(number),
+            end: history.origins.of_end(number),
+        }
     });
-    let (mut origins, mut processes) = (Origins::default(), Vec::new());
+    let mut origins = Origins::default();
+    let mut processes = Vec::new();
     for (number, (process, index)) in (0..count).zip(unused_names(&mut recorded.clone())) {
         let call = Origin {
             index,
@@ -129,12 +152,13 @@ fn add_earlier_writers(history: &mut Transactions) -> Option<()> {
         note_origins(&mut origins, number, call, None);
         processes.push(process);
     }
-    for (number, (_, call, end)) in (count..).zip(&mut recorded) {
+    for (number, RecordedAt { call, end, .. }) in (count..).zip(&mut recorded) {
         note_origins(&mut origins, number, call, end);
     }
     let called = history.spans[0].called;
     for span in &mut history.spans {
-        (span.session, span.first_step) = (span.session + count, span.first_step + count);
+        span.session += count;
+        span.first_step += count;
     }
     let spans = (0..count).map(|number| Span {
         called,
@@ -146,25 +170,28 @@ fn add_earlier_writers(history: &mut Transactions) -> Option<()> {
     history.spans.splice(..0, spans);
     history.fates.splice(..0, vec![Fate::Unknown; writes.len()]);
     history.processes.splice(..0, processes);
-    (history.origins, history.stand_ins) = (origins, writes.len());
+    history.origins = origins;
+    history.stand_ins = writes.len();
     history.steps.splice(..0, writes);
     Some(())
 }
 
 fn earlier_writes(history: &Transactions) -> Option<Vec<Step>> {
     let mut is_known = vec![false; history.versions.len()];
-    for write in history.steps.iter().filter(|it| !it.reads()) {
+    for write in history.steps.iter().filter(|step| !step.reads()) {
         is_known[write.version as usize] = true;
     }
     let mut writes = Vec::new();
-    for &read in history.steps.iter().filter(|it| it.reads()) {
+    for &read in history.steps.iter().filter(|step| step.reads()) {
         let is_list = history.keys[read.key()].is_list;
         for version in history.elements(read) {
             if std::mem::replace(&mut is_known[version as usize], true) {
                 continue;
             }
             let value = history.value(version);
-            (!matches!(value, Value::Null | Value::List(_))).then_some(())?;
+            if matches!(value, Value::Null | Value::List(_)) {
+                return None;
+            }
             let verb = if is_list { Verb::Append } else { Verb::Write };
             writes.push(Step::new(verb, index32(read.key()), version));
         }

@@ -11,8 +11,10 @@ use crate::models::micro::{FirstValues, Micro, Predicate, Verb, database_of};
 use crate::operations::history::Outcome;
 use crate::value::Value;
 
-/// Left-out rows are deferred if there may be so many, and so many more for each micro-operation.
-const MANY: (usize, usize) = (10_000, 4);
+/// Left-out rows are deferred if there may be more than this base, plus [`LEFT_OUT_PER_MICRO`] for
+/// each micro-operation.
+const LEFT_OUT_BASE: usize = 10_000;
+const LEFT_OUT_PER_MICRO: usize = 4;
 
 type KeyAndValue<'a> = (&'a Value, &'a Value);
 
@@ -59,8 +61,8 @@ fn matching<'a>(
             };
             let mut keys = FxHashSet::default();
             let rows = candidates.into_iter().flatten();
-            let rows = rows.filter(|row| predicate.admits(row.1) && keys.insert(row.0));
-            rows.map(|row| row.0).collect()
+            let rows = rows.filter(|(key, value)| predicate.admits(value) && keys.insert(*key));
+            rows.map(|(key, _)| *key).collect()
         });
     }
     matching
@@ -78,28 +80,35 @@ impl<'a> RowVersions<'a> {
             matching: FxHashMap::default(),
             defers: false,
         };
-        let micros = || transactions.iter().flat_map(|it| &it.input);
+        let micros = || {
+            transactions
+                .iter()
+                .flat_map(|transaction| &transaction.input)
+        };
         let has_queries = micros().any(|micro| micro.verb == Verb::Select);
         if has_queries || !first_values.is_empty() || micros().any(Micro::deletes) {
-            for micro in micros().filter(|it| overwrites(it)) {
+            for micro in micros().filter(|micro| overwrites(micro)) {
                 *rows.registers.entry(&micro.key).or_default() |= micro.deletes();
             }
         }
         if has_queries {
             let possible = transactions
                 .iter()
-                .filter(|it| it.outcome != Outcome::Failed);
+                .filter(|transaction| transaction.outcome != Outcome::Failed);
             let writes = possible
-                .flat_map(|it| &it.input)
-                .filter(|it| overwrites(it));
+                .flat_map(|transaction| &transaction.input)
+                .filter(|micro| overwrites(micro));
             let first = first_values.iter();
-            let first = first.filter(|it| rows.first_elements(it.0).is_none());
-            let all: Vec<_> = first.chain(writes.map(|it| (&it.key, &it.value))).collect();
-            let selects = || micros().filter(|it| it.verb == Verb::Select);
+            let first = first.filter(|(key, _)| rows.first_elements(key).is_none());
+            let all: Vec<_> = first
+                .chain(writes.map(|write| (&write.key, &write.value)))
+                .collect();
+            let selects = || micros().filter(|micro| micro.verb == Verb::Select);
             rows.matching = matching(&all, &mut selects());
-            let asked = selects().filter_map(|it| rows.matching.get(&it.key));
+            let asked = selects().filter_map(|select| rows.matching.get(&select.key));
             let most: usize = asked.map(Vec::len).sum();
-            rows.defers = defers.unwrap_or(most > MANY.0 + MANY.1 * micros().count());
+            rows.defers =
+                defers.unwrap_or(most > LEFT_OUT_BASE + LEFT_OUT_PER_MICRO * micros().count());
         }
         rows
     }
@@ -122,7 +131,8 @@ impl<'a> RowVersions<'a> {
         let Micro { verb, key, value } = micro;
         let first = self.first_values.get(key);
         let again = || {
-            let (key, value) = (shown(key), shown(value));
+            let key = shown(key);
+            let value = shown(value);
             Err(format!(
                 "key {key} has {value} from the start, and is given it again here; the workload \
                  must use each value once for a key, or a read cannot tell which it saw"
@@ -176,22 +186,23 @@ impl<'a> RowVersions<'a> {
             Predicate::Unstated => *value != Value::Null,
             _ => predicate.admits(value),
         };
-        if let Some((key, _)) = found.iter().find(|row| !matches(&row.1)) {
+        if let Some((key, _)) = found.iter().find(|(_, value)| !matches(value)) {
             return Err(format!(
                 "row {} does not match the predicate of its read",
                 shown(key)
             ));
         }
-        let keys: FxHashSet<&Value> = found.iter().map(|row| &row.0).collect();
+        let keys: FxHashSet<&Value> = found.iter().map(|(key, _)| key).collect();
         if keys.len() < found.len() {
             return Err("a predicate read lists a row twice".to_owned());
         }
-        let (start, number) = to.begin_query(&select.key, &predicate);
+        let start = to.history.steps.len();
+        let number = to.begin_query(&select.key, &predicate);
         let matching = &self.matching[&select.key];
         if self.defers {
             to.defer(number, matching, &keys);
         } else {
-            for key in matching.iter().filter(|it| !keys.contains(**it)) {
+            for key in matching.iter().filter(|key| !keys.contains(**key)) {
                 to.absent(Verb::Select, key, number)?;
             }
         }

@@ -41,7 +41,7 @@ pub fn scan_transactions(
 /// A longer first line is left to the general readers.
 const HEADER_MAX: usize = 1 << 28;
 
-/// The same, with what the format leaves open.
+/// Like [`scan_transactions`], and also returns how the file was read.
 pub(crate) fn scan(source: &mut (dyn Read + Send), options: &CompactOptions) -> Option<Intake> {
     let mut start = Vec::new();
     source.take(1 << 12).read_to_end(&mut start).ok()?;
@@ -72,7 +72,8 @@ pub(crate) fn scan(source: &mut (dyn Read + Send), options: &CompactOptions) -> 
     }
     let is_edn = format == Format::Edn;
     let mut pairing = TransactionPairing::new(&header, order)?;
-    (pairing.is_edn, pairing.line) = (is_edn, u32::from(!is_edn));
+    pairing.is_edn = is_edn;
+    pairing.line = u32::from(!is_edn);
     let blocks = Blocks::of(start[rest..].chain(source), options.block.min(PART));
     let scan = |scanned: &mut Scanned, block: io::Result<Vec<u8>>| {
         let block = block.ok()?;
@@ -108,7 +109,8 @@ pub(crate) fn of_events(
     model_from: ModelFrom,
     threads: usize,
 ) -> Option<(Transactions, CompactRecording)> {
-    let (events, recording) = (&settled.events, &settled.recording);
+    let events = &settled.events;
+    let recording = &settled.recording;
     let mut pairing = TransactionPairing::new(&recording.header, recording.order)?;
     pairing.warnings.clone_from(&recording.warnings);
     let threads = threads.min(events.len() / EVENTS);
@@ -126,9 +128,19 @@ pub(crate) fn of_events(
     pairing.finish(recording.header.clone(), model_from)
 }
 
-/// So many packed events are taken at a time.
+/// How many packed events are unpacked at a time.
 const EVENTS: usize = 1024;
 
+/// The latest call of a session.
+#[derive(Default)]
+struct SessionCall {
+    /// The transaction's number, until it ends.
+    open: Option<u32>,
+    asked: Vec<Micro>,
+}
+
+/// Pairs scanned lines into transactions. Its methods return `None` to leave the file to the
+/// general readers.
 #[derive(Default)]
 struct TransactionPairing {
     is_edn: bool,
@@ -136,8 +148,7 @@ struct TransactionPairing {
     is_timed: bool,
     builder: ColumnBuilder,
     processes: Processes,
-    /// By session: its open transaction, and what that asked.
-    open: Vec<(Option<u32>, Vec<Micro>)>,
+    open: Vec<SessionCall>,
     /// By session: its open call, if that has a time.
     called: Vec<Option<Called>>,
     orders: Disagreements,
@@ -203,10 +214,16 @@ impl TransactionPairing {
 
     /// Notes where the next event stands, and returns its index.
     fn place(&mut self, index: Option<u64>, time: Option<u64>) -> Option<u64> {
-        let (index, line) = (index.unwrap_or(self.events.into()), self.line);
+        let index = index.unwrap_or(self.events.into());
+        let line = self.line;
         let history = &mut self.builder.history;
-        if let Some(time) = time.filter(|_| self.is_timed) {
-            self.time = (time >= self.time).then_some(time)?;
+        if self.is_timed
+            && let Some(time) = time
+        {
+            if time < self.time {
+                return None;
+            }
+            self.time = time;
             self.ranks.time(time, &mut history.spans);
         }
         history
@@ -225,14 +242,14 @@ impl TransactionPairing {
         let operation = self.builder.history.numbers().end;
         let caller = self.processes.call(line.process, operation);
         if self.open.len() == caller.code as usize {
-            self.open.push((None, Vec::new()));
+            self.open.push(SessionCall::default());
             self.called.push(None);
         }
         self.called[caller.code as usize] = line.time.map(|time| self.orders.call(time, self.line));
         if let Some(time) = line.time {
             self.restarts.see(time, caller.code, line.kind, self.line);
         }
-        let (open, asked) = &mut self.open[caller.code as usize];
+        let SessionCall { open, asked } = &mut self.open[caller.code as usize];
         if open.replace(operation).is_some() || line.parts.is_empty() {
             return None;
         }
@@ -256,7 +273,8 @@ impl TransactionPairing {
 
     fn end(&mut self, line: &ClientLine, scanned: &Scanned) -> Option<()> {
         let state = self.processes.state(line.process);
-        let (operation, session) = (state.open?, state.code as usize);
+        let operation = state.open?;
+        let session = state.code as usize;
         if let Some(time) = line.time {
             self.restarts.see(time, state.code, line.kind, self.line);
         }
@@ -265,7 +283,7 @@ impl TransactionPairing {
             .origins
             .end(operation as usize, self.events, line.time);
         if line.kind == Kind::Info {
-            self.processes.lose(line.process);
+            self.processes.end_unknown(line.process);
             return self.unanswered(session, Fate::Unknown);
         }
         self.processes.end(line.process, line.kind == Kind::Ok);
@@ -276,7 +294,7 @@ impl TransactionPairing {
         if let (Some(call), Some(time)) = (self.called[session], line.time) {
             self.orders.complete(call, time);
         }
-        let (open, asked) = &mut self.open[session];
+        let SessionCall { open, asked } = &mut self.open[session];
         self.builder.begin(open.take()?, Fate::Completed);
         for (part, asked) in scanned.parts[line.parts.clone()].iter().zip(&*asked) {
             let (key, values) = scanned.values[part.values.clone()].split_first()?;
@@ -284,24 +302,26 @@ impl TransactionPairing {
             if !is_same || !(part.verb.reads() || values[0] == asked.value) {
                 return None;
             }
-            match part.is_list {
-                true => self.builder.list(key, values).ok()?,
-                false if asked.deletes() => self.builder.delete(key, part.verb).ok()?,
-                false => self.builder.single(part.verb, key, &values[0]).ok()?,
+            if part.is_list {
+                self.builder.list(key, values).ok()?;
+            } else if asked.deletes() {
+                self.builder.delete(key, part.verb).ok()?;
+            } else {
+                self.builder.single(part.verb, key, &values[0]).ok()?;
             }
         }
         (line.parts.len() == asked.len()).then_some(())
     }
 
     fn unanswered(&mut self, session: usize, fate: Fate) -> Option<()> {
-        let (open, asked) = &mut self.open[session];
+        let SessionCall { open, asked } = &mut self.open[session];
         let Some(transaction) = open.take() else {
             return Some(());
         };
         self.builder.begin(transaction, fate);
         let mut writes = asked.iter().filter(|micro| !micro.verb.reads());
         writes.try_for_each(|micro| match micro.verb {
-            // It may have failed before its client had chosen the value.
+            // A failed write of null may be no delete, but one whose value was not chosen yet.
             Verb::Write if fate == Fate::Failed && micro.deletes() => None,
             verb if micro.deletes() => self.builder.delete(&micro.key, verb).ok(),
             _ => self.builder.micro(micro).ok(),
@@ -314,7 +334,9 @@ impl TransactionPairing {
         model_from: ModelFrom,
     ) -> Option<(Transactions, CompactRecording)> {
         // Without a call, nothing says that this is a history of transactions.
-        self.open.first()?;
+        if self.open.is_empty() {
+            return None;
+        }
         for session in 0..self.open.len() {
             self.unanswered(session, Fate::Unknown)?;
         }
