@@ -15,7 +15,7 @@ use crate::events::recording::Header;
 use crate::format::jsonl;
 use crate::value::Value;
 
-/// With no flush for so long (in bytes), recording an event writes out the buffer itself.
+/// Once the buffer has more bytes than this, recording an event flushes it.
 const BUFFER_MAX: usize = 4 << 20;
 
 /// The one place where the events of a run come together.
@@ -51,11 +51,11 @@ pub struct Reply {
 /// The outcome of a call, as its client saw it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Ending {
-    /// It happened, and here is the answer.
+    /// The call happened, and here is the answer.
     Ok(Answer),
-    /// It did not happen and never will; the error says why.
+    /// The call did not happen and never will; the error says why.
     Fail(Arc<str>),
-    /// It is unknown; the error says why.
+    /// The outcome is unknown; the error says why.
     Info(Arc<str>),
 }
 
@@ -64,7 +64,7 @@ pub enum Ending {
 pub enum InjectionState {
     /// The fault has been verified to be in effect.
     Start,
-    /// Its heal has been verified.
+    /// The fault's heal has been verified.
     End,
 }
 
@@ -127,7 +127,7 @@ impl<W: io::Write + Send> Recorder<W> {
         };
         let mut event = blank(Process::Client(process), kind, call);
         match &reply.ending {
-            Ending::Ok(answer) => tell(&mut event, call, answer),
+            Ending::Ok(answer) => set_answer(&mut event, call, answer),
             Ending::Fail(error) | Ending::Info(error) => {
                 event.value.clone_from(&call.value);
                 event.error = Some(Value::Str(Arc::clone(error)));
@@ -193,7 +193,8 @@ impl<W: io::Write + Send> Recorder<W> {
     fn record(&self, mut event: Event) -> Stamp {
         let mut pending = lock(&self.pending);
         let stamp = pending.stamp((self.clock)());
-        (event.index, event.time) = (stamp.index, Some(stamp.time));
+        event.index = stamp.index;
+        event.time = Some(stamp.time);
         jsonl::write_event(&mut pending.lines, &event);
         let full = pending.lines.len() > BUFFER_MAX;
         drop(pending);
@@ -274,7 +275,7 @@ fn blank(process: Process, kind: Kind, call: &Call) -> Event {
 }
 
 /// Puts an answer into the event that tells it; a call's argument is repeated.
-fn tell(event: &mut Event, call: &Call, answer: &Answer) {
+fn set_answer(event: &mut Event, call: &Call, answer: &Answer) {
     event.value = answer.value.clone().or_else(|| call.value.clone());
     event.swapped = answer.swapped;
     event.actual.clone_from(&answer.actual);
@@ -285,7 +286,7 @@ fn attempts(number: u32) -> (Arc<str>, Value) {
     (Arc::from("attempts"), Value::Int(i64::from(number)))
 }
 
-/// A panic while a lock was held leaves a buffer with whole lines, or a line too few.
+/// Locks a mutex and ignores poisoning: after a panic the buffer has at worst a line too few.
 fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
