@@ -20,8 +20,10 @@ fn history(events: u64) -> String {
     let mut text =
         String::from("{\"testimony\":1,\"model\":\"kv\",\"nodes\":[\"n1\",\"n2\",\"n3\"]}\n");
     for index in 0..events {
-        let (operation, completes) = (index / 20 * 10 + index % 10, index / 10 % 2 == 1);
-        let (process, key) = (operation % 10, operation / 100);
+        let operation = index / 20 * 10 + index % 10;
+        let completes = index / 10 % 2 == 1;
+        let process = operation % 10;
+        let key = operation / 100;
         let (f, argument, answer) = match operation % 4 {
             0 => ("write", format!(",\"value\":{operation}"), String::new()),
             1 => (
@@ -62,13 +64,15 @@ fn measure<T>(name: &str, work: impl Fn() -> T) {
         begun.elapsed() / EVENTS
     });
     times.sort();
-    let (best, median) = (times[0], times[SAMPLES / 2]);
+    let best = times[0];
+    let median = times[SAMPLES / 2];
     println!("{name:<42} {best:>8?} for each event at best, median {median:?}");
 }
 
 fn main() {
     let text = history(EVENTS.into());
-    let (text, options) = (text.as_bytes(), ReadOptions::default());
+    let text = text.as_bytes();
+    let options = ReadOptions::default();
     let events = |text| read(text, &options).expect("it is well-formed");
     let recording = events(text);
     let mut edn = Vec::new();

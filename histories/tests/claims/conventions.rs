@@ -18,7 +18,10 @@ fn edn(events: &str) -> String {
         let (event, error) = line.split_once(" !").unwrap_or((line, ""));
         let mut parts = event.splitn(4, ' ');
         let mut part = || parts.next().unwrap_or("nil");
-        let (process, kind, f, value) = (part(), part(), part(), part());
+        let process = part();
+        let kind = part();
+        let f = part();
+        let value = part();
         let error = if error.is_empty() {
             String::new()
         } else {
@@ -32,8 +35,8 @@ fn edn(events: &str) -> String {
     text
 }
 
-/// The same of what was read, with the names that our own format has for the parts.
-fn told(event: &Event) -> String {
+/// An event as one line of text, with the field names of our own format.
+fn described(event: &Event) -> String {
     let process = match &event.process {
         Process::Client(number) => number.to_string(),
         Process::Named(name) => format!("{name:?}"),
@@ -67,7 +70,7 @@ fn lines(model: Model, events: &str) -> Vec<String> {
     let conventions = Conventions::new().model(model);
     let recording = read(events, &ReadOptions::default(), &conventions);
     let recording = recording.unwrap_or_else(|error| panic!("{error}\n{events}"));
-    recording.events.iter().map(told).collect()
+    recording.events.iter().map(described).collect()
 }
 
 fn refusal(model: Model, events: &str) -> String {
@@ -90,10 +93,10 @@ fn a_call_without_an_argument_has_that_of_its_completion() {
     // An unrecorded value is one that was seen, if any was.
     let timed_out = "0 invoke write nil\n0 info write nil\n1 invoke write nil\n1 ok write 4
                      1 invoke read nil\n1 ok read 7\n2 invoke write nil";
-    let told = lines(Model::Register, timed_out);
-    assert_eq!(told[0], "0 invoke write value=7");
-    assert_eq!(told[6], "2 invoke write value=\"(not told)\"");
-    // Beside other values null is one.
+    let described = lines(Model::Register, timed_out);
+    assert_eq!(described[0], "0 invoke write value=7");
+    assert_eq!(described[6], "2 invoke write value=\"(not told)\"");
+    // If other writes have arguments, null is a real value.
     let null = "0 invoke write 1\n0 ok write 1\n0 invoke write nil\n0 ok write nil";
     assert_eq!(lines(Model::Register, null)[2], "0 invoke write value=null");
     // An answer is not taken for the argument.
@@ -177,7 +180,7 @@ fn additions_answer_with_the_balance_if_any_differs_from_its_call() {
             "0 ok add result=8"
         ]
     );
-    // An increment asks for no number, so that each one is an answer.
+    // An increment has no argument, so any number in its completion is an answer.
     let one = "0 invoke inc nil\n0 ok inc 1\n0 invoke inc nil\n0 ok inc 1";
     assert_eq!(lines(Model::Counter, one)[3], "0 ok increment result=1");
     let repeated = "0 invoke add 5\n0 ok add 5\n0 invoke add 3\n0 ok add 3";
@@ -335,7 +338,7 @@ fn a_thread_whose_client_crashed_holds_its_lock() {
         "0 invoke acquire nil\n1 invoke acquire nil\n0 info acquire nil\n1 ok acquire false
                    2 invoke release nil\n2 ok release nil";
     assert_eq!(lines(Model::Mutex, crashed)[5], "0 ok release value=null");
-    // Others have numbers of their own.
+    // Without a crash, every process keeps its number.
     let others = "0 invoke acquire nil\n0 ok acquire nil\n7 invoke release nil\n7 ok release nil";
     assert_eq!(lines(Model::Mutex, others)[3], "7 ok release value=null");
 }

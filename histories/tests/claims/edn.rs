@@ -2,13 +2,18 @@
 
 use testimony_history::{
     Answer, FailedCas, Format, Function, Keyed, Model, Order, Outcome, Process, ReadOptions,
-    Recording, Value, Warning, edn::MISMATCHES, read,
+    RecordedHistory, Recording, Value, Warning, edn::MISMATCHES, read,
 };
 
 use crate::{reads, refused};
 
 fn reads_with(text: &str, options: ReadOptions) -> Recording {
     read(text.as_bytes(), &options).unwrap_or_else(|error| panic!("{error}"))
+}
+
+fn history_of(recording: &Recording, model: Model) -> RecordedHistory {
+    let (history, _) = recording.history(model).expect("the events pair up");
+    history
 }
 
 const CALL: &str = "{:process 0, :type :invoke, :f :read, :value nil}";
@@ -73,12 +78,7 @@ fn nemesis_events_are_kept_apart() {
     assert_eq!(nemesis[0].process, Process::Named("nemesis".into()));
     assert_eq!(nemesis[0].f, Function::Other("start-partition".into()));
     assert_eq!(
-        recording
-            .history(Model::Register)
-            .unwrap()
-            .0
-            .operations()
-            .len(),
+        history_of(&recording, Model::Register).operations().len(),
         1
     );
 }
@@ -197,7 +197,7 @@ fn a_failed_cas_only_says_that_it_did_not_happen() {
             ..ReadOptions::default()
         };
         let recording = reads_with(&text.replace("ERROR", error), options);
-        let history = recording.history(Model::CasRegister).unwrap().0;
+        let history = history_of(&recording, Model::CasRegister);
         let outcomes = history.operations().iter().map(|op| op.outcome.clone());
         (
             outcomes.collect::<Vec<_>>(),
@@ -243,16 +243,18 @@ fn a_failed_cas_only_says_that_it_did_not_happen() {
             assert_eq!(outcomes, says_nothing, "{error}");
         }
     }
-    assert_eq!(outcomes(":timeout", FailedCas::Mismatch).0, says_another);
-    assert_eq!(outcomes(":no-match", FailedCas::Detect).1, None);
+    let (as_mismatch, _) = outcomes(":timeout", FailedCas::Mismatch);
+    assert_eq!(as_mismatch, says_another);
+    let kept_error = |error| {
+        let (_, kept) = outcomes(error, FailedCas::Detect);
+        kept
+    };
+    assert_eq!(kept_error(":no-match"), None);
     assert_eq!(
-        outcomes("[:no-match 3]", FailedCas::Detect).1,
+        kept_error("[:no-match 3]"),
         Some(Value::list([":no-match".into(), 3.into()]))
     );
-    assert_eq!(
-        outcomes(":not-equal", FailedCas::Detect).1,
-        Some(Value::str("not-equal"))
-    );
+    assert_eq!(kept_error(":not-equal"), Some(Value::str("not-equal")));
 }
 
 #[test]
@@ -275,10 +277,7 @@ fn keyed_values_are_told_from_pairs() {
         Some(Value::list([1.into(), 2.into()]))
     );
     assert_eq!(
-        recording
-            .history(Model::CasRegister)
-            .unwrap()
-            .0
+        history_of(&recording, Model::CasRegister)
             .operations()
             .len(),
         3
@@ -295,7 +294,8 @@ fn keyed_values_are_told_from_pairs() {
             .all(|event| event.key.is_none())
     );
 
-    let (alone, none) = ([Warning::KeyedValues], []);
+    let alone = [Warning::KeyedValues];
+    let none = [];
     assert_eq!(
         (&recording.warnings[..], &reads(CALL).warnings[..]),
         (&alone[..], &none[..])
@@ -334,12 +334,7 @@ fn tuples_are_keyed_values_and_yes_insists() {
     assert_eq!(recording.events[1].value, Some(Value::Int(3)));
     assert_eq!(recording.events[3].key, None);
     assert_eq!(
-        recording
-            .history(Model::Register)
-            .unwrap()
-            .0
-            .operations()
-            .len(),
+        history_of(&recording, Model::Register).operations().len(),
         2
     );
 
@@ -365,7 +360,7 @@ fn lines_alone_are_ordered_whatever_the_times() {
          {:process 1, :type :ok, :f :read, :value 1, :time 40}",
     );
     assert_eq!(recording.order, Order::Lines);
-    let history = recording.history(Model::Register).unwrap().0;
+    let history = history_of(&recording, Model::Register);
     let spans: Vec<_> = history
         .operations()
         .iter()
@@ -410,7 +405,7 @@ fn logs_of_porcupine_are_read() {
     );
     assert_eq!(recording.events[5].error, Some(Value::str("timed-out")));
     assert_eq!(recording.columns[4].value, 38);
-    let history = recording.history(Model::CasRegister).unwrap().0;
+    let history = history_of(&recording, Model::CasRegister);
     let refused = Answer {
         swapped: Some(false),
         ..Answer::default()
@@ -458,10 +453,7 @@ fn maps_of_porcupine_start_as_the_empty_string() {
     assert_eq!(recording.header.model, Some(Model::Kv));
     assert_eq!(recording.header.initial, Some(Value::str("")));
     assert_eq!(recording.warnings, [Warning::StartsAsEmptyString]);
-    assert_eq!(
-        recording.history(Model::Kv).unwrap().0.operations().len(),
-        2
-    );
+    assert_eq!(history_of(&recording, Model::Kv).operations().len(), 2);
     let other = read("{:process 1, :type :ok, :f :get, :key \"7\", :value nil}\n");
     assert_eq!(other.header.initial, None);
 }

@@ -1,4 +1,4 @@
-//! Recordings of every kind, for properties.
+//! Generators of recordings for property tests.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -31,7 +31,7 @@ const KNOWN: [&str; 19] = [
     "nodes",
 ];
 
-/// Any text, with a weakness for what has a meaning in some format.
+/// Any text, biased towards strings that have a special meaning in some format.
 pub(crate) fn text() -> impl Strategy<Value = Arc<str>> {
     let odd = prop::sample::select(vec![
         "",
@@ -166,7 +166,7 @@ fn event() -> impl Strategy<Value = Event> {
     )
 }
 
-/// A recording of anything, whether it makes sense or not, with times as its order wants them.
+/// A recording of arbitrary events, which need not pair up. Times rise if they order the events.
 pub(crate) fn recording(order: Order) -> impl Strategy<Value = Recording> {
     let events = vec((event(), 1..3u64, option::weighted(0.8, 0..4u64)), 0..12);
     (header(), events, any::<bool>()).prop_map(move |(header, events, huge)| {

@@ -10,7 +10,7 @@ use testimony_history::{
 
 use crate::generate;
 
-/// All that is known of a file, or why nothing is.
+/// Everything that reading a file returns, or the error's text.
 type Known = Result<Facts, String>;
 
 #[derive(Debug, PartialEq)]
@@ -67,25 +67,24 @@ fn suggested(events: &[Event]) -> Option<Model> {
         .filter(|event| matches!(event.process, Process::Client(_)));
     let called: Vec<&str> = clients.map(|event| event.f.name()).collect();
     let only = |words: &[&str]| called.iter().all(|word| words.contains(word));
-    match () {
-        () if called.is_empty() => None,
-        () if only(&["read", "write"]) => Some(Model::Register),
-        () if only(&["read", "write", "cas"]) => Some(Model::CasRegister),
-        () if only(&["enqueue", "dequeue", "drain"]) => Some(Model::Queue),
-        () if only(&["acquire", "release"]) => Some(Model::Mutex),
-        () if ["increment", "decrement"]
-            .iter()
-            .any(|step| called.contains(step))
-            && ["write", "set", "put", "cas"]
-                .iter()
-                .any(|write| called.contains(write)) =>
-        {
-            Some(Model::Kv)
-        }
-        () if called.contains(&"increment") || called.contains(&"decrement") => {
-            Some(Model::Counter)
-        }
-        () => None,
+    let any = |words: &[&str]| words.iter().any(|word| called.contains(word));
+    let counts = any(&["increment", "decrement"]);
+    if called.is_empty() {
+        None
+    } else if only(&["read", "write"]) {
+        Some(Model::Register)
+    } else if only(&["read", "write", "cas"]) {
+        Some(Model::CasRegister)
+    } else if only(&["enqueue", "dequeue", "drain"]) {
+        Some(Model::Queue)
+    } else if only(&["acquire", "release"]) {
+        Some(Model::Mutex)
+    } else if counts && any(&["write", "set", "put", "cas"]) {
+        Some(Model::Kv)
+    } else if counts {
+        Some(Model::Counter)
+    } else {
+        None
     }
 }
 
@@ -115,7 +114,7 @@ fn in_columns(bytes: &[u8], options: &CompactOptions) -> Known {
 }
 
 /// Reads in both ways, in blocks of several sizes and on several threads.
-fn same(bytes: &[u8], models: &[Option<Model>]) {
+fn assert_readers_agree(bytes: &[u8], models: &[Option<Model>]) {
     for &model in models {
         let mut options = CompactOptions {
             model,
@@ -127,7 +126,8 @@ fn same(bytes: &[u8], models: &[Option<Model>]) {
         };
         let expected = event_by_event(bytes, &options);
         for (block, threads) in [(1, 1), (7, 3), (64, 2), (4096, 1)] {
-            (options.block, options.threads) = (block, threads);
+            options.block = block;
+            options.threads = threads;
             let found = in_columns(bytes, &options);
             let text = String::from_utf8_lossy(bytes);
             assert_eq!(
@@ -155,7 +155,7 @@ fn as_jsonl(recording: &Recording) -> Vec<u8> {
     bytes
 }
 
-/// Mostly the plain ones.
+/// Picks one of `plain` six times out of seven, and otherwise one of `odd`.
 fn mostly(
     plain: &'static [&'static str],
     odd: &'static [&'static str],
@@ -282,7 +282,8 @@ fn fitting(model: Model) -> impl Strategy<Value = Vec<u8>> {
     vec(step, 0..40).prop_map(move |steps| {
         let mut open: [Option<(&str, String)>; 4] = [const { None }; 4];
         let mut text = format!("{{\"testimony\":1,\"model\":\"{model}\"}}\n");
-        let (mut time, mut index) = (0, 0);
+        let mut time = 0;
+        let mut index = 0;
         for (process, ending, number, tick, chance) in steps {
             time += u64::from(tick % 3);
             let gap = if chance.is_multiple_of(11) { 3 } else { 1 };
@@ -397,26 +398,27 @@ proptest! {
 
     #[test]
     fn any_recording(recording in generate::recording(Order::Time)) {
-        same(&as_jsonl(&recording), &every_model());
+        assert_readers_agree(&as_jsonl(&recording), &every_model());
     }
 
     #[test]
     fn recordings_of_a_register(recording in generate::register(Order::Time)) {
-        same(&as_jsonl(&recording), &[Some(Model::Register), Some(Model::Kv), None]);
+        let models = [Some(Model::Register), Some(Model::Kv), None];
+        assert_readers_agree(&as_jsonl(&recording), &models);
     }
 
     #[test]
     fn odd_lines(lines in vec(lines(), 0..8), mark in any::<bool>()) {
         let mark = if mark { "\u{feff}" } else { "" };
         let text = format!("{mark}{HEADER}{}", lines.concat());
-        same(text.as_bytes(), &every_model());
+        assert_readers_agree(text.as_bytes(), &every_model());
     }
 
     #[test]
     fn histories_that_fit_their_model(
         bytes in prop::sample::select(Model::ALL.to_vec()).prop_flat_map(fitting)
     ) {
-        same(&bytes, &[None]);
+        assert_readers_agree(&bytes, &[None]);
     }
 
     #[test]
@@ -430,7 +432,7 @@ proptest! {
     ) {
         let at = at.index(bytes.len());
         bytes[at] = byte;
-        same(&bytes, &[None]);
+        assert_readers_agree(&bytes, &[None]);
     }
 }
 
@@ -447,9 +449,9 @@ const SMALL: &str = "\u{feff}\n{\"testimony\":1,\"model\":\"kv\",\"nodes\":[\"é
 #[test]
 fn a_file_cut_anywhere() {
     for end in 0..=SMALL.len() {
-        same(&SMALL.as_bytes()[..end], &[None, Some(Model::Register)]);
+        assert_readers_agree(&SMALL.as_bytes()[..end], &[None, Some(Model::Register)]);
         let zeros = [&SMALL.as_bytes()[..end], &[0; 3]].concat();
-        same(&zeros, &[None]);
+        assert_readers_agree(&zeros, &[None]);
     }
 }
 
@@ -463,7 +465,8 @@ fn the_corpus_in_every_format() {
             let mut options = CompactOptions::default();
             let expected = event_by_event(&bytes, &options);
             for (block, threads) in [(1 << 20, 1), (100, 2)] {
-                (options.block, options.threads) = (block, threads);
+                options.block = block;
+                options.threads = threads;
                 assert_eq!(in_columns(&bytes, &options), expected);
             }
             files += 1;
@@ -481,7 +484,7 @@ fn functions_called_late_may_suggest_another_model() {
             text.len()
         ));
     }
-    same(text.as_bytes(), &[None]);
+    assert_readers_agree(text.as_bytes(), &[None]);
     let options = CompactOptions {
         block: 10,
         ..CompactOptions::default()
@@ -495,7 +498,7 @@ fn functions_called_late_may_suggest_another_model() {
 fn a_line_that_cannot_be_read_counts_more_than_an_earlier_contradiction() {
     let contradiction = "{\"process\":0,\"type\":\"ok\",\"f\":\"read\",\"value\":1}\n";
     let text = format!("{HEADER}{contradiction}{contradiction}nonsense\n");
-    same(text.as_bytes(), &[None, Some(Model::Register)]);
+    assert_readers_agree(text.as_bytes(), &[None, Some(Model::Register)]);
 }
 
 #[test]

@@ -33,9 +33,12 @@ fn the_log_has_the_same_events_among_other_lines() {
     );
     for before in ["jepsen.util: ", "jepsen.util - ", "jepsen.util "] {
         let start = format!("2026-03-04 10:31:20,001{{GMT}}\tINFO\t[worker 0] {before}");
-        let lines = logged.lines().map(|line| match line.contains("own.db") {
-            true => format!("{line}\n"),
-            false => format!("{start}{line}\n"),
+        let lines = logged.lines().map(|line| {
+            if line.contains("own.db") {
+                format!("{line}\n")
+            } else {
+                format!("{start}{line}\n")
+            }
         });
         let recording = reads(&lines.collect::<String>());
         assert_eq!(recording.events, reads(TEXT).events);

@@ -14,7 +14,9 @@ fn reading_gives_up_at_its_memory_limit() {
     let text = "op,value,start,end\n".to_owned() + &rows.collect::<String>();
     let limit = Conventions::new().memory_limit(5_000_000);
     let read = read_compact_by(|| Ok(text.as_bytes()), &CompactOptions::default(), &limit);
-    assert!(matches!(read, Err(CompactError::Read(it)) if it.problem == ReadProblem::OutOfMemory));
+    assert!(
+        matches!(read, Err(CompactError::Read(error)) if error.problem == ReadProblem::OutOfMemory)
+    );
 }
 
 /// The head, the usual record with `#` for its number, unusual ones, and the tail of each format.
@@ -94,7 +96,7 @@ const SHAPES: [(&str, &str, [&str; 5], &str); 6] = [
     ),
 ];
 
-/// All that reading a text gives, with so many threads and bytes at a time.
+/// The result of reading a text with this number of threads and block size, as a string.
 fn outcome(text: &str, threads: usize, block: usize) -> String {
     let options = CompactOptions {
         threads,
@@ -132,7 +134,8 @@ proptest! {
         block in 1..400_usize,
     ) {
         let record = |number: usize| {
-            let odd = odd.get(&number).or(Some(&4).filter(|_| error == Some(number)));
+            let invalid = (error == Some(number)).then_some(&4);
+            let odd = odd.get(&number).or(invalid);
             let record = odd.map_or(usual, |at| unusual[*at]);
             let numbered = record.replace("#op", "%op").replace("#_", "%_");
             numbered.replace('#', &number.to_string()).replace('%', "#")
@@ -165,11 +168,14 @@ const COLUMNS: [(&str, &[&str]); 12] = [
 
 /// A table, objects for operations or objects for events, without the columns that `lacks` has.
 fn varied(format: u8, lacks: &[usize], dice: &[usize]) -> String {
-    let columns = (0..).zip(COLUMNS).filter(|it| !lacks.contains(&it.0));
-    let columns: Vec<_> = columns.map(|it| it.1).collect();
-    let (mut dice, mut text) = (dice.iter().cycle(), String::new());
+    let columns = (0..)
+        .zip(COLUMNS)
+        .filter(|(number, _)| !lacks.contains(number));
+    let columns: Vec<_> = columns.map(|(_, column)| column).collect();
+    let mut dice = dice.iter().cycle();
+    let mut text = String::new();
     if format == 0 {
-        text = Vec::from_iter(columns.iter().map(|it| it.0)).join(",") + "\n";
+        text = Vec::from_iter(columns.iter().map(|(name, _)| *name)).join(",") + "\n";
     }
     for number in 1..2_300 {
         let cells = columns.iter().map(|(name, values)| {
@@ -200,7 +206,7 @@ proptest! {
         ..ProptestConfig::default()
     })]
 
-    /// Only parts have a shortcut for usual records.
+    /// The fast path for usual records is used only when a file is read in parts.
     #[test]
     fn the_shortcut_for_usual_records_changes_nothing(
         format in 0..3_u8,
@@ -235,11 +241,9 @@ fn in_columns(text: &str, memory: u64) -> Intake {
 #[test]
 fn transactions_that_are_no_lines_need_little_memory_too() {
     let record = |n: u64| {
-        let (client, end, status) = (
-            n % 7,
-            n + 3,
-            ["committed", "aborted"][usize::from(n % 9 == 8)],
-        );
+        let client = n % 7;
+        let end = n + 3;
+        let status = ["committed", "aborted"][usize::from(n % 9 == 8)];
         format!(
             r#"{{"client":"c{client}","value":[["r",{n},[]],["append",{n},1]],"op":"txn",
                 "start":{n},"end":{end},"status":"{status}"}}"#
@@ -276,7 +280,7 @@ fn scanned_transactions_doubt_the_least_disagreement_of_times_and_lines() {
         let intake = in_columns(text, u64::MAX);
         assert!(intake.is_by_lines, "a comment does not stop the scanner");
         let doubts = intake.account.unwrap().doubts;
-        Vec::from_iter(doubts.iter().map(|it| (it.concern, it.line)))
+        Vec::from_iter(doubts.iter().map(|doubt| (doubt.concern, doubt.line)))
     };
     assert_eq!(doubts(&transaction(0, 0)), []);
     let early = text + &transaction(100_001, 999_994);
@@ -313,7 +317,9 @@ mod slow {
 
     fn files() -> [String; 3] {
         let object = |n: u64, f: &str, v: &str| {
-            let (comma, client, end) = (if n == 0 { "" } else { "," }, n % 5, n + 3);
+            let comma = if n == 0 { "" } else { "," };
+            let client = n % 5;
+            let end = n + 3;
             format!(
                 r#"{comma}{{"client":{client},"op":"{f}","value":"{v}","start":{n},"end":{end},"ok":1}}"#
             )
@@ -351,7 +357,8 @@ mod slow {
                 Ok(text.as_bytes())
             };
             let parts = read_compact(open, &CompactOptions::default()).unwrap();
-            assert!(parts.history.expand() == whole.history(Model::Register).unwrap().0);
+            let (expected, _) = whole.history(Model::Register).unwrap();
+            assert!(parts.history.expand() == expected);
             assert_eq!((parts.completed, opened), (OPERATIONS, 1));
         }
     }
@@ -367,8 +374,12 @@ mod slow {
             let whole = read(&bytes, &ReadOptions::default());
             let parts = read_compact(|| Ok(&bytes[..]), &CompactOptions::default());
             assert_eq!(
-                parts.map(|it| it.warnings).map_err(|it| it.to_string()),
-                whole.map(|it| it.warnings).map_err(|it| it.to_string())
+                parts
+                    .map(|recording| recording.warnings)
+                    .map_err(|error| error.to_string()),
+                whole
+                    .map(|recording| recording.warnings)
+                    .map_err(|error| error.to_string())
             );
         }
     }

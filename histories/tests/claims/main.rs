@@ -91,7 +91,8 @@ fn paired(model: Model, events: &[&str]) -> Result<RecordedHistory, String> {
 fn paired_as_written(model: Model, text: &str) -> Result<(), HistoryError> {
     let mut reader = EventReader::new();
     reader.feed(text.as_bytes());
-    let (mut pairing, mut out) = (OnlinePairing::new(model), Vec::new());
+    let mut pairing = OnlinePairing::new(model);
+    let mut out = Vec::new();
     while let Some(event) = reader.next_event().expect("it was read") {
         pairing.push(event, &mut out)?;
     }

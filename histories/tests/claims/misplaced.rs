@@ -1,4 +1,4 @@
-//! Answers that stand where our own format has something else.
+//! Tests of answers that are recorded in the wrong field of our own format.
 
 use testimony_history::{Answer, Model, Outcome, Warning};
 

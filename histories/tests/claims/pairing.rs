@@ -145,7 +145,7 @@ fn increments_are_additions() {
     assert_eq!(calls, [call(1), call(-1)]);
 }
 
-/// As in Redis.
+/// In a map, increments and decrements take an amount, as Redis's `INCRBY` does.
 #[test]
 fn a_key_is_incremented_by_as_much_as_one_likes() {
     let history = history(
@@ -237,7 +237,7 @@ fn going_on_after_an_unknown_outcome_makes_a_fresh_process_and_a_warning() {
     );
 }
 
-/// Whose clients are strings has them taken for a nemesis, and must hear of it.
+/// A process that is a string is taken for a nemesis, so the user needs a warning if it calls.
 #[test]
 fn calls_of_something_with_a_name_are_passed_over_with_a_warning() {
     let text = jsonl(&[
@@ -460,7 +460,9 @@ proptest! {
     ) {
         let mut recording = recording;
         for (event, untimed) in recording.events.iter_mut().zip(untimed) {
-            event.time = event.time.filter(|_| !untimed);
+            if untimed {
+                event.time = None;
+            }
         }
         let (history, _) = recording.history(Model::Register).unwrap();
         let mut expected: Vec<(u32, Option<u32>)> = Vec::new();
@@ -480,7 +482,8 @@ proptest! {
                 }
             }
             for operation in returns {
-                expected[operation].1 = next.next();
+                let (_, returned) = &mut expected[operation];
+                *returned = next.next();
             }
         }
         let ranks = history.operations().iter().map(|op| (op.called, op.returned));

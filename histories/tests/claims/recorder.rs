@@ -226,16 +226,21 @@ fn the_first_error_of_the_sink_is_kept() {
     );
 }
 
-/// A disk that takes its time: it says when it is asked, and waits to be told to go on.
-struct Slow(mpsc::Sender<()>, mpsc::Receiver<()>);
+/// A slow disk. Each write signals `asked`, and then blocks until `goes_on` receives a message.
+struct Slow {
+    asked: mpsc::Sender<()>,
+    goes_on: mpsc::Receiver<()>,
+}
 
 impl io::Write for Slow {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
         let gone = |_| io::Error::other("the test is over");
-        self.0
+        self.asked
             .send(())
             .map_err(|_| io::Error::other("the test is over"))?;
-        self.1.recv_timeout(Duration::from_secs(30)).map_err(gone)?;
+        self.goes_on
+            .recv_timeout(Duration::from_secs(30))
+            .map_err(gone)?;
         Ok(bytes.len())
     }
 
@@ -249,7 +254,7 @@ fn recording_does_not_wait_for_a_flush() {
     let (asked, is_asked) = mpsc::channel();
     let (go_on, goes_on) = mpsc::channel();
     go_on.send(()).unwrap();
-    let sink = Slow(asked, goes_on);
+    let sink = Slow { asked, goes_on };
     let recorder = Recorder::create(sink, &Header::default(), || 0).unwrap();
     is_asked.recv().unwrap();
     recorder.invoke(0, &write_of(1), None);

@@ -19,7 +19,8 @@ fn reads_by(text: &str, conventions: &Conventions) -> Recording {
 fn events(recording: &Recording) -> Vec<String> {
     let event = |event: &testimony_history::Event| {
         let part = |part: &Option<Value>| part.as_ref().map_or("-".into(), Value::to_string);
-        let (key, value) = (part(&event.key), part(&event.value));
+        let key = part(&event.key);
+        let value = part(&event.value);
         let time = event.time.map_or("-".into(), |time| time.to_string());
         format!(
             "{time} {} {} {} {key} {value}",
@@ -354,8 +355,17 @@ fn our_own_table_is_read_back_and_holds_no_formula() {
     assert_eq!(written, values.map(Value::str));
 }
 
-/// An operation with its times: client, whether it writes, key, value, start and end.
-type Done = (u64, bool, usize, i64, u64, u64);
+/// A completed read or write.
+#[derive(Clone, Debug)]
+struct Done {
+    client: u64,
+    writes: bool,
+    /// An index into [`VALUES`].
+    key: usize,
+    value: i64,
+    start: u64,
+    end: u64,
+}
 
 /// Operations of clients that do one thing at a time, at times that never recur.
 fn operations() -> impl Strategy<Value = Vec<Done>> {
@@ -371,13 +381,20 @@ fn operations() -> impl Strategy<Value = Vec<Done>> {
         let mut done = Vec::new();
         for (now, (client, writes, key, value, also)) in (1..).step_by(2).zip(steps) {
             if let Some(mut operation) = open.remove(&client) {
-                operation.5 = now;
+                operation.end = now;
                 done.push(operation);
             }
             if also {
                 open.insert(
                     client,
-                    (client, writes, key, value, now + 1, 1_000 + client),
+                    Done {
+                        client,
+                        writes,
+                        key,
+                        value,
+                        start: now + 1,
+                        end: 1_000 + client,
+                    },
                 );
             }
         }
@@ -387,13 +404,21 @@ fn operations() -> impl Strategy<Value = Vec<Done>> {
     all.prop_filter("nothing was done", |done| !done.is_empty())
 }
 
-/// Keys with a weakness for what has a meaning in a table.
+/// Keys, most of which have characters with a special meaning in CSV.
 const VALUES: [&str; 6] = ["x", "=x", "a;b", "a,\"b\"", "-", "12e4"];
 
 /// The same operations as events in our own format.
 fn own(done: &[Done]) -> Recording {
     let mut events = Vec::new();
-    for &(client, writes, key, value, start, end) in done {
+    for &Done {
+        client,
+        writes,
+        key,
+        value,
+        start,
+        end,
+    } in done
+    {
         let f = if writes { "write" } else { "read" };
         let key = Value::str(VALUES[key]);
         let event = |time: u64, kind: &str, value: String| {
@@ -430,7 +455,7 @@ proptest! {
         write_csv(&own, &mut ours).unwrap();
         let mut objects = Vec::new();
         let mut table = String::from("client;op;key;value;start;end;output;ok\n");
-        for (client, writes, key, value, start, end) in &done {
+        for Done { client, writes, key, value, start, end } in &done {
             let f = if *writes { "write" } else { "read" };
             let key = VALUES[*key];
             let name = if *writes { "value" } else { "output" };
@@ -546,8 +571,10 @@ fn a_compare_and_set_says_whether_it_matched_or_is_unknown() {
         end(r#""ok":true,"result":{"swapped":false}"#),
         (Kind::Ok, Some(false))
     );
-    assert_eq!(end(r#""ok":true,"output":7"#).0, Kind::Info);
-    assert_eq!(end(r#""ok":false"#).0, Kind::Info);
+    for unclear in [r#""ok":true,"output":7"#, r#""ok":false"#] {
+        let (kind, _) = end(unclear);
+        assert_eq!(kind, Kind::Info, "{unclear}");
+    }
 }
 
 #[test]
@@ -592,10 +619,10 @@ fn answers_are_found_where_people_put_them() {
     assert_eq!(recording.events[0].value, Some(Value::Int(1)));
     // Status 202 means accepted, but not yet done.
     let put = |status: &str| {
-        last(&format!(
+        let (kind, ..) = last(&format!(
             r#"{{"op":"put","value":1,"start":1,"end":2,"status":{status}}}"#
-        ))
-        .0
+        ));
+        kind
     };
     assert_eq!(
         [put("202"), put("201"), put("\"200 OK\"")],

@@ -25,13 +25,14 @@ fn through(recording: &Recording, format: Format) -> Recording {
 }
 
 /// Whether one operation must come before another.
-fn precedes<I, O>(
-    (first, a): (usize, &Operation<I, O>),
-    (second, b): (usize, &Operation<I, O>),
-) -> bool {
+fn precedes<I, O>(operations: &[Operation<I, O>], first: usize, second: usize) -> bool {
+    let earlier = &operations[first];
+    let later = &operations[second];
     first != second
-        && (a.returned.is_some_and(|returned| returned < b.called)
-            || b.after == u32::try_from(first).ok())
+        && (earlier
+            .returned
+            .is_some_and(|returned| returned < later.called)
+            || later.after == u32::try_from(first).ok())
 }
 
 proptest! {
@@ -69,8 +70,8 @@ proptest! {
     #[test]
     fn the_order_of_lines_survives_in_json_lines(recording in generate::register(Order::Lines)) {
         let again = through(&recording, Format::JsonLines);
-        let history = |recording: &Recording| recording.history(Model::Register).unwrap().0;
-        let (before, after) = (history(&recording), history(&again));
+        let (before, _) = recording.history(Model::Register).unwrap();
+        let (after, _) = again.history(Model::Register).unwrap();
         let operations = |history: &RecordedHistory| {
             let of = history.operations().iter();
             of.map(|op| (op.process, op.input.clone(), op.outcome.clone())).collect::<Vec<_>>()
@@ -82,7 +83,7 @@ proptest! {
                 let failed = |op: &Operation<_, _>| op.outcome == Outcome::Failed;
                 if !failed(a) && !failed(b) {
                     prop_assert_eq!(
-                        precedes((first, a), (second, b)),
+                        precedes(before.operations(), first, second),
                         reaches(after.operations(), first, second),
                         "{} {}", first, second
                     );
@@ -101,9 +102,9 @@ proptest! {
 fn reaches<I, O>(operations: &[Operation<I, O>], first: usize, second: usize) -> bool {
     let mut reached = vec![false; operations.len()];
     for index in first..operations.len() {
-        let after =
-            |earlier: usize| precedes((earlier, &operations[earlier]), (index, &operations[index]));
-        reached[index] = after(first) || (first..index).any(|it| reached[it] && after(it));
+        let after = |earlier: usize| precedes(operations, earlier, index);
+        reached[index] =
+            after(first) || (first..index).any(|between| reached[between] && after(between));
     }
     reached[second]
 }

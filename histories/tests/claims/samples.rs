@@ -45,7 +45,7 @@ fn read_and_pair(folder: &Path) {
             .header
             .initial
             .as_ref()
-            .map_or("null".to_owned(), |v| v.to_string());
+            .map_or("null".to_owned(), |initial| initial.to_string());
         assert_eq!(told, initial, "{file}");
         let format = Format::detect(&bytes);
         let expected = match file.split('/').next() {
