@@ -127,7 +127,7 @@ pub fn reads_by_a_reading(mut bytes: &[u8]) {
             ..CompactOptions::default()
         };
         let read = read_compact_by(|| Ok(bytes), &options, &conventions);
-        read.map(|it| (it.recording.history.expand(), it.account))
+        read.map(|intake| (intake.recording.history.expand(), intake.account))
             .map_err(|error| error.to_string())
     });
     assert_eq!(whole, in_parts);
@@ -170,11 +170,16 @@ fn judge(model: Model, initial: Option<&Value>, history: &RecordedHistory) {
     holds(model, initial, history, &in_columns);
 }
 
-/// A verdict is that of brute force, where that can tell, and has evidence.
+/// Asserts that a verdict has valid evidence, and agrees with brute force if the history is small.
 fn holds(model: Model, initial: Option<&Value>, history: &RecordedHistory, judgement: &Judgement) {
     let small = history.operations().len() <= ORACLE_MOST;
-    let judged = || oracle::judge_recorded(model, initial, history);
-    let truth = small.then(judged).and_then(Result::ok).flatten();
+    let truth = if small {
+        oracle::judge_recorded(model, initial, history)
+            .ok()
+            .flatten()
+    } else {
+        None
+    };
     match &judgement.verdict {
         Verdict::Linearizable(witness) => {
             assert_ne!(truth, Some(false), "{model}: no order exists");

@@ -40,7 +40,7 @@ pub fn reads_and_judges(bytes: &[u8]) {
 fn all(history: &Transactions) -> Vec<Transaction> {
     history
         .numbers()
-        .map(|it| history.transaction(it))
+        .map(|number| history.transaction(number))
         .collect()
 }
 
