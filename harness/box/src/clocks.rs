@@ -50,13 +50,13 @@ impl Clock {
         self.now()
     }
 
-    /// The clock never goes back.
+    /// Moves the clock forward to `to`. An earlier time changes nothing.
     pub(crate) fn advance(&self, to: u64) {
         self.page.set(page::NOW, self.now().max(to));
     }
 
-    /// Lets the clocks of processor time go on from these readings, for the thread that runs next.
-    pub(crate) fn show_busy(&self, process: u64, thread: u64) {
+    /// Sets the processor-time clocks of the process and the thread that run next.
+    pub(crate) fn set_processor_times(&self, process: u64, thread: u64) {
         let now = self.now();
         self.page
             .set(page::PROCESS_OFFSET, process.wrapping_sub(now));
@@ -66,7 +66,7 @@ impl Clock {
     /// The processor times of the running process and thread.
     pub(crate) fn busy(&self) -> [u64; 2] {
         [page::PROCESS_OFFSET, page::THREAD_OFFSET]
-            .map(|it| self.page.get(it).wrapping_add(self.now()))
+            .map(|offset| self.page.get(offset).wrapping_add(self.now()))
     }
 
     /// Prepares the page for a thread whose process has this time of day.
@@ -76,7 +76,8 @@ impl Clock {
     }
 }
 
-/// Reads a `timespec`, or with `unit` a microsecond a `timeval`.
+/// Reads a duration in nanoseconds from the thread's memory. `unit` is 1 for a `timespec`, and a
+/// microsecond for a `timeval`.
 pub(crate) fn read_span(thread: Tracee, address: u64, unit: u64) -> Result<u64> {
     let [seconds, rest] = thread.words(address)?;
     if seconds.cast_signed() < 0 || rest >= SECOND / unit {
@@ -85,7 +86,7 @@ pub(crate) fn read_span(thread: Tracee, address: u64, unit: u64) -> Result<u64> 
     Ok(seconds.saturating_mul(SECOND).saturating_add(rest * unit))
 }
 
-/// The fields of a `timespec`, or with `unit` a microsecond of a `timeval`.
+/// The two fields of a `timespec` if `unit` is 1, or of a `timeval` if it is a microsecond.
 pub(crate) fn span_words(nanos: u64, unit: u64) -> [u64; 2] {
     [nanos / SECOND, nanos % SECOND / unit]
 }

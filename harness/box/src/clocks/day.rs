@@ -38,9 +38,10 @@ impl Day {
     }
 
     fn offset_of(&self, clock: i32, now: u64) -> u64 {
-        match clock.cast_unsigned() < u32::BITS && DAY_CLOCKS >> clock & 1 == 1 {
-            true => self.offset(now),
-            false => 0,
+        if clock.cast_unsigned() < u32::BITS && DAY_CLOCKS >> clock & 1 == 1 {
+            self.offset(now)
+        } else {
+            0
         }
     }
 }

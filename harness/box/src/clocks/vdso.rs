@@ -33,7 +33,8 @@ pub(super) fn image() -> Vec<u8> {
         names.extend(name.bytes().chain([0]));
         at
     };
-    let (library, version) = (add_name(LIBRARY), add_name(VERSION));
+    let library = add_name(LIBRARY);
+    let version = add_name(VERSION);
     let symbols = FUNCTIONS.map(|(name, offset)| symbol(add_name(name), TEXT + offset));
     // The hash table has one bucket, whose chain leads from the last symbol to the first.
     let count = narrow::<u32>(symbols.len());
