@@ -24,7 +24,7 @@ use crate::kernel::{int, register};
 use crate::machine::Machine;
 use crate::machine::call::{Answer, Call, Reply};
 use crate::sandbox::facts::FILES;
-use crate::sandbox::mounts::{OWN_FOLDERS, SPARE};
+use crate::sandbox::mounts::{OWN_FOLDERS, SUPERVISOR_FOLDER};
 use crate::terms::{Order, paths};
 pub(crate) use allocation::fallocate;
 use listing::Listings;
@@ -32,8 +32,8 @@ use procfs::Content;
 use status::Inodes;
 pub(crate) use status::statfs;
 
-/// Python would find a module compiled on one machine and not on the next, and then read other
-/// files than those that a run's folder carries.
+/// This folder is hidden in the project. Python would otherwise find a compiled module on one
+/// machine only, and read other files than those that a run's folder carries.
 const PYTHON_CACHE: &str = "__pycache__";
 
 /// Where a file comes from.
@@ -80,7 +80,7 @@ impl Files {
     }
 
     /// Whether a call that names a file only looks at one that cannot change.
-    pub(crate) fn only_looks(&self, call: &Call) -> bool {
+    pub(crate) fn reads_unchanging_file(&self, call: &Call) -> bool {
         let opens = matches!(call.number, SYS_open | SYS_openat | SYS_creat);
         !(opens && opens_to_write(call))
             && path_of(call).is_ok_and(|path| {
@@ -118,7 +118,7 @@ impl Files {
         Ok(Reply::Value(opened))
     }
 
-    /// A process has become the program at `path`, which the kernel has loaded with its loader.
+    /// After an exec, records the program at `path` and its loader as files that the run needs.
     pub(crate) fn note_program(&self, machine: &mut Machine, process: Tracee, path: &Path) {
         self.note(machine, path);
         for mapping in process.proc("maps").lines() {
@@ -127,11 +127,12 @@ impl Files {
         }
     }
 
-    /// The run depends on this file. A file of the project goes by the name that programs use.
+    /// Records that the run depends on this file. A file of the project is recorded under the path
+    /// that programs use, and a system file under its real path.
     fn note(&self, machine: &mut Machine, path: &Path) {
         match (self.origin(path), fs::canonicalize(path)) {
             (Origin::Project, Ok(_)) => machine.journal.files.insert(path.to_owned()),
-            (_, Ok(real)) if self.origin(&real) == Origin::System && !is_of_the_box(&real) => {
+            (_, Ok(real)) if self.origin(&real) == Origin::System && !is_generated(&real) => {
                 machine.journal.files.insert(real)
             }
             _ => false,
@@ -140,7 +141,7 @@ impl Files {
 }
 
 /// Whether the box has put the file there, or it only lists where libraries are.
-fn is_of_the_box(path: &Path) -> bool {
+fn is_generated(path: &Path) -> bool {
     let mut own = FILES
         .iter()
         .map(|(path, _)| *path)
@@ -163,7 +164,7 @@ fn opens_to_write(call: &Call) -> bool {
 
 /// Has the call open a fresh file with this text.
 fn open_text(machine: &mut Machine, call: &mut Call, text: &str) -> Result<i64> {
-    let path = Path::new(SPARE).join("text");
+    let path = Path::new(SUPERVISOR_FOLDER).join("text");
     fs::write(&path, text).map_err(|_| Errno::NOSPC)?;
     let name = machine
         .clock
@@ -185,9 +186,10 @@ pub(crate) fn path_of(call: &Call) -> Result<PathBuf> {
         _ => (AT_FDCWD, call.args[0]),
     };
     let name = call.thread.path(name)?;
-    let mut path = match name.is_absolute() {
-        true => PathBuf::new(),
-        false => path_of_descriptor(call, folder)?,
+    let mut path = if name.is_absolute() {
+        PathBuf::new()
+    } else {
+        path_of_descriptor(call, folder)?
     };
     for part in name.components() {
         match part {

@@ -12,8 +12,14 @@ use crate::kernel::tracee::Tracee;
 use crate::machine::Machine;
 use crate::machine::call::{Answer, Call, Reply};
 
-/// The unread entries of the listings in progress, by process and descriptor: name, inode and type.
-pub(super) type Listings = BTreeMap<(Tracee, i32), BTreeMap<Vec<u8>, (u64, u8)>>;
+/// The unread entries of the listings in progress, by process and descriptor, and then by name.
+pub(super) type Listings = BTreeMap<(Tracee, i32), BTreeMap<Vec<u8>, FolderEntry>>;
+
+pub(super) struct FolderEntry {
+    inode: u64,
+    /// The file's type as a `DT_` constant.
+    kind: u8,
+}
 
 /// The bytes of a `struct linux_dirent64` before its name.
 const HEAD: usize = 19;
@@ -23,21 +29,26 @@ const BUFFER_BYTES: usize = 32 * 1024;
 
 impl Files {
     pub(crate) fn getdents64(&mut self, machine: &mut Machine, call: &Call) -> Answer {
-        let (folder, key) = (
-            machine.descriptor(call, call.int(0))?,
-            (call.process, call.int(0)),
-        );
-        // Reading it whole moves its offset, so it is at 0 only when it is new or rewound.
+        let folder = machine.descriptor(call, call.int(0))?;
+        let key = (call.process, call.int(0));
+        // Reading the whole folder moves its offset, so an offset of 0 means that the descriptor is
+        // new or rewound.
         if tell(&folder.file)? == 0 {
             let mut buffer = vec![MaybeUninit::uninit(); BUFFER_BYTES];
-            let (mut reader, mut entries) =
-                (RawDir::new(&folder.file, &mut buffer), BTreeMap::new());
+            let mut reader = RawDir::new(&folder.file, &mut buffer);
+            let mut entries = BTreeMap::new();
             while let Some(entry) = reader.next().transpose()? {
                 let kind = match entry.file_type() {
                     FileType::Unknown => libc::DT_UNKNOWN,
                     known => (known.as_raw_mode() >> TYPE_SHIFT).to_le_bytes()[0],
                 };
-                entries.insert(entry.file_name().to_bytes().to_vec(), (entry.ino(), kind));
+                entries.insert(
+                    entry.file_name().to_bytes().to_vec(),
+                    FolderEntry {
+                        inode: entry.ino(),
+                        kind,
+                    },
+                );
             }
             if self.origin(&path_of_descriptor(call, call.int(0))?) == Origin::Project {
                 entries.remove(PYTHON_CACHE.as_bytes());
@@ -45,6 +56,7 @@ impl Files {
             self.listings.insert(key, entries);
         }
         let mut entries = self.listings.remove(&key).unwrap_or_default();
+        // Encode as many entries as fit: inode, next offset, record length, type and name.
         let mut bytes = Vec::new();
         while let Some(entry) = entries.first_entry() {
             let length = (HEAD + entry.key().len() + 1).next_multiple_of(8);
@@ -52,7 +64,7 @@ impl Files {
             if end > size(call.args[2]) {
                 break;
             }
-            let (name, (inode, kind)) = entry.remove_entry();
+            let (name, FolderEntry { inode, kind }) = entry.remove_entry();
             bytes.extend(
                 self.inodes
                     .number((folder.stat.st_dev, inode))

@@ -16,7 +16,7 @@ pub(super) enum Content {
     Absent,
 }
 
-/// The files of a process that the run alone decides.
+/// The files of a process whose real content is the same in every repetition of a run.
 const REAL: &str = "auxv children cmdline comm cwd environ exe fd limits maps mem root task";
 
 pub(super) fn content(machine: &mut Machine, call: &Call, path: &Path) -> Content {
@@ -35,7 +35,7 @@ pub(super) fn content(machine: &mut Machine, call: &Call, path: &Path) -> Conten
     };
     let text = match (owner, rest) {
         (Some(_), []) => return Content::Real,
-        (Some(_), [name, ..]) if REAL.split(' ').any(|it| it == *name) => return Content::Real,
+        (Some(_), [name, ..]) if REAL.split(' ').any(|real| real == *name) => return Content::Real,
         (Some(owner), ["stat"]) => stat(machine, owner),
         (Some(owner), ["status"]) => status(machine, owner),
         (Some(_), ["statm"]) => Some("4096 1024 0 0 0 0 0\n".to_owned()),
@@ -46,10 +46,13 @@ pub(super) fn content(machine: &mut Machine, call: &Call, path: &Path) -> Conten
     text.map_or(Content::Absent, Content::Text)
 }
 
+/// The text of a file in `/proc` that describes the whole machine, if the box has that file.
 fn of_machine(machine: &mut Machine, call: &Call, name: &str) -> Option<String> {
     let kilobytes = MEMORY_BYTES / 1024;
     let text = match name {
-        "cpuinfo" => String::from_iter((0..PROCESSORS).map(|it| format!("processor\t: {it}\n\n"))),
+        "cpuinfo" => String::from_iter(
+            (0..PROCESSORS).map(|processor| format!("processor\t: {processor}\n\n")),
+        ),
         "meminfo" => ["MemTotal", "MemFree", "MemAvailable"]
             .map(|name| format!("{name}: {kilobytes} kB"))
             .join("\n"),
@@ -73,7 +76,8 @@ fn of_machine(machine: &mut Machine, call: &Call, name: &str) -> Option<String> 
 fn uuid(bits: u128) -> String {
     let digits = format!("{bits:032x}");
     let part = |from: usize, to: usize| &digits[from..to];
-    let (time, node) = (part(0, 8), part(20, 32));
+    let time = part(0, 8);
+    let node = part(20, 32);
     format!(
         "{time}-{}-4{}-8{}-{node}",
         part(8, 12),
@@ -82,7 +86,8 @@ fn uuid(bits: u128) -> String {
     )
 }
 
-/// To the kernel every thread here is stopped by its tracer.
+/// The state letter that `/proc` shows for a thread. The kernel's own is of no use, because it sees
+/// every thread as stopped by its tracer.
 fn state(machine: &Machine, thread: Tracee) -> char {
     match machine.threads.get(&thread) {
         None => 'Z',
@@ -92,6 +97,7 @@ fn state(machine: &Machine, thread: Tracee) -> char {
     }
 }
 
+/// The thread's `stat` file, with zeros for the fields that would differ between runs.
 fn stat(machine: &Machine, thread: Tracee) -> Option<String> {
     // Fields, by their numbers in proc_pid_stat(5).
     const STATE: usize = 3;
@@ -118,7 +124,10 @@ fn stat(machine: &Machine, thread: Tracee) -> Option<String> {
 fn status(machine: &Machine, thread: Tracee) -> Option<String> {
     const KEPT: [&str; 7] = ["Name", "Tgid", "Pid", "PPid", "Uid", "Gid", "Threads"];
     let real = Some(thread.proc("status")).filter(|text| !text.is_empty())?;
-    let is_kept = |line: &&str| line.split_once(':').is_some_and(|it| KEPT.contains(&it.0));
+    let is_kept = |line: &&str| {
+        line.split_once(':')
+            .is_some_and(|(key, _)| KEPT.contains(&key))
+    };
     let kept = Vec::from_iter(real.lines().filter(is_kept)).join("\n");
     let state = state(machine, thread);
     Some(format!(

@@ -26,10 +26,11 @@ const ST_VALID: u64 = 0x20;
 
 #[derive(Default)]
 pub(crate) struct Inodes {
-    /// In the order in which programs have seen them.
+    /// The inode numbers that programs see, assigned in the order in which files are first seen.
     numbers: BTreeMap<FileId, u64>,
     modified: BTreeMap<FileId, u64>,
-    /// When a file was last made, renamed or removed. Every folder of the run tells this time.
+    /// When a file was last made, renamed or removed. This is the modification time of every folder
+    /// of the run.
     pub(crate) renamed: u64,
 }
 
@@ -39,7 +40,7 @@ impl Inodes {
         *self.numbers.entry(key).or_insert(next)
     }
 
-    /// A file is opened for writing, which may make or empty it.
+    /// Records that a file was opened for writing. If it is empty, it counts as just created.
     pub(super) fn create(&mut self, file: &Stat, now: u64) {
         if file.st_size == 0 {
             self.renamed = now;
@@ -95,7 +96,8 @@ impl Files {
             Origin::System if !is_folder => [seconds, nanos],
             _ => span_words(Day::default().reading(libc::CLOCK_REALTIME, modified), 1),
         };
-        let (number, user) = (self.inodes.number((device, inode)), u64::from(USER));
+        let number = self.inodes.number((device, inode));
+        let user = u64::from(USER);
         let blocks = size.div_ceil(BLOCK) * (BLOCK / SECTOR);
         let fields = [
             1,
@@ -117,7 +119,8 @@ impl Files {
 /// `statfs` and `fstatfs`: an empty ext4.
 pub(crate) fn statfs(machine: &mut Machine, call: &mut Call) -> Answer {
     machine.execute(call)?;
-    let (kind, blocks) = (register(libc::EXT4_SUPER_MAGIC), DISK_BYTES / BLOCK);
+    let kind = register(libc::EXT4_SUPER_MAGIC);
+    let blocks = DISK_BYTES / BLOCK;
     let fields = [
         kind,
         BLOCK,
