@@ -1,6 +1,6 @@
 //! The names of the system calls of x86-64, from Linux's `asm/unistd_64.h`.
 
-/// From number 0 on.
+/// The names of the calls in the order of their numbers, starting at 0.
 const EARLY: &str = "\
     read write open close stat fstat lstat poll lseek mmap mprotect munmap brk rt_sigaction \
     rt_sigprocmask rt_sigreturn ioctl pread64 pwrite64 readv writev access pipe select \

@@ -6,7 +6,8 @@ use rustix::io::Result;
 
 use super::{checked, int, register};
 
-/// Where every process has it: in the gap that Linux leaves between the stack and other mappings.
+/// The address of the shared memory in every process. It lies in the gap that Linux leaves between
+/// the stack and other mappings.
 pub(crate) const ADDRESS: u64 = 0x7fff_f810_0000;
 const WORDS: usize = 1024;
 
@@ -17,7 +18,7 @@ pub(crate) const DAY_OFFSET: usize = 514;
 /// The offsets from the monotonic clock to the processor time of the running process and thread.
 pub(crate) const PROCESS_OFFSET: usize = 515;
 pub(crate) const THREAD_OFFSET: usize = 516;
-/// From here on: arguments that the supervisor passes to a call in place of the program's.
+/// The first word of the area for arguments that the supervisor substitutes in a program's call.
 pub(crate) const SCRATCH: usize = 520;
 
 /// How far a reading advances the clock, so that a loop that waits for the clock ends.
@@ -160,7 +161,8 @@ impl Page {
         self.words[index].store(word, Ordering::Relaxed);
     }
 
-    /// Writes bytes and a zero after them from a word on. Returns their address in the processes.
+    /// Writes `bytes` and a terminating zero, starting at word `index`. Returns their address in
+    /// the traced processes.
     pub(crate) fn fill(&self, index: usize, bytes: &[u8]) -> u64 {
         self.set(index + bytes.len() / 8, 0);
         for (offset, part) in bytes.chunks(8).enumerate() {

@@ -50,7 +50,8 @@ pub(crate) fn raise_loopback(socket: &OwnedFd) -> Result<()> {
     let mut request = [0_u8; size_of::<libc::ifreq>()];
     request[..2].copy_from_slice(b"lo");
     request[libc::IFNAMSIZ..][..size_of::<i32>()].copy_from_slice(&libc::IFF_UP.to_le_bytes());
-    let (socket, command) = (socket.as_raw_fd(), libc::SIOCSIFFLAGS);
+    let socket = socket.as_raw_fd();
+    let command = libc::SIOCSIFFLAGS;
     // SAFETY: the request has the size that the kernel reads.
     let done = unsafe { libc::syscall(libc::SYS_ioctl, socket, command, request.as_ptr()) };
     checked(done).map(drop)
@@ -59,7 +60,8 @@ pub(crate) fn raise_loopback(socket: &OwnedFd) -> Result<()> {
 /// Keeps this process and all that it starts from preempting another when they wake; see sched(7).
 pub(crate) fn never_preempt() -> Result<()> {
     // `struct sched_param` has only a priority.
-    let (policy, priority) = (libc::SCHED_BATCH, 0_i32);
+    let policy = libc::SCHED_BATCH;
+    let priority = 0_i32;
     // SAFETY: the kernel reads one such structure.
     let done =
         unsafe { libc::syscall(libc::SYS_sched_setscheduler, 0, policy, &raw const priority) };
@@ -68,7 +70,7 @@ pub(crate) fn never_preempt() -> Result<()> {
 
 /// Drops what this process would pass on to a program from the caller's shell: ignored and blocked
 /// signals, and open files. Switches random addresses off, and lets `rdtsc` fault.
-pub(crate) fn forget_the_caller() -> Result<()> {
+pub(crate) fn reset_inherited_state() -> Result<()> {
     // `struct sigaction` with the default handler, and an empty set of signals.
     let zeros = [0_u64; 4];
     // SAFETY: the kernel reads at most these four words. Descriptors stay open until the exec.
@@ -82,7 +84,8 @@ pub(crate) fn forget_the_caller() -> Result<()> {
                 WORD_BYTES,
             );
         }
-        let (set, all) = (libc::SIG_SETMASK, u32::MAX);
+        let set = libc::SIG_SETMASK;
+        let all = u32::MAX;
         libc::syscall(
             libc::SYS_rt_sigprocmask,
             set,
@@ -90,7 +93,8 @@ pub(crate) fn forget_the_caller() -> Result<()> {
             0_u64,
             WORD_BYTES,
         );
-        let (first, at_exec) = (libc::STDERR_FILENO + 1, libc::CLOSE_RANGE_CLOEXEC);
+        let first = libc::STDERR_FILENO + 1;
+        let at_exec = libc::CLOSE_RANGE_CLOEXEC;
         checked(libc::syscall(libc::SYS_close_range, first, all, at_exec))?;
         checked(libc::personality(register(libc::ADDR_NO_RANDOMIZE)))?;
     }
@@ -100,9 +104,10 @@ pub(crate) fn forget_the_caller() -> Result<()> {
 /// Decides whether `rdtsc` works or faults in this thread. Reading the real clock needs it.
 pub(crate) fn allow_counting_cycles(is_allowed: bool) -> Result<()> {
     use rustix::process::TimeStampCounterReadability::{RaiseSIGSEGV, Readable};
-    rustix::process::set_time_stamp_counter_readability(match is_allowed {
-        true => Readable,
-        false => RaiseSIGSEGV,
+    rustix::process::set_time_stamp_counter_readability(if is_allowed {
+        Readable
+    } else {
+        RaiseSIGSEGV
     })
 }
 
@@ -114,10 +119,8 @@ pub(crate) fn install_filter(filter: &[libc::sock_filter]) -> Result<()> {
     };
     rustix::thread::set_no_new_privs(true)?;
     // Before Linux 5.16 a filter also switches on slow defences against speculation.
-    let (mode, flags) = (
-        libc::SECCOMP_SET_MODE_FILTER,
-        libc::SECCOMP_FILTER_FLAG_SPEC_ALLOW,
-    );
+    let mode = libc::SECCOMP_SET_MODE_FILTER;
+    let flags = libc::SECCOMP_FILTER_FLAG_SPEC_ALLOW;
     // SAFETY: the program points to as many instructions as it says; the kernel only reads them.
     checked(unsafe { libc::syscall(libc::SYS_seccomp, mode, flags, &raw const program) }).map(drop)
 }

@@ -26,25 +26,26 @@ pub(crate) struct Tracee(pub(crate) i32);
 /// Why a thread no longer runs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Stop {
-    /// It is about to make a call that the filter stops.
+    /// The thread is about to make a call that the filter stops.
     Call,
-    /// It enters or leaves a call that it was stepped through.
+    /// The thread enters or leaves a call that it was stepped through.
     Step,
-    /// It has made a thread or a process.
-    Birth,
-    /// It has become another program.
+    /// The thread has made a thread or a process.
+    Spawn,
+    /// The thread has become another program.
     Exec,
-    /// It is about to receive this signal.
+    /// The thread is about to receive this signal.
     Signal(i32),
-    /// It is new, or ptrace has something else to say that needs no answer.
+    /// The thread is new, or ptrace has something else to say that needs no answer.
     Notice,
-    /// It has ended with this exit code; 128 and its number for a signal.
+    /// The thread has ended with this exit code; 128 and its number for a signal.
     Gone(i32),
 }
 
 /// Waits for the next stop of this thread, or of any. For the latter the kernel walks all threads.
 pub(crate) fn next_stop(of: Option<Tracee>) -> Result<(Tracee, Stop)> {
-    let (mut status, wanted) = (0, of.map_or(-1, |thread| thread.0));
+    let mut status = 0;
+    let wanted = of.map_or(-1, |thread| thread.0);
     // SAFETY: the pointer is to an int.
     let wait = || checked(unsafe { libc::waitpid(wanted, &raw mut status, libc::__WALL) });
     let thread = rustix::io::retry_on_intr(wait)?;
@@ -53,7 +54,7 @@ pub(crate) fn next_stop(of: Option<Tracee>) -> Result<(Tracee, Stop)> {
         _ if libc::WIFSIGNALED(status) => Stop::Gone(SIGNALLED + libc::WTERMSIG(status)),
         (_, libc::PTRACE_EVENT_SECCOMP) => Stop::Call,
         (_, libc::PTRACE_EVENT_CLONE | libc::PTRACE_EVENT_FORK | libc::PTRACE_EVENT_VFORK) => {
-            Stop::Birth
+            Stop::Spawn
         }
         (_, libc::PTRACE_EVENT_EXEC) => Stop::Exec,
         (SYSTEM_CALL_TRAP, 0) => Stop::Step,
@@ -64,7 +65,7 @@ pub(crate) fn next_stop(of: Option<Tracee>) -> Result<(Tracee, Stop)> {
 }
 
 impl Tracee {
-    /// Begins to trace it and all that it starts, and stops it.
+    /// Begins to trace the thread and all its future descendants, and stops it.
     pub(crate) fn seize(self) -> Result<()> {
         let options = libc::PTRACE_O_TRACESECCOMP
             | libc::PTRACE_O_TRACECLONE
@@ -73,35 +74,37 @@ impl Tracee {
             | libc::PTRACE_O_TRACEEXEC
             | libc::PTRACE_O_TRACESYSGOOD
             | libc::PTRACE_O_EXITKILL;
-        self.tell(libc::PTRACE_SEIZE, 0, register(options))?;
-        self.tell(libc::PTRACE_INTERRUPT, 0, 0)
+        self.request(libc::PTRACE_SEIZE, 0, register(options))?;
+        self.request(libc::PTRACE_INTERRUPT, 0, 0)
     }
 
-    /// Lets it run, and receive the signal that it stopped for unless that is 0.
+    /// Resumes the thread, and delivers `signal` to it unless that is 0.
     pub(crate) fn resume(self, signal: i32) -> Result<()> {
-        self.tell(libc::PTRACE_CONT, 0, register(signal))
+        self.request(libc::PTRACE_CONT, 0, register(signal))
     }
 
-    /// Lets it run until it enters or leaves a call.
+    /// Lets the thread run until it enters or leaves a call.
     pub(crate) fn step(self) -> Result<()> {
-        self.tell(libc::PTRACE_SYSCALL, 0, 0)
+        self.request(libc::PTRACE_SYSCALL, 0, 0)
     }
 
-    /// Lets it run for one instruction, after which it stops with `SIGTRAP`.
+    /// Lets the thread run for one instruction, after which it stops with `SIGTRAP`.
     pub(crate) fn step_instruction(self) -> Result<()> {
-        self.tell(libc::PTRACE_SINGLESTEP, 0, 0)
+        self.request(libc::PTRACE_SINGLESTEP, 0, 0)
     }
 
-    /// Stops tracing it. It does not receive the signal that it stopped for.
+    /// Stops tracing the thread. It does not receive the signal that it stopped for.
     pub(crate) fn detach(self) -> Result<()> {
-        self.tell(libc::PTRACE_DETACH, 0, 0)
+        self.request(libc::PTRACE_DETACH, 0, 0)
     }
 
     /// Blocks every signal that can be blocked.
     pub(crate) fn block_signals(self) -> Result<()> {
         // With musl, this request does not have the type that `libc::ptrace` takes.
-        let (request, thread) = (i64::from(libc::PTRACE_SETSIGMASK), i64::from(self.0));
-        let (all, bytes) = (u64::MAX, size_of::<u64>());
+        let request = i64::from(libc::PTRACE_SETSIGMASK);
+        let thread = i64::from(self.0);
+        let all = u64::MAX;
+        let bytes = size_of::<u64>();
         // SAFETY: the kernel reads one set of signals, whose size is given.
         let done =
             unsafe { libc::syscall(libc::SYS_ptrace, request, thread, bytes, &raw const all) };
@@ -110,10 +113,10 @@ impl Tracee {
 
     /// Overwrites eight bytes, also of code.
     pub(crate) fn poke(self, address: u64, word: u64) -> Result<()> {
-        self.tell(libc::PTRACE_POKETEXT, address, word)
+        self.request(libc::PTRACE_POKETEXT, address, word)
     }
 
-    fn tell(self, request: impl Into<i64>, address: u64, data: u64) -> Result<()> {
+    fn request(self, request: impl Into<i64>, address: u64, data: u64) -> Result<()> {
         // SAFETY: the requests above take numbers, and touch no memory of this process.
         checked(unsafe {
             libc::syscall(
@@ -127,7 +130,8 @@ impl Tracee {
         .map(drop)
     }
 
-    /// The thread that it has made, or that it was before an exec. Fails once it is being killed.
+    /// The message of the last ptrace event: the id of a new child, or this thread's id before an
+    /// exec. Fails once the thread is being killed.
     pub(crate) fn message(self) -> Result<Tracee> {
         let mut message = 0_u64;
         // SAFETY: the kernel writes one word.
@@ -149,7 +153,8 @@ impl Tracee {
         checked(unsafe { libc::ptrace(libc::PTRACE_SETREGS, self.0, 0, registers) }).map(drop)
     }
 
-    /// Those that hold a call, and zeros for the others. The kernel copies registers one by one.
+    /// Reads the registers that hold a system call, and leaves the others zero. The kernel copies
+    /// registers one by one, so this is faster than reading all.
     pub(crate) fn call_registers(self) -> Result<Registers> {
         // SAFETY: all its fields are numbers.
         let mut registers: Registers = unsafe { std::mem::zeroed() };
@@ -157,7 +162,7 @@ impl Tracee {
         Ok(registers)
     }
 
-    /// Sets those that hold a call, and leaves the others as they are.
+    /// Sets the registers that hold a system call, and leaves the others as they are.
     pub(crate) fn set_call_registers(self, mut registers: Registers) -> Result<()> {
         self.copy_call_registers(libc::PTRACE_SETREGSET, &mut registers)
     }
@@ -167,14 +172,15 @@ impl Tracee {
             iov_base: std::ptr::from_mut(registers).cast(),
             iov_len: std::mem::offset_of!(Registers, rip),
         };
-        let (thread, set) = (i64::from(self.0), i64::from(libc::NT_PRSTATUS));
+        let thread = i64::from(self.0);
+        let set = i64::from(libc::NT_PRSTATUS);
         // SAFETY: the kernel reads or writes the span, which lies within the registers.
         let done =
             unsafe { libc::syscall(libc::SYS_ptrace, request.into(), thread, set, &raw mut span) };
         checked(done).map(drop)
     }
 
-    /// Sends a signal to its process.
+    /// Sends a signal to the thread's process.
     pub(crate) fn kill(self, signal: i32) -> Result<()> {
         // SAFETY: both arguments are numbers.
         checked(unsafe { libc::kill(self.0, signal) }).map(drop)
@@ -186,7 +192,7 @@ impl Tracee {
         checked(unsafe { libc::syscall(libc::SYS_tkill, self.0, signal) }).map(drop)
     }
 
-    /// Sends its process, or one thread of that, the signal of a POSIX timer.
+    /// Sends the signal of a POSIX timer to this process, or to its `thread`.
     pub(crate) fn signal_timer(
         self,
         thread: Option<Tracee>,
@@ -196,26 +202,29 @@ impl Tracee {
     ) -> Result<()> {
         // `siginfo_t`: the signal, the code, the timer, its value.
         let mut info = [0_u64; size_of::<libc::siginfo_t>() / size_of::<u64>()];
-        let fields = [signal, libc::SI_TIMER, timer].map(|it| u64::from(it.cast_unsigned()));
+        let fields = [signal, libc::SI_TIMER, timer].map(|field| u64::from(field.cast_unsigned()));
         info[..3].copy_from_slice(&fields);
         info[3] = value;
-        let (process, info) = (self.0, info.as_ptr());
+        let process = self.0;
+        let info = info.as_ptr();
         // SAFETY: the kernel reads one such structure.
         let sent = unsafe {
             match thread {
-                Some(it) => libc::syscall(libc::SYS_rt_tgsigqueueinfo, process, it.0, signal, info),
+                Some(thread) => {
+                    libc::syscall(libc::SYS_rt_tgsigqueueinfo, process, thread.0, signal, info)
+                }
                 None => libc::syscall(libc::SYS_rt_sigqueueinfo, process, signal, info),
             }
         };
         checked(sent).map(drop)
     }
 
-    /// Fills `bytes` from its memory.
+    /// Fills `bytes` from the thread's memory.
     pub(crate) fn read_into(self, address: u64, bytes: &mut [u8]) -> Result<()> {
-        let [here, there] = spans(bytes.as_mut_ptr(), address, bytes.len());
+        let [local, remote] = io_vectors(bytes.as_mut_ptr(), address, bytes.len());
         // SAFETY: the kernel writes at most the length of `bytes` into them.
-        let moved = unsafe { libc::process_vm_readv(self.0, &here, 1, &there, 1, 0) };
-        whole(moved, bytes.len())
+        let moved = unsafe { libc::process_vm_readv(self.0, &local, 1, &remote, 1, 0) };
+        require_complete(moved, bytes.len())
     }
 
     pub(crate) fn write(self, address: u64, bytes: &[u8]) -> Result<()> {
@@ -223,10 +232,10 @@ impl Tracee {
         if bytes.is_empty() {
             return Ok(());
         }
-        let [here, there] = spans(bytes.as_ptr().cast_mut(), address, bytes.len());
+        let [local, remote] = io_vectors(bytes.as_ptr().cast_mut(), address, bytes.len());
         // SAFETY: the kernel only reads `bytes`.
-        let moved = unsafe { libc::process_vm_writev(self.0, &here, 1, &there, 1, 0) };
-        whole(moved, bytes.len())
+        let moved = unsafe { libc::process_vm_writev(self.0, &local, 1, &remote, 1, 0) };
+        require_complete(moved, bytes.len())
     }
 
     pub(crate) fn read(self, address: u64, length: usize) -> Result<Vec<u8>> {
@@ -271,13 +280,13 @@ impl Tracee {
         Err(Errno::NAMETOOLONG)
     }
 
-    /// One of its files in `/proc`; empty if it is gone.
+    /// Reads one of the thread's files in `/proc`. The text is empty if the thread is gone.
     pub(crate) fn proc(self, file: &str) -> String {
         let bytes = std::fs::read(format!("/proc/{}/{file}", self.0)).unwrap_or_default();
         String::from_utf8_lossy(&bytes).into_owned()
     }
 
-    /// A field of its `stat`, numbered as in proc_pid_stat(5), from 3 on.
+    /// A field of the thread's `stat`, numbered as in proc_pid_stat(5), from 3 on.
     pub(crate) fn stat_field(self, number: usize) -> Option<String> {
         // The command's name stands in parentheses and may itself contain anything.
         let stat = self.proc(&format!("task/{}/stat", self.0));
@@ -286,15 +295,15 @@ impl Tracee {
     }
 }
 
-fn spans(here: *mut u8, there: u64, length: usize) -> [libc::iovec; 2] {
-    let bases = [here.cast(), std::ptr::without_provenance_mut(size(there))];
+fn io_vectors(local: *mut u8, remote: u64, length: usize) -> [libc::iovec; 2] {
+    let bases = [local.cast(), std::ptr::without_provenance_mut(size(remote))];
     bases.map(|iov_base| libc::iovec {
         iov_base,
         iov_len: length,
     })
 }
 
-fn whole(moved: isize, length: usize) -> Result<()> {
+fn require_complete(moved: isize, length: usize) -> Result<()> {
     match usize::try_from(moved) {
         Ok(moved) if moved == length => Ok(()),
         _ => Err(Errno::FAULT),
