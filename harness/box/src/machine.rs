@@ -40,13 +40,23 @@ pub(crate) struct Machine {
     pub(crate) is_lean: bool,
     /// Whether a disk has got a size, so that it can be full.
     pub(crate) has_small_disks: bool,
-    /// The process of the order's command, and its exit code once it has ended.
-    pub(crate) first: (Tracee, Option<i32>),
+    /// The process of the order's command.
+    pub(crate) first_process: Tracee,
+    /// The exit code of the order's command, once it has ended.
+    pub(crate) exit_code: Option<i32>,
     /// The threads in the order in which they are due. An entry may outlast its thread.
-    agenda: BTreeSet<(u64, Place, Tracee)>,
+    agenda: BTreeSet<DueThread>,
     chance: Moments,
     /// The stops that came while another thread was waited for.
-    early: BTreeMap<Tracee, Stop>,
+    early_stops: BTreeMap<Tracee, Stop>,
+}
+
+/// A scheduled turn of a thread. Turns are ordered by time, and then by the thread's place.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct DueThread {
+    pub(crate) due: u64,
+    place: Place,
+    pub(crate) thread: Tracee,
 }
 
 impl Machine {
@@ -62,10 +72,11 @@ impl Machine {
             journal: Journal::new(order.trace)?,
             is_lean: order.lean,
             has_small_disks: false,
-            first: (first, None),
+            first_process: first,
+            exit_code: None,
             chance: Moments::new(order.seed, "random bytes"),
             agenda: BTreeSet::new(),
-            early: BTreeMap::new(),
+            early_stops: BTreeMap::new(),
         };
         machine.schedule(first, START);
         Ok(machine)
@@ -80,47 +91,60 @@ impl Machine {
     }
 
     /// The thread that is due first, and when. Threads of stopped processes are never due.
-    pub(crate) fn next(&mut self) -> Option<(u64, Tracee)> {
+    pub(crate) fn next(&mut self) -> Option<DueThread> {
         loop {
-            let (due, place, thread) = *self.agenda.first()?;
-            let is_due = |it: &Thread| (it.due, it.place) == (due, place) && !it.is_stopped;
-            if self.threads.get(&thread).is_some_and(is_due) {
-                return Some((due, thread));
+            let first = *self.agenda.first()?;
+            let is_due = |thread: &Thread| {
+                thread.due == first.due && thread.place == first.place && !thread.is_stopped
+            };
+            if self.threads.get(&first.thread).is_some_and(is_due) {
+                return Some(first);
             }
             self.agenda.pop_first();
         }
     }
 
-    /// Sets when a thread goes on.
+    /// Sets when a thread runs next.
     pub(crate) fn schedule(&mut self, thread: Tracee, due: u64) {
-        if let Some(it) = self.threads.get_mut(&thread) {
-            self.agenda.remove(&(it.due, it.place, thread));
-            it.due = due;
+        if let Some(record) = self.threads.get_mut(&thread) {
+            let old = DueThread {
+                due: record.due,
+                place: record.place,
+                thread,
+            };
+            self.agenda.remove(&old);
+            record.due = due;
             if due != NEVER {
-                self.agenda.insert((due, it.place, thread));
+                self.agenda.insert(DueThread { due, ..old });
             }
         }
     }
 
-    /// The same for a thread that is ready at `moment`, and goes on after its delay.
+    /// Schedules a thread that is ready at `moment` to run after its random delay.
     pub(crate) fn schedule_after(&mut self, thread: Tracee, moment: u64) {
-        if let Some(it) = self.threads.get(&thread) {
-            self.schedule(thread, self.scheduler.due(it.place, moment));
+        if let Some(record) = self.threads.get(&thread) {
+            self.schedule(thread, self.scheduler.due(record.place, moment));
         }
     }
 
     /// Stops the threads of a process, or lets them go on. Returns whether that changed any.
     pub(crate) fn set_stopped(&mut self, process: Tracee, is_stopped: bool) -> bool {
-        let (mut has_changed, mut dues) = (false, Vec::new());
-        for (number, thread) in self.threads.iter_mut().filter(|it| it.1.process == process) {
+        let mut has_changed = false;
+        let mut dues = Vec::new();
+        for (number, thread) in self
+            .threads
+            .iter_mut()
+            .filter(|(_, thread)| thread.process == process)
+        {
             has_changed |= std::mem::replace(&mut thread.is_stopped, is_stopped) != is_stopped;
             dues.push((*number, thread.due));
         }
         for (thread, due) in dues {
-            match due <= self.moment {
+            if due <= self.moment {
                 // Threads that fell due during a pause run after it, in a new order.
-                true => self.schedule_after(thread, self.moment),
-                false => self.schedule(thread, due),
+                self.schedule_after(thread, self.moment);
+            } else {
+                self.schedule(thread, due);
             }
         }
         has_changed
@@ -128,20 +152,21 @@ impl Machine {
 
     /// Ends a thread's wait: it tries its call again after a delay.
     pub(crate) fn wake(&mut self, thread: Tracee) {
-        if let Some(it) = self.threads.get_mut(&thread) {
-            it.wait = None;
+        if let Some(record) = self.threads.get_mut(&thread) {
+            record.wait = None;
             self.schedule_after(thread, self.moment);
         }
     }
 
-    /// Wakes every thread whose wait has such a cause.
+    /// Wakes every waiting thread for which `is_over` holds.
     pub(crate) fn wake_all(&mut self, is_over: impl Fn(&Thread, &Cause) -> bool) {
-        let is_over = |it: &Thread| {
-            it.wait
+        let is_over = |thread: &Thread| {
+            thread
+                .wait
                 .as_ref()
-                .is_some_and(|wait| is_over(it, &wait.cause))
+                .is_some_and(|wait| is_over(thread, &wait.cause))
         };
-        let over = self.threads.iter().filter(|(_, it)| is_over(it));
+        let over = self.threads.iter().filter(|(_, thread)| is_over(thread));
         for thread in Vec::from_iter(over.map(|(thread, _)| *thread)) {
             self.wake(thread);
         }
@@ -170,8 +195,11 @@ impl Machine {
             return Ok(Rc::clone(copy));
         }
         let copy = match self.copy(call, number) {
+            // The supervisor is out of descriptors. The copies are only a cache.
             Err(Errno::MFILE) => {
-                self.processes.values_mut().for_each(|it| it.copies.clear());
+                self.processes
+                    .values_mut()
+                    .for_each(|process| process.copies.clear());
                 self.copy(call, number)
             }
             copied => copied,
@@ -198,7 +226,7 @@ impl Machine {
         call.thread
             .set_call_registers(call.rewritten(number, args))?;
         call.thread.step()?;
-        call.is_spent = true;
+        call.is_executed = true;
         if self.await_plain_stop(call.thread, call.process) != Stop::Step {
             return Err(Errno::SRCH);
         }
@@ -210,7 +238,7 @@ impl Machine {
         }
     }
 
-    /// The same with the call as it is.
+    /// Has the kernel execute the thread's call unchanged, and returns its result.
     pub(crate) fn execute(&mut self, call: &mut Call) -> Result<i64> {
         self.execute_as(call, call.number, &[])
     }

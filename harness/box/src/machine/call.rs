@@ -18,14 +18,14 @@ pub(crate) struct Call {
     pub(crate) number: i64,
     pub(crate) args: [u64; 6],
     registers: Registers,
-    /// Whether it has waited before.
+    /// Whether the call has waited before.
     pub(crate) has_waited: bool,
-    /// When it times out, once that is known.
+    /// When the call times out, once that is known.
     deadline: Option<u64>,
-    /// How many bytes it has written; for a futex, 1 once it is woken.
+    /// How many bytes the call has written; for a futex, 1 once it is woken.
     pub(crate) progress: usize,
-    /// Whether the kernel has carried it out, so that the thread stands at its end.
-    pub(crate) is_spent: bool,
+    /// Whether the kernel has executed the call, so that the thread is stopped at the call's exit.
+    pub(crate) is_executed: bool,
     pub(crate) decision: Decision,
 }
 
@@ -33,25 +33,32 @@ pub(crate) struct Call {
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Decision {
     NotAsked,
-    /// The call was told under this id.
+    /// The call was sent to the interceptor under this id, and waits for the answer.
     Awaited(u64),
-    GoOn,
+    Proceed,
     Fail(Errno),
 }
 
 impl Call {
     pub(crate) fn of(thread: Tracee, process: Tracee) -> Result<Box<Self>> {
-        let it = thread.call_registers()?;
+        let registers = thread.call_registers()?;
         Ok(Box::new(Call {
             thread,
             process,
-            number: it.orig_rax.cast_signed(),
-            args: [it.rdi, it.rsi, it.rdx, it.r10, it.r8, it.r9],
-            registers: it,
+            number: registers.orig_rax.cast_signed(),
+            args: [
+                registers.rdi,
+                registers.rsi,
+                registers.rdx,
+                registers.r10,
+                registers.r8,
+                registers.r9,
+            ],
+            registers,
             has_waited: false,
             deadline: None,
             progress: 0,
-            is_spent: false,
+            is_executed: false,
             decision: Decision::NotAsked,
         }))
     }
@@ -61,7 +68,8 @@ impl Call {
         int(self.args[index])
     }
 
-    /// When it times out: computed at the first try, so that waking does not start it anew.
+    /// When the call times out. `first` computes that at the first try only, so that a wake-up does
+    /// not restart the timeout.
     pub(crate) fn deadline(&mut self, first: impl FnOnce(&Call) -> Result<u64>) -> Result<u64> {
         let deadline = self.deadline.map_or_else(|| first(self), Ok)?;
         Ok(*self.deadline.insert(deadline))
@@ -69,15 +77,16 @@ impl Call {
 
     /// The thread's registers for another call, with these first arguments.
     pub(crate) fn rewritten(&self, number: i64, args: &[u64]) -> Registers {
-        let mut it = self.registers;
-        it.orig_rax = register(number);
-        pass(&mut it, args);
-        it
+        let mut registers = self.registers;
+        registers.orig_rax = register(number);
+        set_arguments(&mut registers, args);
+        registers
     }
 
-    /// Lets it return `result`. The arguments get their registers back, as compilers expect.
+    /// Makes the call return `result`, and restores the argument registers, as compilers expect.
     pub(crate) fn answer(&self, result: i64) -> Result<()> {
-        let skipped = if self.is_spent { self.number } else { -1 };
+        // The kernel skips a call whose number is -1.
+        let skipped = if self.is_executed { self.number } else { -1 };
         let mut registers = self.rewritten(skipped, &[]);
         registers.rax = register(result);
         self.thread.set_call_registers(registers)
@@ -85,10 +94,17 @@ impl Call {
 }
 
 /// Puts the first arguments of a call into their registers.
-pub(crate) fn pass(it: &mut Registers, args: &[u64]) {
-    let (first, second, third) = (&mut it.rdi, &mut it.rsi, &mut it.rdx);
-    let registers = [first, second, third, &mut it.r10, &mut it.r8, &mut it.r9];
-    for (register, argument) in registers.into_iter().zip(args) {
+pub(crate) fn set_arguments(registers: &mut Registers, args: &[u64]) {
+    let Registers {
+        rdi,
+        rsi,
+        rdx,
+        r10,
+        r8,
+        r9,
+        ..
+    } = registers;
+    for (register, argument) in [rdi, rsi, rdx, r10, r8, r9].into_iter().zip(args) {
         *register = *argument;
     }
 }
@@ -97,12 +113,12 @@ pub(crate) fn pass(it: &mut Registers, args: &[u64]) {
 pub(crate) type Answer = Result<Reply>;
 
 pub(crate) enum Reply {
-    /// It returns this.
+    /// The call returns this value.
     Value(i64),
-    /// The kernel carries it out, and will not block.
+    /// The kernel executes the call, and will not block.
     Kernel,
     Wait(Wait),
-    /// The supervisor does not know this form of it.
+    /// The supervisor does not know this form of the call.
     Unknown(String),
 }
 
@@ -122,7 +138,7 @@ pub(crate) struct Wait {
 }
 
 impl Wait {
-    /// Without a deadline.
+    /// A wait without a deadline.
     pub(crate) fn on(cause: Cause) -> Self {
         Wait {
             cause,
@@ -140,10 +156,11 @@ impl Wait {
     }
 }
 
+/// The event that a blocked call waits for.
 pub(crate) enum Cause {
-    /// Only its deadline, or a signal.
+    /// No event: only the deadline or a signal ends the wait.
     Time,
-    /// One of these becoming ready.
+    /// One of these descriptors gets one of its events.
     Descriptors(Vec<(Rc<Descriptor>, PollFlags)>),
     Futex {
         key: FutexKey,
@@ -174,9 +191,11 @@ pub(crate) enum OnSignal {
     Kernel,
     /// The call fails with `EINTR`.
     Fail,
-    /// The same, and the time that is left goes to the `timespec` at this address.
+    /// The call fails with `EINTR`, and writes the remaining time to the `timespec` at this
+    /// address.
     FailWithRest(u64),
-    /// The same, while the set of signals at this address is blocked in place of the thread's.
+    /// The call fails with `EINTR`. During the wait, the signal mask at this address replaces the
+    /// thread's.
     FailUnderMask(u64),
     /// The call returns what it has written so far.
     Return(usize),

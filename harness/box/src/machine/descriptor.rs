@@ -21,9 +21,9 @@ pub(crate) type FileId = (u64, u64);
 
 pub(crate) struct Descriptor {
     pub(crate) file: OwnedFd,
-    /// As it was when the copy was made.
+    /// The file's status at the time when the copy was made.
     pub(crate) stat: Stat,
-    /// Its file in `/proc`, which costs more to open than to read.
+    /// The descriptor's `fdinfo` file. It stays open, because opening costs more than reading.
     info: OnceCell<Option<File>>,
 }
 
@@ -63,7 +63,7 @@ impl Descriptor {
         FileType::from_raw_mode(self.stat.st_mode)
     }
 
-    /// Whether a call on it may wait for another thread: it is a socket, a pipe or an eventfd.
+    /// Whether a call on the file may wait for another thread, as on a socket, pipe or eventfd.
     pub(crate) fn may_wait(&self) -> bool {
         let kind = self.kind();
         matches!(kind, FileType::Socket | FileType::Fifo | FileType::Unknown)
@@ -73,7 +73,7 @@ impl Descriptor {
         Ok(!fcntl_getfl(&self.file)?.contains(OFlags::NONBLOCK))
     }
 
-    /// Whether it is `/dev/random` or `/dev/urandom`.
+    /// Whether the file is `/dev/random` or `/dev/urandom`.
     pub(crate) fn is_random(&self) -> bool {
         self.kind() == FileType::CharacterDevice && matches!(self.stat.st_rdev, RANDOM | URANDOM)
     }
@@ -91,17 +91,17 @@ impl Descriptor {
         Ok(())
     }
 
-    /// Which of these events it has now, errors and hang-ups included.
+    /// Which of these events the file has now, errors and hang-ups included.
     pub(crate) fn events(&self, events: PollFlags) -> Result<PollFlags> {
-        let mut one = [PollFd::new(&self.file, events)];
-        look_at(&mut one)?;
-        Ok(one[0].revents())
+        let mut polled = [PollFd::new(&self.file, events)];
+        poll_now(&mut polled)?;
+        Ok(polled[0].revents())
     }
 }
 
 /// Polls without waiting. Returns how many have an event.
-pub(crate) fn look_at(all: &mut [PollFd<'_>]) -> Result<usize> {
-    retry_on_intr(|| poll(all, Some(&Timespec::default())))
+pub(crate) fn poll_now(descriptors: &mut [PollFd<'_>]) -> Result<usize> {
+    retry_on_intr(|| poll(descriptors, Some(&Timespec::default())))
 }
 
 /// The process that a pidfd stands for.

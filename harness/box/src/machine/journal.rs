@@ -81,7 +81,8 @@ impl Journal {
         })
     }
 
-    /// A call is tried. Addresses stay out: another kernel may lay memory out otherwise.
+    /// Adds one try of a call to the digest and the trace. Its arguments are left out, because
+    /// another kernel may use other addresses.
     pub(crate) fn call(&mut self, now: u64, call: &Call) {
         self.calls += 1;
         for word in [now.cast_signed(), call.thread.0.into(), call.number] {
@@ -89,7 +90,8 @@ impl Journal {
         }
         self.trace(|| {
             let time = Duration::from_nanos(now - START).as_secs_f64();
-            let (process, thread) = (call.process.0, call.thread.0);
+            let process = call.process.0;
+            let thread = call.thread.0;
             format!(
                 "{time:.9} {process}/{thread} {}",
                 names::of_call(call.number)
@@ -97,7 +99,7 @@ impl Journal {
         });
     }
 
-    /// The call writes these bytes.
+    /// Adds the bytes that the current call writes to the digest and the trace.
     pub(crate) fn written(&mut self, bytes: &[u8]) {
         self.digest.update(bytes);
         self.trace(|| {
@@ -114,11 +116,11 @@ impl Journal {
         self.digest.digest()
     }
 
-    pub(crate) fn differs(&mut self, difference: Difference) {
+    pub(crate) fn note_difference(&mut self, difference: Difference) {
         self.differences.insert(difference);
     }
 
-    /// A trace that cannot be written costs the run nothing.
+    /// Appends a line to the trace, if there is one. Errors are ignored.
     fn trace(&mut self, line: impl FnOnce() -> String) {
         if let Some(trace) = &mut self.trace {
             let _ = writeln!(trace, "{}", line());
@@ -143,8 +145,12 @@ impl Journal {
             unknown_calls: self.unknown_calls,
             differences: differences.map(str::to_owned).collect(),
             preempted: self.preempted,
-            // The account travels as JSON.
-            files: BTreeSet::from_iter(self.files.into_iter().filter(|it| it.to_str().is_some())),
+            // The account is sent as JSON, which can only hold paths in UTF-8.
+            files: BTreeSet::from_iter(
+                self.files
+                    .into_iter()
+                    .filter(|path| path.to_str().is_some()),
+            ),
         }
     }
 }

@@ -13,22 +13,26 @@ use crate::kernel::int;
 use crate::kernel::tracee::{SIGNALLED, Stop, Tracee, next_stop};
 
 impl Machine {
-    /// Waits until a thread that runs has stopped. Its death stays noted for [`Machine::bury`].
+    /// Waits until a running thread has stopped. If it has died, that stays recorded for
+    /// [`Machine::reap`].
     pub(crate) fn await_stop(&mut self, thread: Tracee) -> Stop {
         self.await_among(thread, None)
     }
 
-    /// The same, and faster, for a thread that is not in an exec. The end of a first thread, and an
-    /// exec, are told only after the other threads of their process have been waited for.
+    /// A faster [`Self::await_stop`] for a thread that is not in an exec, which waits for this
+    /// thread alone if it can. The kernel reports an exec, and the end of a main thread, only after
+    /// the other threads of the process have been waited for.
     pub(crate) fn await_plain_stop(&mut self, thread: Tracee, process: Tracee) -> Stop {
         self.await_among(thread, (thread != process).then_some(thread))
     }
 
+    /// Waits for a stop of `thread`, and saves the stops of other threads that come first. With
+    /// `only`, the kernel is asked about that thread alone.
     fn await_among(&mut self, thread: Tracee, only: Option<Tracee>) -> Stop {
         loop {
-            match self.early.get(&thread).copied() {
+            match self.early_stops.get(&thread).copied() {
                 Some(gone @ Stop::Gone(_)) => return gone,
-                Some(stop) => return self.early.remove(&thread).unwrap_or(stop),
+                Some(stop) => return self.early_stops.remove(&thread).unwrap_or(stop),
                 None => {}
             }
             match next_stop(only) {
@@ -37,17 +41,17 @@ impl Machine {
                 Ok((stopped, stop)) if stopped == thread && !matches!(stop, Stop::Gone(_)) => {
                     return stop;
                 }
-                Ok((stopped, stop)) => self.early.insert(stopped, stop),
+                Ok((stopped, stop)) => self.early_stops.insert(stopped, stop),
                 // No thread is left at all.
                 Err(_) => self
-                    .early
+                    .early_stops
                     .insert(thread, Stop::Gone(SIGNALLED + libc::SIGKILL)),
             };
         }
     }
 
-    /// Registers what the thread has made with `call`, and parks both.
-    pub(crate) fn give_birth(&mut self, call: &Call) -> Result<()> {
+    /// Registers the thread or process that `call` has created, and schedules parent and child.
+    pub(crate) fn register_child(&mut self, call: &Call) -> Result<()> {
         let flags = match call.number {
             libc::SYS_clone => int(call.args[0]),
             libc::SYS_vfork => libc::CLONE_VFORK,
@@ -61,9 +65,11 @@ impl Machine {
             self.processes.insert(child, process);
         }
         let parent = self.thread(call.thread)?;
-        let is_calm = is_thread && parent.place.is_calm;
-        let place = parent.place.child(parent.births, is_calm);
-        parent.births += 1;
+        let has_short_delays = is_thread && parent.place.has_short_delays;
+        let place = parent
+            .place
+            .child(parent.children_created, has_short_delays);
+        parent.children_created += 1;
         let mut thread = Thread::new(if is_thread { call.process } else { child }, place);
         thread.host = parent.host;
         if flags & libc::CLONE_CHILD_CLEARTID != 0 && is_thread {
@@ -79,11 +85,11 @@ impl Machine {
         Ok(())
     }
 
-    /// A thread has become another program, and the only thread of its process.
-    pub(crate) fn take_over(&mut self, thread: Tracee, process: Tracee) -> Result<()> {
+    /// Records an exec, after which `thread` is the only thread of its process and has its id.
+    pub(crate) fn register_exec(&mut self, thread: Tracee, process: Tracee) -> Result<()> {
         let mut survivor = self.threads.remove(&thread).ok_or(Errno::SRCH)?;
         survivor.exit_futex = 0;
-        self.threads.retain(|_, it| it.process != process);
+        self.threads.retain(|_, other| other.process != process);
         self.threads.insert(process, survivor);
         self.schedule(process, self.moment);
         self.process(process)?.exec();
@@ -93,24 +99,33 @@ impl Machine {
     }
 
     /// Waits for every thread that is dying, and tells the parents of processes that have ended.
-    pub(crate) fn bury(&mut self) {
+    pub(crate) fn reap(&mut self) {
         // One death may cause others: a child can ask to die with its parent.
         loop {
-            let dying = self.threads.keys().filter(|it| it.message().is_err());
+            let dying = self
+                .threads
+                .keys()
+                .filter(|thread| thread.message().is_err());
             let dying = Vec::from_iter(dying.copied());
             for thread in &dying {
                 self.await_death(*thread);
             }
             self.threads.retain(|thread, _| !dying.contains(thread));
-            let is_empty =
-                |process: &&Tracee| !self.threads.values().any(|it| it.process == **process);
+            let is_empty = |process: &&Tracee| {
+                !self
+                    .threads
+                    .values()
+                    .any(|thread| thread.process == **process)
+            };
             let ended = Vec::from_iter(self.processes.keys().filter(is_empty).copied());
             if dying.is_empty() && ended.is_empty() {
-                self.early.clear();
+                self.early_stops.clear();
                 self.release_robust_futexes();
                 return;
             }
-            ended.into_iter().for_each(|process| self.mourn(process));
+            ended
+                .into_iter()
+                .for_each(|process| self.reap_process(process));
         }
     }
 
@@ -122,7 +137,8 @@ impl Machine {
             let (Cause::Futex { .. }, Some(call)) = (cause, &thread.call) else {
                 return false;
             };
-            let (is_shared, expected) = (call.int(1) & libc::FUTEX_PRIVATE_FLAG == 0, call.int(2));
+            let is_shared = call.int(1) & libc::FUTEX_PRIVATE_FLAG == 0;
+            let expected = call.int(2);
             let has_waiters = expected.cast_unsigned() & libc::FUTEX_WAITERS != 0;
             is_shared
                 && has_waiters
@@ -140,18 +156,19 @@ impl Machine {
         }
     }
 
-    fn mourn(&mut self, process: Tracee) {
+    /// Removes a process whose threads have all ended, and wakes the threads that wait for it.
+    fn reap_process(&mut self, process: Tracee) {
         let code = self.await_death(process);
         self.processes.remove(&process);
-        if process == self.first.0 {
-            self.first.1 = Some(code);
+        if process == self.first_process {
+            self.exit_code = Some(code);
         }
         self.wake_all(|_, cause| match cause {
             Cause::Vfork(child) => *child == process,
             cause => matches!(cause, Cause::Children),
         });
         // A child that its parent need not wait for is gone from `/proc`, and sends no signal.
-        let parent = process.stat_field(4).and_then(|it| it.parse().ok());
+        let parent = process.stat_field(4).and_then(|field| field.parse().ok());
         if let Some(parent) = parent {
             self.signalled(Tracee(parent));
         }

@@ -2,6 +2,7 @@
 
 use super::Machine;
 use super::call::{Cause, OnSignal, Wait};
+use super::thread::SignalFile;
 use crate::kernel::tracee::Tracee;
 
 /// The set with one signal.
@@ -27,7 +28,9 @@ impl Signals {
         let status = thread.proc("status");
         let set = |name| {
             let digits = status.lines().find_map(|line| line.strip_prefix(name));
-            digits.map_or(0, |it| u64::from_str_radix(it.trim(), 16).unwrap_or(0))
+            digits.map_or(0, |digits| {
+                u64::from_str_radix(digits.trim(), 16).unwrap_or(0)
+            })
         };
         Signals {
             own: set("SigPnd:"),
@@ -58,23 +61,32 @@ impl Signals {
 }
 
 impl Machine {
-    /// A signal has been sent to the process or to one of its threads.
+    /// Schedules the threads that will take the pending signals of a process.
     ///
     /// Whichever thread runs next would take a signal of the process. Linux prefers the first
     /// thread, and Python depends on that, so the chosen thread is due at once.
     pub(crate) fn signalled(&mut self, process: Tracee) {
-        let (mut taken, mut pending, mut takers) = (0, 0, Vec::new());
-        for (number, thread) in self.threads.iter().filter(|it| it.1.process == process) {
+        let mut taken = 0;
+        let mut pending = 0;
+        let mut takers = Vec::new();
+        for (number, thread) in self
+            .threads
+            .iter()
+            .filter(|(_, thread)| thread.process == process)
+        {
             let signals = Signals::of(*number);
             pending |= signals.pending();
             let takes = match &thread.wait {
-                Some(wait) => match wait.cause {
-                    Cause::Signals(set) => signals.pending() & set,
-                    _ => 0,
+                Some(wait) => {
+                    let awaited = match wait.cause {
+                        Cause::Signals(set) => signals.pending() & set,
+                        _ => 0,
+                    };
+                    awaited.max(signals.interrupting(*number, wait))
                 }
-                .max(signals.interrupting(*number, wait)),
                 None => signals.interrupting(*number, &Wait::on(Cause::Time)),
             };
+            // A signal for the whole process goes only to the first thread that can take it.
             if takes & (signals.own | !taken) != 0 {
                 taken |= takes & signals.shared;
                 takers.push((*number, thread.due.min(self.moment)));
@@ -85,7 +97,7 @@ impl Machine {
         }
         if let Some(process) = self.processes.get_mut(&process) {
             process.is_signalled = pending != 0;
-            for (set, file) in process.signal_files.values() {
+            for SignalFile { set, file } in process.signal_files.values() {
                 let _ = if pending & set == 0 {
                     file.lower()
                 } else {
@@ -97,7 +109,10 @@ impl Machine {
 
     /// Whether a signal keeps the thread from beginning this wait.
     pub(crate) fn is_interrupted(&mut self, thread: Tracee, process: Tracee, wait: &Wait) -> bool {
-        if !self.process(process).is_ok_and(|it| it.is_signalled) {
+        if !self
+            .process(process)
+            .is_ok_and(|process| process.is_signalled)
+        {
             return false;
         }
         if Signals::of(thread).interrupting(thread, wait) != 0 {

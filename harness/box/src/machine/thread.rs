@@ -23,25 +23,25 @@ const COMMAND_CHARS: usize = 100;
 pub(crate) struct Thread {
     pub(crate) process: Tracee,
     pub(crate) place: Place,
-    /// The host of the sockets that it makes.
+    /// The host of the sockets that the thread makes.
     pub(crate) host: Host,
-    /// When it goes on, unless it is woken earlier. Only [`schedule`](super::Machine::schedule)
-    /// changes it.
+    /// When the thread runs next, unless it is woken earlier. Only
+    /// [`schedule`](super::Machine::schedule) changes this.
     pub(super) due: u64,
-    /// The call that it stands before; none if it only has to be resumed.
+    /// The call at which the thread is stopped. `None` if the thread only has to be resumed.
     pub(crate) call: Option<Box<Call>>,
     pub(crate) wait: Option<Wait>,
-    /// Whether its process has received `SIGSTOP`.
+    /// Whether the thread's process has received `SIGSTOP`.
     pub(crate) is_stopped: bool,
-    /// How many threads and processes it has made.
-    pub(crate) births: u64,
-    /// The futex that tells others of its end.
+    /// How many threads and processes the thread has made.
+    pub(crate) children_created: u64,
+    /// The address of the futex that is woken when the thread ends.
     pub(crate) exit_futex: u64,
-    /// How often in a row it has yielded.
+    /// How often in a row the thread has yielded.
     pub(crate) yields: u32,
-    /// Whether its last turn was ended by its processor time.
-    pub(crate) spins: bool,
-    /// Its processor time before the present turn.
+    /// Whether the thread's last turn was interrupted for using too much processor time.
+    pub(crate) was_preempted: bool,
+    /// The thread's processor time before the present turn.
     pub(crate) busy: u64,
 }
 
@@ -55,10 +55,10 @@ impl Thread {
             call: None,
             wait: None,
             is_stopped: false,
-            births: 0,
+            children_created: 0,
             exit_futex: 0,
             yields: 0,
-            spins: false,
+            was_preempted: false,
             busy: 0,
         }
     }
@@ -69,24 +69,35 @@ pub(crate) struct Process {
     pub(crate) day: Day,
     /// Whether a signal may be pending.
     pub(crate) is_signalled: bool,
-    /// Its descriptors of files from outside the box, which cannot change.
+    /// The process's descriptors of files from outside the box, which cannot change.
     pub(crate) unchanging: BTreeSet<i32>,
-    /// The supervisor's copies of its descriptors. Each goes before the process closes its own.
+    /// The supervisor's copies of the process's descriptors. Each is dropped before the process
+    /// closes the original.
     pub(crate) copies: BTreeMap<i32, Rc<Descriptor>>,
-    /// Its signal descriptors, each with its set of signals.
-    pub(crate) signal_files: BTreeMap<i32, (u64, Rc<Descriptor>)>,
+    /// The process's signalfds, by descriptor.
+    pub(crate) signal_files: BTreeMap<i32, SignalFile>,
     /// All copies of a timerfd share one timer, also between processes.
-    pub(crate) timers: BTreeMap<Bell, Rc<Cell<Timer>>>,
+    pub(crate) timers: BTreeMap<TimerId, Rc<Cell<Timer>>>,
     /// The processor time of all its threads before the present turn.
     pub(crate) busy: u64,
-    /// Its last stop or continuation, until its parent has waited for that.
+    /// The process's last stop or continuation, until its parent has waited for that.
     pub(crate) change: Option<Change>,
-    /// Whether it has asked for no `SIGCHLD` when a child stops or continues: `SA_NOCLDSTOP`.
+    /// Whether the process has set `SA_NOCLDSTOP`, and so gets no `SIGCHLD` when a child stops or
+    /// continues.
     pub(crate) ignores_stops: bool,
     pub(crate) interceptor: Option<Rc<Interceptor>>,
 }
 
-/// The calls of some processes that wait for a decision, and the socket on which they are told.
+/// An emulated signalfd.
+#[derive(Clone)]
+pub(crate) struct SignalFile {
+    /// The signals that can be read from it.
+    pub(crate) set: u64,
+    /// The eventfd that is readable while one of those signals is pending.
+    pub(crate) file: Rc<Descriptor>,
+}
+
+/// The calls of some processes that wait for a decision, and the socket on which they are reported.
 pub(crate) struct Interceptor {
     pub(crate) socket: Rc<Descriptor>,
     pub(crate) calls: Vec<Interception>,
@@ -116,10 +127,10 @@ impl Process {
         })
     }
 
-    /// Its child, with what that inherits.
+    /// The record of a new child of this process, with the state that a fork inherits.
     pub(crate) fn fork(&self, child: Tracee) -> Result<Self> {
         let mut timers = self.timers.clone();
-        timers.retain(|bell, _| matches!(bell, Bell::Descriptor(_)));
+        timers.retain(|timer_id, _| matches!(timer_id, TimerId::Descriptor(_)));
         Ok(Process {
             day: self.day,
             unchanging: self.unchanging.clone(),
@@ -131,7 +142,7 @@ impl Process {
         })
     }
 
-    /// It has become another program, and the kernel has closed some of its descriptors.
+    /// Forgets the descriptors, timers and flags that the process has lost in an exec.
     pub(crate) fn exec(&mut self) {
         self.unchanging.clear();
         self.copies.clear();
@@ -141,23 +152,23 @@ impl Process {
             }
         }
         self.timers
-            .retain(|bell, _| !matches!(bell, Bell::Posix(_)));
+            .retain(|timer_id, _| !matches!(timer_id, TimerId::Posix(_)));
         self.ignores_stops = false;
     }
 
-    /// Its timer and signal descriptors, which are eventfds to the kernel.
+    /// The process's timer and signal descriptors, which are eventfds to the kernel.
     pub(crate) fn emulated(&self) -> impl Iterator<Item = i32> {
-        let timers = self.timers.keys().filter_map(|bell| match bell {
-            Bell::Descriptor(number) => Some(*number),
+        let timers = self.timers.keys().filter_map(|timer_id| match timer_id {
+            TimerId::Descriptor(number) => Some(*number),
             _ => None,
         });
         timers.chain(self.signal_files.keys().copied())
     }
 
-    /// One of its [emulated](Self::emulated) descriptors has got a copy.
+    /// Records that an [emulated](Self::emulated) descriptor was duplicated.
     pub(crate) fn duplicate(&mut self, original: i32, copy: i32) {
-        if let Some(timer) = self.timers.get(&Bell::Descriptor(original)).cloned() {
-            self.timers.insert(Bell::Descriptor(copy), timer);
+        if let Some(timer) = self.timers.get(&TimerId::Descriptor(original)).cloned() {
+            self.timers.insert(TimerId::Descriptor(copy), timer);
         }
         if let Some(file) = self.signal_files.get(&original).cloned() {
             self.signal_files.insert(copy, file);
@@ -175,19 +186,21 @@ impl Process {
         self.copies.extract_if(numbers.clone(), |_, _| true).count();
         self.signal_files
             .retain(|number, _| !numbers.contains(number));
-        let is_closed = |bell: &Bell| matches!(bell, Bell::Descriptor(it) if numbers.contains(it));
-        self.timers.retain(|bell, _| !is_closed(bell));
+        self.timers.retain(|timer_id, _| match timer_id {
+            TimerId::Descriptor(number) => !numbers.contains(number),
+            TimerId::Alarm | TimerId::Posix(_) => true,
+        });
     }
 }
 
-/// How a timer tells that it has expired.
+/// Identifies a timer within its process.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Bell {
-    /// By `SIGALRM`.
+pub(crate) enum TimerId {
+    /// The timer of `alarm` and `setitimer`, which sends `SIGALRM`.
     Alarm,
-    /// This descriptor becomes readable.
+    /// The timerfd with this descriptor.
     Descriptor(i32),
-    /// As the timer with this number was told at its creation.
+    /// The POSIX timer with this number.
     Posix(i32),
 }
 
@@ -195,7 +208,7 @@ pub(crate) enum Bell {
 pub(crate) struct Timer {
     pub(crate) clock: i32,
     pub(crate) due: u64,
-    /// 0 if it expires once.
+    /// The period in nanoseconds, or 0 if the timer expires once.
     pub(crate) every: u64,
     /// The notification that a POSIX timer sends.
     pub(crate) notice: Option<Notice>,
