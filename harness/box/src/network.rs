@@ -31,7 +31,7 @@ use crate::machine::call::{Answer, Call, Reply};
 use crate::machine::descriptor::{Descriptor, FileId};
 use crate::terms::Order;
 use crate::terms::requests::{Conditions, Host, Route};
-use crate::waiting::locks::look_again;
+use crate::waiting::locks::retry_soon;
 use crate::waiting::streams::{may_block, wait_for, without_blocking};
 use address::Slot;
 use buffer::BUFFER_BYTES;
@@ -53,9 +53,9 @@ pub(crate) struct Network {
     hosts: Hosts,
     pub(crate) links: Links,
     relay: Relay,
-    /// By the indexes of the UDP sockets that may still be open.
+    /// The mailboxes of the UDP sockets that may still be open, by the socket's index.
     mailboxes: BTreeMap<usize, Mailbox>,
-    /// Those that are on a link, the oldest first.
+    /// The datagrams that are on a link, the oldest first.
     datagrams: Vec<Datagram>,
 }
 
@@ -74,17 +74,17 @@ impl Network {
         })
     }
 
-    /// Moves on what is on the links. Returns when to do that again, even if no thread has run.
+    /// Delivers the traffic that is due. Returns when to do that again, even if no thread has run.
     pub(crate) fn carry(&mut self, now: u64) -> Result<u64> {
         let next = self.carry_connections(now)?.min(self.carry_datagrams(now)?);
-        Ok(next.min(self.links.watcher.tell(now)))
+        Ok(next.min(self.links.watcher.flush(now)))
     }
 
     pub(crate) fn set_links(&mut self, links: Vec<(Route, Conditions)>) {
         for (route, conditions) in links {
             self.links.set(route, conditions);
         }
-        self.reset_the_stranded();
+        self.reset_attempts_during_cuts();
     }
 
     pub(crate) fn socket(&mut self, machine: &mut Machine, call: &mut Call) -> Answer {
@@ -112,11 +112,13 @@ impl Network {
         Ok(Reply::Value(number))
     }
 
+    /// Registers a program's new file as the socket with this index.
     fn adopt(&mut self, made: &Rc<Descriptor>, index: usize) -> Result<()> {
         self.indexes.insert(made.id(), index);
         self.hold(made, index)
     }
 
+    /// Links the socket with this index to its file, and fixes the size of its send buffer.
     fn hold(&mut self, made: &Rc<Descriptor>, index: usize) -> Result<()> {
         self.sockets[index].file = Rc::downgrade(made);
         sockopt::set_socket_send_buffer_size(&made.file, BUFFER_BYTES)
@@ -129,7 +131,7 @@ impl Network {
 
     fn tcp(&self, descriptor: &Descriptor) -> Option<usize> {
         self.index(descriptor)
-            .filter(|it| !self.sockets[*it].is_udp)
+            .filter(|index| !self.sockets[*index].is_udp)
     }
 
     /// The own address of a TCP connection, and that of its peer.
@@ -152,24 +154,29 @@ impl Network {
             Some(index) => index,
         };
         let asked = address::read(call, call.args[1], call.int(2))?;
-        let (server, socket) = (self.hosts.destination(asked)?, &mut self.sockets[index]);
+        let server = self.hosts.destination(asked)?;
+        let socket = &mut self.sockets[index];
         if socket.peer.is_some() || socket.is_listening {
             return Err(Errno::ISCONN);
         }
         if socket.is_only_v6() && server.is_ipv4() {
             return Err(Errno::NETUNREACH);
         }
-        let (from, to) = (socket.host, self.hosts.of(socket.host, server, false));
+        let from = socket.host;
+        let to = self.hosts.of(socket.host, server, false);
         let client = address::source(from, socket.local, server, || self.hosts.port_for_client());
         socket.take_name(on, index)?;
         let place = machine.thread(call.thread)?.place;
         let chance = machine.scheduler.choices(place, machine.moment);
-        let connect = || match from != to {
-            true => self.connect_by_relay((on, index), [client, server], to, chance),
-            false => self.connect_directly((on, index), [client, server], to, chance),
+        let connect = || {
+            if from != to {
+                self.connect_by_relay(on, index, client, server, to, chance)
+            } else {
+                self.connect_directly(on, index, client, server, to, chance)
+            }
         };
         match without_blocking(on, connect) {
-            Err(Errno::AGAIN) => look_again(machine),
+            Err(Errno::AGAIN) => retry_soon(machine),
             connected => connected.and(Reply::DONE),
         }
     }
@@ -177,8 +184,10 @@ impl Network {
     /// Connects the named socket with this index to a listener on the host `to`.
     fn connect_directly(
         &mut self,
-        (on, index): (&Descriptor, usize),
-        [client, server]: [SocketAddr; 2],
+        on: &Descriptor,
+        index: usize,
+        client: SocketAddr,
+        server: SocketAddr,
         to: Host,
         chance: impl FnMut() -> u64,
     ) -> Result<()> {
@@ -194,7 +203,8 @@ impl Network {
         self.served.insert(port);
         let accepted = self.sockets.len() - 1;
         let socket = &mut self.sockets[index];
-        (socket.local, socket.peer) = (Some(client), Some(accepted));
+        socket.local = Some(client);
+        socket.peer = Some(accepted);
         Ok(())
     }
 
@@ -217,7 +227,7 @@ impl Network {
         let ends = self
             .sockets
             .get(client)
-            .and_then(|it| it.local.zip(it.peer));
+            .and_then(|socket| socket.local.zip(socket.peer));
         let (from, index) = ends.ok_or(Errno::CONNABORTED)?;
         let slot = Slot::of(call, call.args[1], call.args[2])?;
         address::write(call, slot, from, self.sockets[listener].is_v6)?;
@@ -232,7 +242,7 @@ impl Network {
         };
         let socket = &self.sockets[index];
         let address = match call.number {
-            libc::SYS_getsockname => socket.local.unwrap_or(address::nowhere(socket.is_v6)),
+            libc::SYS_getsockname => socket.local.unwrap_or(address::unspecified(socket.is_v6)),
             _ => {
                 let peer = socket.peer.and_then(|peer| self.sockets[peer].local);
                 let partner = || self.mailboxes.get(&index)?.partner;
@@ -246,6 +256,7 @@ impl Network {
 
 /// Whether bytes on this route cross a link. Those of the first host, which has the clients, meet
 /// no fault and are not watched.
-fn is_link((from, to): Route) -> bool {
+fn is_link(route: Route) -> bool {
+    let (from, to) = route;
     from != to && ![from, to].contains(&Host::FIRST)
 }

@@ -7,14 +7,14 @@ use rustix::io::{Errno, Result};
 use crate::machine::call::Call;
 use crate::terms::requests::Host;
 
-/// The address of so many bytes at a place in the caller's memory.
+/// Reads a socket address of `length` bytes at `place` in the caller's memory.
 pub(super) fn read(call: &Call, place: u64, length: i32) -> Result<SocketAddr> {
     let length = usize::try_from(length).map_err(|_| Errno::INVAL)?;
     let length = length.min(size_of::<libc::sockaddr_in6>());
     decode(&call.thread.read(place, length)?)
 }
 
-/// Where a call wants an address, and its length.
+/// The caller's buffer for a socket address that a call returns, and for that address's length.
 pub(super) struct Slot {
     place: u64,
     length_place: u64,
@@ -22,7 +22,7 @@ pub(super) struct Slot {
 }
 
 impl Slot {
-    /// None if the place is null.
+    /// Reads the size of the buffer at `place`. Returns `None` for a null pointer.
     pub(super) fn of(call: &Call, place: u64, length_place: u64) -> Result<Option<Slot>> {
         if place == 0 {
             return Ok(None);
@@ -45,7 +45,8 @@ pub(super) fn write(
     let Some(slot) = slot else {
         return Ok(());
     };
-    let (thread, bytes) = (call.thread, encode(address, is_v6));
+    let thread = call.thread;
+    let bytes = encode(address, is_v6);
     thread.write(slot.place, &bytes[..slot.room.min(bytes.len())])?;
     thread.write(slot.length_place, &bytes.len().to_le_bytes()[..4])
 }
@@ -68,7 +69,7 @@ fn decode(bytes: &[u8]) -> Result<SocketAddr> {
 
 fn encode(address: SocketAddr, is_v6: bool) -> Vec<u8> {
     let port = address.port().to_be_bytes();
-    let [inet, inet6] = [libc::AF_INET, libc::AF_INET6].map(|it| [it.to_le_bytes()[0], 0]);
+    let [inet, inet6] = [libc::AF_INET, libc::AF_INET6].map(|family| [family.to_le_bytes()[0], 0]);
     let v6 = |ip: Ipv6Addr| [&inet6[..], &port, &[0; 4], &ip.octets(), &[0; 4]].concat();
     match address.ip() {
         IpAddr::V4(ip) if !is_v6 => [&inet[..], &port, &ip.octets(), &[0; 8]].concat(),
@@ -77,29 +78,34 @@ fn encode(address: SocketAddr, is_v6: bool) -> Vec<u8> {
     }
 }
 
-/// The address of a socket that has none.
-pub(super) fn nowhere(is_v6: bool) -> SocketAddr {
-    match is_v6 {
-        true => (Ipv6Addr::UNSPECIFIED, 0).into(),
-        false => (Ipv4Addr::UNSPECIFIED, 0).into(),
+/// The wildcard address with port 0, which an unbound socket has.
+pub(super) fn unspecified(is_v6: bool) -> SocketAddr {
+    if is_v6 {
+        (Ipv6Addr::UNSPECIFIED, 0).into()
+    } else {
+        (Ipv4Addr::UNSPECIFIED, 0).into()
     }
 }
 
-/// Where bytes from a host come from, if their socket is `bound` or not.
+/// The source address for sending from `host` to `to`. `port` chooses the port of a socket that is
+/// not `bound`.
 pub(super) fn source(
     host: Host,
     bound: Option<SocketAddr>,
     to: SocketAddr,
     port: impl FnOnce() -> u16,
 ) -> SocketAddr {
-    let ip = bound.map(|it| it.ip()).filter(|ip| !ip.is_unspecified());
-    let nearest = match to.ip().is_loopback() {
-        true => localhost(to.ip()),
-        false => host.address().into(),
+    let ip = bound
+        .map(|bound| bound.ip())
+        .filter(|ip| !ip.is_unspecified());
+    let nearest = if to.ip().is_loopback() {
+        localhost(to.ip())
+    } else {
+        host.address().into()
     };
     SocketAddr::new(
         ip.unwrap_or(nearest),
-        bound.map_or_else(port, |it| it.port()),
+        bound.map_or_else(port, |bound| bound.port()),
     )
 }
 

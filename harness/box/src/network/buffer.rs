@@ -11,13 +11,14 @@ use rustix::net::{self, RecvFlags, SendFlags, sockopt};
 use crate::kernel::size;
 use crate::machine::descriptor::Descriptor;
 
-/// Half of what a sender may have unread. Linux's usual limit, so that no machine's setting shows.
+/// The send buffer of every socket; the kernel doubles it. It is Linux's usual maximum, so that
+/// runs do not depend on the machine's setting.
 pub(super) const BUFFER_BYTES: usize = 212_992;
 /// A Unix socket stops polling as writable at a quarter of its limit. From this many unread bytes
 /// on, it may get there before the end of the next burst.
 const NEARLY_FULL: usize = BUFFER_BYTES / 3;
 const BURST_SENDS: usize = 32;
-/// More than the kernel charges for a send, beside twice its bytes.
+/// The kernel charges a send less than twice its bytes plus this overhead.
 const SEND_OVERHEAD: usize = 1024;
 
 /// The latest sends of a socket.
@@ -32,7 +33,8 @@ pub(super) struct Burst {
 impl Burst {
     /// Counts a send. Returns whether it surely fits.
     pub(super) fn add(&mut self, bytes: usize) -> bool {
-        (self.sends, self.bytes) = (self.sends + 1, self.bytes.saturating_add(bytes));
+        self.sends += 1;
+        self.bytes = self.bytes.saturating_add(bytes);
         let room = BUFFER_BYTES.saturating_sub(self.sends * SEND_OVERHEAD) / 2;
         !self.is_crowded && self.bytes <= room
     }
@@ -46,7 +48,8 @@ impl Burst {
     pub(super) fn renew(&mut self, from: &Descriptor, to: Option<&Descriptor>) -> Result<bool> {
         let unread = to.map_or(Ok(0), ioctl_fionread).map(size)?;
         // The bytes taken out must fit in again, with the overhead of a few large sends.
-        if let Some(to) = to.filter(|_| unread >= self.bytes.max(1))
+        if let Some(to) = to
+            && unread >= self.bytes.max(1)
             && unread <= sockopt::socket_send_buffer_size(from)? / 8 * 7
         {
             let mut bytes = vec![0; unread];

@@ -21,14 +21,15 @@ impl Network {
             return found;
         };
         self.notice_reset(index, found);
-        let (socket, mut shown) = (&self.sockets[index], found);
+        let socket = &self.sockets[index];
+        let mut shown = found;
         shown.set(PollFlags::HUP, socket.is_reset || socket.shut_write);
         shown.set(PollFlags::ERR, socket.error.is_some());
         shown
     }
 
     /// The kernel's events of a socket, after learning from them whether it is reset.
-    pub(super) fn look_at(&mut self, index: usize, on: &Descriptor) -> Result<PollFlags> {
+    pub(super) fn poll_socket(&mut self, index: usize, on: &Descriptor) -> Result<PollFlags> {
         let found = on.events(PollFlags::RDHUP)?;
         self.notice_reset(index, found);
         Ok(found)
@@ -47,19 +48,22 @@ impl Network {
             (socket.shut_read || peer.shut_write) && (socket.shut_write || peer.shut_read);
         if found.contains(PollFlags::ERR) || peer.options.aborts() && !is_shut {
             // After the peer's FIN the error is another one: `tcp_reset` in net/ipv4/tcp_input.c.
-            let error = match peer.shut_write && !socket.shut_write {
-                true => Errno::PIPE,
-                false => Errno::CONNRESET,
+            let error = if peer.shut_write && !socket.shut_write {
+                Errno::PIPE
+            } else {
+                Errno::CONNRESET
             };
             let socket = &mut self.sockets[index];
-            (socket.is_reset, socket.error) = (true, Some(error));
+            socket.is_reset = true;
+            socket.error = Some(error);
         }
     }
 
-    /// The socket has sent bytes to a peer that has closed, which answers with a reset.
+    /// Resets a socket that has sent bytes to a closed peer, as that peer's TCP would.
     pub(super) fn provoke_reset(&mut self, index: usize, on: &Descriptor) -> Result<()> {
         let socket = &mut self.sockets[index];
-        (socket.is_reset, socket.error) = (true, Some(Errno::PIPE));
+        socket.is_reset = true;
+        socket.error = Some(Errno::PIPE);
         // This changes nothing, but gives an edge-triggered epoll a new event.
         net::shutdown(on, Shutdown::Both)
     }
@@ -76,7 +80,7 @@ impl Network {
         else {
             return Ok(Reply::Kernel);
         };
-        self.look_at(index, on)?;
+        self.poll_socket(index, on)?;
         let socket = &mut self.sockets[index];
         if socket.is_reset || socket.peer.is_none() && !socket.is_listening && !socket.is_udp {
             return Err(Errno::NOTCONN);

@@ -25,7 +25,7 @@ use crate::machine::Machine;
 use crate::machine::call::{Answer, Call, Reply};
 use crate::machine::descriptor::Descriptor;
 use crate::terms::requests::Host;
-use crate::waiting::streams::{self, flags, may_block, wait_for};
+use crate::waiting::streams::{self, Outgoing, flags, may_block, wait_for};
 
 /// The most that fits into an IPv4 packet.
 const PAYLOAD_BYTES_MAX: usize = 65_507;
@@ -39,7 +39,7 @@ pub(super) struct Mailbox {
     feed: OwnedFd,
     /// The senders of its unread datagrams. `None` stands for the error of a refused datagram.
     senders: VecDeque<Option<SocketAddr>>,
-    /// The only address that it talks to, if it is connected.
+    /// The only address that the socket talks to, if it is connected.
     pub(super) partner: Option<SocketAddr>,
 }
 
@@ -47,16 +47,24 @@ pub(super) struct Mailbox {
 pub(super) struct Datagram {
     departure: Departure,
     lateness: u64,
-    letter: Letter,
+    packet: Packet,
 }
 
 #[derive(Clone)]
-struct Letter {
+struct Packet {
     /// The index of the sending socket.
     sender: usize,
     from: SocketAddr,
     to: SocketAddr,
     bytes: Vec<u8>,
+}
+
+/// The source and the destination of a datagram.
+struct Addressing {
+    from: SocketAddr,
+    to: SocketAddr,
+    /// The host of the destination.
+    host: Host,
 }
 
 impl Mailbox {
@@ -76,7 +84,7 @@ impl Mailbox {
         })
     }
 
-    /// A full socket drops the datagram.
+    /// Puts a datagram into the socket, or drops it if the socket is full.
     fn put(&mut self, from: Option<SocketAddr>, bytes: &[u8]) {
         if net::send(&self.feed, bytes, SendFlags::DONTWAIT | SendFlags::NOSIGNAL).is_ok() {
             self.senders.push_back(from);
@@ -87,7 +95,8 @@ impl Mailbox {
 impl Network {
     /// The index of the UDP socket that a descriptor stands for, if it does.
     pub(crate) fn udp(&self, descriptor: &Descriptor) -> Option<usize> {
-        self.index(descriptor).filter(|it| self.sockets[*it].is_udp)
+        self.index(descriptor)
+            .filter(|index| self.sockets[*index].is_udp)
     }
 
     /// Prepares a new UDP socket. Each feed takes a descriptor, so those of closed sockets go.
@@ -111,8 +120,9 @@ impl Network {
         let mut partner = None;
         if i32::from(family) != libc::AF_UNSPEC {
             let asked = address::read(call, call.args[1], call.int(2))?;
-            let [from, to] = self.address_letter(on, index, asked)?.0;
-            (self.sockets[index].local, partner) = (Some(from), Some(to));
+            let Addressing { from, to, .. } = self.resolve_addresses(on, index, asked)?;
+            self.sockets[index].local = Some(from);
+            partner = Some(to);
         }
         self.mailbox(index)?.partner = partner;
         Reply::DONE
@@ -123,7 +133,8 @@ impl Network {
         &mut self,
         machine: &mut Machine,
         call: &Call,
-        (on, index): (&Descriptor, usize),
+        on: &Descriptor,
+        index: usize,
     ) -> Answer {
         let [place, length] = match call.number {
             SYS_sendto => [call.args[4], call.args[5]],
@@ -135,18 +146,18 @@ impl Network {
             0 => self.mailbox(index)?.partner.ok_or(Errno::DESTADDRREQ)?,
             _ => address::read(call, place, crate::kernel::int(length))?,
         };
-        let (bytes, total) = streams::outgoing(machine, call)?;
+        let Outgoing { bytes, total } = streams::outgoing(machine, call)?;
         if total > PAYLOAD_BYTES_MAX {
             return Err(Errno::MSGSIZE);
         }
-        let ([from, to], host) = self.address_letter(on, index, asked)?;
-        let letter = Letter {
+        let Addressing { from, to, host } = self.resolve_addresses(on, index, asked)?;
+        let packet = Packet {
             sender: index,
             from,
             to,
             bytes,
         };
-        self.post(&letter, host, machine.moment)?;
+        self.transmit(&packet, host, machine.moment)?;
         count_message(call, (total as u64).cast_signed())
     }
 
@@ -155,14 +166,17 @@ impl Network {
         &mut self,
         machine: &mut Machine,
         call: &mut Call,
-        (on, index): (Rc<Descriptor>, usize),
+        on: Rc<Descriptor>,
+        index: usize,
     ) -> Answer {
         let Some(sender) = self.mailbox(index)?.senders.front().copied() else {
-            return match may_block(call, &on)? {
-                true if self.sockets[index].shut_read => Reply::DONE,
-                true => wait_for(machine, call, on, PollFlags::IN),
-                false => Err(Errno::AGAIN),
-            };
+            if !may_block(call, &on)? {
+                return Err(Errno::AGAIN);
+            }
+            if self.sockets[index].shut_read {
+                return Reply::DONE;
+            }
+            return wait_for(machine, call, on, PollFlags::IN);
         };
         let slot = match call.number {
             SYS_recvfrom => Slot::of(call, call.args[4], call.args[5])?,
@@ -184,47 +198,61 @@ impl Network {
         if flags(call) & libc::MSG_PEEK == 0 && matches!(received, Ok(_) | Err(Errno::FAULT)) {
             self.mailbox(index)?.senders.pop_front();
         }
-        let (received, sender) = (received?, sender.ok_or(Errno::CONNREFUSED)?);
+        let received = received?;
+        let sender = sender.ok_or(Errno::CONNREFUSED)?;
         address::write(call, slot, sender, self.sockets[index].is_v6)?;
         count_message(call, received)
     }
 
-    /// The two addresses of a datagram to the `asked` one, and the host that it goes to. A socket
-    /// without a port gets one.
-    fn address_letter(
+    /// Finds the source and destination of a datagram to `asked`. Binds the socket if it has no
+    /// port.
+    fn resolve_addresses(
         &mut self,
         on: &Descriptor,
         index: usize,
         asked: SocketAddr,
-    ) -> Result<([SocketAddr; 2], Host)> {
+    ) -> Result<Addressing> {
         let socket = &self.sockets[index];
-        let (host, is_v6) = (socket.host, socket.is_v6);
+        let host = socket.host;
+        let is_v6 = socket.is_v6;
         let to = self.hosts.destination(asked)?;
         if socket.local.is_none() {
-            self.bind_to(on, index, address::nowhere(is_v6))?;
+            self.bind_to(on, index, address::unspecified(is_v6))?;
         }
         let from = address::source(host, self.sockets[index].local, to, || 0);
-        Ok(([from, to], self.hosts.of(host, to, true)))
+        Ok(Addressing {
+            from,
+            to,
+            host: self.hosts.of(host, to, true),
+        })
     }
 
-    fn post(&mut self, letter: &Letter, to: Host, now: u64) -> Result<()> {
-        let route = (self.sockets[letter.sender].host, to);
+    /// Puts a packet on its link, which may lose, double or delay it. Without a link it arrives at
+    /// once.
+    fn transmit(&mut self, packet: &Packet, to: Host, now: u64) -> Result<()> {
+        let route = (self.sockets[packet.sender].host, to);
         if !is_link(route) {
-            return self.hand_over(letter, to);
+            return self.deliver_packet(packet, to);
         }
         self.links.note_use(route);
-        let departure = self.links.depart(route, &letter.bytes, now);
+        let departure = self.links.depart(route, &packet.bytes, now);
         let flaws = self.links.conditions(route).flaws;
-        // The departure has drawn from this very moment.
+        // `depart` has used the random numbers of `now`, so take those of the next nanosecond.
         let mut share = self.links.chance_at(route, now + 1);
         let mut happens = |percent: u32| share() * 100.0 < f64::from(percent);
-        let copies = u32::from(!happens(flaws.lost)) << u32::from(happens(flaws.doubled));
+        let is_lost = happens(flaws.lost);
+        let is_doubled = happens(flaws.doubled);
+        let copies = if is_lost {
+            0
+        } else {
+            1 + u32::from(is_doubled)
+        };
         for _ in 0..copies {
             let lateness = nanos(flaws.lateness) * u64::from(happens(flaws.late));
             self.datagrams.push(Datagram {
                 departure,
                 lateness,
-                letter: letter.clone(),
+                packet: packet.clone(),
             });
         }
         Ok(())
@@ -233,52 +261,68 @@ impl Network {
     /// Delivers the datagrams that are due, and drops those on a cut link. Returns when more will
     /// be due.
     pub(super) fn carry_datagrams(&mut self, now: u64) -> Result<u64> {
-        let (mut next, mut held_up) = (NEVER, Vec::new());
+        let mut next = NEVER;
+        let mut held_up = Vec::new();
         for datagram in std::mem::take(&mut self.datagrams) {
             let Datagram { departure, .. } = &datagram;
             let due = self.links.due_after(departure, datagram.lateness);
             let conditions = self.links.conditions(departure.route);
-            let patience = nanos(conditions.delay + conditions.jitter) + datagram.lateness;
-            if due > departure.at + patience + QUEUE_TIME {
+            let longest_delay = nanos(conditions.delay + conditions.jitter) + datagram.lateness;
+            if due > departure.at + longest_delay + QUEUE_TIME {
                 continue;
             }
             if due <= now && !held_up.contains(&departure.route) {
                 self.links
-                    .cross(departure, datagram.letter.bytes.len(), now);
-                self.hand_over(&datagram.letter, departure.route.1)?;
+                    .cross(departure, datagram.packet.bytes.len(), now);
+                let (_, receiver) = departure.route;
+                self.deliver_packet(&datagram.packet, receiver)?;
                 continue;
             }
             // Only a late datagram is overtaken.
             if !held_up.contains(&departure.route) {
                 next = next.min(due);
-                held_up.extend((datagram.lateness == 0).then_some(departure.route));
+                if datagram.lateness == 0 {
+                    held_up.push(departure.route);
+                }
             }
             self.datagrams.push(datagram);
         }
         Ok(next)
     }
 
-    fn hand_over(&mut self, letter: &Letter, host: Host) -> Result<()> {
-        let port = self.hosts.port(host, letter.to.port(), true);
+    /// Delivers a packet to the socket on `host` that matches its addresses most specifically.
+    fn deliver_packet(&mut self, packet: &Packet, host: Host) -> Result<()> {
+        let port = self.hosts.port(host, packet.to.port(), true);
         self.forget_closed(port)?;
         let bound = self.bound.get(&port).into_iter().flatten().copied();
         let listens = |index: &usize| {
-            let partner = self.mailboxes.get(index).and_then(|it| it.partner);
-            self.sockets[*index].covers(letter.to.ip())
-                && partner.is_none_or(|it| it == letter.from)
+            let partner = self
+                .mailboxes
+                .get(index)
+                .and_then(|mailbox| mailbox.partner);
+            self.sockets[*index].covers(packet.to.ip())
+                && partner.is_none_or(|partner| partner == packet.from)
         };
-        let is_vague = |index: &usize| {
-            let partner = self.mailboxes.get(index).and_then(|it| it.partner);
+        let generality = |index: &usize| {
+            let partner = self
+                .mailboxes
+                .get(index)
+                .and_then(|mailbox| mailbox.partner);
             let local = self.sockets[*index].local;
-            (partner.is_none(), local.map(|it| it.ip().is_unspecified()))
+            (
+                partner.is_none(),
+                local.map(|local| local.ip().is_unspecified()),
+            )
         };
-        match bound.filter(listens).min_by_key(is_vague) {
-            Some(index) => self.mailbox(index)?.put(Some(letter.from), &letter.bytes),
+        match bound.filter(listens).min_by_key(generality) {
+            Some(index) => self.mailbox(index)?.put(Some(packet.from), &packet.bytes),
             // Only a connected socket hears that the port is closed; see udp(7).
             None => {
-                let sender = self.mailboxes.get_mut(&letter.sender);
-                let sender = sender.filter(|it| it.partner == Some(letter.to));
-                sender.into_iter().for_each(|it| it.put(None, &[]));
+                if let Some(sender) = self.mailboxes.get_mut(&packet.sender)
+                    && sender.partner == Some(packet.to)
+                {
+                    sender.put(None, &[]);
+                }
             }
         }
         Ok(())

@@ -49,7 +49,7 @@ impl Hosts {
         }
     }
 
-    /// A socket of the host is bound to the port.
+    /// Records that a socket of the host is bound to the port.
     pub(super) fn claim(&mut self, port: Port, host: Host) {
         self.owners.insert(port, host);
     }

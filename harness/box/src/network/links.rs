@@ -8,7 +8,7 @@ use std::time::Duration;
 use testimony_engine::{Moments, Nanos};
 
 use crate::clocks::{MILLISECOND, NEVER, SECOND};
-use crate::terms::requests::{Conditions, Count, Route};
+use crate::terms::requests::{Conditions, Count, Host, Route};
 use watcher::Watcher;
 
 /// A lost packet holds up its stream until TCP sends it again: after Linux's least timeout
@@ -24,7 +24,8 @@ const PIECE_BYTES_MIN: u64 = 64;
 pub(super) struct Departure {
     pub(super) route: Route,
     pub(super) at: u64,
-    /// From 0 to 1. They decide the jitter and the losses under whichever conditions follow.
+    /// `jitter` and `loss` are random numbers from 0 to 1. They are drawn once, so that the arrival
+    /// can be computed again when the link's conditions change.
     jitter: f64,
     loss: f64,
 }
@@ -74,20 +75,21 @@ impl Links {
 
     pub(super) fn conditions(&self, route: Route) -> Conditions {
         let link = self.links.get(&route);
-        link.map(|it| it.conditions).unwrap_or_default()
+        link.map(|link| link.conditions).unwrap_or_default()
     }
 
     /// Whether a handshake would be lost, in either direction.
-    pub(super) fn is_severed(&self, (from, to): Route) -> bool {
+    pub(super) fn is_severed(&self, route: Route) -> bool {
+        let (from, to) = route;
         self.conditions((from, to)).cut || self.conditions((to, from)).cut
     }
 
-    /// A connection is attempted over the link, or a datagram is sent.
+    /// Counts an attempt to connect over the link, or a datagram sent on it.
     pub(super) fn note_use(&mut self, route: Route) {
         self.link(route).uses += 1;
     }
 
-    /// These bytes reach the link now. The end of a stream travels as no bytes.
+    /// Records that these bytes enter the link now. The end of a stream is an empty slice.
     pub(super) fn depart(&mut self, route: Route, bytes: &[u8], now: u64) -> Departure {
         self.link(route).sent += bytes.len();
         self.watcher.sent(route, bytes, now);
@@ -101,8 +103,9 @@ impl Links {
     }
 
     /// Random numbers from 0 to 1 that depend on the link and the moment, and on no other link.
-    pub(super) fn chance_at(&self, (from, to): Route, now: u64) -> impl FnMut() -> f64 + use<> {
-        let key = u16::from_be_bytes([from.0, to.0]);
+    pub(super) fn chance_at(&self, route: Route, now: u64) -> impl FnMut() -> f64 + use<> {
+        let (Host(from), Host(to)) = route;
+        let key = u16::from_be_bytes([from, to]);
         let mut chance = self.chance.at(key.into(), Nanos(now));
         move || f64::from(u16::try_from(chance.below(1 << 16)).unwrap_or(0)) / 65_536.0
     }
@@ -111,15 +114,17 @@ impl Links {
     pub(super) fn due(&self, departure: &Departure) -> u64 {
         let flaws = self.conditions(departure.route).flaws;
         let lost = f64::from(flaws.lost.saturating_add(flaws.late)) / 100.0;
+        // A packet is lost n times in a row with the probability `lost` to the power of n.
         let powers = (0..RESENDS_MAX).scan(1.0, |power, _| {
             *power *= lost;
             Some(*power)
         });
-        let resends = powers.take_while(|it| departure.loss < *it).count();
+        let resends = powers.take_while(|power| departure.loss < *power).count();
         self.due_after(departure, RESEND * ((1 << resends) - 1))
     }
 
-    /// The same for bytes that no sender repeats, and that are so much later than the others.
+    /// When bytes may cross that are held up by `lateness`, on top of the link's delay and
+    /// throttle.
     pub(super) fn due_after(&self, departure: &Departure, lateness: u64) -> u64 {
         let conditions = self.conditions(departure.route);
         if conditions.cut {
@@ -127,7 +132,10 @@ impl Links {
         }
         let delay = conditions.delay + conditions.jitter.mul_f64(departure.jitter);
         let due = departure.at + self.watcher.hold(departure.route) + lateness;
-        let free_at = self.links.get(&departure.route).map_or(0, |it| it.free_at);
+        let free_at = self
+            .links
+            .get(&departure.route)
+            .map_or(0, |link| link.free_at);
         due.saturating_add(nanos(delay)).max(free_at)
     }
 
@@ -138,7 +146,7 @@ impl Links {
         piece.map_or(usize::MAX, crate::kernel::size)
     }
 
-    /// So many of the bytes have crossed now.
+    /// Records that `bytes` of a departure have crossed now, and charges them to the throttle.
     pub(super) fn cross(&mut self, departure: &Departure, bytes: usize, now: u64) {
         self.watcher.crossed(departure, now);
         let link = self.link(departure.route);
@@ -160,7 +168,6 @@ pub(super) fn nanos(span: Duration) -> u64 {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::terms::requests::Host;
 
     const ROUTE: Route = (Host(1), Host(2));
 
@@ -168,14 +175,18 @@ mod tests {
         let mut links = Links::new(1, 0);
         links.set(ROUTE, conditions);
         let departures = Vec::from_iter((0..2_000).map(|at| links.depart(ROUTE, b"x", at)));
-        departures.iter().map(|it| links.due(it) - it.at).collect()
+        departures
+            .iter()
+            .map(|departure| links.due(departure) - departure.at)
+            .collect()
     }
 
     #[test]
     fn bytes_wait_for_the_heal_of_their_own_direction_only() {
         let mut links = Links::new(1, 0);
         let there = links.depart(ROUTE, b"ping", 7);
-        let back = links.depart((ROUTE.1, ROUTE.0), b"pong", 7);
+        let (from, to) = ROUTE;
+        let back = links.depart((to, from), b"pong", 7);
         let cut = Conditions {
             cut: true,
             ..Conditions::default()
@@ -194,8 +205,9 @@ mod tests {
             jitter: Duration::from_millis(10),
             ..Conditions::default()
         });
-        let (least, most) = (delays.iter().min().unwrap(), delays.iter().max().unwrap());
-        assert_eq!([least, most].map(|it| it / MILLISECOND), [20, 29]);
+        let least = delays.iter().min().unwrap();
+        let most = delays.iter().max().unwrap();
+        assert_eq!([least, most].map(|delay| delay / MILLISECOND), [20, 29]);
     }
 
     #[test]
@@ -203,7 +215,12 @@ mod tests {
         let mut conditions = Conditions::default();
         conditions.flaws.lost = 30;
         let delays = delays(conditions);
-        let count = |resends: u64| delays.iter().filter(|it| **it >= resends * RESEND).count();
+        let count = |resends: u64| {
+            delays
+                .iter()
+                .filter(|delay| **delay >= resends * RESEND)
+                .count()
+        };
         assert!((520..680).contains(&count(1)) && (140..220).contains(&count(3)));
         assert_eq!(count(2), count(3));
     }

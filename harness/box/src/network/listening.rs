@@ -22,10 +22,8 @@ impl Network {
         let Some(index) = self.index(on) else {
             return Ok(Reply::Kernel);
         };
-        let (local, socket) = (
-            address::read(call, call.args[1], call.int(2))?,
-            &self.sockets[index],
-        );
+        let local = address::read(call, call.args[1], call.int(2))?;
+        let socket = &self.sockets[index];
         if socket.local.is_some() || socket.is_only_v6() && local.is_ipv4() {
             return Err(Errno::INVAL);
         }
@@ -36,7 +34,7 @@ impl Network {
         let may_reuse = is_on(SO_REUSEADDR) || is_on(SO_REUSEPORT);
         self.bind_to(on, index, local)?;
         if !may_reuse && self.served.contains(&self.port(index, local.port())) {
-            machine.journal.differs(Difference::TimeWait);
+            machine.journal.note_difference(Difference::TimeWait);
         }
         Reply::DONE
     }
@@ -109,7 +107,7 @@ impl Network {
         match local {
             _ if socket.is_listening => return Reply::DONE,
             _ if socket.peer.is_some() => return Err(Errno::INVAL),
-            None => self.bind_to(on, index, address::nowhere(socket.is_v6))?,
+            None => self.bind_to(on, index, address::unspecified(socket.is_v6))?,
             // `SO_REUSEADDR` lets several sockets bind to one address, but only one of them listen.
             Some(local) if self.is_in_use(index, local.port())? => return Err(Errno::ADDRINUSE),
             Some(_) => {}
@@ -149,11 +147,13 @@ impl Network {
 
 /// Whether `socket` cannot have its address beside `other`, which has the same port.
 fn conflicts(socket: &Socket, other: &Socket) -> bool {
-    let covers = |one: &Socket, two: &Socket| two.local.is_some_and(|it| one.covers(it.ip()));
+    let covers = |first: &Socket, second: &Socket| {
+        second.local.is_some_and(|local| first.covers(local.ip()))
+    };
     let both = |option| {
         [socket, other]
             .iter()
-            .all(|it| it.options.is_on(SOL_SOCKET, option))
+            .all(|socket| socket.options.is_on(SOL_SOCKET, option))
     };
     let may_share = both(SO_REUSEPORT) || both(SO_REUSEADDR) && !other.is_listening;
     (covers(socket, other) || covers(other, socket)) && !may_share

@@ -17,7 +17,7 @@ use crate::machine::journal::Difference;
 /// Longer than the value of any option.
 const VALUE_BYTES_MAX: usize = 512;
 
-/// By level and name.
+/// The values of a socket's options, by level and name.
 #[derive(Clone, Default)]
 pub(super) struct Options(BTreeMap<(i32, i32), Vec<u8>>);
 
@@ -27,13 +27,13 @@ impl Options {
         value.is_some_and(|value| value.iter().any(|byte| *byte != 0))
     }
 
-    /// Makes its close a reset.
+    /// Sets a linger time of zero, so that closing the socket resets its connection.
     pub(super) fn abort(&mut self) {
         let linger = [1_i32, 0].map(i32::to_ne_bytes).concat();
         self.0.insert((SOL_SOCKET, SO_LINGER), linger);
     }
 
-    /// Whether it lingers for no time at all, so that closing it resets the connection.
+    /// Whether the socket's linger time is zero, so that closing it resets the connection.
     pub(super) fn aborts(&self) -> bool {
         let value = self.0.get(&(SOL_SOCKET, SO_LINGER));
         value.is_some_and(|value| matches!(value[..], [on, _, _, _, 0, 0, 0, 0] if on != 0))
@@ -57,10 +57,14 @@ fn is_passed_on(call: &Call) -> bool {
 
 impl Network {
     pub(crate) fn setsockopt(&mut self, call: &Call, on: &Descriptor) -> Answer {
-        let Some(index) = self.index(on).filter(|_| !is_passed_on(call)) else {
+        if is_passed_on(call) {
+            return Ok(Reply::Kernel);
+        }
+        let Some(index) = self.index(on) else {
             return Ok(Reply::Kernel);
         };
-        let (socket, option) = (&mut self.sockets[index], (call.int(1), call.int(2)));
+        let socket = &mut self.sockets[index];
+        let option = (call.int(1), call.int(2));
         if option == (IPPROTO_IPV6, IPV6_V6ONLY) && socket.is_v6 && socket.local.is_some() {
             return Err(Errno::INVAL);
         }
@@ -78,20 +82,24 @@ impl Network {
         call: &Call,
         on: &Descriptor,
     ) -> Answer {
-        let Some(index) = self.index(on).filter(|_| !is_passed_on(call)) else {
+        if is_passed_on(call) {
+            return Ok(Reply::Kernel);
+        }
+        let Some(index) = self.index(on) else {
             return Ok(Reply::Kernel);
         };
         let room = usize::try_from(call.thread.int(call.args[4])?).map_err(|_| Errno::INVAL)?;
-        let (socket, option) = (&self.sockets[index], (call.int(1), call.int(2)));
+        let socket = &self.sockets[index];
+        let option = (call.int(1), call.int(2));
         let int = |value: i32| value.to_ne_bytes().to_vec();
         let mut value = match (socket.options.0.get(&option), option) {
             (_, (SOL_SOCKET, SO_ERROR)) => {
-                self.look_at(index, on)?;
+                self.poll_socket(index, on)?;
                 int(self.take_error(index, on).map_or(0, Errno::raw_os_error))
             }
             (_, (IPPROTO_TCP, libc::TCP_INFO)) => {
-                machine.journal.differs(Difference::TcpInfo);
-                let events = self.look_at(index, on)?;
+                machine.journal.note_difference(Difference::TcpInfo);
+                let events = self.poll_socket(index, on)?;
                 tcp_info(self.state(index, events))
             }
             (Some(value), _) => value.clone(),
@@ -123,7 +131,7 @@ impl Network {
     }
 }
 
-/// With the numbers of include/net/tcp_states.h.
+/// The state of a TCP socket, numbered as in include/net/tcp_states.h.
 #[derive(Clone, Copy)]
 enum State {
     Established = 1,

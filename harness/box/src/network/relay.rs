@@ -39,30 +39,31 @@ pub(super) struct Relay {
     entrance: OwnedFd,
     /// Tells which ends have something new to read.
     epoll: OwnedFd,
-    /// By the indexes of their sockets.
+    /// The ends, by the indexes of their sockets.
     ends: BTreeMap<usize, End>,
     /// The ends with a queue, or with bytes that they had no room for.
     busy: BTreeSet<usize>,
     buffer: Vec<u8>,
 }
 
+/// The supervisor's socket that faces one program of a relayed connection.
 struct End {
     file: Rc<Descriptor>,
-    /// The link of the bytes that it reads.
+    /// The link over which this end forwards the bytes that it reads.
     route: Route,
-    /// Whether its program opened the connection.
+    /// Whether this end's program opened the connection.
     is_client: bool,
-    /// None if the connection was attempted during a cut.
+    /// The index of the opposite end. `None` if the connection was attempted during a cut.
     other: Option<usize>,
-    queue: VecDeque<(Departure, Load)>,
+    queue: VecDeque<(Departure, Segment)>,
     queued_bytes: usize,
-    /// Whether bytes may be waiting in its socket.
+    /// Whether bytes may be waiting in this end's socket.
     has_unread: bool,
-    /// Whether it has read the end of the stream.
+    /// Whether this end has read the end of the stream.
     is_shut: bool,
 }
 
-enum Load {
+enum Segment {
     Bytes(Vec<u8>),
     Shutdown,
     Close,
@@ -94,18 +95,19 @@ impl Relay {
     }
 
     /// The ends that have something new, each with whether its program has stopped sending.
-    fn news(&self) -> Result<BTreeMap<usize, bool>> {
-        let (mut news, mut room) = (BTreeMap::new(), [MaybeUninit::uninit(); EVENTS_MAX]);
+    fn readable_ends(&self) -> Result<BTreeMap<usize, bool>> {
+        let mut readable_ends = BTreeMap::new();
+        let mut room = [MaybeUninit::uninit(); EVENTS_MAX];
         while !self.ends.is_empty() {
             let (events, rest) = epoll::wait(&self.epoll, &mut room, Some(&Timespec::default()))?;
             for epoll::Event { flags, data } in events.iter().copied() {
-                news.insert(size(data.u64()), flags != epoll::EventFlags::IN);
+                readable_ends.insert(size(data.u64()), flags != epoll::EventFlags::IN);
             }
             if !rest.is_empty() {
                 break;
             }
         }
-        Ok(news)
+        Ok(readable_ends)
     }
 }
 
@@ -128,22 +130,25 @@ impl Network {
     /// Connects the socket with this index to a `server` on another host.
     pub(super) fn connect_by_relay(
         &mut self,
-        (on, index): (&Descriptor, usize),
-        [client, server]: [SocketAddr; 2],
+        on: &Descriptor,
+        index: usize,
+        client: SocketAddr,
+        server: SocketAddr,
         to: Host,
         chance: impl FnMut() -> u64,
     ) -> Result<()> {
         let from = self.sockets[index].host;
         self.links.note_use((from, to));
-        let (mut far, near) = (None, self.sockets.len());
+        // The end at index `near` faces the client, and the one at `near + 1` faces the server.
+        // During a cut, only the first is made.
+        let mut far = None;
+        let near = self.sockets.len();
         if !self.links.is_severed((from, to)) {
             let file = Rc::new(Descriptor::of(stream_socket()?)?);
             self.sockets.extend([Socket::on(to), Socket::on(from)]);
             let dialled = self.sockets[near + 1].take_name(&file, near + 1);
             dialled
-                .and_then(|()| {
-                    self.connect_directly((&file, near + 1), [client, server], to, chance)
-                })
+                .and_then(|()| self.connect_directly(&file, near + 1, client, server, to, chance))
                 .inspect_err(|_| self.sockets.truncate(near))?;
             far = Some(file);
         } else {
@@ -151,8 +156,10 @@ impl Network {
         }
         net::connect(on, &entrance_name()?)?;
         let file = Rc::new(Descriptor::of(net::accept(&self.relay.entrance)?)?);
-        (self.sockets[near].local, self.sockets[near].peer) = (Some(server), Some(index));
-        (self.sockets[index].local, self.sockets[index].peer) = (Some(client), Some(near));
+        self.sockets[near].local = Some(server);
+        self.sockets[near].peer = Some(index);
+        self.sockets[index].local = Some(client);
+        self.sockets[index].peer = Some(near);
         self.hold(&file, near)?;
         let other = far.as_ref().map(|_| near + 1);
         self.relay
@@ -174,7 +181,7 @@ impl Network {
     }
 
     /// Resets the connections that were attempted during a cut that is now over.
-    pub(super) fn reset_the_stranded(&mut self) {
+    pub(super) fn reset_attempts_during_cuts(&mut self) {
         let is_free = |end: &End| end.other.is_none() && !self.links.is_severed(end.route);
         let free = self.relay.ends.iter().filter(|(_, end)| is_free(end));
         for index in Vec::from_iter(free.map(|(index, _)| *index)) {
@@ -196,7 +203,7 @@ impl Network {
         is_queued
     }
 
-    /// Bytes go into the socket that leads to the end with this index, if it is one.
+    /// If `index` is an end of the relay, notes that bytes are about to arrive in its socket.
     pub(super) fn expect_unread(&mut self, index: usize) {
         if let Some(end) = self.relay.ends.get_mut(&index) {
             end.has_unread = true;
@@ -207,18 +214,21 @@ impl Network {
         if let Some(end) = self.relay.ends.get_mut(&index) {
             let departure = self.links.depart(end.route, &bytes, now);
             end.queued_bytes += bytes.len();
-            end.queue.push_back((departure, Load::Bytes(bytes)));
+            end.queue.push_back((departure, Segment::Bytes(bytes)));
             self.relay.busy.insert(index);
         }
     }
 
     /// Takes in what programs have sent, and delivers what is due. Returns when more will be due.
     pub(super) fn carry_connections(&mut self, now: u64) -> Result<u64> {
-        for (index, has_stopped) in self.relay.news()? {
-            self.take_in(index, has_stopped, now)?;
+        for (index, has_stopped) in self.relay.readable_ends()? {
+            self.read_into_queue(index, has_stopped, now)?;
         }
         // The oldest go first, so that connections share a throttled link.
-        let first = |index: &usize| Some((self.relay.ends.get(index)?.queue.front()?.0.at, *index));
+        let first = |index: &usize| {
+            let (departure, _) = self.relay.ends.get(index)?.queue.front()?;
+            Some((departure.at, *index))
+        };
         let busy = BTreeSet::from_iter(self.relay.busy.iter().filter_map(first));
         let mut next = NEVER;
         for (_, index) in busy {
@@ -227,7 +237,7 @@ impl Network {
                 continue;
             };
             if end.has_unread && end.queued_bytes < QUEUE_BYTES {
-                self.take_in(index, true, now)?;
+                self.read_into_queue(index, true, now)?;
                 next = now;
             } else if end.queue.is_empty() {
                 self.relay.busy.remove(&index);
@@ -237,7 +247,7 @@ impl Network {
     }
 
     /// Reads into an end's queue. A short read has emptied the socket, unless its stream `may_end`.
-    fn take_in(&mut self, index: usize, may_end: bool, now: u64) -> Result<()> {
+    fn read_into_queue(&mut self, index: usize, may_end: bool, now: u64) -> Result<()> {
         while let Some(end) = self.relay.ends.get_mut(&index) {
             end.has_unread = end.queued_bytes >= QUEUE_BYTES;
             if end.has_unread {
@@ -247,7 +257,7 @@ impl Network {
             let length = match net::recv(&end.file, &mut *buffer, RecvFlags::DONTWAIT) {
                 Err(Errno::AGAIN) => break,
                 Ok((length @ 1.., _)) => length,
-                read => return self.take_in_the_end(index, read.is_err(), now),
+                read => return self.queue_end_of_stream(index, read.is_err(), now),
             };
             let bytes = buffer[..length].to_vec();
             self.queue(index, bytes, now);
@@ -258,18 +268,23 @@ impl Network {
         Ok(())
     }
 
-    fn take_in_the_end(&mut self, index: usize, has_failed: bool, now: u64) -> Result<()> {
+    /// Queues the reset, close or shutdown that has ended a program's stream.
+    fn queue_end_of_stream(&mut self, index: usize, has_failed: bool, now: u64) -> Result<()> {
         let file = Rc::clone(&self.relay.ends.get(&index).ok_or(Errno::BADF)?.file);
-        let events = self.look_at(index, &file)?;
+        let events = self.poll_socket(index, &file)?;
         let end = self.relay.ends.get_mut(&index).ok_or(Errno::BADF)?;
-        let load = match std::mem::replace(&mut end.is_shut, true) {
-            _ if has_failed || self.sockets[index].is_reset => Load::Reset,
-            _ if events.contains(PollFlags::HUP) => Load::Close,
-            true => return Ok(()),
-            false => Load::Shutdown,
+        let was_shut = std::mem::replace(&mut end.is_shut, true);
+        let segment = if has_failed || self.sockets[index].is_reset {
+            Segment::Reset
+        } else if events.contains(PollFlags::HUP) {
+            Segment::Close
+        } else if was_shut {
+            return Ok(());
+        } else {
+            Segment::Shutdown
         };
         let departure = self.links.depart(end.route, &[], now);
-        end.queue.push_back((departure, load));
+        end.queue.push_back((departure, segment));
         self.relay.busy.insert(index);
         Ok(())
     }
@@ -277,16 +292,17 @@ impl Network {
     /// Has the other end write as much of an end's queue as is due. Returns when to go on.
     fn deliver(&mut self, index: usize, now: u64) -> u64 {
         let other = self.relay.ends.get(&index).and_then(|end| end.other);
-        let out = other.and_then(|it| Some((it, Rc::clone(&self.relay.ends.get(&it)?.file))));
+        let out =
+            other.and_then(|other| Some((other, Rc::clone(&self.relay.ends.get(&other)?.file))));
         while let Some(((other, out), end)) = out.as_ref().zip(self.relay.ends.get_mut(&index))
-            && let Some((departure, load)) = end.queue.front_mut()
+            && let Some((departure, segment)) = end.queue.front_mut()
         {
             let due = self.links.due(departure);
-            match load {
+            match segment {
                 _ if due > now => return due,
-                Load::Bytes(bytes) => {
+                Segment::Bytes(bytes) => {
                     let offered = bytes.len().min(self.links.room(end.route));
-                    // The close of a receiver that is gone is on its way back.
+                    // Bytes for a closed receiver are dropped. Its close will reach the sender.
                     let taken = buffer::send(out, &bytes[..offered]).unwrap_or(offered);
                     if taken == 0 {
                         return now + RETRY;
@@ -298,12 +314,12 @@ impl Network {
                         continue;
                     }
                 }
-                Load::Shutdown => {
+                Segment::Shutdown => {
                     self.sockets[*other].shut_write = true;
                     let _ = net::shutdown(out, Shutdown::Write);
                 }
-                Load::Close | Load::Reset => {
-                    let is_reset = matches!(load, Load::Reset);
+                Segment::Close | Segment::Reset => {
+                    let is_reset = matches!(segment, Segment::Reset);
                     self.hang_up(index, is_reset);
                     break;
                 }

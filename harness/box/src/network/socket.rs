@@ -23,11 +23,11 @@ pub(super) struct Socket {
     pub(super) is_listening: bool,
     /// Whether the Unix socket is bound to its [`name`].
     pub(super) is_named: bool,
-    /// Whether its program has shut it down for reading.
+    /// Whether the program has shut the socket down for reading.
     pub(super) shut_read: bool,
-    /// The same for writing.
+    /// Whether the program has shut the socket down for writing.
     pub(super) shut_write: bool,
-    /// Whether its connection is known to be reset.
+    /// Whether the connection is known to be reset.
     pub(super) is_reset: bool,
     /// The error of that reset, until a call has returned it.
     pub(super) error: Option<Errno>,
@@ -48,7 +48,7 @@ impl Socket {
         self.is_v6 && self.options.is_on(libc::IPPROTO_IPV6, libc::IPV6_V6ONLY)
     }
 
-    /// Whether it is bound to this address, or to a wildcard that includes it.
+    /// Whether the socket is bound to this address, or to a wildcard that includes it.
     pub(super) fn covers(&self, ip: IpAddr) -> bool {
         match self.local.map(|local| local.ip()) {
             Some(IpAddr::V4(own)) if own.is_unspecified() => ip.is_ipv4(),
@@ -67,7 +67,8 @@ impl Socket {
     }
 }
 
-/// Clients reach a listener by this name, and it tells the accepting side which client it has.
+/// The abstract name of the Unix socket with this index. Clients connect to a listener's name, and
+/// a client's name identifies it to the accepting side.
 pub(super) fn name(index: usize) -> Result<SocketAddrUnix> {
     SocketAddrUnix::new_abstract_name(format!("inet {index}").as_bytes())
 }
@@ -78,9 +79,10 @@ pub(super) fn is_closed(index: usize, socket: &Socket) -> Result<bool> {
         return Ok(false);
     }
     // Each type of socket has names of its own.
-    let kind = match socket.is_udp {
-        true => SocketType::DGRAM,
-        false => SocketType::STREAM,
+    let kind = if socket.is_udp {
+        SocketType::DGRAM
+    } else {
+        SocketType::STREAM
     };
     let probe = net::socket(AddressFamily::UNIX, kind, None)?;
     Ok(net::bind(&probe, &name(index)?).is_ok())
@@ -89,7 +91,9 @@ pub(super) fn is_closed(index: usize, socket: &Socket) -> Result<bool> {
 /// The index in a [`name`].
 pub(super) fn index_in(name: SocketAddrAny) -> Result<usize> {
     let name = SocketAddrUnix::try_from(name)?;
-    let text = name.abstract_name().and_then(|it| str::from_utf8(it).ok());
-    let index = text.and_then(|it| it.strip_prefix("inet ")?.parse().ok());
+    let text = name
+        .abstract_name()
+        .and_then(|bytes| str::from_utf8(bytes).ok());
+    let index = text.and_then(|text| text.strip_prefix("inet ")?.parse().ok());
     index.ok_or(Errno::INVAL)
 }

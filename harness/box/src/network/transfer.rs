@@ -12,7 +12,7 @@ use crate::machine::Machine;
 use crate::machine::call::{Answer, Call, Reply};
 use crate::machine::descriptor::Descriptor;
 use crate::machine::journal::Difference;
-use crate::waiting::streams::{self, flags, may_block, wait_for};
+use crate::waiting::streams::{self, Outgoing, flags, may_block, wait_for};
 
 impl Network {
     /// The `read` and `recv` families.
@@ -28,7 +28,7 @@ impl Network {
         self.sockets[index].file = Rc::downgrade(&from);
         let peer = self.sockets[index].peer.ok_or(Errno::NOTCONN)?;
         if self.sockets[peer].file.strong_count() == 0 {
-            self.look_at(index, &from)?;
+            self.poll_socket(index, &from)?;
         }
         let socket = &self.sockets[index];
         if socket.error.is_some() && ioctl_fionread(&from)? == 0 {
@@ -57,7 +57,10 @@ impl Network {
         call: &mut Call,
         to: Rc<Descriptor>,
     ) -> Answer {
-        let Some(index) = self.tcp(&to).filter(|_| flags(call) & libc::MSG_OOB == 0) else {
+        if flags(call) & libc::MSG_OOB != 0 {
+            return streams::write(machine, call, to);
+        }
+        let Some(index) = self.tcp(&to) else {
             return streams::write(machine, call, to);
         };
         let Some(peer) = self.sockets[index].peer else {
@@ -66,14 +69,14 @@ impl Network {
                 _ => Err(Errno::OPNOTSUPP),
             };
         };
-        let (bytes, total) = streams::outgoing(machine, call)?;
+        let Outgoing { bytes, total } = streams::outgoing(machine, call)?;
         self.sockets[index].file = Rc::downgrade(&to);
         let is_whole = bytes.len() == total && !self.sockets[index].shut_write;
         if is_whole && self.queue_at_once(peer, &bytes, machine.moment) {
             return Reply::count(total);
         }
         self.expect_unread(peer);
-        if !call.has_waited && self.count_send(machine, &to, [index, peer], total)? {
+        if !call.has_waited && self.count_send(machine, &to, index, peer, total)? {
             let has_address = call.number == SYS_sendto && call.args[4] != 0;
             if !has_address && call.number != SYS_sendmsg {
                 return Ok(Reply::Kernel);
@@ -81,7 +84,7 @@ impl Network {
         }
         let sent = match buffer::send(&to, &bytes) {
             Err(_) if call.progress > 0 => return Reply::count(call.progress),
-            Err(Errno::PIPE) => return self.send_in_vain(machine, call, &to, index, total),
+            Err(Errno::PIPE) => return self.send_to_closed_peer(machine, call, &to, index, total),
             sent => sent?,
         };
         call.progress += sent;
@@ -90,7 +93,7 @@ impl Network {
             self.sockets[index].burst.is_crowded = true;
         }
         if sent < bytes.len() {
-            machine.journal.differs(Difference::FullSocket);
+            machine.journal.note_difference(Difference::FullSocket);
         }
         match call.progress {
             done if done == total => Reply::count(done),
@@ -106,20 +109,26 @@ impl Network {
         &mut self,
         machine: &mut Machine,
         to: &Descriptor,
-        [index, peer]: [usize; 2],
+        index: usize,
+        peer: usize,
         length: usize,
     ) -> Result<bool> {
         let is_shut = self.sockets[index].shut_write || self.sockets[peer].shut_read;
-        let receiver = self.sockets[peer].file.upgrade().filter(|_| !is_shut);
+        let receiver = if is_shut {
+            None
+        } else {
+            self.sockets[peer].file.upgrade()
+        };
         let burst = &mut self.sockets[index].burst;
         if burst.is_over() && burst.renew(to, receiver.as_deref())? {
-            machine.journal.differs(Difference::FullSocket);
+            machine.journal.note_difference(Difference::FullSocket);
         }
         Ok(burst.add(length) && receiver.is_some())
     }
 
-    /// The Unix socket refuses the bytes. TCP does not know yet that its peer has closed.
-    fn send_in_vain(
+    /// Handles a send that the Unix socket refused with `EPIPE`. TCP would not know yet that the
+    /// peer has closed, so the first such send succeeds and its bytes are dropped.
+    fn send_to_closed_peer(
         &mut self,
         machine: &mut Machine,
         call: &Call,
@@ -128,28 +137,32 @@ impl Network {
         length: usize,
     ) -> Answer {
         let events = self.check_sendable(call, to, index)?;
-        match events.contains(PollFlags::HUP) {
-            _ if length == 0 => {}
-            true => self.provoke_reset(index, to)?,
-            false => machine.journal.differs(Difference::ShutForReading),
+        if length == 0 {
+            return Reply::DONE;
+        }
+        if events.contains(PollFlags::HUP) {
+            self.provoke_reset(index, to)?;
+        } else {
+            machine.journal.note_difference(Difference::ShutForReading);
         }
         Reply::count(length.min(BUFFER_BYTES))
     }
 
     /// Fails as a send does on a socket that is reset or shut. Returns the kernel's events.
     fn check_sendable(&mut self, call: &Call, to: &Descriptor, index: usize) -> Result<PollFlags> {
-        let events = self.look_at(index, to)?;
+        let events = self.poll_socket(index, to)?;
         if self.take_error(index, to) == Some(Errno::CONNRESET) {
             return Err(Errno::CONNRESET);
         }
         let socket = &self.sockets[index];
-        match socket.is_reset || socket.shut_write {
-            true => broken_pipe(call),
-            false => Ok(events),
+        if socket.is_reset || socket.shut_write {
+            broken_pipe(call)
+        } else {
+            Ok(events)
         }
     }
 
-    /// Before `sendfile` and `sendmmsg`, which the kernel carries out.
+    /// Updates and checks a socket's state before the kernel executes `sendfile` or `sendmmsg`.
     pub(crate) fn prepare_send(
         &mut self,
         machine: &mut Machine,
@@ -167,7 +180,7 @@ impl Network {
             .check_sendable(call, to, index)?
             .contains(PollFlags::HUP)
         {
-            machine.journal.differs(Difference::EarlyBrokenPipe);
+            machine.journal.note_difference(Difference::EarlyBrokenPipe);
         }
         Ok(())
     }
