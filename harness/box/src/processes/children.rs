@@ -51,9 +51,10 @@ pub(crate) fn wait(machine: &mut Machine, call: &mut Call) -> Answer {
         }
         let alive = children
             .iter()
-            .filter(|it| machine.processes.contains_key(it));
+            .filter(|child| machine.processes.contains_key(child));
         let alive = alive.count();
         let wants_exits = call.number == libc::SYS_wait4 || options & libc::WEXITED != 0;
+        // The kernel would block unless a child has ended and the call asks for exits.
         if may_wait && alive > 0 && (alive == children.len() || !wants_exits) {
             return Ok(Reply::Wait(Wait::on(Cause::Children)));
         }
@@ -64,7 +65,7 @@ pub(crate) fn wait(machine: &mut Machine, call: &mut Call) -> Answer {
     Ok(Reply::Value(result))
 }
 
-/// `WSTOPPED` and `WUNTRACED` are the same bit.
+/// The wait option that asks for this change. `WSTOPPED` and `WUNTRACED` are the same bit.
 fn option_for(change: Change) -> i32 {
     match change {
         Change::Stopped => libc::WSTOPPED,
@@ -72,7 +73,7 @@ fn option_for(change: Change) -> i32 {
     }
 }
 
-/// Answers with a stop or a continuation, of which the kernel has not heard.
+/// Answers a wait with a child's stop or continuation. The box emulates both, so the kernel cannot.
 fn report(call: &Call, child: Tracee, change: Change) -> Answer {
     let (status, code, signal) = match change {
         Change::Stopped => (
@@ -106,9 +107,9 @@ fn report(call: &Call, child: Tracee, change: Change) -> Answer {
 /// A process has stopped or continued. Its parent can wait for that, and gets `SIGCHLD`.
 pub(super) fn tell_parent(machine: &mut Machine, child: Tracee, change: Change) -> Result<()> {
     machine.process(child)?.change = Some(change);
-    let parent = child.stat_field(4).and_then(|it| it.parse().ok());
+    let parent = child.stat_field(4).and_then(|field| field.parse().ok());
     let parent = Tracee(parent.ok_or(Errno::SRCH)?);
-    machine.wake_all(|it, cause| it.process == parent && matches!(cause, Cause::Children));
+    machine.wake_all(|thread, cause| thread.process == parent && matches!(cause, Cause::Children));
     if !machine.process(parent)?.ignores_stops {
         parent.kill(libc::SIGCHLD)?;
         machine.signalled(parent);
@@ -116,7 +117,8 @@ pub(super) fn tell_parent(machine: &mut Machine, child: Tracee, change: Change) 
     Ok(())
 }
 
-/// `rt_sigaction` for `SIGCHLD`. The kernel tells no other process its flags.
+/// Records `SA_NOCLDSTOP` from an `rt_sigaction` for `SIGCHLD`. The supervisor cannot ask the
+/// kernel for it later.
 pub(crate) fn sigaction(machine: &mut Machine, call: &Call) -> Answer {
     if call.args[1] != 0 {
         let [_handler, flags] = call.thread.words(call.args[1])?;
@@ -148,13 +150,16 @@ fn wanted(machine: &mut Machine, call: &Call) -> Result<Wanted> {
 
 /// The children of a process, also those that have ended and are not yet waited for.
 fn children(machine: &Machine, parent: Tracee) -> BTreeSet<Tracee> {
-    let threads = machine.threads.iter().filter(|it| it.1.process == parent);
+    let threads = machine
+        .threads
+        .iter()
+        .filter(|(_, thread)| thread.process == parent);
     let lists: Vec<_> = threads
-        .map(|(it, _)| it.proc(&format!("task/{}/children", it.0)))
+        .map(|(thread, _)| thread.proc(&format!("task/{}/children", thread.0)))
         .collect();
     let numbers = lists.iter().flat_map(|list| list.split_whitespace());
     numbers
-        .filter_map(|it| it.parse().ok().map(Tracee))
+        .filter_map(|number| number.parse().ok().map(Tracee))
         .collect()
 }
 

@@ -6,7 +6,8 @@ use crate::machine::call::{Answer, Call, Reply};
 
 /// `dup`, `dup2`, `dup3`, and `fcntl` with `F_DUPFD` or `F_DUPFD_CLOEXEC`.
 pub(crate) fn duplicate(machine: &mut Machine, call: &mut Call) -> Answer {
-    let (original, process) = (call.int(0), machine.process(call.process)?);
+    let original = call.int(0);
+    let process = machine.process(call.process)?;
     if matches!(call.number, libc::SYS_dup2 | libc::SYS_dup3) && call.int(1) != original {
         process.close(&(call.int(1)..=call.int(1)));
     }

@@ -6,7 +6,7 @@ use crate::kernel::page::ADDRESS;
 use crate::kernel::tracee::{Stop, Tracee};
 use crate::kernel::{WORD_BYTES, register};
 use crate::machine::Machine;
-use crate::machine::call::pass;
+use crate::machine::call::set_arguments;
 
 /// The instruction `syscall`.
 const SYSCALL: u64 = 0x050f;
@@ -17,15 +17,16 @@ const RANDOM_BYTES: usize = 16;
 
 /// Gives the process the box's clock and its first random bytes.
 pub(crate) fn prepare(machine: &mut Machine, process: Tracee) -> Result<()> {
-    // To the end of `execve`: before that, the kernel still changes the registers.
+    // Run to the end of `execve` first, because the kernel changes the registers until then.
     let mut postponed = Vec::new();
     step(machine, process, &mut postponed)?;
     let start = process.registers()?;
+    // Replace the first instruction for a moment, so that the process attaches the shared page.
     let [code] = process.words(start.rip)?;
     process.poke(start.rip, SYSCALL)?;
     let mut attach = start;
     attach.rax = register(libc::SYS_shmat);
-    pass(
+    set_arguments(
         &mut attach,
         &[register(machine.clock.page.id), ADDRESS, SHM_EXEC],
     );
@@ -43,7 +44,8 @@ pub(crate) fn prepare(machine: &mut Machine, process: Tracee) -> Result<()> {
         .try_for_each(|signal| process.kill(signal))
 }
 
-/// Lets the process go to the next entry or exit of a call. Signals on the way are for the program.
+/// Runs the process to the next entry or exit of a call. Signals that arrive meanwhile are added to
+/// `postponed`.
 fn step(machine: &mut Machine, process: Tracee, postponed: &mut Vec<i32>) -> Result<()> {
     loop {
         process.step()?;
@@ -57,7 +59,8 @@ fn step(machine: &mut Machine, process: Tracee, postponed: &mut Vec<i32>) -> Res
     }
 }
 
-/// The stack holds the number of arguments, two lists that end with null, and then the vector.
+/// Points the auxiliary vector to the box's vDSO, and replaces its random bytes. The stack holds
+/// the number of arguments, two lists that end with null, and then the vector.
 fn rewrite_auxiliary_vector(machine: &mut Machine, process: Tracee, stack: u64) -> Result<()> {
     let [arguments] = process.words(stack)?;
     let mut at = stack + WORD_BYTES * (arguments + 2);

@@ -21,11 +21,13 @@ const RDTSCP: &[u8] = &[0x0f, 0x01, 0xf9];
 /// The size of each field of a `struct utsname`.
 const UNAME_FIELD_BYTES: usize = 65;
 
-/// The calls that tell the time, for programs that pass the vDSO by.
+/// The calls that tell the time, for programs that bypass the vDSO.
 pub(crate) fn time(machine: &mut Machine, call: &Call) -> Answer {
-    let (day, now) = (machine.process(call.process)?.day, machine.clock.read());
+    let day = machine.process(call.process)?.day;
+    let now = machine.clock.read();
     let of_day = day.reading(libc::CLOCK_REALTIME, now);
-    let ([first, second, ..], [of_process, of_thread]) = (call.args, machine.clock.busy());
+    let [first, second, ..] = call.args;
+    let [of_process, of_thread] = machine.clock.busy();
     let put = |address, words: &[u64], result: u64| {
         call.thread.put(address, words)?;
         Ok(Reply::Value(result.cast_signed()))
@@ -60,13 +62,20 @@ pub(crate) fn time(machine: &mut Machine, call: &Call) -> Answer {
 /// Reads a clock from `clock_getcpuclockid` or `pthread_getcpuclockid`. It holds the complement of
 /// its owner's number above three bits, of which the highest marks a thread.
 fn processor_time(machine: &Machine, call: &Call, clock: i32) -> Option<u64> {
-    let (owner, [of_process, of_thread]) = (Tracee(!(clock >> 3)), machine.clock.busy());
-    match clock & 4 != 0 {
-        true if owner.0 == 0 || owner == call.thread => Some(of_thread),
-        true => machine.threads.get(&owner).map(|it| it.busy),
-        false if owner.0 == 0 || owner == call.process => Some(of_process),
-        false => machine.processes.get(&owner).map(|it| it.busy),
+    let owner = Tracee(!(clock >> 3));
+    let [of_process, of_thread] = machine.clock.busy();
+    let is_own = owner == Tracee(0);
+    let is_thread_clock = clock & 4 != 0;
+    if is_thread_clock {
+        if is_own || owner == call.thread {
+            return Some(of_thread);
+        }
+        return machine.threads.get(&owner).map(|thread| thread.busy);
     }
+    if is_own || owner == call.process {
+        return Some(of_process);
+    }
+    machine.processes.get(&owner).map(|process| process.busy)
 }
 
 /// Answers `rdtsc` or `rdtscp`, if that is what the thread has faulted on.
@@ -83,11 +92,12 @@ pub(crate) fn count_cycles(machine: &Machine, thread: Tracee) -> Result<bool> {
         return Ok(false);
     }
     let cycles = machine.clock.read();
-    (registers.rax, registers.rdx) = (cycles & u64::from(u32::MAX), cycles >> u32::BITS);
+    registers.rax = cycles & u64::from(u32::MAX);
+    registers.rdx = cycles >> u32::BITS;
     thread.set_registers(&registers).map(|()| true)
 }
 
-/// The harness asks to skew the time of day of a node.
+/// Skews the time of day of a process and its descendants, and answers with their number.
 pub(crate) fn skew(machine: &mut Machine, process: Tracee, jump_ms: i64, drift_ppm: i64) -> Answer {
     let day = Day {
         jump_ms,
@@ -122,7 +132,8 @@ pub(crate) fn uname(call: &Call) -> Answer {
 
 pub(crate) fn sysinfo(machine: &Machine, call: &Call) -> Answer {
     // The uptime, three loads, all and free memory; at the end one process and the unit, a byte.
-    let (uptime, memory) = (machine.clock.now() / SECOND, MEMORY_BYTES);
+    let uptime = machine.clock.now() / SECOND;
+    let memory = MEMORY_BYTES;
     let info = [uptime, 0, 0, 0, memory, memory, 0, 0, 0, 0, 1, 0, 0, 1];
     call.thread.put(call.args[0], &info).and(Reply::DONE)
 }

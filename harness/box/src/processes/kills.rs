@@ -27,14 +27,14 @@ pub(crate) fn kill(machine: &mut Machine, call: &mut Call) -> Answer {
     }
     for process in receivers {
         match signal {
-            // One after the other, so that their sockets close in order.
-            SIGKILL if process.kill(SIGKILL).is_ok() => machine.bury(),
+            // Each process is reaped before the next is killed, so that sockets close in order.
+            SIGKILL if process.kill(SIGKILL).is_ok() => machine.reap(),
             SIGKILL => {}
             SIGSTOP => stop(machine, process, true),
-            SIGCONT => go_on(machine, process),
+            SIGCONT => resume(machine, process),
             libc::SIGTSTP | libc::SIGTTIN | libc::SIGTTOU => {
                 if Signals::of(process).has_default_action(signal) {
-                    machine.journal.differs(Difference::TerminalStop);
+                    machine.journal.note_difference(Difference::TerminalStop);
                 }
                 machine.signalled(process);
             }
@@ -46,16 +46,17 @@ pub(crate) fn kill(machine: &mut Machine, call: &mut Call) -> Answer {
 
 fn stop(machine: &mut Machine, process: Tracee, is_stopped: bool) {
     if machine.set_stopped(process, is_stopped) {
-        let change = match is_stopped {
-            true => Change::Stopped,
-            false => Change::Continued,
+        let change = if is_stopped {
+            Change::Stopped
+        } else {
+            Change::Continued
         };
-        // The parent of an orphan is the supervisor.
+        // This fails for an orphan, whose parent is the supervisor.
         let _ = tell_parent(machine, process, change);
     }
 }
 
-fn go_on(machine: &mut Machine, process: Tracee) {
+fn resume(machine: &mut Machine, process: Tracee) {
     stop(machine, process, false);
     if Signals::of(process).caught & set_of(SIGCONT) != 0 && process.kill(SIGCONT).is_ok() {
         machine.signalled(process);
@@ -70,15 +71,22 @@ fn receivers(machine: &mut Machine, call: &Call) -> Result<Vec<Tracee>> {
         _ => Some(call.int(0)).filter(|target| *target > 0),
     };
     let all = machine.processes.keys().copied();
-    let members = |group| all.clone().filter(|it| group_of(*it) == group).collect();
+    let members = |group| {
+        all.clone()
+            .filter(|process| group_of(*process) == group)
+            .collect()
+    };
     Ok(match target {
         None => Vec::new(),
-        Some(-1) => all.filter(|it| *it != call.process).collect(),
+        Some(-1) => all.filter(|process| *process != call.process).collect(),
         Some(0) => members(group_of(call.process)),
         Some(group @ ..0) => members(Some(group.saturating_neg())),
-        Some(one) => {
-            let owner = machine.threads.get(&Tracee(one)).map(|it| it.process);
-            all.filter(|it| *it == owner.unwrap_or(Tracee(one)))
+        Some(id) => {
+            let owner = machine
+                .threads
+                .get(&Tracee(id))
+                .map(|thread| thread.process);
+            all.filter(|process| *process == owner.unwrap_or(Tracee(id)))
                 .collect()
         }
     })
