@@ -1,7 +1,7 @@
 //! The machine that programs in the box believe they run on.
 
 pub(crate) const HOST: &str = "box";
-/// Programs choose their system calls by it.
+/// The kernel release that programs see. They choose their system calls by it.
 pub(crate) const RELEASE: &str = "5.15.0";
 /// With one processor, runtimes would start fewer threads and skip locks.
 pub(crate) const PROCESSORS: u32 = 2;

@@ -12,7 +12,7 @@ use rustix::process::{Pid, PidfdFlags, PidfdGetfdFlags, pidfd_getfd, pidfd_open}
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 
 use super::refusal;
-use crate::kernel::setup::{forget_the_caller, fork, install_filter};
+use crate::kernel::setup::{fork, install_filter, reset_inherited_state};
 use crate::kernel::tracee::{Tracee, next_stop};
 use crate::terms::{INSIDE, Order, paths};
 
@@ -43,7 +43,8 @@ const GO_POLL: [(usize, u32); 5] = [
     (offset_of!(seccomp_data, args) + 4 * 8, 0),
 ];
 
-/// The first process, stopped. Calls that are not among the `free` ones stop it again.
+/// Starts the first process, and returns it stopped. It will stop at every call except the `free`
+/// ones.
 pub(crate) fn start(order: &Order, free: &[i64]) -> io::Result<Tracee> {
     let (mut gate, mut opener) = io::pipe()?;
     let Some(first) = fork()? else {
@@ -116,7 +117,7 @@ fn become_command(order: &Order, free: &[i64]) -> io::Error {
             .env_clear()
             .envs(&order.environment)
             .env(INSIDE, "1");
-        forget_the_caller()?;
+        reset_inherited_state()?;
         install_filter(&filter(free, order.lean))?;
         Ok(command)
     };

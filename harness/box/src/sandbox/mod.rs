@@ -15,10 +15,11 @@ use crate::kernel::setup;
 use crate::terms::Order;
 use facts::{HOST, USER};
 
-/// Leaves for new namespaces. Returns true in their first process, which finds them ready, and
-/// false in the caller once that process has ended.
+/// Enters new namespaces and forks. Returns true in the child, which is their first process, once
+/// they are set up. Returns false in the parent once the child has ended.
 pub(crate) fn enter(order: &Order) -> io::Result<bool> {
-    let (user, group) = (geteuid().as_raw(), getegid().as_raw());
+    let user = geteuid().as_raw();
+    let group = getegid().as_raw();
     let own = UnshareFlags::NEWUSER
         | UnshareFlags::NEWNS
         | UnshareFlags::NEWPID

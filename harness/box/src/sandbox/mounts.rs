@@ -19,9 +19,9 @@ use crate::terms::{Order, Project, paths};
 
 /// The folders whose content is the run's own.
 pub(crate) const OWN_FOLDERS: [&str; 5] = ["/box", "/dev", "/run", "/tmp", "/var/tmp"];
-/// For the supervisor's files.
-pub(crate) const SPARE: &str = "/box/.supervisor";
-/// For the folders that are kept in memory.
+/// The folder of the supervisor's own files.
+pub(crate) const SUPERVISOR_FOLDER: &str = "/box/.supervisor";
+/// The parent of the folders that are kept in memory.
 const KEPT: &str = "/box/.supervisor/kept";
 /// The machine's root while the box is built.
 const OLD: &str = "/.outside";
@@ -31,14 +31,14 @@ pub(super) fn build(order: &Order) -> io::Result<()> {
     let real = |path: &Path| {
         fs::canonicalize(path)
             .map(|path| outside(&path))
-            .map_err(at(path))
+            .map_err(error_at(path))
     };
     let folder = real(&order.folder)?;
     let program = order.program.as_deref().map(real).transpose()?;
     let source = order
         .project
         .as_ref()
-        .map(|it| real(&it.source))
+        .map(|project| real(&project.source))
         .transpose()?;
     change_root().map_err(|error| {
         let advice = "the virtual lab needs Linux 5.12, and in a container an unmasked /proc";
@@ -52,7 +52,7 @@ pub(super) fn build(order: &Order) -> io::Result<()> {
     for (name, number) in ["stdin", "stdout", "stderr"].into_iter().zip(0..) {
         symlink(format!("/proc/self/fd/{number}"), format!("/dev/{name}"))?;
     }
-    for own in ["/dev/shm", "/run", "/tmp", paths::HOME, SPARE] {
+    for own in ["/dev/shm", "/run", "/tmp", paths::HOME, SUPERVISOR_FOLDER] {
         fs::create_dir_all(own)?;
     }
     if Path::new("/var/tmp").is_dir() {
@@ -62,14 +62,14 @@ pub(super) fn build(order: &Order) -> io::Result<()> {
         replace(Path::new(path), text)?;
     }
     for path in order.shown.iter().filter(|path| outside(path).exists()) {
-        show(&outside(path), path)?;
+        bind_read_only(&outside(path), path)?;
     }
     if let Some(program) = program {
-        show(&program, Path::new(paths::PROGRAM))?;
+        bind_read_only(&program, Path::new(paths::PROGRAM))?;
     }
     fs::create_dir_all(paths::PROJECT)?;
     if let Some((project, source)) = order.project.as_ref().zip(source) {
-        lend(project, &source)?;
+        mount_project(project, &source)?;
     }
     bind(&folder, Path::new(paths::FOLDER))?;
     for (own, kept) in kept_in_memory(order) {
@@ -82,7 +82,7 @@ pub(super) fn build(order: &Order) -> io::Result<()> {
 }
 
 /// Writes what was kept in memory to the order's folder.
-pub(crate) fn put_away(order: &Order) -> io::Result<()> {
+pub(crate) fn save_memory_folders(order: &Order) -> io::Result<()> {
     kept_in_memory(order).try_for_each(|(own, kept)| {
         unmount(&own, UnmountFlags::DETACH)?;
         copy(&kept, &own)
@@ -96,7 +96,7 @@ pub(crate) fn remount(folder: &Path, bytes: u64, is_read_only: bool) -> rustix::
     mount_remount(kept(folder)?, flags, format!("size={bytes}"))
 }
 
-/// How much of such a folder is used.
+/// The bytes in use in a folder that is kept in memory.
 pub(crate) fn used_bytes(folder: &Path) -> rustix::io::Result<u64> {
     let disk = rustix::fs::statvfs(kept(folder)?)?;
     Ok((disk.f_blocks - disk.f_bfree) * disk.f_frsize)
@@ -110,7 +110,7 @@ fn kept(folder: &Path) -> rustix::io::Result<PathBuf> {
     Ok(Path::new(KEPT).join(below))
 }
 
-/// Where each such folder is seen, and where it is kept.
+/// For each in-memory folder, the path that programs use and the path of its tmpfs.
 fn kept_in_memory(order: &Order) -> impl Iterator<Item = (PathBuf, PathBuf)> {
     let places = |path| {
         (
@@ -121,10 +121,12 @@ fn kept_in_memory(order: &Order) -> impl Iterator<Item = (PathBuf, PathBuf)> {
     order.in_memory.iter().map(places)
 }
 
-/// Leaves the holes out: a preallocated log consists of little else.
+/// Copies a file without filling its holes. A preallocated log consists of little else.
 fn copy_file(from: &Path, to: &Path) -> io::Result<()> {
-    let (from, mut to) = (fs::File::open(from)?, fs::File::create(to)?);
-    let (seen, mut end) = (from.metadata()?, 0);
+    let from = fs::File::open(from)?;
+    let mut to = fs::File::create(to)?;
+    let seen = from.metadata()?;
+    let mut end = 0;
     to.set_permissions(seen.permissions())?;
     loop {
         let start = match seek(&from, SeekFrom::Data(end)) {
@@ -142,7 +144,8 @@ fn copy(from: &Path, to: &Path) -> io::Result<()> {
     fs::create_dir_all(to)?;
     for entry in fs::read_dir(from)? {
         let entry = entry?;
-        let (kind, to) = (entry.file_type()?, to.join(entry.file_name()));
+        let kind = entry.file_type()?;
+        let to = to.join(entry.file_name());
         if kind.is_dir() {
             copy(&entry.path(), &to)?;
         } else if kind.is_file() {
@@ -189,11 +192,12 @@ fn change_root() -> io::Result<()> {
 
 /// Shows the project under a layer in memory, so that no run sees what an earlier one wrote. Where
 /// the kernel refuses that, as for a folder with mounts in it, the project is read-only.
-fn lend(project: &Project, source: &Path) -> io::Result<()> {
+fn mount_project(project: &Project, source: &Path) -> io::Result<()> {
     let place = Path::new(paths::PROJECT).join(&project.place);
-    // The options of a mount cannot hold every path.
-    let [lower, upper, work] = ["lower", "upper", "work"].map(|it| format!("{SPARE}/{it}"));
-    show(source, Path::new(&lower))?;
+    // Mount options cannot express every path, so the layers get fixed ones.
+    let [lower, upper, work] =
+        ["lower", "upper", "work"].map(|name| format!("{SUPERVISOR_FOLDER}/{name}"));
+    bind_read_only(source, Path::new(&lower))?;
     for folder in [Path::new(&upper), Path::new(&work), &place] {
         fs::create_dir_all(folder)?;
     }
@@ -209,7 +213,7 @@ fn lend(project: &Project, source: &Path) -> io::Result<()> {
     )
     .is_err()
     {
-        show(source, &place)?;
+        bind_read_only(source, &place)?;
     }
     fs::create_dir_all(Path::new(paths::PROJECT).join(&project.start))
 }
@@ -220,9 +224,9 @@ fn replace(path: &Path, text: &str) -> io::Result<()> {
         fs::create_dir_all(path.parent().unwrap_or(path))?;
         return fs::write(path, text);
     }
-    // A link that leads into `/run` leads nowhere here, which is as good.
+    // A link into `/run` dangles in the box, so it needs no replacement.
     if path.is_file() {
-        let own = Path::new(SPARE).join(path.file_name().unwrap_or_default());
+        let own = Path::new(SUPERVISOR_FOLDER).join(path.file_name().unwrap_or_default());
         fs::write(&own, text)?;
         fs::File::open(&own)?.set_modified(std::time::UNIX_EPOCH)?;
         mount_bind(own, path)?;
@@ -230,19 +234,19 @@ fn replace(path: &Path, text: &str) -> io::Result<()> {
     Ok(())
 }
 
-fn show(source: &Path, place: &Path) -> io::Result<()> {
+fn bind_read_only(source: &Path, place: &Path) -> io::Result<()> {
     bind(source, place)?;
-    make_read_only(place).map_err(at(place))
+    make_read_only(place).map_err(error_at(place))
 }
 
 fn bind(source: &Path, place: &Path) -> io::Result<()> {
     if source.is_dir() {
-        fs::create_dir_all(place).map_err(at(place))?;
+        fs::create_dir_all(place).map_err(error_at(place))?;
     } else {
         fs::create_dir_all(place.parent().unwrap_or(place))?;
-        fs::File::create(place).map_err(at(place))?;
+        fs::File::create(place).map_err(error_at(place))?;
     }
-    mount_bind_recursive(source, place).map_err(at(place))
+    mount_bind_recursive(source, place).map_err(error_at(place))
 }
 
 fn in_memory(place: &Path) -> io::Result<()> {
@@ -255,10 +259,11 @@ fn in_memory(place: &Path) -> io::Result<()> {
     )?)
 }
 
+/// Where a path of the machine is found while the box is built.
 fn outside(path: &Path) -> PathBuf {
     Path::new(OLD).join(path.strip_prefix("/").unwrap_or(path))
 }
 
-fn at<E: Into<io::Error>>(path: &Path) -> impl FnOnce(E) -> io::Error {
+fn error_at<E: Into<io::Error>>(path: &Path) -> impl FnOnce(E) -> io::Error {
     move |error| io::Error::other(format!("{}: {}", path.display(), error.into()))
 }
