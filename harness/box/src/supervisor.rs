@@ -24,7 +24,7 @@ use crate::waiting::{self, timers};
 use survey::Survey;
 use watchdog::Watchdog;
 
-/// So many threads are named where all wait for ever.
+/// The message about a deadlock names at most this many threads.
 const NAMED_MAX: usize = 5;
 
 /// Process 1 of the box.
@@ -51,8 +51,9 @@ pub(crate) fn serve() -> io::Result<()> {
         survey: Survey::new(&order),
         watchdog: Watchdog::start(order.patience)?,
     };
-    // A switch between threads that differ in this writes a control register, which takes a tenth
-    // of a run's time in a virtual machine. Of the supervisor's threads only the watchdog needs it.
+    // Switching between threads that differ in whether `rdtsc` faults writes a control register,
+    // which takes a tenth of a run's time in a virtual machine. Of the supervisor's threads, only
+    // the watchdog needs `rdtsc`.
     setup::allow_counting_cycles(false)?;
     let ending = supervisor.run();
     setup::allow_counting_cycles(true)?;
@@ -66,7 +67,7 @@ pub(crate) fn serve() -> io::Result<()> {
         }
     }
     if ending != Ending::Interrupted && !order.survey {
-        sandbox::mounts::put_away(&order)?;
+        sandbox::mounts::save_memory_folders(&order)?;
     }
     let Machine { journal, clock, .. } = supervisor.machine;
     let Survey {
@@ -76,9 +77,10 @@ pub(crate) fn serve() -> io::Result<()> {
     Ok(())
 }
 
-/// Byte by byte: what follows the line is for the watchdog.
+/// Reads the first line of stdin without a buffer, because the watchdog reads what follows.
 fn first_line() -> io::Result<Vec<u8>> {
-    let (mut line, mut byte) = (Vec::new(), [0]);
+    let mut line = Vec::new();
+    let mut byte = [0];
     while rustix::io::read(io::stdin(), &mut byte)? == 1 && byte != *b"\n" {
         line.extend(byte);
     }
@@ -86,8 +88,10 @@ fn first_line() -> io::Result<Vec<u8>> {
 }
 
 impl Supervisor {
+    /// Takes the earliest of three events, again and again: a poll of the network and descriptors,
+    /// a thread's turn, or a timer's expiry. Ties go in that order.
     fn run(&mut self) -> io::Result<Ending> {
-        let mut next_look = NEVER;
+        let mut next_poll = NEVER;
         loop {
             if let Some(ending) = self.watchdog.ending() {
                 return Ok(ending);
@@ -95,24 +99,26 @@ impl Supervisor {
             if self.survey.reached_by.is_some() {
                 return Ok(Ending::Interrupted);
             }
-            let (first, None) = self.machine.first else {
-                return Ok(Ending::Exited(self.machine.first.1.unwrap_or_default()));
-            };
+            if let Some(code) = self.machine.exit_code {
+                return Ok(Ending::Exited(code));
+            }
             if self.watchdog.is_interrupted() {
+                let first = self.machine.first_process;
                 first.kill(libc::SIGINT)?;
                 self.machine.signalled(first);
             }
-            let (thread, timer) = (self.machine.next(), timers::next(&self.machine));
-            let due = thread
-                .map_or(NEVER, |it| it.0)
-                .min(timer.map_or(NEVER, |it| it.0));
-            if next_look <= due && next_look != NEVER {
-                self.advance(next_look);
-                next_look = match self.network.carry(self.machine.moment)? {
+            let thread = self.machine.next();
+            let timer = timers::next(&self.machine);
+            let thread_due = thread.map_or(NEVER, |next| next.due);
+            let timer_due = timer.map_or(NEVER, |expiry| expiry.due);
+            let due = thread_due.min(timer_due);
+            if next_poll <= due && next_poll != NEVER {
+                self.advance(next_poll);
+                next_poll = match self.network.carry(self.machine.moment)? {
                     NEVER => NEVER,
-                    due => waiting::next_look(self.machine.moment.max(due - 1)),
+                    due => waiting::next_poll(self.machine.moment.max(due - 1)),
                 };
-                waiting::wake_the_ready(&mut self.machine)?;
+                waiting::wake_ready_threads(&mut self.machine)?;
                 continue;
             }
             if due == NEVER {
@@ -120,14 +126,14 @@ impl Supervisor {
             }
             self.advance(due);
             match (thread, timer) {
-                (Some((soonest, thread)), _) if soonest == due => self.turn(thread)?,
-                // As in Linux, a timer whose thread has ended rings for no one.
-                (_, Some((_, process, bell))) => {
-                    let _ = timers::ring(&mut self.machine, process, bell);
+                (Some(next), _) if next.due == due => self.turn(next.thread)?,
+                // As in Linux, the expiry of a timer whose thread has ended is ignored.
+                (_, Some(expiry)) => {
+                    let _ = timers::expire(&mut self.machine, expiry.process, expiry.timer_id);
                 }
                 _ => {}
             }
-            next_look = next_look.min(waiting::next_look(self.machine.moment));
+            next_poll = next_poll.min(waiting::next_poll(self.machine.moment));
         }
     }
 
@@ -142,9 +148,14 @@ impl Supervisor {
             .machine
             .threads
             .values()
-            .filter_map(|it| it.call.as_ref());
-        let waits =
-            calls.map(|it| format!("{} in {}", describe(it.thread), names::of_call(it.number)));
+            .filter_map(|thread| thread.call.as_ref());
+        let waits = calls.map(|call| {
+            format!(
+                "{} in {}",
+                describe(call.thread),
+                names::of_call(call.number)
+            )
+        });
         let waits = Vec::from_iter(waits.take(NAMED_MAX)).join("; ");
         format!("every thread waits for ever: {waits}")
     }

@@ -18,7 +18,7 @@ use crate::waiting::{futex, interceptions, locks, polls, signalfd, sleeps, strea
 /// The result of the kernel's `getpriority` for a nice value of 0.
 const NICE_ZERO: i64 = 20;
 
-/// These never block and give the same answer in every run, so they do not even stop.
+/// The calls that never block and give the same answer in every run. The filter lets them pass.
 #[rustfmt::skip]
 pub(super) const FREE: &[i64] = &[
     SYS_mmap, SYS_munmap, SYS_mprotect, SYS_mremap, SYS_madvise, SYS_brk, SYS_mincore,
@@ -34,15 +34,14 @@ pub(super) const FREE: &[i64] = &[
     SYS_inotify_init, SYS_inotify_init1, SYS_inotify_add_watch, SYS_inotify_rm_watch,
 ];
 
-/// The box is a kernel without these. Their callers know how to do without: by an older call, or
-/// by going on without the service.
+/// The calls that fail with `ENOSYS`. Programs then use an older call, or do without.
 #[rustfmt::skip]
 const ABSENT: &[i64] = &[
     SYS_clone3, SYS_statx, SYS_openat2, SYS_rseq, SYS_membarrier, SYS_copy_file_range,
     SYS_get_mempolicy, SYS_set_mempolicy, SYS_mbind, SYS_pkey_alloc,
 ];
 
-/// These only tune the machine, and succeed without doing so.
+/// The calls that only tune the machine. They succeed and do nothing.
 #[rustfmt::skip]
 const IDLE: &[i64] = &[
     SYS_sched_setaffinity, SYS_sched_setscheduler, SYS_sched_setparam, SYS_sched_getscheduler,
@@ -50,7 +49,7 @@ const IDLE: &[i64] = &[
     SYS_munlockall, SYS_getgroups, SYS_sync, SYS_syncfs,
 ];
 
-/// These ask what no other thread can change.
+/// The calls that take no virtual time, because no other thread can change their answer.
 #[rustfmt::skip]
 const TIMELESS: &[i64] = &[
     SYS_uname, SYS_sysinfo, SYS_sched_getaffinity, SYS_getcpu, SYS_getpriority, SYS_clock_getres,
@@ -60,14 +59,14 @@ const TIMELESS: &[i64] = &[
     SYS_rt_sigaction, CLOCK_CALL,
 ];
 
-/// These change the names in a folder.
+/// The calls that change the names in a folder.
 #[rustfmt::skip]
 const RENAMING: &[i64] = &[
     SYS_rename, SYS_renameat, SYS_renameat2, SYS_unlink, SYS_unlinkat, SYS_mkdir, SYS_mkdirat,
     SYS_rmdir, SYS_link, SYS_linkat, SYS_symlink, SYS_symlinkat, SYS_mknod, SYS_mknodat,
 ];
 
-/// The kernel carries these out in their turn. None blocks.
+/// The calls that the kernel executes unchanged in the thread's turn. None blocks.
 #[rustfmt::skip]
 const PLAIN: &[i64] = &[
     SYS_clone, SYS_fork, SYS_vfork, SYS_execve, SYS_execveat, SYS_exit, SYS_exit_group,
@@ -86,16 +85,16 @@ impl Supervisor {
         let process = self.machine.process(call.process);
         match call.number {
             SYS_read | SYS_pread64 | SYS_readv | SYS_fstat | SYS_getdents64 | SYS_close => {
-                process.is_ok_and(|it| it.unchanging.contains(&call.int(0)))
+                process.is_ok_and(|process| process.unchanging.contains(&call.int(0)))
             }
             SYS_open | SYS_openat | SYS_stat | SYS_lstat | SYS_newfstatat | SYS_access
             | SYS_faccessat | SYS_faccessat2 | SYS_readlink | SYS_readlinkat => {
-                self.files.only_looks(call)
+                self.files.reads_unchanging_file(call)
             }
             SYS_fcntl => !matches!(call.int(1), F_SETLK | F_SETLKW | F_OFD_SETLK | F_OFD_SETLKW),
             number => [TIMELESS, ABSENT, IDLE]
                 .iter()
-                .any(|it| it.contains(&number)),
+                .any(|calls| calls.contains(&number)),
         }
     }
 
@@ -154,7 +153,7 @@ impl Supervisor {
             | SYS_shutdown => {
                 let descriptor = machine.descriptor(call, call.int(0))?;
                 self.survey
-                    .note_call((machine, &self.network), call, &descriptor);
+                    .note_call(machine, &self.network, call, &descriptor);
                 self.decide_on(call, descriptor)
             }
             _ => self.decide_the_rest(call),
@@ -163,7 +162,8 @@ impl Supervisor {
 
     /// The calls whose first argument is a descriptor.
     fn decide_on(&mut self, call: &mut Call, on: Rc<Descriptor>) -> Answer {
-        let (machine, network) = (&mut self.machine, &mut self.network);
+        let machine = &mut self.machine;
+        let network = &mut self.network;
         match call.number {
             SYS_read if let Some(set) = signalfd::set_of(machine, call) => {
                 signalfd::read(machine, call, &on, set)
@@ -171,12 +171,12 @@ impl Supervisor {
             SYS_read | SYS_readv | SYS_recvfrom | SYS_recvmsg | SYS_recvmmsg
                 if let Some(index) = network.udp(&on) =>
             {
-                network.receive_datagram(machine, call, (on, index))
+                network.receive_datagram(machine, call, on, index)
             }
             SYS_write | SYS_writev | SYS_sendto | SYS_sendmsg | SYS_sendmmsg
                 if let Some(index) = network.udp(&on) =>
             {
-                network.send_datagram(machine, call, (&on, index))
+                network.send_datagram(machine, call, &on, index)
             }
             SYS_recvmmsg => streams::messages(machine, call, on),
             SYS_read | SYS_readv | SYS_recvfrom | SYS_recvmsg => network.receive(machine, call, on),

@@ -11,20 +11,31 @@ use crate::terms::landmarks::{Breakpoint, Standstill, StoppedProcess};
 use crate::terms::requests::Host;
 
 impl Supervisor {
-    /// The processes have the numbers of the box, which only the caller can translate.
+    /// Detaches from the programs on the hosts, and lists them. Their ids are those inside the box,
+    /// which only the caller can translate.
     pub(super) fn hand_over(&mut self) -> Result<Standstill> {
-        let (machine, survey) = (&self.machine, &mut self.survey);
-        let is_exact = matches!(survey.breakpoint, Some(Breakpoint::Point(_)));
-        let focus = survey.reached_by.filter(|_| is_exact);
+        let machine = &self.machine;
+        let survey = &mut self.survey;
+        let focus = match survey.breakpoint {
+            Some(Breakpoint::Point(_)) => survey.reached_by,
+            _ => None,
+        };
         let mut threads = Vec::from_iter(&machine.threads);
-        threads.retain(|(_, it)| it.host != Host::FIRST && it.process != machine.first.0);
-        threads.sort_by_key(|(number, it)| {
-            let serves = survey.servers.contains(&it.process);
-            (Some(**number) != focus, !serves, it.host)
+        threads.retain(|(_, thread)| {
+            thread.host != Host::FIRST && thread.process != machine.first_process
         });
-        let (mut processes, mut stopped) = (Vec::<StoppedProcess>::new(), Vec::new());
+        // The thread at the breakpoint comes first, and then those of servers.
+        threads.sort_by_key(|(number, thread)| {
+            let serves = survey.servers.contains(&thread.process);
+            (Some(**number) != focus, !serves, thread.host)
+        });
+        let mut processes = Vec::<StoppedProcess>::new();
+        let mut stopped = Vec::new();
         for (number, thread) in threads {
-            if processes.iter().all(|it| it.process != thread.process.0) {
+            if processes
+                .iter()
+                .all(|listed| listed.process != thread.process.0)
+            {
                 processes.push(StoppedProcess {
                     host: thread.host,
                     process: thread.process.0,
@@ -45,9 +56,10 @@ impl Supervisor {
     }
 }
 
-/// The parent of a `vfork` would sleep where no signal stops it, and a debugger would hang.
+/// Whether the thread can be left stopped. The parent of a `vfork` would sleep where no signal
+/// stops it, and a debugger would hang.
 fn can_stop(thread: &Thread) -> bool {
-    let cause = thread.wait.as_ref().map(|it| &it.cause);
+    let cause = thread.wait.as_ref().map(|wait| &wait.cause);
     !matches!(cause, Some(Cause::Vfork(_)))
 }
 

@@ -11,14 +11,23 @@ use crate::terms::requests::Host;
 const SLOWDOWN: u32 = 3;
 /// A run that lags with fewer stops than this is slow because of the machine's load.
 const STOPS_MIN: u64 = 1_000_000;
-/// A run that lags without a thread that has one in so many turns is only large.
+/// A thread is blamed for the lag only if it runs in at least one of this many samples.
 const SHARE: u64 = 3;
+
+/// How far a run has come at one moment.
+#[derive(Clone, Copy, Default)]
+pub(super) struct Progress {
+    pub(super) real: Duration,
+    pub(super) simulated: Duration,
+    /// The number of ptrace stops so far.
+    pub(super) stops: u64,
+}
 
 /// How far a run has fallen behind since it last kept up.
 #[derive(Default)]
 pub(super) struct Lag {
-    /// The real and the virtual time, and the number of stops, when it last kept up.
-    since: ([Duration; 2], u64),
+    /// The run's progress when it last kept up.
+    since: Progress,
     /// How often each thread was seen to run since then.
     samples: BTreeMap<(Tracee, Host), u64>,
 }
@@ -28,19 +37,19 @@ impl Lag {
     /// the run behind by more than the `patience`, if one has.
     pub(super) fn note(
         &mut self,
-        times: [Duration; 2],
-        stops: u64,
+        now: Progress,
         running: (Tracee, Host),
         patience: Duration,
     ) -> Option<(Tracee, Host)> {
-        let [real, simulated] = [0, 1].map(|it| times[it].saturating_sub(self.since.0[it]));
+        let real = now.real.saturating_sub(self.since.real);
+        let simulated = now.simulated.saturating_sub(self.since.simulated);
         let behind = real.saturating_sub(simulated.saturating_mul(SLOWDOWN));
         if behind.is_zero() {
-            self.since = (times, stops);
+            self.since = now;
             self.samples.clear();
         }
         *self.samples.entry(running).or_default() += 1;
-        if behind < patience || stops - self.since.1 < STOPS_MIN {
+        if behind < patience || now.stops - self.since.stops < STOPS_MIN {
             return None;
         }
         let all: u64 = self.samples.values().sum();
@@ -64,10 +73,14 @@ mod tests {
             .zip((0..threads).cycle())
             .find(|(second, thread)| {
                 let real = Duration::from_secs(*second);
-                let (times, running) = ([real, real / slowdown], (Tracee(*thread), Host(1)));
+                let now = Progress {
+                    real,
+                    simulated: real / slowdown,
+                    stops: second * stops_a_second,
+                };
+                let running = (Tracee(*thread), Host(1));
                 let patience = Duration::from_secs(60);
-                lag.note(times, second * stops_a_second, running, patience)
-                    .is_some()
+                lag.note(now, running, patience).is_some()
             })?;
         Some(second)
     }

@@ -19,10 +19,13 @@ const REQUEST_BYTES_MAX: usize = 32 << 20;
 
 impl Supervisor {
     pub(super) fn answer_request(&mut self, call: &Call) -> Answer {
-        let length = Some(size(call.args[1])).filter(|it| *it <= REQUEST_BYTES_MAX);
-        let length = length.ok_or(Errno::TOOBIG)?;
+        let length = size(call.args[1]);
+        if length > REQUEST_BYTES_MAX {
+            return Err(Errno::TOOBIG);
+        }
         let request = serde_json::from_slice(&call.thread.read(call.args[0], length)?);
-        let (machine, network) = (&mut self.machine, &mut self.network);
+        let machine = &mut self.machine;
+        let network = &mut self.network;
         match request.map_err(|_| Errno::INVAL)? {
             Request::Skew {
                 process,
@@ -43,7 +46,7 @@ impl Supervisor {
                 let socket = machine.descriptor(call, socket)?;
                 network.links.watcher.begin(socket, machine.moment);
             }
-            Request::AnnounceSends => network.links.watcher.hears_sends = true,
+            Request::AnnounceSends => network.links.watcher.reports_sends = true,
             Request::Intercept { socket, calls } => {
                 let socket = machine.descriptor(call, socket)?;
                 let interceptor = Rc::new(Interceptor { socket, calls });

@@ -14,10 +14,10 @@ const STEPS_MAX: usize = 2_000;
 
 /// The observed activity of a thread.
 pub(super) enum Activity {
-    /// It waits in a loop, and now stands at the place of that loop that is the same in every run.
+    /// The thread waits in a loop, and is now at the instruction that is chosen in every run.
     Spins,
     Computes,
-    /// It has stopped for another reason meanwhile.
+    /// The thread has stopped for another reason meanwhile.
     Stopped(Stop),
 }
 
@@ -26,7 +26,8 @@ type State = [u64; 18];
 /// Steps through a thread's next instructions. It spins if its registers go twice through the same
 /// round. No program can tell that it was stepped.
 pub(super) fn examine(machine: &mut Machine, thread: Tracee) -> Result<Activity> {
-    let (mut states, mut goal) = (Vec::<State>::new(), None);
+    let mut states = Vec::<State>::new();
+    let mut goal = None;
     while goal.is_some() && states.len() < 2 * STEPS_MAX || states.len() < STEPS_MAX {
         thread.step_instruction()?;
         match machine.await_stop(thread) {
@@ -34,6 +35,7 @@ pub(super) fn examine(machine: &mut Machine, thread: Tracee) -> Result<Activity>
             stop => return Ok(Activity::Stopped(stop)),
         }
         let state = state_of(&thread.registers()?);
+        // The least state of the loop does not depend on where the thread was interrupted.
         if goal.is_none() && states.first() == Some(&state) {
             goal = round_of(&states).and_then(|round| round.iter().min().copied());
         }
@@ -51,9 +53,25 @@ fn round_of(states: &[State]) -> Option<&[State]> {
     (first == second).then_some(first)
 }
 
-fn state_of(it: &Registers) -> State {
+fn state_of(registers: &Registers) -> State {
     [
-        it.rip, it.rsp, it.rbp, it.rax, it.rbx, it.rcx, it.rdx, it.rsi, it.rdi, it.r8, it.r9,
-        it.r10, it.r11, it.r12, it.r13, it.r14, it.r15, it.eflags,
+        registers.rip,
+        registers.rsp,
+        registers.rbp,
+        registers.rax,
+        registers.rbx,
+        registers.rcx,
+        registers.rdx,
+        registers.rsi,
+        registers.rdi,
+        registers.r8,
+        registers.r9,
+        registers.r10,
+        registers.r11,
+        registers.r12,
+        registers.r13,
+        registers.r14,
+        registers.r15,
+        registers.eflags,
     ]
 }

@@ -24,7 +24,11 @@ use crate::waiting::streams;
 const LINE_BYTES: usize = 4096;
 
 /// Where and on which host some bytes were sent.
-type Source = (Point, Host);
+#[derive(Clone, Copy)]
+struct Source {
+    point: Point,
+    host: Host,
+}
 
 #[derive(Default)]
 pub(super) struct Survey {
@@ -58,7 +62,8 @@ impl Survey {
         }
     }
 
-    /// The command has just read the clock, which has advanced it to `now`.
+    /// Makes the command's latest clock reading the origin of times. That reading has advanced the
+    /// clock to `now`.
     pub(super) fn start_clock(&mut self, now: u64) {
         self.origin.get_or_insert(now - READING_NANOS);
     }
@@ -71,7 +76,7 @@ impl Survey {
             step: self.point.step + 1,
             digest: machine.journal.digest(),
         };
-        let stops = self.breakpoint.is_some_and(|it| match it {
+        let stops = self.breakpoint.is_some_and(|breakpoint| match breakpoint {
             Breakpoint::Time(time) => self.point.time >= time,
             Breakpoint::Point(point) => self.point.step == point.step,
         });
@@ -79,34 +84,43 @@ impl Survey {
         stops
     }
 
-    /// A process has moved to a host, so its output is that host's log. A program whose input is a
-    /// pipe is a client that talks with the command.
+    /// Registers the output of a process that has moved to a host as a log. A process whose input
+    /// is a pipe is skipped, because it is a client that talks with the command.
     pub(super) fn note_logs(&mut self, process: Tracee) {
         let file = |number| rustix::fs::stat(format!("/proc/{}/fd/{number}", process.0)).ok();
-        if file(0).is_none_or(|it| FileType::from_raw_mode(it.st_mode) != FileType::Fifo) {
+        if file(0).is_none_or(|input| FileType::from_raw_mode(input.st_mode) != FileType::Fifo) {
             let logs = [1, 2].into_iter().filter_map(file);
             self.logs
-                .extend(logs.map(|it| ((it.st_dev, it.st_ino), Vec::new())));
+                .extend(logs.map(|log| ((log.st_dev, log.st_ino), Vec::new())));
         }
     }
 
     pub(super) fn note_exit(&mut self, host: Host, code: i32) {
         if host != Host::FIRST {
-            self.note((self.point, host), Act::Exit(code));
+            self.note(
+                Source {
+                    point: self.point,
+                    host,
+                },
+                Act::Exit(code),
+            );
         }
     }
 
-    /// A call on a descriptor is about to be tried.
+    /// Notes listeners, log lines and answers before a call on a descriptor is tried. An answer is
+    /// followed from a node's send to the command's read, also through a client program's pipe.
     pub(super) fn note_call(
         &mut self,
-        (machine, network): (&Machine, &Network),
+        machine: &Machine,
+        network: &Network,
         call: &Call,
         on: &Descriptor,
     ) {
         if !self.is_full {
             return;
         }
-        let (is_command, ends) = (call.process == machine.first.0, network.ends(on));
+        let is_command = call.process == machine.first_process;
+        let ends = network.ends(on);
         match call.number {
             SYS_listen => self.servers.extend([call.process]),
             SYS_read | SYS_readv | SYS_recvfrom | SYS_recvmsg
@@ -115,17 +129,21 @@ impl Survey {
                 let sent = ends.and_then(|[own, peer]| self.sent.get(&[peer, own]).copied());
                 let piped = self.piped.remove(&on.id()).unwrap_or_default();
                 for source in piped.into_iter().chain(sent) {
-                    match is_command {
-                        true => self.note(source, Act::Answer(self.point.time)),
-                        false => self.received.extend([(call.thread, source)]),
+                    if is_command {
+                        self.note(source, Act::Answer(self.point.time));
+                    } else {
+                        self.received.extend([(call.thread, source)]);
                     }
                 }
             }
             SYS_write | SYS_writev | SYS_sendto | SYS_sendmsg | SYS_sendfile
                 if !is_command && call.progress == 0 =>
             {
-                let host = machine.threads.get(&call.thread).map(|it| it.host);
-                let source = (self.point, host.unwrap_or_default());
+                let host = machine.threads.get(&call.thread).map(|thread| thread.host);
+                let source = Source {
+                    point: self.point,
+                    host: host.unwrap_or_default(),
+                };
                 if let Some(ends) = ends {
                     self.sent.insert(ends, source);
                 } else if self.logs.contains_key(&on.id()) {
@@ -155,7 +173,8 @@ impl Survey {
         self.logs.insert(log, line);
     }
 
-    fn note(&mut self, (point, host): Source, act: Act) {
+    fn note(&mut self, source: Source, act: Act) {
+        let Source { point, host } = source;
         self.landmarks.push(Landmark { point, host, act });
     }
 }

@@ -23,9 +23,9 @@ const TURN_NANOS: u64 = MICROSECOND;
 
 /// Whether a thread keeps its turn.
 enum Next {
-    /// It runs on, in the kernel if its call is not yet carried out.
+    /// The thread runs on, in the kernel if its call is not yet carried out.
     Runs,
-    /// Its turn is over.
+    /// The thread's turn is over.
     Rests,
 }
 
@@ -42,9 +42,9 @@ impl Supervisor {
                 let _ = self.machine.charge(thread, spent);
                 Ok(())
             }
-            // It has been killed.
+            // The thread has been killed.
             Err(Errno::SRCH) => {
-                self.machine.bury();
+                self.machine.reap();
                 Ok(())
             }
             Err(error) => Err(io::Error::other(format!(
@@ -55,14 +55,16 @@ impl Supervisor {
     }
 
     fn try_turn(&mut self, thread: Tracee) -> Result<()> {
-        let it = self.machine.thread(thread)?;
-        let (process, spins, mut call) =
-            (it.process, std::mem::take(&mut it.spins), it.call.take());
-        it.wait = None;
-        self.watchdog.place(it.host);
-        let (busy, of_process) = (it.busy, self.machine.process(process)?.busy);
-        self.machine.clock.show_busy(of_process, busy);
-        self.watchdog.watch(thread, spins);
+        let record = self.machine.thread(thread)?;
+        let process = record.process;
+        let was_preempted = std::mem::take(&mut record.was_preempted);
+        let mut call = record.call.take();
+        record.wait = None;
+        self.watchdog.set_host(record.host);
+        let busy = record.busy;
+        let of_process = self.machine.process(process)?.busy;
+        self.machine.clock.set_processor_times(of_process, busy);
+        self.watchdog.watch(thread, was_preempted);
         if let Some(ordered) = call.take() {
             self.machine
                 .journal
@@ -77,28 +79,31 @@ impl Supervisor {
         self.run_on(thread, process, call)
     }
 
-    /// Lets the thread run, out of its `last` call.
+    /// Resumes the thread after its `last` call, and handles its stops until its turn is over.
     fn run_on(
         &mut self,
         mut thread: Tracee,
         process: Tracee,
         mut last: Option<Box<Call>>,
     ) -> Result<()> {
-        let (began, mut signal, mut timeless) = (self.machine.clock.now(), 0, 0);
+        let began = self.machine.clock.now();
+        let mut signal = 0;
+        let mut timeless = 0;
         let mut program = None;
         loop {
             if let Some(call) = last.as_ref().filter(|call| is_exec(call)) {
                 program = files::path_of(call).ok();
             }
             thread.resume(std::mem::take(&mut signal))?;
-            let mut stop = match last.as_ref().is_some_and(|call| is_exec(call)) {
-                true => self.machine.await_stop(thread),
-                false => self.machine.await_plain_stop(thread, process),
+            let mut stop = if last.as_ref().is_some_and(|call| is_exec(call)) {
+                self.machine.await_stop(thread)
+            } else {
+                self.machine.await_plain_stop(thread, process)
             };
-            // Only the watchdog sends it: programs' stops never reach the kernel.
+            // Only the watchdog sends a real `SIGSTOP`. Those of programs are emulated.
             if stop == Stop::Signal(libc::SIGSTOP) {
                 match spinning::examine(&mut self.machine, thread)? {
-                    Activity::Spins => return self.set_aside(thread),
+                    Activity::Spins => return self.defer_spinning(thread),
                     Activity::Computes if self.watchdog.is_overdue() => {
                         return self.preempt(thread);
                     }
@@ -112,17 +117,18 @@ impl Supervisor {
                     let call = Call::of(thread, process)?;
                     timeless += 1;
                     if timeless > TIMELESS_MAX || !self.is_timeless(&call) {
-                        return self.line_up(call, self.machine.clock.now() - began);
+                        return self.queue_call(call, self.machine.clock.now() - began);
                     }
                     last = self.carry_out(call, false)?;
                     if last.is_none() {
                         return Ok(());
                     }
                 }
-                Stop::Birth => return self.machine.give_birth(&*last.ok_or(Errno::INVAL)?),
+                Stop::Spawn => return self.machine.register_child(&*last.ok_or(Errno::INVAL)?),
                 Stop::Exec => {
-                    self.machine.take_over(thread, process)?;
-                    (thread, last) = (process, None);
+                    self.machine.register_exec(thread, process)?;
+                    thread = process;
+                    last = None;
                     self.watchdog.watch(thread, false);
                     let path = program.take().unwrap_or_default();
                     self.files.note_program(&mut self.machine, process, &path);
@@ -137,8 +143,8 @@ impl Supervisor {
         }
     }
 
-    /// The thread has reached a call after reading the clock for so long, and waits for its turn.
-    fn line_up(&mut self, call: Box<Call>, spent: u64) -> Result<()> {
+    /// Schedules the call that a thread has reached. Its clock readings on the way took `spent`.
+    fn queue_call(&mut self, call: Box<Call>, spent: u64) -> Result<()> {
         let machine = &mut self.machine;
         machine.schedule_after(call.thread, machine.moment + spent);
         let thread = machine.thread(call.thread)?;
@@ -149,7 +155,8 @@ impl Supervisor {
         Ok(())
     }
 
-    /// Decides on a call. Gives it back if the thread is to run on.
+    /// Answers a call or parks it. Returns the call if its thread keeps running. `is_ordered` says
+    /// that the call has waited for its turn, and so may be followed by a delay.
     fn carry_out(&mut self, mut call: Box<Call>, is_ordered: bool) -> Result<Option<Box<Call>>> {
         let answer = match self.decide(&mut call) {
             Ok(Reply::Wait(wait))
@@ -162,8 +169,11 @@ impl Supervisor {
             answer => answer,
         };
         let place = self.machine.thread(call.thread)?.place;
-        let hold = self.machine.scheduler.hold(place, self.machine.moment);
-        let hold = hold.filter(|_| is_ordered && may_be_held(&call));
+        let hold = if is_ordered && may_be_held(&call) {
+            self.machine.scheduler.hold(place, self.machine.moment)
+        } else {
+            None
+        };
         let answer = match answer {
             Ok(Reply::Kernel) if hold.is_some() => {
                 self.machine.execute(&mut call).map(Reply::Value)
@@ -180,18 +190,18 @@ impl Supervisor {
             }
             Err(error) => call.answer(-i64::from(error.raw_os_error()))?,
         }
-        Ok(match self.after(&call, hold)? {
+        Ok(match self.finish_call(&call, hold)? {
             Next::Runs => Some(call),
             Next::Rests => None,
         })
     }
 
-    fn after(&mut self, call: &Call, hold: Option<u64>) -> Result<Next> {
+    fn finish_call(&mut self, call: &Call, hold: Option<u64>) -> Result<Next> {
         let siblings = self
             .machine
             .threads
             .values()
-            .filter(|it| it.process == call.process);
+            .filter(|thread| thread.process == call.process);
         if call.number == libc::SYS_exit && call.thread == call.process && siblings.count() > 1 {
             return self.end_first_thread(call.thread).map(|()| Next::Rests);
         }
@@ -199,9 +209,10 @@ impl Supervisor {
             self.machine.schedule(call.thread, due);
         }
         let thread = self.machine.thread(call.thread)?;
-        Ok(match hold.is_some() || thread.is_stopped {
-            true => Next::Rests,
-            false => Next::Runs,
+        Ok(if hold.is_some() || thread.is_stopped {
+            Next::Rests
+        } else {
+            Next::Runs
         })
     }
 
@@ -210,11 +221,12 @@ impl Supervisor {
         machine.schedule_after(call.thread, wait.until.max(machine.moment));
         let thread = machine.thread(call.thread)?;
         call.has_waited = true;
-        (thread.call, thread.wait) = (Some(call), Some(wait));
+        thread.call = Some(call);
+        thread.wait = Some(wait);
         Ok(())
     }
 
-    /// A signal is pending, and ends the call that would wait.
+    /// Answers a call whose wait is ended by a pending signal.
     fn interrupt(&mut self, call: &mut Call, wait: &Wait) -> Answer {
         match wait.on_signal {
             OnSignal::Kernel => Ok(Reply::Kernel),
@@ -235,37 +247,41 @@ impl Supervisor {
         }
     }
 
-    /// The thread waits in a loop for another one. The longer it does, the later it looks again.
-    fn set_aside(&mut self, thread: Tracee) -> Result<()> {
+    /// Reschedules a thread that spins until another one acts, with an exponential backoff.
+    fn defer_spinning(&mut self, thread: Tracee) -> Result<()> {
         let now = self.machine.clock.now();
-        let it = self.machine.thread(thread)?;
-        let due = now + (MILLISECOND << it.yields.min(6));
-        it.yields = it.yields.saturating_add(1);
+        let record = self.machine.thread(thread)?;
+        let due = now + (MILLISECOND << record.yields.min(6));
+        record.yields = record.yields.saturating_add(1);
         self.machine.schedule(thread, due);
         Ok(())
     }
 
-    /// The thread has computed for too long. Others get as much virtual time as it may go on for.
+    /// Ends the turn of a thread that has computed for too long, and gives the others one slice of
+    /// virtual time.
     fn preempt(&mut self, thread: Tracee) -> Result<()> {
         self.machine.journal.preempted.insert(describe(thread));
         let due = self.machine.clock.now() + SLICE_NANOS;
-        self.machine.thread(thread)?.spins = true;
+        self.machine.thread(thread)?.was_preempted = true;
         self.machine.schedule(thread, due);
         Ok(())
     }
 
     fn end(&mut self, thread: Tracee, code: i32) -> Result<()> {
-        let it = self.machine.thread(thread)?;
-        let (process, address, host) = (it.process, it.exit_futex, it.host);
-        self.machine.bury();
+        let record = self.machine.thread(thread)?;
+        let process = record.process;
+        let address = record.exit_futex;
+        let host = record.host;
+        self.machine.reap();
         if !self.machine.processes.contains_key(&process) {
             self.survey.note_exit(host, code);
         }
-        futex::tell_of_exit(&mut self.machine, process, address);
+        futex::wake_exit_futex(&mut self.machine, process, address);
         Ok(())
     }
 
-    /// The kernel tells of a first thread's end only when its whole process has ended.
+    /// Lets a main thread exit while other threads live. The kernel reports that exit only when the
+    /// whole process has ended, so this polls `/proc`.
     fn end_first_thread(&mut self, thread: Tracee) -> Result<()> {
         let address = self.machine.thread(thread)?.exit_futex;
         self.machine.threads.remove(&thread);
@@ -273,7 +289,7 @@ impl Supervisor {
         while thread.stat_field(3).is_some_and(|state| state != "Z") {
             std::thread::yield_now();
         }
-        futex::tell_of_exit(&mut self.machine, thread, address);
+        futex::wake_exit_futex(&mut self.machine, thread, address);
         self.machine.release_robust_futexes();
         Ok(())
     }

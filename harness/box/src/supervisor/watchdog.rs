@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
 
-use super::lag::Lag;
+use super::lag::{Lag, Progress};
 use crate::clocks::MILLISECOND;
 use crate::kernel::names;
 use crate::kernel::tracee::Tracee;
@@ -18,7 +18,7 @@ use crate::terms::{Ending, Note};
 /// The processor time after which a turn is interrupted. An interruption costs the run its
 /// repeatability, so a slow machine must be able to start a large program within it.
 const TURN_NANOS: u64 = 3_000 * MILLISECOND;
-/// The same for a thread whose last turn was interrupted.
+/// The processor time after which a thread is interrupted if its last turn was interrupted too.
 pub(super) const SLICE_NANOS: u64 = 50 * MILLISECOND;
 /// The unit of processor time in `/proc`.
 const TICK_NANOS: u64 = 10 * MILLISECOND;
@@ -43,7 +43,7 @@ pub(super) struct Watchdog {
     host: AtomicU8,
     /// Whether the running thread has used up the processor time of its turn.
     is_overdue: AtomicBool,
-    spins: AtomicBool,
+    was_preempted: AtomicBool,
     elapsed_nanos: AtomicU64,
     is_interrupted: AtomicBool,
     is_resting: AtomicBool,
@@ -54,8 +54,9 @@ pub(super) struct Watchdog {
 #[derive(Default)]
 struct Quiet {
     stops: u64,
-    /// Its ticks in user mode when that was noticed, and how many more it had when last examined.
+    /// The thread's ticks in user mode when it was first seen without a new stop.
     first_ticks: Option<u64>,
+    /// The ticks since `first_ticks` at which the thread was last examined for a loop.
     examined_after: u64,
 }
 
@@ -67,17 +68,17 @@ impl Watchdog {
         Ok(watchdog)
     }
 
-    /// A turn begins.
-    pub(super) fn watch(&self, thread: Tracee, spins: bool) {
+    /// Records that a turn of `thread` begins.
+    pub(super) fn watch(&self, thread: Tracee, was_preempted: bool) {
         self.thread.store(thread.0, Relaxed);
-        self.spins.store(spins, Relaxed);
+        self.was_preempted.store(was_preempted, Relaxed);
         self.is_overdue.store(false, Relaxed);
         self.turn.fetch_add(1, Relaxed);
         self.count_stop();
     }
 
-    /// The host of the thread whose turn it is.
-    pub(super) fn place(&self, host: Host) {
+    /// Records the host of the thread whose turn it is.
+    pub(super) fn set_host(&self, host: Host) {
         self.host.store(host.0, Relaxed);
     }
 
@@ -94,7 +95,7 @@ impl Watchdog {
         self.elapsed_nanos.store(nanos, Relaxed);
     }
 
-    /// No thread runs any more.
+    /// Stops watching threads, because the run is over.
     pub(super) fn rest(&self) {
         self.is_resting.store(true, Relaxed);
     }
@@ -114,10 +115,14 @@ impl Watchdog {
         reason = "a stall is measured in real time"
     )]
     fn keep_watch(&self, patience: Duration) {
-        let (mut turn, mut spent_before) = (0, None);
-        let (mut elapsed, mut advanced) = (0, Instant::now());
-        let (mut interrupted, mut quiet) = (None, Quiet::default());
-        let (mut lag, began) = (Lag::default(), Instant::now());
+        let mut turn = 0;
+        let mut spent_before = None;
+        let mut elapsed = 0;
+        let mut advanced = Instant::now();
+        let mut interrupted = None;
+        let mut quiet = Quiet::default();
+        let mut lag = Lag::default();
+        let began = Instant::now();
         for round in 0_u64.. {
             if self.listen() {
                 interrupted.get_or_insert_with(Instant::now);
@@ -133,14 +138,18 @@ impl Watchdog {
             if interrupted.is_some_and(|since| since.elapsed() >= GRACE) {
                 self.end(thread, Ending::Interrupted);
             } else if now != elapsed {
-                (elapsed, advanced) = (now, Instant::now());
+                elapsed = now;
+                advanced = Instant::now();
             } else if advanced.elapsed() >= patience {
                 self.end(thread, Ending::Stalled(stalled(thread, patience)));
             }
             let running = (thread, Host(self.host.load(Relaxed)));
-            let times = [began.elapsed(), Duration::from_nanos(now)];
-            if let Some((busy, host)) = lag.note(times, self.stops.load(Relaxed), running, patience)
-            {
+            let progress = Progress {
+                real: began.elapsed(),
+                simulated: Duration::from_nanos(now),
+                stops: self.stops.load(Relaxed),
+            };
+            if let Some((busy, host)) = lag.note(progress, running, patience) {
                 let thread_in_words = describe(busy);
                 self.end(
                     thread,
@@ -153,10 +162,11 @@ impl Watchdog {
             self.look_for_a_loop(thread, &mut quiet);
             let latest = self.turn.load(Relaxed);
             if latest != turn {
-                (turn, spent_before) = (latest, None);
+                turn = latest;
+                spent_before = None;
                 continue;
             }
-            let allowed = if self.spins.load(Relaxed) {
+            let allowed = if self.was_preempted.load(Relaxed) {
                 SLICE_NANOS
             } else {
                 TURN_NANOS
@@ -192,14 +202,14 @@ impl Watchdog {
         }
     }
 
-    /// The running thread is killed, because it may never stop by itself.
+    /// Ends the run. The running thread is killed, because it may never stop by itself.
     fn end(&self, thread: Tracee, ending: Ending) {
         self.ending.get_or_init(|| ending);
         let _ = thread.kill(libc::SIGKILL);
     }
 
-    /// Waits a moment for the caller, and returns whether it interrupts. Without the caller the box
-    /// ends, and all in it.
+    /// Waits briefly for a byte from the caller, and returns whether it asks for an interrupt. If
+    /// the caller is gone, exits, which ends every process in the box.
     fn listen(&self) -> bool {
         let input = io::stdin();
         if poll(&mut [PollFd::new(&input, PollFlags::IN)], Some(&INTERVAL)) != Ok(1) {
@@ -218,7 +228,9 @@ fn processor_nanos(thread: Tracee) -> u64 {
 }
 
 fn ticks(thread: Tracee, field: usize) -> u64 {
-    let ticks = thread.stat_field(field).and_then(|it| it.parse().ok());
+    let ticks = thread
+        .stat_field(field)
+        .and_then(|ticks| ticks.parse().ok());
     ticks.unwrap_or(0)
 }
 
@@ -232,6 +244,7 @@ fn stalled(thread: Tracee, patience: Duration) -> String {
         Some(number) => format!("is blocked in {}", names::of_call(number)),
         None => "does not stop".to_owned(),
     };
-    let (seconds, thread) = (patience.as_secs(), describe(thread));
+    let seconds = patience.as_secs();
+    let thread = describe(thread);
     format!("virtual time stood still for {seconds} s: {thread} {doing}")
 }
