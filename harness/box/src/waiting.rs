@@ -17,21 +17,22 @@ use rustix::io::Result;
 use crate::clocks::MICROSECOND;
 use crate::machine::Machine;
 use crate::machine::call::Cause;
-use crate::machine::descriptor::look_at;
+use crate::machine::descriptor::poll_now;
 
-/// Descriptors are looked at on this grid of time, so waking takes about as long as on loopback.
-/// A look after every call costs a tenth more, and wakes a proxy for each single message.
-const LOOK_INTERVAL: u64 = 100 * MICROSECOND;
+/// Descriptors are polled at multiples of this time, so waking takes about as long as on loopback.
+/// Polling after every call costs a tenth more, and wakes a proxy for each single message.
+const POLL_INTERVAL: u64 = 100 * MICROSECOND;
 
 /// When to look at the descriptors after a thread has run at `moment`.
-pub(crate) fn next_look(moment: u64) -> u64 {
-    (moment + 1).next_multiple_of(LOOK_INTERVAL)
+pub(crate) fn next_poll(moment: u64) -> u64 {
+    (moment + 1).next_multiple_of(POLL_INTERVAL)
 }
 
 /// Wakes the threads for which a descriptor has become ready.
-pub(crate) fn wake_the_ready(machine: &mut Machine) -> Result<()> {
+pub(crate) fn wake_ready_threads(machine: &mut Machine) -> Result<()> {
     let room = machine.threads.len();
-    let (mut waiters, mut watched) = (Vec::with_capacity(room), Vec::with_capacity(room));
+    let mut waiters = Vec::with_capacity(room);
+    let mut watched = Vec::with_capacity(room);
     for (number, thread) in &machine.threads {
         if let Some(Cause::Descriptors(all)) = thread.wait.as_ref().map(|wait| &wait.cause)
             && !thread.is_stopped
@@ -42,7 +43,7 @@ pub(crate) fn wake_the_ready(machine: &mut Machine) -> Result<()> {
             }
         }
     }
-    if watched.is_empty() || look_at(&mut watched)? == 0 {
+    if watched.is_empty() || poll_now(&mut watched)? == 0 {
         return Ok(());
     }
     let mut events = watched.iter().map(PollFd::revents);

@@ -1,4 +1,4 @@
-//! Futexes, as futex(2) describes them. The kernel never hears of one.
+//! Emulates futexes as futex(2) describes them, without the kernel's wait queues.
 
 use libc::{CLOCK_MONOTONIC, CLOCK_REALTIME};
 use rustix::io::{Errno, Result};
@@ -31,9 +31,10 @@ pub(crate) fn futex(machine: &mut Machine, call: &mut Call) -> Answer {
             Reply::count(woken + requeue(machine, &key(call, 0), &key(call, 4), count(3)))
         }
         libc::FUTEX_WAKE_OP => {
-            let second = match operate(call)? {
-                true => wake(machine, &key(call, 4), ANY, count(3)),
-                false => 0,
+            let second = if operate(call)? {
+                wake(machine, &key(call, 4), ANY, count(3))
+            } else {
+                0
             };
             Reply::count(second + wake(machine, &key(call, 0), ANY, count(2)))
         }
@@ -41,8 +42,8 @@ pub(crate) fn futex(machine: &mut Machine, call: &mut Call) -> Answer {
     }
 }
 
-/// A thread of the process has ended, and the kernel has cleared this word.
-pub(crate) fn tell_of_exit(machine: &mut Machine, process: Tracee, address: u64) {
+/// Wakes a waiter on the word that the kernel cleared when a thread of the process ended.
+pub(crate) fn wake_exit_futex(machine: &mut Machine, process: Tracee, address: u64) {
     wake(machine, &FutexKey::Private(process, address), ANY, 1);
 }
 
@@ -50,7 +51,8 @@ fn wait(machine: &mut Machine, call: &mut Call, bits: u32, is_absolute: bool) ->
     if call.progress > 0 {
         return Reply::DONE;
     }
-    let (now, day) = (machine.clock.now(), machine.process(call.process)?.day);
+    let now = machine.clock.now();
+    let day = machine.process(call.process)?.day;
     let until = call.deadline(|call| {
         let clock = match call.int(1) & libc::FUTEX_CLOCK_REALTIME {
             0 => CLOCK_MONOTONIC,
@@ -68,7 +70,8 @@ fn wait(machine: &mut Machine, call: &mut Call, bits: u32, is_absolute: bool) ->
     if call.thread.int(call.args[0])? != call.int(2) {
         return Err(Errno::AGAIN);
     }
-    let (key, since) = (key(call, 0), machine.moment);
+    let key = key(call, 0);
+    let since = machine.moment;
     let on_signal = match call.args[3] {
         0 => OnSignal::Kernel,
         _ => OnSignal::Fail,
@@ -89,13 +92,21 @@ fn waiters(machine: &Machine, wanted: &FutexKey, mask: u32, count: usize) -> Vec
                 _ => None,
             });
     let waiting = std::collections::BTreeSet::from_iter(waiting);
-    waiting.into_iter().take(count).map(|it| it.1).collect()
+    waiting
+        .into_iter()
+        .take(count)
+        .map(|(_, thread)| thread)
+        .collect()
 }
 
 fn wake(machine: &mut Machine, key: &FutexKey, bits: u32, count: usize) -> usize {
     let woken = waiters(machine, key, bits, count);
     for thread in &woken {
-        if let Some(call) = machine.thread(*thread).ok().and_then(|it| it.call.as_mut()) {
+        if let Some(call) = machine
+            .thread(*thread)
+            .ok()
+            .and_then(|thread| thread.call.as_mut())
+        {
             call.progress = 1;
         }
         machine.wake(*thread);
@@ -106,7 +117,10 @@ fn wake(machine: &mut Machine, key: &FutexKey, bits: u32, count: usize) -> usize
 fn requeue(machine: &mut Machine, from: &FutexKey, to: &FutexKey, count: usize) -> usize {
     let moved = waiters(machine, from, ANY, count);
     for thread in &moved {
-        let wait = machine.thread(*thread).ok().and_then(|it| it.wait.as_mut());
+        let wait = machine
+            .thread(*thread)
+            .ok()
+            .and_then(|thread| thread.wait.as_mut());
         if let Some(Cause::Futex { key, .. }) = wait.map(|wait| &mut wait.cause) {
             key.clone_from(to);
         }
@@ -116,10 +130,13 @@ fn requeue(machine: &mut Machine, from: &FutexKey, to: &FutexKey, count: usize) 
 
 /// Changes the second word of `FUTEX_WAKE_OP`. Whether its old value passes the comparison.
 fn operate(call: &Call) -> Result<bool> {
-    let (code, old) = (call.int(5), call.thread.int(call.args[4])?);
+    let code = call.int(5);
+    let old = call.thread.int(call.args[4])?;
     // The fields of the code, from the highest bit down; see futex(2). The operands have a sign.
-    let (operation, comparison) = (code >> 28 & 0xf, code >> 24 & 0xf);
-    let (mut operand, compared) = (code << 8 >> 20, code << 20 >> 20);
+    let operation = code >> 28 & 0xf;
+    let comparison = code >> 24 & 0xf;
+    let mut operand = code << 8 >> 20;
+    let compared = code << 20 >> 20;
     if operation & libc::FUTEX_OP_OPARG_SHIFT != 0 {
         operand = 1_i32.wrapping_shl(operand.cast_unsigned());
     }
@@ -147,19 +164,24 @@ fn operate(call: &Call) -> Result<bool> {
 fn key(call: &Call, index: usize) -> FutexKey {
     let address = call.args[index];
     let may_be_shared = int(call.args[1]) & libc::FUTEX_PRIVATE_FLAG == 0;
-    let shared = may_be_shared.then(|| shared_key(&call.thread.proc("maps"), address));
-    let private = FutexKey::Private(call.process, address);
-    shared.flatten().unwrap_or(private)
+    if may_be_shared && let Some(shared) = shared_key(&call.thread.proc("maps"), address) {
+        return shared;
+    }
+    FutexKey::Private(call.process, address)
 }
 
-/// Processes may map one file at different addresses.
+/// The file and offset of `address`, if it lies in a shared mapping. Processes may map one file at
+/// different addresses.
 fn shared_key(maps: &str, address: u64) -> Option<FutexKey> {
     let hex = |digits| u64::from_str_radix(digits, 16).ok();
     maps.lines().find_map(|line| {
         let mut fields = line.split(' ');
         let (start, end) = fields.next()?.split_once('-')?;
-        let (start, end) = (hex(start)?, hex(end)?);
-        ((start..end).contains(&address) && fields.next()?.ends_with('s')).then_some(())?;
+        let start = hex(start)?;
+        let end = hex(end)?;
+        if !(start..end).contains(&address) || !fields.next()?.ends_with('s') {
+            return None;
+        }
         let offset = hex(fields.next()?)? + address - start;
         let file = format!("{} {}", fields.next()?, fields.next()?);
         Some(FutexKey::Shared(file, offset))

@@ -5,7 +5,7 @@
 use rustix::io::{Errno, Result};
 use rustix::net::{SendFlags, send};
 
-use super::locks::look_again;
+use super::locks::retry_soon;
 use crate::machine::Machine;
 use crate::machine::call::{Call, Cause, Decision, Reply, Wait};
 use crate::terms::requests::{Intercepted, Interception};
@@ -15,14 +15,15 @@ pub(crate) fn hold(machine: &mut Machine, call: &mut Call) -> Result<Option<Repl
     match call.decision {
         Decision::NotAsked => ask(machine, call),
         Decision::Awaited(id) => Ok(Some(Reply::Wait(Wait::on(Cause::Decision(id))))),
-        Decision::GoOn => Ok(None),
+        Decision::Proceed => Ok(None),
         Decision::Fail(error) => Err(error),
     }
 }
 
 fn ask(machine: &mut Machine, call: &mut Call) -> Result<Option<Reply>> {
     let interceptor = machine.process(call.process)?.interceptor.clone();
-    let Some(interceptor) = interceptor.filter(|it| it.calls.iter().any(|it| meets(it, call)))
+    let Some(interceptor) = interceptor
+        .filter(|interceptor| interceptor.calls.iter().any(|rule| applies_to(rule, call)))
     else {
         return Ok(None);
     };
@@ -36,16 +37,19 @@ fn ask(machine: &mut Machine, call: &mut Call) -> Result<Option<Reply>> {
     let flags = SendFlags::DONTWAIT | SendFlags::NOSIGNAL;
     match send(&interceptor.socket, &packet, flags) {
         Ok(_) => call.decision = Decision::Awaited(intercepted.id),
-        Err(Errno::AGAIN) => return look_again(machine).map(Some),
+        Err(Errno::AGAIN) => return retry_soon(machine).map(Some),
         // As with a listener that is closed; see seccomp_unotify(2).
         Err(_) => return Err(Errno::NOSYS),
     }
     hold(machine, call)
 }
 
-fn meets(interception: &Interception, call: &Call) -> bool {
-    let has_bits =
-        |(index, bits): (usize, u64)| call.args.get(index).is_some_and(|it| it & bits != 0);
+fn applies_to(interception: &Interception, call: &Call) -> bool {
+    let has_bits = |(index, bits): (usize, u64)| {
+        call.args
+            .get(index)
+            .is_some_and(|argument| argument & bits != 0)
+    };
     interception.number == call.number && interception.only_with.is_none_or(has_bits)
 }
 
@@ -54,12 +58,13 @@ pub(crate) fn decide(machine: &mut Machine, id: u64, error: Option<i32>) {
     let calls = machine
         .threads
         .values_mut()
-        .filter_map(|it| it.call.as_mut());
+        .filter_map(|thread| thread.call.as_mut());
     for call in calls.filter(|call| call.decision == Decision::Awaited(id)) {
         let is_error_number = |number: &i32| (1..=libc::EHWPOISON).contains(number);
         let error = error.filter(is_error_number).map(Errno::from_raw_os_error);
-        // To the part of the box that carries it out, the call is new.
-        (call.decision, call.has_waited) = (error.map_or(Decision::GoOn, Decision::Fail), false);
+        // The wait for the decision must not count as a wait of the call itself.
+        call.decision = error.map_or(Decision::Proceed, Decision::Fail);
+        call.has_waited = false;
     }
     machine.wake_all(|_, cause| matches!(cause, Cause::Decision(awaited) if *awaited == id));
 }

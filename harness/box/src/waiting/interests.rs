@@ -19,7 +19,10 @@ pub(super) fn with_data(info: &str, data: u64) -> Vec<(i32, FileId)> {
 }
 
 fn interest(line: &str) -> Option<(i32, FileId)> {
-    let field = |name| line.split_once(name)?.1.split_whitespace().next();
+    let field = |name| {
+        let (_, rest) = line.split_once(name)?;
+        rest.split_whitespace().next()
+    };
     let device = u32::from_str_radix(field("sdev:")?, 16).ok()?;
     let device = makedev(device >> MINOR_BITS, device % (1 << MINOR_BITS));
     let inode = u64::from_str_radix(field("ino:")?, 16).ok()?;

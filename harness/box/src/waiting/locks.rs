@@ -25,7 +25,7 @@ pub(super) fn next_try(machine: &Machine) -> u64 {
 }
 
 /// Has the call tried again soon.
-pub(crate) fn look_again(machine: &Machine) -> Answer {
+pub(crate) fn retry_soon(machine: &Machine) -> Answer {
     Wait::until(Cause::Time, next_try(machine), OnSignal::Kernel)
 }
 
@@ -37,7 +37,7 @@ pub(crate) fn flock(machine: &mut Machine, call: &Call) -> Answer {
     };
     // Such a lock belongs to the open file, which the copy shares.
     match try_flock(machine.descriptor(call, call.int(0))?, operation) {
-        Err(Errno::AGAIN) => look_again(machine),
+        Err(Errno::AGAIN) => retry_soon(machine),
         taken => taken.and(Reply::DONE),
     }
 }
@@ -50,22 +50,27 @@ pub(crate) fn wait_for_lock(machine: &mut Machine, call: &Call) -> Answer {
         Some(holder) if call.int(1) == F_SETLKW && waits_for(machine, holder, call.process) => {
             Err(Errno::DEADLK)
         }
-        Some(_) => look_again(machine),
+        Some(_) => retry_soon(machine),
     }
 }
 
 /// Whether `waiter` waits for a lock of `process`, directly or through other processes. Each wait
 /// is checked anew, because its lock may have been released since the thread last looked.
 fn waits_for(machine: &mut Machine, waiter: Tracee, process: Tracee) -> bool {
-    let (mut open, mut seen) = (vec![waiter], BTreeSet::new());
+    let mut open = vec![waiter];
+    let mut seen = BTreeSet::new();
     while let Some(waiter) = open.pop() {
         if waiter == process {
             return true;
         }
         if seen.insert(waiter) {
-            let calls = machine.threads.values().filter_map(|it| it.call.as_deref());
-            let calls = calls.filter(|it| it.process == waiter && it.has_waited);
-            let calls = calls.filter(|it| it.number == libc::SYS_fcntl && it.int(1) == F_SETLKW);
+            let calls = machine
+                .threads
+                .values()
+                .filter_map(|thread| thread.call.as_deref());
+            let calls = calls.filter(|call| call.process == waiter && call.has_waited);
+            let calls =
+                calls.filter(|call| call.number == libc::SYS_fcntl && call.int(1) == F_SETLKW);
             for call in Vec::from_iter(calls.cloned()) {
                 open.extend(holder(machine, &call).ok().flatten());
             }
@@ -96,12 +101,15 @@ fn holder(machine: &mut Machine, call: &Call) -> Result<Option<Tracee>> {
     // To the supervisor, the caller's own lock is in the way too. It may hide that of another
     // process, as when two readers both want to write.
     let (first, last) = range(&file, &wanted)?;
-    let locks = machine.processes.keys().flat_map(|it| held(*it, &file));
-    let in_the_way = locks.filter(|it| {
-        let excludes = it.is_exclusive || kind(&wanted) == F_WRLCK;
-        it.owner != call.process && excludes && it.first <= last && first <= it.last
+    let locks = machine
+        .processes
+        .keys()
+        .flat_map(|process| held(*process, &file));
+    let conflicting = locks.filter(|lock| {
+        let excludes = lock.is_exclusive || kind(&wanted) == F_WRLCK;
+        lock.owner != call.process && excludes && lock.first <= last && first <= lock.last
     });
-    Ok(in_the_way.map(|it| it.owner).min())
+    Ok(conflicting.map(|lock| lock.owner).min())
 }
 
 fn kind(lock: &Lock) -> i32 {
@@ -136,7 +144,9 @@ fn held(process: Tracee, file: &Descriptor) -> Vec<Held> {
     let descriptors = fs::read_dir(format!("/proc/{}/fd", process.0));
     let mut locks = Vec::new();
     for entry in descriptors.into_iter().flatten().flatten() {
-        if fs::metadata(entry.path()).is_ok_and(|it| (it.dev(), it.ino()) == file.id()) {
+        if fs::metadata(entry.path())
+            .is_ok_and(|metadata| (metadata.dev(), metadata.ino()) == file.id())
+        {
             let info = process.proc(&format!("fdinfo/{}", entry.file_name().display()));
             locks.extend(info.lines().filter_map(Held::parse));
         }

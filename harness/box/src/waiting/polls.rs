@@ -14,7 +14,7 @@ use crate::clocks::{MICROSECOND, MILLISECOND, NEVER, read_span, span_words};
 use crate::kernel::size;
 use crate::machine::Machine;
 use crate::machine::call::{Answer, Call, Cause, OnSignal, Reply, Wait};
-use crate::machine::descriptor::{Descriptor, FileId, look_at};
+use crate::machine::descriptor::{Descriptor, FileId, poll_now};
 
 /// More than a process in the box can have open.
 const DESCRIPTORS_MAX: usize = 4096;
@@ -42,7 +42,9 @@ pub(crate) fn epoll_wait(
     };
     let file = machine.descriptor(call, call.int(0))?;
     let mut buffer = [MaybeUninit::uninit(); EVENTS_MAX];
-    let (mut bytes, mut hidden, mut info) = (Vec::new(), BTreeSet::new(), None);
+    let mut bytes = Vec::new();
+    let mut hidden = BTreeSet::new();
+    let mut info = None;
     loop {
         let (events, _) = epoll::wait(&file, &mut buffer[..room], Some(&Timespec::default()))?;
         let hidden_before = hidden.len();
@@ -72,9 +74,10 @@ pub(crate) fn epoll_wait(
             SYS_epoll_wait => 0,
             _ => call.args[4],
         };
-        return match hidden.is_empty() {
-            true => wait(vec![(file, PollFlags::IN)], until, mask),
-            false => wait(Vec::new(), until.min(next_try(machine)), mask),
+        return if hidden.is_empty() {
+            wait(vec![(file, PollFlags::IN)], until, mask)
+        } else {
+            wait(Vec::new(), until.min(next_try(machine)), mask)
         };
     }
     call.thread.write(call.args[1], &bytes)?;
@@ -104,8 +107,9 @@ pub(crate) fn poll(machine: &mut Machine, call: &mut Call, translate: Translate<
         _ => (after_span(machine, call, 2, 1)?, call.args[3]),
     };
     // `struct pollfd`: the descriptor, the events asked for, the events found.
-    let entries = bytes.as_chunks_mut::<8>().0;
-    let (mut watched, mut places) = (Vec::new(), Vec::new());
+    let (entries, _) = bytes.as_chunks_mut::<8>();
+    let mut watched = Vec::new();
+    let mut places = Vec::new();
     for (place, [a, b, c, d, e, f, found @ ..]) in entries.iter_mut().enumerate() {
         let number = i32::from_ne_bytes([*a, *b, *c, *d]);
         *found = [0; 2];
@@ -123,18 +127,20 @@ pub(crate) fn poll(machine: &mut Machine, call: &mut Call, translate: Translate<
     }
     let found = events(&watched)?;
     for ((place, found), (file, _)) in places.into_iter().zip(&found).zip(&watched) {
-        let shown = match found.contains(PollFlags::HUP) {
-            true => translate(file.id(), *found),
-            false => *found,
+        let shown = if found.contains(PollFlags::HUP) {
+            translate(file.id(), *found)
+        } else {
+            *found
         };
         entries[place][6..].copy_from_slice(&shown.bits().to_ne_bytes());
     }
     let ready = entries.iter().filter(|entry| entry[6..] != [0, 0]).count();
     if ready == 0 && machine.clock.now() < until {
         // A hidden hang-up would end the wait again and again.
-        return match found.iter().all(PollFlags::is_empty) {
-            true => wait(watched, until, mask),
-            false => wait(Vec::new(), until.min(next_try(machine)), mask),
+        return if found.iter().all(PollFlags::is_empty) {
+            wait(watched, until, mask)
+        } else {
+            wait(Vec::new(), until.min(next_try(machine)), mask)
         };
     }
     call.thread.write(call.args[0], &bytes)?;
@@ -157,24 +163,32 @@ pub(crate) fn select(machine: &mut Machine, call: &mut Call) -> Answer {
         (PollFlags::OUT, PollFlags::ERR),
         (PollFlags::PRI, PollFlags::empty()),
     ];
-    let (mut watched, mut answers, mut ready) = (Vec::new(), Vec::new(), 0);
-    for (address, (asked, besides)) in call.args[1..4].iter().zip(kinds).filter(|it| *it.0 != 0) {
+    let mut watched = Vec::new();
+    let mut answers = Vec::new();
+    let mut ready = 0;
+    for (address, (asked, besides)) in call.args[1..4].iter().zip(kinds) {
+        if *address == 0 {
+            continue;
+        }
         let mut set = call.thread.read(*address, count.div_ceil(8))?;
         for number in 0..count {
-            let (byte, bit) = (&mut set[number / 8], 1 << (number % 8));
+            let byte = &mut set[number / 8];
+            let bit = 1 << (number % 8);
             if *byte & bit == 0 {
                 continue;
             }
-            let one = vec![(
+            let polled = vec![(
                 machine.descriptor(call, crate::kernel::int(number as u64))?,
                 asked,
             )];
-            match events(&one)?[0] {
+            match events(&polled)?[0] {
                 found if found.intersects(asked | besides) => ready += 1,
                 found => {
                     *byte &= !bit;
                     // A hang-up that does not count would end the wait again and again.
-                    watched.extend(one.into_iter().filter(|_| found.is_empty()));
+                    if found.is_empty() {
+                        watched.extend(polled);
+                    }
                 }
             }
         }
@@ -192,8 +206,12 @@ pub(crate) fn select(machine: &mut Machine, call: &mut Call) -> Answer {
 }
 
 fn events(watched: &Watched) -> Result<Vec<PollFlags>> {
-    let mut all = Vec::from_iter(watched.iter().map(|it| PollFd::new(&it.0, it.1)));
-    look_at(&mut all)?;
+    let mut all = Vec::from_iter(
+        watched
+            .iter()
+            .map(|(file, asked)| PollFd::new(file, *asked)),
+    );
+    poll_now(&mut all)?;
     Ok(all.iter().map(PollFd::revents).collect())
 }
 
@@ -205,6 +223,8 @@ fn wait(watched: Watched, until: u64, mask: u64) -> Answer {
     Wait::until(Cause::Descriptors(watched), until, on_signal)
 }
 
+/// The deadline of a call whose argument `index` is a timeout in milliseconds, or negative for
+/// none.
 fn after_milliseconds(machine: &Machine, call: &mut Call, index: usize) -> Result<u64> {
     // Go rounds a timeout down to milliseconds, wakes too early, and waits again for the rest.
     let is_late = |span| machine.is_lean && call.number == libc::SYS_epoll_pwait && span > 1;

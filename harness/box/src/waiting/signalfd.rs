@@ -14,6 +14,7 @@ use crate::machine::Machine;
 use crate::machine::call::{Answer, Call, Cause, Reply, Wait};
 use crate::machine::descriptor::Descriptor;
 use crate::machine::signals::Signals;
+use crate::machine::thread::SignalFile;
 
 // The parts of a `siginfo_t`. A child's status stands where a sender's value does.
 const SIGNAL_ERROR_AND_CODE: Range<usize> = 0..12;
@@ -33,7 +34,7 @@ pub(crate) fn signalfd(machine: &mut Machine, call: &mut Call) -> Answer {
         0
     };
     let number = match call.int(0) {
-        // Both kinds of descriptors have the same flags.
+        // A signalfd and an eventfd take the same flags.
         -1 => int(register(machine.execute_as(
             call,
             libc::SYS_eventfd2,
@@ -46,26 +47,27 @@ pub(crate) fn signalfd(machine: &mut Machine, call: &mut Call) -> Answer {
     machine
         .process(call.process)?
         .signal_files
-        .insert(number, (set, file));
+        .insert(number, SignalFile { set, file });
     machine.signalled(call.process);
     Ok(Reply::Value(number.into()))
 }
 
-/// The signals that the descriptor in the call's first argument takes, if it is such a one.
+/// The signal set of the descriptor in the call's first argument, if it is a signalfd.
 pub(crate) fn set_of(machine: &Machine, call: &Call) -> Option<u64> {
     let process = machine.processes.get(&call.process)?;
-    process.signal_files.get(&call.int(0)).map(|file| file.0)
+    process.signal_files.get(&call.int(0)).map(|file| file.set)
 }
 
-/// Takes one signal.
+/// Answers a read of a signalfd with one pending signal of `set`.
 pub(crate) fn read(machine: &mut Machine, call: &mut Call, from: &Descriptor, set: u64) -> Answer {
     if call.args[2] < INFO_BYTES as u64 {
         return Err(Errno::INVAL);
     }
     if Signals::of(call.thread).pending() & set == 0 {
-        return match from.blocks()? {
-            true => Ok(Reply::Wait(Wait::on(Cause::Signals(set)))),
-            false => Err(Errno::AGAIN),
+        return if from.blocks()? {
+            Ok(Reply::Wait(Wait::on(Cause::Signals(set))))
+        } else {
+            Err(Errno::AGAIN)
         };
     }
     let set = machine.clock.page.fill(SCRATCH, &set.to_ne_bytes());

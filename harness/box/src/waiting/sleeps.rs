@@ -11,8 +11,10 @@ use crate::machine::signals::Signals;
 /// Any sleep may take longer than asked. Go's watchdog thread naps for 20 µs, which would be a
 /// third of all calls.
 const SLEEP_MIN: u64 = 500 * MICROSECOND;
-/// That nap, and its length in a lean run. Go itself lets it grow to 10 ms.
-const GO_NAP: (u64, u64) = (20 * MICROSECOND, 5_000 * MICROSECOND);
+/// The sleep that Go's watchdog thread asks for.
+const GO_NAP: u64 = 20 * MICROSECOND;
+/// How long a [`GO_NAP`] lasts in a lean run. Go itself lets it grow to 10 ms.
+const LEAN_GO_NAP: u64 = 5_000 * MICROSECOND;
 
 /// `nanosleep` and `clock_nanosleep`.
 pub(crate) fn sleep(machine: &mut Machine, call: &mut Call) -> Answer {
@@ -24,15 +26,16 @@ pub(crate) fn sleep(machine: &mut Machine, call: &mut Call) -> Answer {
             call.args[3],
         ),
     };
-    let (now, day) = (machine.clock.now(), machine.process(call.process)?.day);
+    let now = machine.clock.now();
+    let day = machine.process(call.process)?.day;
     let until = call.deadline(|call| {
         let span = read_span(call.thread, span, 1)?;
-        let asked = match is_absolute {
-            true => day.instant(call.int(0), span, now),
-            false if machine.is_lean && call.number == libc::SYS_nanosleep && span == GO_NAP.0 => {
-                now + GO_NAP.1
-            }
-            false => now.saturating_add(span),
+        let asked = if is_absolute {
+            day.instant(call.int(0), span, now)
+        } else if machine.is_lean && call.number == libc::SYS_nanosleep && span == GO_NAP {
+            now + LEAN_GO_NAP
+        } else {
+            now.saturating_add(span)
         };
         Ok(asked.max(now + SLEEP_MIN))
     })?;
@@ -47,7 +50,7 @@ pub(crate) fn sched_yield(machine: &mut Machine, call: &mut Call) -> Answer {
     thread.yields = thread.yields.saturating_add(u32::from(!call.has_waited));
     let span = MICROSECOND << (thread.yields / 2).min(9);
     let until = call.deadline(|_| Ok(now + span))?;
-    // On Linux it would have spun for that time.
+    // On Linux the thread would have spun for that time.
     if !call.has_waited {
         machine.charge(call.thread, span)?;
     }
@@ -86,8 +89,9 @@ pub(crate) fn rt_sigtimedwait(machine: &mut Machine, call: &mut Call) -> Answer 
 }
 
 fn pass_time(machine: &Machine, until: u64, on_signal: OnSignal) -> Answer {
-    match machine.clock.now() >= until {
-        true => Reply::DONE,
-        false => Wait::until(Cause::Time, until, on_signal),
+    if machine.clock.now() >= until {
+        Reply::DONE
+    } else {
+        Wait::until(Cause::Time, until, on_signal)
     }
 }

@@ -10,7 +10,7 @@ use rustix::io::{Errno, Result};
 use rustix::net::SocketType;
 use rustix::net::sockopt::{Timeout, socket_timeout, socket_type};
 
-use super::locks::look_again;
+use super::locks::retry_soon;
 use crate::clocks::NEVER;
 use crate::kernel::size;
 use crate::machine::Machine;
@@ -26,10 +26,25 @@ const BUFFERS_MAX: usize = 1024;
 /// The bytes that a socket or pipe accepts without blocking once it polls as writable.
 const SURE_BYTES: u64 = 4096;
 
+/// A buffer in the caller's memory.
+#[derive(Clone, Copy, Default)]
+struct Buffer {
+    address: u64,
+    length: usize,
+}
+
+/// The data of a write.
+pub(crate) struct Outgoing {
+    /// The next bytes that the write has to pass on.
+    pub(crate) bytes: Vec<u8>,
+    /// The length of the whole write.
+    pub(crate) total: usize,
+}
+
 /// The `read` and `recv` families.
 pub(crate) fn read(machine: &mut Machine, call: &mut Call, from: Rc<Descriptor>) -> Answer {
     if from.is_random() {
-        let (address, length) = buffers(call)?.first().copied().unwrap_or_default();
+        let Buffer { address, length } = buffers(call)?.first().copied().unwrap_or_default();
         let bytes = machine.random(call.thread, length.min(BYTES_MAX))?;
         return call
             .thread
@@ -49,33 +64,34 @@ pub(crate) fn read(machine: &mut Machine, call: &mut Call, from: Rc<Descriptor>)
     Ok(Reply::Kernel)
 }
 
-/// The kernel would block until the buffers are full.
+/// Handles a read with `MSG_WAITALL`, for which the kernel would block until the buffers are full.
 fn read_all(machine: &mut Machine, call: &mut Call, from: &Descriptor) -> Answer {
-    let wanted: usize = buffers(call)?.iter().map(|buffer| buffer.1).sum();
-    let there = size(rustix::io::ioctl_fionread(&from.file)?);
-    match there {
-        _ if there >= wanted => Ok(Reply::Kernel),
+    let wanted: usize = buffers(call)?.iter().map(|buffer| buffer.length).sum();
+    let available = size(rustix::io::ioctl_fionread(&from.file)?);
+    match available {
+        _ if available >= wanted => Ok(Reply::Kernel),
         // The sender may be waiting for room. Linux also returns less, after a signal.
-        _ if there > call.progress => {
-            call.progress = there;
-            look_again(machine)
+        _ if available > call.progress => {
+            call.progress = available;
+            retry_soon(machine)
         }
-        _ if there < BACKLOG_BYTES => look_again(machine),
+        _ if available < BACKLOG_BYTES => retry_soon(machine),
         _ => without_blocking(from, || machine.execute(call)).map(Reply::Value),
     }
 }
 
 /// The `write` and `send` families.
 pub(crate) fn write(machine: &mut Machine, call: &mut Call, to: Rc<Descriptor>) -> Answer {
-    let (bytes, total) = outgoing(machine, call)?;
+    let Outgoing { bytes, total } = outgoing(machine, call)?;
     if !may_block(call, &to)? {
         return Ok(Reply::Kernel);
     }
     let has_control = call.number == SYS_sendmsg && call.thread.words::<6>(call.args[1])?[5] > 0;
     if has_control || !is_stream(&to) {
-        return match to.events(PollFlags::OUT)?.is_empty() {
-            true => wait_for(machine, call, to, PollFlags::OUT),
-            false => without_blocking(&to, || machine.execute(call)).map(Reply::Value),
+        return if to.events(PollFlags::OUT)?.is_empty() {
+            wait_for(machine, call, to, PollFlags::OUT)
+        } else {
+            without_blocking(&to, || machine.execute(call)).map(Reply::Value)
         };
     }
     // A blocking write returns when all is written, which may take many turns of the reader.
@@ -83,27 +99,29 @@ pub(crate) fn write(machine: &mut Machine, call: &mut Call, to: Rc<Descriptor>) 
         Ok(written) => call.progress += written,
         Err(Errno::AGAIN) => {}
         Err(_) if call.progress > 0 => return Reply::count(call.progress),
-        // It fails there too, and raises SIGPIPE where that is due.
+        // The call fails in the kernel too, which also raises SIGPIPE if it has to.
         Err(Errno::PIPE) => return Ok(Reply::Kernel),
         Err(error) => return Err(error),
     }
-    match call.progress < total {
-        true => wait_for(machine, call, to, PollFlags::OUT),
-        false => Reply::count(call.progress),
+    if call.progress < total {
+        wait_for(machine, call, to, PollFlags::OUT)
+    } else {
+        Reply::count(call.progress)
     }
 }
 
-/// The next bytes that a write has to pass on, and the length of the whole write.
-pub(crate) fn outgoing(machine: &mut Machine, call: &Call) -> Result<(Vec<u8>, usize)> {
+/// Reads the data of a write from the caller. The first try also adds it to the run's digest.
+pub(crate) fn outgoing(machine: &mut Machine, call: &Call) -> Result<Outgoing> {
     let buffers = buffers(call)?;
     let bytes = gather(call, &buffers, call.progress)?;
     if !call.has_waited {
         machine.journal.written(&bytes);
     }
-    Ok((bytes, buffers.iter().map(|buffer| buffer.1).sum()))
+    let total = buffers.iter().map(|buffer| buffer.length).sum();
+    Ok(Outgoing { bytes, total })
 }
 
-/// The first bytes of a write, which the run's digest does not get.
+/// Reads the first bytes of a write without adding them to the run's digest.
 pub(crate) fn peek(call: &Call) -> Result<Vec<u8>> {
     gather(call, &buffers(call)?, 0)
 }
@@ -167,7 +185,7 @@ pub(crate) fn may_block(call: &Call, on: &Descriptor) -> Result<bool> {
     Ok(on.may_wait() && flags(call) & libc::MSG_DONTWAIT == 0 && on.blocks()?)
 }
 
-/// No other thread runs, so none sees the flag.
+/// Runs `act` with `O_NONBLOCK` set on the file. No other thread runs, so none sees the flag.
 pub(crate) fn without_blocking<T>(on: &Descriptor, act: impl FnOnce() -> Result<T>) -> Result<T> {
     let flags = fcntl_getfl(&on.file)?;
     fcntl_setfl(&on.file, flags | OFlags::NONBLOCK)?;
@@ -176,8 +194,8 @@ pub(crate) fn without_blocking<T>(on: &Descriptor, act: impl FnOnce() -> Result<
     result
 }
 
-fn is_stream(it: &Descriptor) -> bool {
-    it.kind() == FileType::Fifo || socket_type(&it.file) == Ok(SocketType::STREAM)
+fn is_stream(descriptor: &Descriptor) -> bool {
+    descriptor.kind() == FileType::Fifo || socket_type(&descriptor.file) == Ok(SocketType::STREAM)
 }
 
 pub(crate) fn flags(call: &Call) -> i32 {
@@ -189,11 +207,14 @@ pub(crate) fn flags(call: &Call) -> i32 {
 }
 
 /// The addresses and lengths of the call's buffers.
-fn buffers(call: &Call) -> Result<Vec<(u64, usize)>> {
+fn buffers(call: &Call) -> Result<Vec<Buffer>> {
     let length = |register: u64| size(register.min(u64::from(u32::MAX)));
     let (list, count) = match call.number {
         SYS_read | SYS_pread64 | SYS_recvfrom | SYS_write | SYS_pwrite64 | SYS_sendto => {
-            return Ok(vec![(call.args[1], length(call.args[2]))]);
+            return Ok(vec![Buffer {
+                address: call.args[1],
+                length: length(call.args[2]),
+            }]);
         }
         SYS_recvmsg | SYS_sendmsg | libc::SYS_sendmmsg => {
             let [_, _, list, count] = call.thread.words(call.args[1])?;
@@ -205,21 +226,21 @@ fn buffers(call: &Call) -> Result<Vec<(u64, usize)>> {
     let bytes = call
         .thread
         .read(list, size_of::<libc::iovec>() * count.ok_or(Errno::INVAL)?)?;
-    let words = bytes.as_chunks::<8>().0.as_chunks::<2>().0;
-    let buffer = |pair: &[[u8; 8]; 2]| {
-        (
-            u64::from_ne_bytes(pair[0]),
-            length(u64::from_ne_bytes(pair[1])),
-        )
+    let (words, _) = bytes.as_chunks::<8>();
+    let (vectors, _) = words.as_chunks::<2>();
+    let buffer = |[base, bytes]: &[[u8; 8]; 2]| Buffer {
+        address: u64::from_ne_bytes(*base),
+        length: length(u64::from_ne_bytes(*bytes)),
     };
-    Ok(words.iter().map(buffer).collect())
+    Ok(vectors.iter().map(buffer).collect())
 }
 
 /// The bytes of the buffers after the first `skipped`.
-fn gather(call: &Call, buffers: &[(u64, usize)], mut skipped: usize) -> Result<Vec<u8>> {
+fn gather(call: &Call, buffers: &[Buffer], mut skipped: usize) -> Result<Vec<u8>> {
     let mut bytes = Vec::new();
-    for (address, length) in buffers {
-        let (from, start) = (skipped.min(*length), bytes.len());
+    for Buffer { address, length } in buffers {
+        let from = skipped.min(*length);
+        let start = bytes.len();
         skipped -= from;
         bytes.resize(BYTES_MAX.min(start + length - from), 0);
         call.thread

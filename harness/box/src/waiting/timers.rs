@@ -14,7 +14,7 @@ use crate::kernel::{int, register, upper_int};
 use crate::machine::Machine;
 use crate::machine::call::{Answer, Call, Reply};
 use crate::machine::descriptor::Descriptor;
-use crate::machine::thread::{Bell, Notice, Timer};
+use crate::machine::thread::{Notice, Timer, TimerId};
 
 const IDLE: Timer = Timer {
     clock: CLOCK_MONOTONIC,
@@ -27,35 +27,44 @@ fn shared(timer: Timer) -> Rc<Cell<Timer>> {
     Rc::new(Cell::new(timer))
 }
 
+/// When a timer of a process expires next.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct Expiry {
+    pub(crate) due: u64,
+    pub(crate) process: Tracee,
+    pub(crate) timer_id: TimerId,
+}
+
 /// The timer that expires first.
-pub(crate) fn next(machine: &Machine) -> Option<(u64, Tracee, Bell)> {
+pub(crate) fn next(machine: &Machine) -> Option<Expiry> {
     let all = machine.processes.iter().flat_map(|(number, process)| {
-        process
-            .timers
-            .iter()
-            .map(|(bell, it)| (it.get().due, *number, *bell))
+        process.timers.iter().map(|(timer_id, timer)| Expiry {
+            due: timer.get().due,
+            process: *number,
+            timer_id: *timer_id,
+        })
     });
     all.min()
 }
 
-/// The timer expires.
-pub(crate) fn ring(machine: &mut Machine, process: Tracee, bell: Bell) -> Result<()> {
+/// Sends a timer's notification, and sets its next expiry if it is periodic.
+pub(crate) fn expire(machine: &mut Machine, process: Tracee, timer_id: TimerId) -> Result<()> {
     let owner = machine.process(process)?;
-    let cell = owner.timers.get(&bell).ok_or(Errno::INVAL)?;
+    let cell = owner.timers.get(&timer_id).ok_or(Errno::INVAL)?;
     let mut timer = cell.get();
     timer.due = match timer.every {
         0 => NEVER,
         every => timer.due.saturating_add(every.max(MICROSECOND)),
     };
     cell.set(timer);
-    match (bell, timer.notice) {
-        (Bell::Descriptor(number), _) => {
+    match (timer_id, timer.notice) {
+        (TimerId::Descriptor(number), _) => {
             let file = pidfd_getfd(&owner.handle, number, PidfdGetfdFlags::empty())?;
             return Descriptor::of(file)?.raise();
         }
-        (Bell::Alarm, _) => process.kill(libc::SIGALRM)?,
+        (TimerId::Alarm, _) => process.kill(libc::SIGALRM)?,
         (
-            Bell::Posix(number),
+            TimerId::Posix(number),
             Some(Notice {
                 signal,
                 value,
@@ -64,7 +73,7 @@ pub(crate) fn ring(machine: &mut Machine, process: Tracee, bell: Bell) -> Result
         ) => {
             process.signal_timer(thread, signal, number, value)?;
         }
-        (Bell::Posix(_), None) => {}
+        (TimerId::Posix(_), None) => {}
     }
     machine.signalled(process);
     Ok(())
@@ -78,7 +87,7 @@ pub(crate) fn timer_create(machine: &mut Machine, call: &Call) -> Answer {
         return Ok(Reply::Unknown("timer_create for processor time".to_owned()));
     }
     let timers = &mut machine.process(call.process)?.timers;
-    let number = (0..i32::MAX).find(|it| !timers.contains_key(&Bell::Posix(*it)));
+    let number = (0..i32::MAX).find(|number| !timers.contains_key(&TimerId::Posix(*number)));
     let number = number.ok_or(Errno::AGAIN)?;
     // `struct sigevent`: a value, the signal and how to notify, then a thread.
     let [value, how, thread] = match call.args[1] {
@@ -94,7 +103,7 @@ pub(crate) fn timer_create(machine: &mut Machine, call: &Call) -> Answer {
     let notice = (upper_int(how) != libc::SIGEV_NONE).then_some(notice);
     call.thread.write(call.args[2], &number.to_ne_bytes())?;
     timers.insert(
-        Bell::Posix(number),
+        TimerId::Posix(number),
         shared(Timer {
             clock: call.int(0),
             notice,
@@ -106,21 +115,20 @@ pub(crate) fn timer_create(machine: &mut Machine, call: &Call) -> Answer {
 
 /// The calls on a POSIX timer. None ever overruns.
 pub(crate) fn timer(machine: &mut Machine, call: &Call) -> Answer {
-    let (bell, is_absolute) = (
-        Bell::Posix(call.int(0)),
-        call.int(1) & libc::TIMER_ABSTIME != 0,
-    );
+    let timer_id = TimerId::Posix(call.int(0));
+    let is_absolute = call.int(1) & libc::TIMER_ABSTIME != 0;
     match call.number {
         libc::SYS_timer_settime => set(
             machine,
             call,
-            bell,
-            [call.args[2], call.args[3]],
+            timer_id,
+            call.args[2],
+            call.args[3],
             is_absolute,
         ),
-        libc::SYS_timer_gettime => set(machine, call, bell, [0, call.args[1]], false),
+        libc::SYS_timer_gettime => set(machine, call, timer_id, 0, call.args[1], false),
         libc::SYS_timer_delete => {
-            let deleted = machine.process(call.process)?.timers.remove(&bell);
+            let deleted = machine.process(call.process)?.timers.remove(&timer_id);
             deleted.ok_or(Errno::INVAL).and(Reply::DONE)
         }
         _ => Reply::DONE,
@@ -131,9 +139,9 @@ pub(crate) fn alarm(machine: &mut Machine, call: &Call) -> Answer {
     let now = machine.clock.now();
     let due = due(now, u64::from(call.int(0).cast_unsigned()) * SECOND);
     let timers = &mut machine.process(call.process)?.timers;
-    let old = timers.insert(Bell::Alarm, shared(Timer { due, ..IDLE }));
+    let old = timers.insert(TimerId::Alarm, shared(Timer { due, ..IDLE }));
     Ok(Reply::Value(
-        left(old.map_or(IDLE, |it| it.get()), now)
+        time_left(old.map_or(IDLE, |timer| timer.get()), now)
             .div_ceil(SECOND)
             .cast_signed(),
     ))
@@ -149,56 +157,67 @@ pub(crate) fn itimer(machine: &mut Machine, call: &Call) -> Answer {
         _ => (call.args[1], call.args[2]),
     };
     let timers = &mut machine.process(call.process)?.timers;
-    timers.entry(Bell::Alarm).or_insert_with(|| shared(IDLE));
-    set(machine, call, Bell::Alarm, [new, old], false)
+    timers.entry(TimerId::Alarm).or_insert_with(|| shared(IDLE));
+    set(machine, call, TimerId::Alarm, new, old, false)
 }
 
 pub(crate) fn timerfd_create(machine: &mut Machine, call: &mut Call) -> Answer {
-    // Both kinds of descriptors have the same flags.
+    // A timerfd and an eventfd take the same flags.
     let number = machine.execute_as(call, libc::SYS_eventfd2, &[0, call.args[1]])?;
-    let (bell, clock) = (Bell::Descriptor(int(register(number))), call.int(0));
+    let timer_id = TimerId::Descriptor(int(register(number)));
+    let clock = call.int(0);
     let timers = &mut machine.process(call.process)?.timers;
-    timers.insert(bell, shared(Timer { clock, ..IDLE }));
+    timers.insert(timer_id, shared(Timer { clock, ..IDLE }));
     Ok(Reply::Value(number))
 }
 
 /// `timerfd_gettime` and `timerfd_settime`.
 pub(crate) fn timerfd(machine: &mut Machine, call: &Call) -> Answer {
-    let bell = Bell::Descriptor(call.int(0));
-    if !machine.process(call.process)?.timers.contains_key(&bell) {
+    let timer_id = TimerId::Descriptor(call.int(0));
+    if !machine
+        .process(call.process)?
+        .timers
+        .contains_key(&timer_id)
+    {
         return Ok(Reply::Unknown(
             "timerfd_settime on a descriptor that came over a socket".to_owned(),
         ));
     }
     if call.number == libc::SYS_timerfd_gettime {
-        return set(machine, call, bell, [0, call.args[1]], false);
+        return set(machine, call, timer_id, 0, call.args[1], false);
     }
     machine.descriptor(call, call.int(0))?.lower()?;
     let is_absolute = call.int(1) & libc::TFD_TIMER_ABSTIME != 0;
     set(
         machine,
         call,
-        bell,
-        [call.args[2], call.args[3]],
+        timer_id,
+        call.args[2],
+        call.args[3],
         is_absolute,
     )
 }
 
-/// Tells the old setting and takes the new one, unless their addresses are null. Each is an
-/// interval and then a first expiry.
+/// Writes a timer's setting to the address `old`, and reads its new one from `new`. Null addresses
+/// are skipped. A setting is an interval and then a first expiry.
 fn set(
     machine: &mut Machine,
     call: &Call,
-    bell: Bell,
-    [new, old]: [u64; 2],
+    timer_id: TimerId,
+    new: u64,
+    old: u64,
     is_absolute: bool,
 ) -> Answer {
-    let unit = if bell == Bell::Alarm { MICROSECOND } else { 1 };
+    let unit = if timer_id == TimerId::Alarm {
+        MICROSECOND
+    } else {
+        1
+    };
     let now = machine.clock.now();
     let process = machine.process(call.process)?;
-    let cell = process.timers.get(&bell).ok_or(Errno::INVAL)?;
+    let cell = process.timers.get(&timer_id).ok_or(Errno::INVAL)?;
     let mut timer = cell.get();
-    let told = [timer.every, left(timer, now)].map(|span| span_words(span, unit));
+    let previous = [timer.every, time_left(timer, now)].map(|span| span_words(span, unit));
     if new != 0 {
         let first = read_span(
             call.thread,
@@ -206,17 +225,18 @@ fn set(
             unit,
         )?;
         timer.every = read_span(call.thread, new, unit)?;
-        timer.due = match is_absolute && first > 0 {
-            true => process.day.instant(timer.clock, first, now).max(now),
-            false => due(now, first),
+        timer.due = if is_absolute && first > 0 {
+            process.day.instant(timer.clock, first, now).max(now)
+        } else {
+            due(now, first)
         };
         cell.set(timer);
     }
-    call.thread.put(old, told.as_flattened())?;
+    call.thread.put(old, previous.as_flattened())?;
     Reply::DONE
 }
 
-/// A span of zero switches a timer off.
+/// When a timer expires that is set to `span`. Zero switches it off.
 fn due(now: u64, span: u64) -> u64 {
     match span {
         0 => NEVER,
@@ -224,7 +244,7 @@ fn due(now: u64, span: u64) -> u64 {
     }
 }
 
-fn left(timer: Timer, now: u64) -> u64 {
+fn time_left(timer: Timer, now: u64) -> u64 {
     match timer.due {
         NEVER => 0,
         due => due.saturating_sub(now).max(MICROSECOND),
