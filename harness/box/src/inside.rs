@@ -82,8 +82,8 @@ pub fn watch_links(socket: BorrowedFd<'_>) -> io::Result<()> {
     ask(&Request::WatchLinks { socket }).map(drop)
 }
 
-/// Has it write what is [sent](Traffic::Sent) there too. Everything then waits on its link for a
-/// millisecond, so that the watcher can cut the link first.
+/// Has the supervisor also report what is [sent](Traffic::Sent) to the socket of [`watch_links`].
+/// All bytes then wait on their link for a millisecond, so that the watcher can cut the link first.
 ///
 /// # Errors
 /// Outside the box.
@@ -124,7 +124,7 @@ pub fn remount(folder: &Path, bytes: u64, is_read_only: bool) -> io::Result<()> 
     ask(&request).map(drop)
 }
 
-/// How much of such a folder is used.
+/// The bytes in use in a folder that the order keeps in memory.
 ///
 /// # Errors
 /// If the order keeps no such folder in memory.

@@ -17,7 +17,7 @@ use stopped::Stopped;
 
 /// Follows a run from outside.
 pub trait Caller {
-    /// Hears, several times in a real second, how much virtual time has passed. Returns how many
+    /// Is told, several times in a real second, how much virtual time has passed. Returns how many
     /// interrupts have been asked for: the first sends `SIGINT` to the command, the second ends the
     /// box.
     fn elapsed(&mut self, elapsed: Duration) -> u32;
@@ -51,7 +51,8 @@ pub fn run_to(
     mut order: Order,
     caller: &mut dyn Caller,
 ) -> io::Result<Option<Stopped>> {
-    (order.breakpoint, order.survey) = (Some(breakpoint), true);
+    order.breakpoint = Some(breakpoint);
+    order.survey = true;
     let (child, mut input, output) = start(supervisor, &order)?;
     match follow(&mut input, output, caller) {
         Ok(Some(Note::Stopped(standstill))) => Stopped::new(child, input, standstill).map(Some),
@@ -111,11 +112,13 @@ fn follow(
     Ok(None)
 }
 
-/// Is the supervisor that [`run`] talks to. The process must have one thread, and should end when
+/// Runs the supervisor that [`run`] talks to. The process must have one thread, and should end when
 /// this returns.
 pub fn supervise() {
     #[cfg(all(target_os = "linux", target_arch = "x86_64"))]
-    let refusal = crate::supervisor::serve().err().map(|it| it.to_string());
+    let refusal = crate::supervisor::serve()
+        .err()
+        .map(|error| error.to_string());
     #[cfg(not(all(target_os = "linux", target_arch = "x86_64")))]
     let refusal = Some(format!(
         "the virtual lab needs Linux on x86-64, and this is {} on {}",

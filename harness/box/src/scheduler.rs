@@ -17,21 +17,26 @@ const DOUBLINGS: u32 = 12;
 /// A shorter delay after a call is not worth the second stop that it needs.
 const HOLD_MIN: u64 = 100 * MICROSECOND;
 /// The duration of a sync, from a fast disk to an ordinary one.
-const SYNC: (u64, u64) = (200 * MICROSECOND, 2 * MILLISECOND);
+const SYNC_MIN: u64 = 200 * MICROSECOND;
+const SYNC_MAX: u64 = 2 * MILLISECOND;
 
 /// Names a thread by its descent. Its number would change with every other thread that is made.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Place {
     pub(crate) key: u64,
-    /// Whether it is never held for long: a harness that lags would test less.
-    pub(crate) is_calm: bool,
+    /// Whether the thread gets short delays only. The harness does, because it would test less if
+    /// it lagged.
+    pub(crate) has_short_delays: bool,
 }
 
 impl Place {
     /// The place of the thread that this one makes after `earlier` others.
-    pub(crate) fn child(self, earlier: u64, is_calm: bool) -> Place {
+    pub(crate) fn child(self, earlier: u64, has_short_delays: bool) -> Place {
         let key = xxhash_rust::xxh64::xxh64(&earlier.to_le_bytes(), self.key);
-        Place { key, is_calm }
+        Place {
+            key,
+            has_short_delays,
+        }
     }
 }
 
@@ -57,12 +62,13 @@ impl Scheduler {
         }
     }
 
-    /// When a thread goes on that has reached a call, or was woken, at `moment`.
+    /// When a thread runs next, if it reached a call or was woken at `moment`.
     pub(crate) fn due(&self, place: Place, moment: u64) -> u64 {
         moment.saturating_add(self.delay(self.before, place, moment))
     }
 
-    /// When a thread goes on whose call was carried out at `moment`, unless at once.
+    /// Until when a thread is held after its call was executed at `moment`. `None` if it runs on at
+    /// once.
     pub(crate) fn hold(&self, place: Place, moment: u64) -> Option<u64> {
         let delay = self.delay(self.after, place, moment);
         (delay >= HOLD_MIN).then_some(moment + delay)
@@ -72,7 +78,7 @@ impl Scheduler {
     pub(crate) fn sync(&self, place: Place, moment: u64) -> u64 {
         self.syncs
             .at(place.key, Nanos(moment))
-            .between(SYNC.0, SYNC.1)
+            .between(SYNC_MIN, SYNC_MAX)
     }
 
     /// Random numbers for a thread, to decide what Linux leaves to chance.
@@ -83,9 +89,10 @@ impl Scheduler {
 
     fn delay(&self, moments: Moments, place: Place, moment: u64) -> u64 {
         let mut chance = moments.at(place.key, Nanos(moment));
-        let longest = match place.is_calm {
-            true => 2 * MICROSECOND,
-            false => self.unit << chance.below(u64::MAX).trailing_zeros().min(DOUBLINGS),
+        let longest = if place.has_short_delays {
+            2 * MICROSECOND
+        } else {
+            self.unit << chance.below(u64::MAX).trailing_zeros().min(DOUBLINGS)
         };
         chance.between(MICROSECOND, longest)
     }
@@ -95,8 +102,8 @@ impl Scheduler {
 mod tests {
     use super::*;
 
-    fn delays(scheduler: &Scheduler, is_calm: bool) -> Vec<u64> {
-        let place = Place::default().child(3, is_calm);
+    fn delays(scheduler: &Scheduler, has_short_delays: bool) -> Vec<u64> {
+        let place = Place::default().child(3, has_short_delays);
         (0..100_000)
             .map(|at| scheduler.due(place, at) - at)
             .collect()
@@ -104,7 +111,8 @@ mod tests {
 
     #[test]
     fn a_delay_depends_on_place_and_moment_and_not_on_earlier_calls() {
-        let (busy, idle) = (Scheduler::new(1, 2), Scheduler::new(1, 2));
+        let busy = Scheduler::new(1, 2);
+        let idle = Scheduler::new(1, 2);
         let all = delays(&busy, false);
         let place = Place::default().child(3, false);
         assert_eq!(idle.due(place, 77_777) - 77_777, all[77_777]);

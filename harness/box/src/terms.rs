@@ -42,7 +42,7 @@ pub(crate) const CLOCK_CALL: i64 = 0x7e58;
 pub struct Order {
     /// The first program and its arguments. The run ends with it, and it is never held for long.
     pub command: Vec<String>,
-    /// Its whole environment.
+    /// The command's whole environment.
     pub environment: BTreeMap<String, String>,
     /// Decides the random bytes that programs get.
     pub seed: u64,
@@ -50,7 +50,8 @@ pub struct Order {
     pub interleaving: u64,
     /// The only folder whose changes outlive the box.
     pub folder: PathBuf,
-    /// Folders below it that are kept in memory during the run, so that no file system shows.
+    /// Folders below `folder` that are kept in memory, so that the run does not depend on the
+    /// machine's file system.
     pub in_memory: Vec<PathBuf>,
     /// Whether each [host](crate::inside::Host) has an address and a loopback of its own.
     pub has_addresses: bool,
@@ -68,7 +69,8 @@ pub struct Order {
     /// nothing of the folders that it keeps in memory.
     #[serde(default)]
     pub survey: bool,
-    /// Whether the box saves the stops and the memory that test nothing. That gives another run.
+    /// Whether the box skips work that tests nothing, such as Go's idle polls and the memory of
+    /// preallocated files. The same seed then gives another run.
     #[serde(default)]
     pub lean: bool,
     #[serde(default)]
@@ -103,7 +105,7 @@ impl Order {
 pub struct Project {
     /// The folder on this machine.
     pub source: PathBuf,
-    /// Where it is shown, relative to [`paths::PROJECT`].
+    /// Where the folder is shown, relative to [`paths::PROJECT`].
     pub place: PathBuf,
     /// Where the command starts, relative to [`paths::PROJECT`].
     pub start: PathBuf,
@@ -113,7 +115,7 @@ pub struct Project {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct Account {
-    /// How it ended.
+    /// How the run ended.
     pub ending: Ending,
     /// A hash of the order of threads, their calls, the times of these, and the bytes written.
     pub digest: u64,
@@ -170,7 +172,7 @@ pub(crate) enum Note {
 }
 
 impl Note {
-    /// Writes the line. A caller that is gone needs none.
+    /// Writes the note to stdout as one line. Errors are ignored, because the caller may be gone.
     pub(crate) fn send(&self) {
         use std::io::Write;
         if let Ok(line) = serde_json::to_string(self) {

@@ -9,8 +9,9 @@ use std::{fs, io};
 use crate::terms::landmarks::Standstill;
 use crate::terms::paths;
 
-/// How often, and at which interval, the end of the box is looked for.
-const LOOKS: (u32, Duration) = (400, Duration::from_millis(5));
+/// How often the supervisor is polled for its exit before it is killed.
+const EXIT_POLLS: u32 = 400;
+const EXIT_POLL_INTERVAL: Duration = Duration::from_millis(5);
 
 /// A stopped run. Its processes end when this is dropped, or when this process dies.
 #[derive(Debug)]
@@ -41,8 +42,9 @@ impl Stopped {
             supervisor,
             input: Some(input),
         };
-        for it in &mut stopped.standstill.processes {
-            (it.process, it.thread) = (outside(it.process)?, outside(it.thread)?);
+        for process in &mut stopped.standstill.processes {
+            process.process = outside(process.process)?;
+            process.thread = outside(process.thread)?;
         }
         Ok(stopped)
     }
@@ -52,11 +54,11 @@ impl Drop for Stopped {
     fn drop(&mut self) {
         self.input = None;
         // A debugger that is still attached keeps its dead process, and so the box, from ending.
-        for _ in 0..LOOKS.0 {
+        for _ in 0..EXIT_POLLS {
             if !matches!(self.supervisor.try_wait(), Ok(None)) {
                 return;
             }
-            std::thread::park_timeout(LOOKS.1);
+            std::thread::sleep(EXIT_POLL_INTERVAL);
         }
         let _ = self.supervisor.kill();
         let _ = self.supervisor.wait();
@@ -65,7 +67,8 @@ impl Drop for Stopped {
 
 /// The number on this machine of each thread below a process, by its number in the box.
 fn numbers_below(ancestor: u32) -> BTreeMap<i32, i32> {
-    let (mut numbers, mut processes) = (BTreeMap::new(), vec![ancestor.to_string()]);
+    let mut numbers = BTreeMap::new();
+    let mut processes = vec![ancestor.to_string()];
     while let Some(process) = processes.pop() {
         let threads = fs::read_dir(format!("/proc/{process}/task"));
         for thread in threads.into_iter().flatten().flatten() {
@@ -75,7 +78,7 @@ fn numbers_below(ancestor: u32) -> BTreeMap<i32, i32> {
             };
             processes.extend(read("children").split_whitespace().map(str::to_owned));
             let status = read("status");
-            let line = status.lines().find_map(|it| it.strip_prefix("NSpid:"));
+            let line = status.lines().find_map(|line| line.strip_prefix("NSpid:"));
             let words = line.unwrap_or_default().split_whitespace();
             if let [outside, .., inside] = Vec::from_iter(words.flat_map(str::parse::<i32>))[..] {
                 numbers.insert(inside, outside);

@@ -34,12 +34,12 @@ pub struct Landmark {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub enum Act {
-    /// It ended with this exit code; 128 and its number for a signal.
+    /// The program ended with this exit code; 128 and its number for a signal.
     Exit(i32),
-    /// It completed this line of its standard output or error.
+    /// The program completed this line of its standard output or error.
     Log(String),
-    /// It sent bytes over TCP, which reached the command at this time. Another program may have
-    /// passed them on through a pipe.
+    /// The program sent bytes over TCP, which reached the command at this time. Another program may
+    /// have passed them on through a pipe.
     Answer(Duration),
 }
 
@@ -57,9 +57,9 @@ pub enum Breakpoint {
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct Standstill {
-    /// Where it stands.
+    /// The point at which the run has stopped.
     pub point: Point,
-    /// The landmarks that it has passed.
+    /// The landmarks that the run has passed.
     pub landmarks: Vec<Landmark>,
     /// The processes on the hosts. The one at a [`Breakpoint::Point`] comes first, and then those
     /// that have listened for connections.
@@ -70,12 +70,12 @@ pub struct Standstill {
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct StoppedProcess {
-    /// Its host.
+    /// The process's host.
     pub host: Host,
-    /// Its number outside the box.
+    /// The process's number outside the box.
     pub process: i32,
     /// The number of its thread at the breakpoint, or else of its first living one.
     pub thread: i32,
-    /// Its command line.
+    /// The process's command line.
     pub command: String,
 }

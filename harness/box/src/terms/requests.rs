@@ -16,7 +16,7 @@ impl Host {
     /// The host of the order's command. No link leads to it, so it reaches every other one.
     pub const FIRST: Host = Host(254);
 
-    /// Its address, if the order gives hosts [addresses](super::Order::has_addresses).
+    /// The host's address, if the order gives hosts [addresses](super::Order::has_addresses).
     pub const fn address(self) -> Ipv4Addr {
         Ipv4Addr::new(10, 99, 0, self.0)
     }
@@ -67,7 +67,7 @@ pub enum Traffic {
     Sent {
         /// The link.
         route: Route,
-        /// How many they are.
+        /// The number of bytes.
         bytes: usize,
         /// The form of the bytes.
         form: Form,
@@ -76,9 +76,9 @@ pub enum Traffic {
     Crossed {
         /// The link.
         route: Route,
-        /// When they reached it.
+        /// When the bytes entered the link.
         sent: Duration,
-        /// When they left it.
+        /// When the bytes left the link.
         arrived: Duration,
     },
 }
@@ -86,9 +86,9 @@ pub enum Traffic {
 /// A system call that is to wait for a decision.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Interception {
-    /// Its number.
+    /// The system call's number.
     pub number: i64,
-    /// If present, it waits only if the argument at this index has any of these bits.
+    /// If present, the call waits only if the argument at this index has any of these bits.
     pub only_with: Option<(usize, u64)>,
 }
 
@@ -96,13 +96,13 @@ pub struct Interception {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct Intercepted {
-    /// The supervisor's name for it.
+    /// The id by which a decision refers to the call.
     pub id: u64,
-    /// The thread that made it.
+    /// The thread that made the call.
     pub thread: u32,
-    /// Its number.
+    /// The system call's number.
     pub number: i64,
-    /// Its arguments.
+    /// The call's arguments.
     pub arguments: [u64; 6],
 }
 
