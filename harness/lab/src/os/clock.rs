@@ -22,12 +22,12 @@ impl Clock {
         self.start.elapsed().into()
     }
 
-    /// The point of the run at an instant.
+    /// Converts an instant to the time since the run's start.
     pub(crate) fn point(&self, instant: Instant) -> Nanos {
         instant.saturating_duration_since(self.start).into()
     }
 
-    /// When that point of the run is, for a timer.
+    /// Converts a time since the run's start to an instant, for a timer.
     pub(crate) fn instant(&self, point: Nanos) -> Instant {
         // A point beyond what the timer can hold is never reached by a run.
         self.start.checked_add(point.into()).unwrap_or(self.start)

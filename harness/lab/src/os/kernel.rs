@@ -18,13 +18,13 @@ use libc::{c_int, c_void, sock_filter, socklen_t};
 const AF_PACKET: libc::sa_family_t = 17;
 /// Frames of every protocol; from `linux/if_ether.h`.
 const ETH_P_ALL: u16 = 3;
-/// Never to hear what is sent through the same interface; from `linux/if_packet.h`.
+/// The option that hides outgoing frames from a packet socket; from `linux/if_packet.h`.
 const PACKET_IGNORE_OUTGOING: c_int = 23;
 /// Changes a feature of an interface; from `linux/sockios.h`.
 const SIOCETHTOOL: libc::Ioctl = 0x8946;
 /// Waits for a system call that was stopped; from `linux/seccomp.h`.
 const NOTIFICATION_RECEIVE: libc::Ioctl = 0xc050_2100;
-/// Says what becomes of it.
+/// Answers a stopped system call.
 const NOTIFICATION_SEND: libc::Ioctl = 0xc018_2101;
 /// Sets a flag of the listener, and the only such flag.
 const NOTIFICATION_SET_FLAGS: libc::Ioctl = 0x4008_2104;
@@ -38,22 +38,22 @@ const GO_ON: u32 = 1;
 /// Something that an interface does for the protocols above it; from `linux/ethtool.h`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Offload {
-    /// It computes the checksums of what it sends.
+    /// The interface computes the checksums of what it sends.
     Checksums = 0x17,
-    /// It cuts large TCP segments into frames.
+    /// The interface cuts large TCP segments into frames.
     TcpSegmentation = 0x1f,
-    /// It takes large packets of any protocol, to be cut up at the last moment.
+    /// The interface takes large packets of any protocol, to be cut up at the last moment.
     Segmentation = 0x24,
 }
 
 /// A system call that the kernel has stopped until the supervisor answers it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct StoppedCall {
-    /// The kernel's name for it.
+    /// The id by which the answer refers to the call.
     pub(crate) id: u64,
-    /// The thread that made it.
+    /// The thread that made the call.
     pub(crate) thread: u32,
-    /// Its number.
+    /// The system call's number.
     pub(crate) number: i32,
     /// The architecture that the number is for.
     pub(crate) machine: u32,
@@ -63,17 +63,21 @@ pub(crate) struct StoppedCall {
 /// The fate of a stopped call.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Decision {
-    /// The kernel carries it out.
-    GoOn,
-    /// It returns 0 without being carried out.
+    /// The kernel executes the call.
+    Proceed,
+    /// The call returns 0 without being carried out.
     Succeed,
-    /// It returns this error number.
+    /// The call returns this error number.
     Fail(i32),
 }
 
-/// Lets a packet socket send through an interface. If it `hears`, it also gets every frame that
+/// Lets a packet socket send through an interface. If it `receives`, it also gets every frame that
 /// comes in there from now on.
-pub(crate) fn bind_to_interface(socket: impl AsFd, interface: u32, hears: bool) -> io::Result<()> {
+pub(crate) fn bind_to_interface(
+    socket: impl AsFd,
+    interface: u32,
+    receives: bool,
+) -> io::Result<()> {
     let socket = socket.as_fd().as_raw_fd();
     let yes: c_int = 1;
     // SAFETY: the pointer is to an int, and its size is given.
@@ -88,10 +92,10 @@ pub(crate) fn bind_to_interface(socket: impl AsFd, interface: u32, hears: bool) 
             size,
         )
     };
-    done(set)?;
+    check(set)?;
     let address = libc::sockaddr_ll {
         sll_family: AF_PACKET,
-        sll_protocol: if hears { ETH_P_ALL.to_be() } else { 0 },
+        sll_protocol: if receives { ETH_P_ALL.to_be() } else { 0 },
         sll_ifindex: c_int::try_from(interface).map_err(io::Error::other)?,
         sll_hatype: 0,
         sll_pkttype: 0,
@@ -103,7 +107,7 @@ pub(crate) fn bind_to_interface(socket: impl AsFd, interface: u32, hears: bool) 
         let size = bytes::<libc::sockaddr_ll>();
         libc::bind(socket, (&raw const address).cast(), size)
     };
-    done(bound)
+    check(bound)
 }
 
 /// Switches off what an interface does for the protocols above it. `socket` is any socket of the
@@ -141,11 +145,11 @@ pub(crate) fn switch_off(socket: impl AsFd, interface: &str, offload: Offload) -
     let socket = socket.as_fd().as_raw_fd();
     // SAFETY: the request has the kernel's layout, its name ends with a zero, and the value that
     // it points to lives as long as the call.
-    done(unsafe { libc::ioctl(socket, SIOCETHTOOL, &raw mut request) })
+    check(unsafe { libc::ioctl(socket, SIOCETHTOOL, &raw mut request) })
 }
 
-/// Has the kernel run a filter on every system call of this thread and of whatever it becomes or
-/// starts. Returns where the calls are heard of that the filter stops.
+/// Installs a seccomp filter for this thread and all its future programs and children. Returns the
+/// listener on which the stopped calls arrive.
 pub(crate) fn listen_to_calls(filter: &[sock_filter]) -> io::Result<OwnedFd> {
     let program = libc::sock_fprog {
         len: u16::try_from(filter.len()).map_err(io::Error::other)?,
@@ -172,7 +176,7 @@ fn set_filter(program: &libc::sock_fprog, flags: libc::c_ulong) -> io::Result<c_
         libc::syscall(libc::SYS_seccomp, mode, flags, &raw const *program)
     };
     let listener = c_int::try_from(listener).map_err(io::Error::other)?;
-    done(listener).map(|()| listener)
+    check(listener).map(|()| listener)
 }
 
 /// The next call that the filter stopped. Waits for one; `None` if its thread was killed meanwhile.
@@ -182,7 +186,7 @@ pub(crate) fn next_stopped_call(listener: impl AsFd) -> io::Result<Option<Stoppe
     let listener = listener.as_fd().as_raw_fd();
     // SAFETY: the number of the request contains the size of this structure.
     let received = unsafe { libc::ioctl(listener, NOTIFICATION_RECEIVE, &raw mut call) };
-    if !is_there(received)? {
+    if !is_still_pending(received)? {
         return Ok(None);
     }
     Ok(Some(StoppedCall {
@@ -209,22 +213,26 @@ pub(crate) fn decide(listener: impl AsFd, id: u64, decision: Decision) -> io::Re
         val: 0,
         error: match decision {
             Decision::Fail(number) => -number,
-            Decision::GoOn | Decision::Succeed => 0,
+            Decision::Proceed | Decision::Succeed => 0,
         },
-        flags: if decision == Decision::GoOn { GO_ON } else { 0 },
+        flags: if decision == Decision::Proceed {
+            GO_ON
+        } else {
+            0
+        },
     };
     let listener = listener.as_fd().as_raw_fd();
     // SAFETY: the number of the request contains the size of this structure.
     let sent = unsafe { libc::ioctl(listener, NOTIFICATION_SEND, &raw mut answer) };
-    is_there(sent).map(|_| ())
+    is_still_pending(sent).map(|_| ())
 }
 
-/// How long a value is.
+/// The size of `T` as a socket call takes it.
 fn bytes<T>() -> socklen_t {
     socklen_t::try_from(size_of::<T>()).expect("what the kernel is told is short")
 }
 
-fn done(result: c_int) -> io::Result<()> {
+fn check(result: c_int) -> io::Result<()> {
     if result < 0 {
         return Err(io::Error::last_os_error());
     }
@@ -232,8 +240,8 @@ fn done(result: c_int) -> io::Result<()> {
 }
 
 /// Whether the stopped call was still there.
-fn is_there(result: c_int) -> io::Result<bool> {
-    match done(result) {
+fn is_still_pending(result: c_int) -> io::Result<bool> {
+    match check(result) {
         Err(error) if error.raw_os_error() == Some(libc::ENOENT) => Ok(false),
         other => other.map(|()| true),
     }

@@ -14,8 +14,8 @@ use testimony_box::inside::{self, Intercepted, Interception};
 
 use super::kernel::{self, Decision, StoppedCall};
 
-/// The calls that make what was written last: those by which programs save. What is written with
-/// `O_DSYNC`, or through a ring of requests, is not among them.
+/// The system calls that sync data to disk. Writes with `O_DSYNC` or through io_uring are not
+/// included.
 const SAVING: [libc::c_long; 5] = [
     libc::SYS_fsync,
     libc::SYS_fdatasync,
@@ -65,7 +65,7 @@ const SHADOWED: &[(libc::c_long, Rule)] = &[
     (libc::SYS_io_setup, Rule::Refuse),
 ];
 
-/// The calls among them that rename a file.
+/// The calls of [`SHADOWED`] that rename a file.
 const RENAMING: &[libc::c_long] = &[
     SYS_RENAMEAT,
     libc::SYS_renameat2,
@@ -75,7 +75,7 @@ const RENAMING: &[libc::c_long] = &[
 
 /// A supervisor sends this to ask for the calls of [`SHADOWED`] too.
 pub(crate) const WANTS_SHADOW: [u8; 1] = *b"s";
-/// The same for those of [`RENAMING`] alone.
+/// A supervisor sends this to ask for the calls of [`RENAMING`] in addition to the syncs.
 pub(crate) const WANTS_RENAMES: [u8; 1] = *b"r";
 
 #[derive(Clone, Copy)]
@@ -95,7 +95,7 @@ const MACHINE: Option<u32> = Some(0xc000_00b7);
 #[cfg(not(any(target_arch = "x86_64", target_arch = "aarch64")))]
 const MACHINE: Option<u32> = None;
 
-/// Where the number of the call and the machine stand in what the filter is shown.
+/// The offsets of the call's number, architecture and arguments in `struct seccomp_data`.
 const NUMBER_AT: u32 = 0;
 const MACHINE_AT: u32 = 4;
 const ARGUMENTS_AT: u32 = 16;
@@ -110,19 +110,20 @@ const RETURN: u16 = 0x06;
 /// process can gain no privileges from now on, by `sudo` for example.
 ///
 /// # Errors
-/// If the kernel has no such thing, or standard input is no Unix socket.
+/// If the kernel has no seccomp listeners, or standard input is no Unix socket.
 pub fn announce_saves() -> io::Result<()> {
     let machine = MACHINE.ok_or_else(|| {
         io::Error::other("the lab intercepts saves only on x86-64 and 64-bit ARM")
     })?;
     rustix::thread::set_no_new_privs(true)?;
     let stdin = rustix::stdio::stdin();
-    let mut wish = [0];
+    let mut request = [0];
     // A supervisor that wants only the saves sends nothing.
-    let _ = recv(stdin, &mut wish, RecvFlags::DONTWAIT);
-    let listener = match inside::is_inside() {
-        true => listen_in_the_box(wish)?,
-        false => kernel::listen_to_calls(&program(machine, wish)?).map_err(explained)?,
+    let _ = recv(stdin, &mut request, RecvFlags::DONTWAIT);
+    let listener = if inside::is_inside() {
+        listen_in_the_box(request)?
+    } else {
+        kernel::listen_to_calls(&program(machine, request)?).map_err(explained)?
     };
     let mut space = [MaybeUninit::uninit(); rustix::cmsg_space!(ScmRights(1))];
     let mut rights = SendAncillaryBuffer::new(&mut space);
@@ -138,9 +139,10 @@ pub fn announce_saves() -> io::Result<()> {
     Ok(dup2_stdin(nothing)?)
 }
 
-/// The box refuses queues of requests by itself.
-fn listen_in_the_box(wish: [u8; 1]) -> io::Result<OwnedFd> {
-    let interceptions = rules(wish).filter_map(|(number, rule)| {
+/// Has the box intercept the calls, and returns the socket on which they arrive. The box itself
+/// refuses io_uring and AIO.
+fn listen_in_the_box(request: [u8; 1]) -> io::Result<OwnedFd> {
+    let interceptions = rules(request).filter_map(|(number, rule)| {
         let only_with = match rule {
             Rule::Stop => None,
             Rule::StopIf(index, bits) => Some((index as usize, bits.cast_unsigned().into())),
@@ -148,9 +150,10 @@ fn listen_in_the_box(wish: [u8; 1]) -> io::Result<OwnedFd> {
         };
         Some(Interception { number, only_with })
     });
-    let (kind, flags) = (SocketType::SEQPACKET, SocketFlags::CLOEXEC);
-    let (listener, teller) = socketpair(AddressFamily::UNIX, kind, flags, None)?;
-    inside::intercept(teller.as_fd(), interceptions.collect())?;
+    let kind = SocketType::SEQPACKET;
+    let flags = SocketFlags::CLOEXEC;
+    let (listener, sender) = socketpair(AddressFamily::UNIX, kind, flags, None)?;
+    inside::intercept(sender.as_fd(), interceptions.collect())?;
     Ok(listener)
 }
 
@@ -176,13 +179,13 @@ pub(crate) fn decide(listener: &OwnedFd, id: u64, decision: Decision) -> io::Res
     match decision {
         _ if !inside::is_inside() => kernel::decide(listener, id, decision),
         Decision::Fail(error) => inside::decide(id, Some(error)),
-        Decision::GoOn | Decision::Succeed => inside::decide(id, None),
+        Decision::Proceed | Decision::Succeed => inside::decide(id, None),
     }
 }
 
-fn rules(wish: [u8; 1]) -> impl Iterator<Item = (libc::c_long, Rule)> {
+fn rules(request: [u8; 1]) -> impl Iterator<Item = (libc::c_long, Rule)> {
     let shadowed = SHADOWED.iter().copied().filter(move |(call, _)| {
-        wish == WANTS_SHADOW || (wish == WANTS_RENAMES && RENAMING.contains(call))
+        request == WANTS_SHADOW || (request == WANTS_RENAMES && RENAMING.contains(call))
     });
     SAVING
         .map(|call| (call, Rule::Stop))
@@ -214,21 +217,19 @@ pub(crate) fn is_native(call: &StoppedCall) -> bool {
     Some(call.machine) == MACHINE
 }
 
-fn program(machine: u32, wish: [u8; 1]) -> io::Result<Vec<sock_filter>> {
+fn program(machine: u32, request: [u8; 1]) -> io::Result<Vec<sock_filter>> {
     let instruction = |code, jt, jf, k| sock_filter { code, jt, jf, k };
     let answer = |verdict| instruction(RETURN, 0, 0, verdict);
-    let (allow, stop) = (
-        answer(libc::SECCOMP_RET_ALLOW),
-        answer(libc::SECCOMP_RET_USER_NOTIF),
-    );
+    let allow = answer(libc::SECCOMP_RET_ALLOW);
+    let stop = answer(libc::SECCOMP_RET_USER_NOTIF);
     let mut program = vec![
         instruction(LOAD, 0, 0, MACHINE_AT),
         instruction(JUMP_IF_EQUAL, 1, 0, machine),
         // Calls of another machine have other numbers. A shadow has to know that it misses them.
-        if wish == WANTS_SHADOW { stop } else { allow },
+        if request == WANTS_SHADOW { stop } else { allow },
         instruction(LOAD, 0, 0, NUMBER_AT),
     ];
-    for (call, rule) in rules(wish) {
+    for (call, rule) in rules(request) {
         let body = match rule {
             Rule::Stop => vec![stop],
             Rule::Refuse => vec![answer(
@@ -256,7 +257,8 @@ mod tests {
 
     /// Interprets the BPF filter, and returns its verdict on a call.
     fn verdict(program: &[sock_filter], machine: u32, number: u32) -> u32 {
-        let (mut at, mut loaded) = (0, 0);
+        let mut at = 0;
+        let mut loaded = 0;
         loop {
             let sock_filter { code, jt, jf, k } = program[at];
             at += 1;

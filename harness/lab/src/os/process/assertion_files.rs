@@ -34,7 +34,7 @@ pub(crate) fn create(output: &Path, start: u64) -> io::Result<PathBuf> {
 pub(crate) fn remove_empty(output: &Path) {
     for entry in fs::read_dir(folder(output)).into_iter().flatten().flatten() {
         // An empty file that stays does no harm.
-        if entry.metadata().is_ok_and(|it| it.len() == 0) {
+        if entry.metadata().is_ok_and(|metadata| metadata.len() == 0) {
             let _ = fs::remove_file(entry.path());
         }
     }

@@ -28,7 +28,8 @@ pub(crate) struct Child {
     end: ExitWatch,
     exit: Mutex<Option<Exit>>,
     expected_to_end: AtomicBool,
-    /// Whether its group outlives it. It is not reaped meanwhile, so the group keeps its number.
+    /// Whether the process's group outlives it. It is not reaped meanwhile, so that the group's id
+    /// is not reused.
     has_orphans: AtomicBool,
 }
 
@@ -43,7 +44,8 @@ impl Child {
             ..
         } = started;
         let end = ExitWatch::of(&handle)?;
-        let (exit, expected_to_end) = (Mutex::new(None), AtomicBool::new(false));
+        let exit = Mutex::new(None);
+        let expected_to_end = AtomicBool::new(false);
         Ok(Child {
             pid,
             handle,
@@ -65,34 +67,39 @@ impl Child {
         &self.guard
     }
 
-    /// Whether the lab itself has asked it to end.
+    /// Whether the lab itself has asked the process to end.
     pub(crate) fn expected_to_end(&self) -> bool {
         self.expected_to_end.load(Ordering::SeqCst)
     }
 
-    /// Whether it has ended, by whatever cause.
+    /// Whether the process has ended, by whatever cause.
     pub(crate) fn has_ended(&self) -> bool {
         self.exit(false).is_ok_and(|exit| exit.is_some())
     }
 
-    /// How it has ended, unless the lab asked it to.
+    /// How the process has ended, unless the lab asked it to.
     pub(crate) fn own_exit(&self) -> Option<Exit> {
-        self.exit(false).ok()?.filter(|_| !self.expected_to_end())
+        let exit = self.exit(false).ok()??;
+        if self.expected_to_end() {
+            None
+        } else {
+            Some(exit)
+        }
     }
 
-    /// Waits for its end and reaps it.
+    /// Waits for the process to end and reaps it.
     pub(crate) async fn ended(&self) -> io::Result<Exit> {
         loop {
             if let Some(exit) = self.exit(false)? {
                 return Ok(exit);
             }
-            self.end.is_near().await?;
+            self.end.await_possible_exit().await?;
         }
     }
 
-    /// SIGKILL to it and all its descendants; returns when they are gone and it is reaped.
+    /// Kills the process and all its descendants. Returns when they are gone and it is reaped.
     pub(crate) async fn kill(&self) -> io::Result<Exit> {
-        // It may notice that its connections are silent, and end before it is stopped.
+        // Set this first, because the process may exit by itself before it is stopped.
         self.expected_to_end.store(true, Ordering::SeqCst);
         // A stopped process cannot start a child that the search would miss.
         let descendants = match self.pause().await {
@@ -102,7 +109,8 @@ impl Child {
         self.kill_with(descendants).await
     }
 
-    /// The same for a process with a thread in a held call, which never stands still.
+    /// Like [`Self::kill`], but does not wait for the process to stop first. A thread in a held
+    /// system call never stops.
     pub(crate) async fn kill_at_once(&self) -> io::Result<Exit> {
         self.handle.signal(Signal::STOP)?;
         let descendants = family::stop_descendants_at_once(self.pid);
@@ -115,32 +123,32 @@ impl Child {
             family::signal(*member, Signal::KILL)?;
         }
         for member in descendants {
-            family::has_gone(member).await?;
+            family::await_gone(member).await?;
         }
         Ok(exit)
     }
 
-    /// SIGTERM; returns when it is gone and reaped, or with an error after `patience`.
+    /// Sends SIGTERM, and waits until the process is reaped. Fails after `patience`.
     pub(crate) async fn terminate(&self, patience: Duration) -> io::Result<Exit> {
-        // It may wait for a child that stands still.
+        // The process may be waiting for a stopped child.
         for member in family::descendants(self.pid) {
             family::signal(member, Signal::CONT)?;
         }
         self.end_by(Signal::TERM, patience).await
     }
 
-    /// SIGSTOP to it and all its descendants; returns when the kernel shows all threads of them as
-    /// stopped.
+    /// Stops the process and all its descendants, and waits until the kernel shows all their
+    /// threads as stopped.
     pub(crate) async fn pause(&self) -> io::Result<()> {
         self.handle.signal(Signal::STOP)?;
-        if !family::stands_still(self.pid).await? {
+        if !family::await_stopped(self.pid).await? {
             return Err(io::Error::other("it has ended"));
         }
         family::stop_descendants(self.pid).await.map(drop)
     }
 
-    /// SIGCONT to it and all its descendants; returns when the kernel shows no thread of them as
-    /// stopped.
+    /// Continues the process and all its descendants, and waits until the kernel shows none of
+    /// their threads as stopped.
     pub(crate) async fn resume(&self) -> io::Result<()> {
         let descendants = family::descendants(self.pid);
         self.handle.signal(Signal::CONT)?;
@@ -148,18 +156,19 @@ impl Child {
             family::signal(*member, Signal::CONT)?;
         }
         for member in descendants {
-            family::goes_on(member).await?;
+            family::await_running(member).await?;
         }
-        match family::goes_on(self.pid).await? {
-            true => Ok(()),
-            false => Err(io::Error::other("it has ended")),
+        if family::await_running(self.pid).await? {
+            Ok(())
+        } else {
+            Err(io::Error::other("it has ended"))
         }
     }
 
     async fn end_by(&self, signal: Signal, patience: Duration) -> io::Result<Exit> {
         self.expected_to_end.store(true, Ordering::SeqCst);
         self.handle.signal(signal)?;
-        // One that stands still would not hear of it.
+        // A stopped process would not handle the signal.
         self.handle.signal(Signal::CONT)?;
         match timeout(patience, self.ended()).await {
             Ok(exit) => exit,
@@ -167,22 +176,24 @@ impl Child {
         }
     }
 
-    /// How it ended, if it has: noted when it was reaped, or asked for now. Perhaps waits for it,
-    /// without the runtime.
+    /// The process's exit, if it has ended. It is reaped unless it has orphans. With `wait`, this
+    /// blocks the thread until the process ends.
     fn exit(&self, wait: bool) -> io::Result<Option<Exit>> {
         let mut exit = self.exit.lock().unwrap_or_else(PoisonError::into_inner);
         if exit.is_none() && self.has_orphans.load(Ordering::SeqCst) {
-            let (code, signal) = (None, Some(Signal::KILL.as_raw()));
-            return Ok(self
-                .handle
-                .has_ended(wait)?
-                .then_some(Exit { code, signal }));
+            let killed = Exit {
+                code: None,
+                signal: Some(Signal::KILL.as_raw()),
+            };
+            return Ok(self.handle.has_ended(wait)?.then_some(killed));
         }
         if exit.is_none() {
-            *exit = self.guard.bury(self.pid, &self.handle, wait)?;
-            // Its last words are read from the file as soon as its end is known.
-            for output in self.outputs.iter().filter(|_| exit.is_some()) {
-                output.drain();
+            *exit = self.guard.reap_group(self.pid, &self.handle, wait)?;
+            // Callers read the output files as soon as they know of the exit, so complete them.
+            if exit.is_some() {
+                for output in &self.outputs {
+                    output.drain();
+                }
             }
         }
         Ok(*exit)
@@ -190,8 +201,8 @@ impl Child {
 }
 
 impl Child {
-    /// Kills it and its descendants, and reaps it, at once and without the runtime; it may have
-    /// ended already.
+    /// Kills the process and its descendants, and reaps it, without the async runtime. Does nothing
+    /// if it has ended.
     pub(crate) fn destroy(&self) {
         self.expected_to_end.store(true, Ordering::SeqCst);
         if self.has_ended() {

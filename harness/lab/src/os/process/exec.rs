@@ -22,7 +22,7 @@ use super::system;
 /// [`Entrance::become_node`].
 pub const EXEC_SUBCOMMAND: &str = "__exec";
 
-/// Where a process goes before it becomes a node.
+/// The settings that a new process applies to itself before it executes a node's program.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Entrance {
     /// The process id of the harness; on Linux the node dies with the thread that started it.
@@ -62,7 +62,8 @@ pub(crate) fn path_of_host(host: Host) -> PathBuf {
     host.0.to_string().into()
 }
 
-/// The parent may have died before this process was bound to it; then nothing would kill it.
+/// Fails unless `parent` is still this process's parent. If it died before the death signal was
+/// set, nothing would kill this process.
 pub(super) fn check_parent(parent: u32) -> io::Result<()> {
     if getppid().map(|pid| pid.as_raw_pid()) != i32::try_from(parent).ok() {
         let text = format!("the harness (process {parent}) that started this process is gone");
@@ -71,11 +72,11 @@ pub(super) fn check_parent(parent: u32) -> io::Result<()> {
     Ok(())
 }
 
-/// Whether a process is the program that it was started to be, and no longer this one on the way
-/// there. What is changed in its memory before is gone when it becomes the program.
+/// Whether the launcher has executed the node's program. Changes to its memory before that are
+/// lost.
 pub(crate) fn has_become_its_program(process: u32) -> io::Result<bool> {
     let line = fs::read(format!("/proc/{process}/cmdline"))?;
     let mut words = line.split(|byte| *byte == 0);
-    // A process has no command line while it is becoming another: then it may still be the way in.
+    // The command line is empty during an exec, which may still be that of the launcher.
     Ok(!line.is_empty() && !words.any(|word| word == EXEC_SUBCOMMAND.as_bytes()))
 }

@@ -15,20 +15,20 @@ use super::system::{children, states};
 
 /// How long a signal may take to have its effect on a busy machine.
 pub(crate) const EFFECT_DEADLINE: Duration = Duration::from_secs(5);
-const LOOK_INTERVAL: Duration = Duration::from_millis(1);
+const POLL_INTERVAL: Duration = Duration::from_millis(1);
 
-/// Stops all descendants of a process that stands still. Whether each stood still before.
+/// Stops all descendants of a stopped process. Returns each with whether it was already stopped.
 pub(crate) async fn stop_descendants(process: u32) -> io::Result<BTreeMap<u32, bool>> {
     let mut stopped = BTreeMap::new();
     let mut generation = children(process)?;
     while !generation.is_empty() {
         let mut next = Vec::new();
         for member in &generation {
-            stopped.insert(*member, is_still(*member));
+            stopped.insert(*member, is_stopped(*member));
             signal(*member, Signal::STOP)?;
         }
         for member in generation {
-            if stands_still(member).await? {
+            if await_stopped(member).await? {
                 next.extend(children(member)?);
             } else {
                 stopped.remove(&member);
@@ -47,9 +47,8 @@ pub(super) fn stop_descendants_at_once(process: u32) -> Vec<u32> {
     search(process, |member| {
         // A thread that is in `fork` gets its child before it obeys the signal.
         while runs(member) && !patience.is_zero() {
-            #[expect(clippy::disallowed_methods, reason = "a drop has no runtime")]
-            std::thread::sleep(LOOK_INTERVAL);
-            patience = patience.saturating_sub(LOOK_INTERVAL);
+            std::thread::sleep(POLL_INTERVAL);
+            patience = patience.saturating_sub(POLL_INTERVAL);
         }
         let children = children(member)?;
         for child in &children {
@@ -64,6 +63,7 @@ pub(crate) fn descendants(process: u32) -> Vec<u32> {
     search(process, children)
 }
 
+/// Lists the descendants of a process breadth first. `children` gives those of each.
 fn search(process: u32, mut children: impl FnMut(u32) -> io::Result<Vec<u32>>) -> Vec<u32> {
     let mut found = vec![process];
     let mut next = 0;
@@ -75,27 +75,27 @@ fn search(process: u32, mut children: impl FnMut(u32) -> io::Result<Vec<u32>>) -
     found.split_off(1)
 }
 
-/// Waits until all threads of a process stand still; false if it has ended.
-pub(crate) async fn stands_still(process: u32) -> io::Result<bool> {
+/// Waits until all threads of a process are stopped; false if it has ended.
+pub(crate) async fn await_stopped(process: u32) -> io::Result<bool> {
     reaches(process, "stopped", |state| state == 'T').await
 }
 
 /// Waits until no thread of a process is stopped; false if it has ended.
-pub(crate) async fn goes_on(process: u32) -> io::Result<bool> {
+pub(crate) async fn await_running(process: u32) -> io::Result<bool> {
     reaches(process, "continued", |state| state != 'T').await
 }
 
-/// Waits until nothing but a name is left of a process: its parent may take its time.
-pub(crate) async fn has_gone(process: u32) -> io::Result<()> {
+/// Waits until a process is gone or a zombie. Its parent may be slow to reap it.
+pub(crate) async fn await_gone(process: u32) -> io::Result<()> {
     reaches(process, "ended", |_| false).await.map(drop)
 }
 
-/// Whether nothing but a name is left of a process, if that.
+/// Whether a process is gone or a zombie.
 pub(crate) fn is_gone(process: u32) -> bool {
     states(process).is_ok_and(|states| states.is_empty())
 }
 
-/// One that has ended already has what was wanted.
+/// Sends a signal to a process. It is no error if the process has ended.
 pub(crate) fn signal(process: u32, signal: Signal) -> io::Result<()> {
     let pid = i32::try_from(process).ok().and_then(Pid::from_raw);
     match kill_process(pid.ok_or(Errno::SRCH)?, signal) {
@@ -111,8 +111,8 @@ pub(super) fn kill_group(process: u32) {
     let _ = group.map(|group| kill_process_group(group, Signal::KILL));
 }
 
-/// Whether all threads of a process stand still.
-pub(crate) fn is_still(process: u32) -> bool {
+/// Whether all threads of a process are stopped.
+pub(crate) fn is_stopped(process: u32) -> bool {
     states(process).is_ok_and(|states| states.iter().all(|state| *state == 'T'))
 }
 
@@ -123,7 +123,7 @@ pub(crate) fn is_busy(process: u32) -> bool {
     states.any(|state| matches!(state, 'R' | 'D'))
 }
 
-/// Waits until all threads are in such a state; false if the process has ended.
+/// Waits until all threads are in a `wanted` state; false if the process has ended.
 async fn reaches(process: u32, what: &str, wanted: impl Fn(char) -> bool) -> io::Result<bool> {
     let deadline = Instant::now() + EFFECT_DEADLINE;
     loop {
@@ -138,6 +138,6 @@ async fn reaches(process: u32, what: &str, wanted: impl Fn(char) -> bool) -> io:
             let text = format!("process {process} has not {what} in time");
             return Err(io::Error::new(io::ErrorKind::TimedOut, text));
         }
-        sleep(LOOK_INTERVAL).await;
+        sleep(POLL_INTERVAL).await;
     }
 }

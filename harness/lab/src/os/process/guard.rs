@@ -31,7 +31,8 @@ for group in $groups; do
 done
 "#;
 
-/// The shell. Dropping it lets it do its work, and waits for its end.
+/// The shell process that kills leftover process groups. Dropping this has it do so, and waits for
+/// its end.
 #[derive(Debug)]
 pub(crate) struct Guard {
     /// None in the box, whose processes all end with the harness. A run there would otherwise
@@ -56,7 +57,7 @@ impl Guard {
         command.args(["-c", SCRIPT]);
         command.stdin(Stdio::piped());
         command.stdout(Stdio::null()).stderr(Stdio::null());
-        // Ctrl-C in the terminal is not for it.
+        // Its own process group keeps Ctrl-C in the terminal from ending the shell.
         let mut shell = command.process_group(0).spawn()?;
         let pipe = Mutex::new(shell.stdin.take());
         Ok(Guard {
@@ -67,7 +68,12 @@ impl Guard {
 
     /// Reaps a node's process that has ended, and kills all that is left of its group: a script may
     /// have ended before the server that it called. Perhaps waits for its end, without the runtime.
-    pub(super) fn bury(&self, pid: u32, node: &Handle, wait: bool) -> io::Result<Option<Exit>> {
+    pub(super) fn reap_group(
+        &self,
+        pid: u32,
+        node: &Handle,
+        wait: bool,
+    ) -> io::Result<Option<Exit>> {
         if !node.has_ended(wait)? {
             return Ok(None);
         }
@@ -77,12 +83,12 @@ impl Guard {
         Ok(exit)
     }
 
-    /// A node has been started, whose process leads a group of its own.
+    /// Adds a process group to those that the shell kills at the end.
     pub(super) fn watch(&self, group: u32) {
         self.tell('+', group);
     }
 
-    /// The group is gone, and its number may be reused.
+    /// Removes a process group that is gone, since its id may be reused.
     pub(super) fn forget(&self, group: u32) {
         self.tell('-', group);
     }

@@ -39,7 +39,7 @@ impl Handle {
         Handle::of_process(child.id())
     }
 
-    /// The same for any process. Only a child can be waited for.
+    /// Opens a handle for any process. Only a child can be waited for.
     pub(super) fn of_process(process: u32) -> io::Result<Self> {
         let pid = i32::try_from(process).ok().and_then(Pid::from_raw);
         let impossible = || io::Error::other("the kernel returned an invalid process id");
@@ -52,7 +52,7 @@ impl Handle {
         pidfd_send_signal(&self.0, Signal::STOP).is_ok()
     }
 
-    /// A process that has ended already is not an error.
+    /// Sends a signal. It is no error if the process has ended.
     pub(super) fn signal(&self, signal: Signal) -> io::Result<()> {
         match pidfd_send_signal(&self.0, signal) {
             Err(error) if error != Errno::SRCH => Err(error.into()),
@@ -60,17 +60,18 @@ impl Handle {
         }
     }
 
-    /// Whether it has ended; perhaps waits for that, without the runtime. It keeps its number.
+    /// Whether the process has ended, without reaping it. With `wait`, blocks until it has.
     pub(super) fn has_ended(&self, wait: bool) -> io::Result<bool> {
-        let patience = match wait {
-            true => WaitIdOptions::empty(),
-            false => WaitIdOptions::NOHANG,
+        let patience = if wait {
+            WaitIdOptions::empty()
+        } else {
+            WaitIdOptions::NOHANG
         };
         let options = WaitIdOptions::EXITED | WaitIdOptions::NOWAIT | patience;
         Ok(waitid(WaitId::PidFd(self.0.as_fd()), options)?.is_some())
     }
 
-    /// Reaps it if it has ended.
+    /// Reaps the process if it has ended.
     pub(super) fn reap(&self) -> io::Result<Option<Exit>> {
         let options = WaitIdOptions::EXITED | WaitIdOptions::NOHANG;
         let status = waitid(WaitId::PidFd(self.0.as_fd()), options)?;
@@ -97,7 +98,7 @@ impl ExitWatch {
     }
 
     /// Returns when the process may have ended.
-    pub(super) async fn is_near(&self) -> io::Result<()> {
+    pub(super) async fn await_possible_exit(&self) -> io::Result<()> {
         // Readable means ended, and stays so; the guard need not be cleared.
         self.0.readable().await.map(drop)
     }
@@ -105,9 +106,10 @@ impl ExitWatch {
 
 /// Whether the lab can see what becomes of processes; otherwise what to do about that.
 pub fn sees_processes() -> Result<(), String> {
-    match Path::new("/proc/self/stat").exists() {
-        true => Ok(()),
-        false => Err("the lab verifies pauses and kills in /proc; mount it".to_owned()),
+    if Path::new("/proc/self/stat").exists() {
+        Ok(())
+    } else {
+        Err("the lab verifies pauses and kills in /proc; mount it".to_owned())
     }
 }
 
@@ -132,13 +134,14 @@ pub(super) fn states(process: u32) -> io::Result<Vec<char>> {
     Ok(states.filter(|state| !"ZX".contains(*state)).collect())
 }
 
-/// Those that a process has started.
+/// The direct children of a process.
 pub(super) fn children(process: u32) -> io::Result<Vec<u32>> {
     // The file is there with CONFIG_PROC_CHILDREN only, see proc_tid_children(5). A server that is
     // the child of a script would go on while its script is paused.
-    match Path::new("/proc/thread-self/children").exists() {
-        true => listed_children(process),
-        false => children_by_parent(process),
+    if Path::new("/proc/thread-self/children").exists() {
+        listed_children(process)
+    } else {
+        children_by_parent(process)
     }
 }
 
@@ -149,7 +152,7 @@ fn listed_children(process: u32) -> io::Result<Vec<u32>> {
     Ok(numbers.filter_map(|number| number.parse().ok()).collect())
 }
 
-/// All processes whose parent it is: slower, and possible on every kernel.
+/// Finds the children of a process by reading all of `/proc`. This is slow, but works everywhere.
 fn children_by_parent(process: u32) -> io::Result<Vec<u32>> {
     let mut children = Vec::new();
     for entry in fs::read_dir("/proc")? {
@@ -166,7 +169,8 @@ fn children_by_parent(process: u32) -> io::Result<Vec<u32>> {
     Ok(children)
 }
 
-/// Goes where the node is to be, and binds this process to the harness.
+/// Enters the node's network, drops root and intercepts syncs, as far as `entrance` asks for that.
+/// Also makes this process die with the harness.
 pub(super) fn enter(entrance: &Entrance) -> io::Result<()> {
     if let Some(path) = &entrance.net {
         enter_network(path)?;
@@ -190,7 +194,8 @@ pub(crate) fn enter_network(path: &Path) -> io::Result<()> {
         let number = path.to_string_lossy().parse().map_err(io::Error::other)?;
         return inside::move_to(Host(number));
     }
-    let (space, kind) = (File::open(path)?, Some(LinkNameSpaceType::Network));
+    let space = File::open(path)?;
+    let kind = Some(LinkNameSpaceType::Network);
     Ok(move_into_link_name_space(space.as_fd(), kind)?)
 }
 
@@ -203,7 +208,7 @@ pub(crate) fn bind_to_parent(parent: u32) -> io::Result<()> {
 /// Enters a user namespace in which root has another id, and so owns the same files. Where that is
 /// refused, it becomes another user, which is given the data.
 fn give_up_root(data: &Path) -> io::Result<()> {
-    // Asked before: in the new namespace it has no name yet.
+    // Read the group first, because it is unmapped in the new namespace.
     let group = rustix::process::getegid().as_raw();
     #[expect(
         deprecated,
@@ -216,15 +221,16 @@ fn give_up_root(data: &Path) -> io::Result<()> {
         fs::write("/proc/self/uid_map", format!("{NOBODY} 0 1\n"))?;
         return fs::write("/proc/self/gid_map", format!("{NOBODY} {group} 1\n"));
     }
-    give_away(data)?;
+    chown_to_nobody(data)?;
     set_thread_groups(&[])?;
     set_thread_gid(Gid::from_raw(NOBODY))?;
     Ok(set_thread_uid(Uid::from_raw(NOBODY))?)
 }
 
 /// Gives a folder and all that is in it to the user `nobody`.
-fn give_away(path: &Path) -> io::Result<()> {
-    let (user, group) = (Uid::from_raw(NOBODY), Gid::from_raw(NOBODY));
+fn chown_to_nobody(path: &Path) -> io::Result<()> {
+    let user = Uid::from_raw(NOBODY);
+    let group = Gid::from_raw(NOBODY);
     chownat(
         CWD,
         path,
@@ -234,7 +240,7 @@ fn give_away(path: &Path) -> io::Result<()> {
     )?;
     if fs::symlink_metadata(path)?.is_dir() {
         for entry in fs::read_dir(path)? {
-            give_away(&entry?.path())?;
+            chown_to_nobody(&entry?.path())?;
         }
     }
     Ok(())

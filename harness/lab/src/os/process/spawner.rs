@@ -49,17 +49,17 @@ pub(crate) struct Start {
     pub(crate) env: Vec<(OsString, OsString)>,
     /// The network namespace to start it in, if not this one.
     pub(crate) net: Option<PathBuf>,
-    /// The data that it must own although it must not be root.
+    /// The data folder of a program that refuses to run as root. Its user must own that folder.
     pub(crate) unprivileged: Option<PathBuf>,
     /// The socket on which its saves are announced, if a supervisor decides on them.
     pub(crate) saves: Option<OwnedFd>,
-    /// Its standard output is appended here.
+    /// The process's standard output is appended here.
     pub(crate) stdout: PathBuf,
-    /// Its standard error is appended here.
+    /// The process's standard error is appended here.
     pub(crate) stderr: PathBuf,
-    /// Whether its standard input and output are pipes to the lab instead.
+    /// Whether the process's standard input and output are pipes to the lab instead.
     pub(crate) talks: bool,
-    /// Whether it has to write line by line, because the run searches its standard output.
+    /// Whether the process has to write line by line, because the run searches its output.
     pub(crate) unbuffered: bool,
 }
 
@@ -102,7 +102,7 @@ impl Spawner {
         Spawner::with(launcher, BTreeMap::new(), Secrets::default())
     }
 
-    /// Its children get the plan's variables and secrets, and their logs are redacted.
+    /// A spawner whose children get the plan's variables and secrets, and have their logs redacted.
     pub(crate) fn for_plan(launcher: Launcher, plan: &RunSpec) -> io::Result<Self> {
         let secrets = secrets_of(plan)?;
         Ok(Spawner {
@@ -124,7 +124,9 @@ impl Spawner {
         let work = move || {
             for (mut start, answer) in inbox {
                 // The program's own variables come later, and so win.
-                let common = variables.iter().map(|(name, it)| (name.into(), it.into()));
+                let common = variables
+                    .iter()
+                    .map(|(name, value)| (name.into(), value.into()));
                 start.env.splice(..0, common);
                 // The caller no longer waits: the run is over, and nothing else would reap the
                 // child.
@@ -171,7 +173,7 @@ impl Spawner {
         let file = self.assertion_file(start.stderr.parent().unwrap_or(&start.stderr))?;
         start
             .env
-            .extend(file.map(|it| (assertion_files::VARIABLE.into(), it.into())));
+            .extend(file.map(|path| (assertion_files::VARIABLE.into(), path.into())));
         self.start(start).await
     }
 
@@ -192,7 +194,7 @@ pub(crate) fn secrets_of(plan: &RunSpec) -> io::Result<Secrets> {
 impl Started {
     fn discard(self) {
         let _ = self.handle.signal(Signal::KILL);
-        let _ = self.guard.bury(self.pid, &self.handle, true);
+        let _ = self.guard.reap_group(self.pid, &self.handle, true);
     }
 }
 

@@ -7,8 +7,7 @@ use std::time::Duration;
 use super::family::descendants;
 use super::system::states;
 
-/// A node is starved if its threads together have waited for a processor for one in so many parts
-/// of the time.
+/// A node is starved if its threads together wait for a processor for over `1 / PARTS` of the time.
 const PARTS: u32 = 4;
 
 /// The scheduler's accounts of a node's threads at one moment.
@@ -16,9 +15,15 @@ const PARTS: u32 = 4;
 pub(crate) struct CpuTimes {
     /// How long each thread has run, and has waited for a processor, in nanoseconds. Only Linux
     /// tells that, in `schedstat`; see Documentation/scheduler/sched-stats.rst.
-    threads: BTreeMap<String, (u64, u64)>,
+    threads: BTreeMap<String, ThreadTimes>,
     /// The threads' states, as the letters of ps(1).
     states: Vec<char>,
+}
+
+#[derive(Clone, Copy, Debug, Default)]
+struct ThreadTimes {
+    ran: u64,
+    waited: u64,
 }
 
 impl CpuTimes {
@@ -31,10 +36,13 @@ impl CpuTimes {
             let threads = fs::read_dir(format!("/proc/{process}/task"));
             for thread in threads.into_iter().flatten().flatten() {
                 let text = fs::read_to_string(thread.path().join("schedstat")).unwrap_or_default();
-                let mut numbers = text.split(' ').map_while(|it| it.parse().ok());
+                let mut numbers = text.split(' ').map_while(|number| number.parse().ok());
                 let name = thread.file_name().to_string_lossy().into_owned();
-                let account = numbers.next().zip(numbers.next());
-                times.threads.extend(account.map(|it| (name, it)));
+                if let Some(ran) = numbers.next()
+                    && let Some(waited) = numbers.next()
+                {
+                    times.threads.insert(name, ThreadTimes { ran, waited });
+                }
             }
         }
         times
@@ -43,18 +51,23 @@ impl CpuTimes {
     /// Whether the node was starved in the `span` since `before`. A node that computes all the
     /// time on an idle machine is not: it may be in an endless loop.
     pub(crate) fn show_starvation(&self, before: Option<&CpuTimes>, span: Duration) -> bool {
-        // It waits for a disk, or something else than the lab has stopped it.
-        if self.states.iter().any(|it| matches!(it, 'D' | 'U' | 'T')) {
+        // A thread waits for a disk, or something other than the lab has stopped it.
+        if self
+            .states
+            .iter()
+            .any(|state| matches!(state, 'D' | 'U' | 'T'))
+        {
             return true;
         }
         let Some(before) = before else {
             return false;
         };
-        let (mut ran, mut waited) = (0, 0);
+        let mut ran = 0;
+        let mut waited = 0;
         for (thread, now) in &self.threads {
             let then = before.threads.get(thread).copied().unwrap_or_default();
-            ran += now.0.saturating_sub(then.0);
-            waited += now.1.saturating_sub(then.1);
+            ran += now.ran.saturating_sub(then.ran);
+            waited += now.waited.saturating_sub(then.waited);
         }
         // The kernel adds a wait only when it ends.
         let still_waits = ran == 0 && self.states.contains(&'R');
@@ -69,7 +82,14 @@ mod tests {
     #[test]
     fn a_node_is_starved_if_it_waits_and_not_if_it_sleeps_or_computes() {
         let times = |state, ran: u64, waited: u64| CpuTimes {
-            threads: [("7".to_owned(), (ran * 1_000_000, waited * 1_000_000))].into(),
+            threads: [(
+                "7".to_owned(),
+                ThreadTimes {
+                    ran: ran * 1_000_000,
+                    waited: waited * 1_000_000,
+                },
+            )]
+            .into(),
             states: vec![state],
         };
         for (state, ran, waited, is_starved) in [
@@ -80,7 +100,8 @@ mod tests {
             ('D', 10, 0, true),
             ('T', 0, 0, true),
         ] {
-            let (now, before) = (times(state, ran, waited), times('S', 0, 0));
+            let now = times(state, ran, waited);
+            let before = times('S', 0, 0);
             let shown = now.show_starvation(Some(&before), Duration::from_secs(1));
             assert_eq!(shown, is_starved, "{state} {ran} {waited}");
         }

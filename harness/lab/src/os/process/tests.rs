@@ -102,7 +102,7 @@ async fn a_paused_node_is_stopped_until_it_is_resumed() {
     assert!(!stat.contains(") T "), "{stat}");
 }
 
-/// A shell that has a child, which has one as well: all numbers, the shell's first.
+/// Starts a shell with a child and a grandchild. Also returns the three pids, the shell's first.
 async fn family_of_three(spawner: &Spawner, folder: &Path) -> (Child, Vec<u32>) {
     let script = "sh -c 'sleep 1000 & echo family $$ $!; wait' & wait";
     let start = command(folder, "sh", &["-c", script]);
@@ -126,9 +126,9 @@ async fn a_paused_node_stands_still_with_all_that_it_has_started() {
     let spawner = Spawner::new(launcher()).unwrap();
     let (child, all) = family_of_three(&spawner, folder.path()).await;
     child.pause().await.unwrap();
-    assert!(all.iter().all(|member| family::is_still(*member)));
+    assert!(all.iter().all(|member| family::is_stopped(*member)));
     child.resume().await.unwrap();
-    assert!(!all.iter().any(|member| family::is_still(*member)));
+    assert!(!all.iter().any(|member| family::is_stopped(*member)));
 }
 
 #[tokio::test]
@@ -159,12 +159,12 @@ async fn a_node_that_is_destroyed_while_it_forks_leaves_no_child() {
         eventually(|| !started().is_empty()).await;
         child.destroy();
         for member in started() {
-            family::has_gone(member).await.unwrap();
+            family::await_gone(member).await.unwrap();
         }
     }
 }
 
-/// A script that calls its server does not hand on what it is told.
+/// A wrapper script does not forward signals to its server.
 #[tokio::test]
 async fn a_node_that_ends_leaves_nothing_that_it_has_started() {
     let folder = tempfile::tempdir().unwrap();
@@ -176,7 +176,7 @@ async fn a_node_that_ends_leaves_nothing_that_it_has_started() {
 
 /// As when the harness is killed: the guard gets no message, but its pipe closes.
 #[tokio::test]
-async fn whoever_goes_without_a_word_leaves_nothing_that_a_node_has_started() {
+async fn the_guard_kills_a_nodes_children_when_its_pipe_closes() {
     let folder = tempfile::tempdir().unwrap();
     let spawner = Spawner::new(launcher()).unwrap();
     let (child, all) = family_of_three(&spawner, folder.path()).await;
@@ -275,11 +275,11 @@ async fn a_reserved_port_refuses_connections_until_a_node_listens_on_it() {
     assert!(taken.is_err(), "anyone can take the port");
     // One of the two is enough, and most programs set the first only. Each has a port of its own,
     // since a connection that is closing still holds the port in the way it was opened.
-    for options in [(true, false), (false, true)] {
+    for (reuses_address, reuses_port) in [(true, false), (false, true)] {
         let port = ReservedPort::new().unwrap();
         let socket = TcpSocket::new_v4().unwrap();
-        socket.set_reuseaddr(options.0).unwrap();
-        socket.set_reuseport(options.1).unwrap();
+        socket.set_reuseaddr(reuses_address).unwrap();
+        socket.set_reuseport(reuses_port).unwrap();
         socket.bind(port.address()).unwrap();
         let listener = socket.listen(8).unwrap();
         let connecting = TcpStream::connect(port.address());
@@ -290,7 +290,7 @@ async fn a_reserved_port_refuses_connections_until_a_node_listens_on_it() {
 }
 
 #[tokio::test]
-async fn nobody_who_asks_for_any_port_is_given_a_reserved_one() {
+async fn a_bind_to_port_zero_never_gets_a_reserved_port() {
     let reserved: Vec<_> = (0..50).map(|_| ReservedPort::new().unwrap()).collect();
     let mut given = Vec::new();
     for _ in 0..50 {
@@ -305,7 +305,7 @@ async fn nobody_who_asks_for_any_port_is_given_a_reserved_one() {
 
 #[cfg(target_os = "linux")]
 #[tokio::test]
-async fn a_program_that_refuses_to_be_root_is_somebody_else_and_owns_its_data() {
+async fn a_program_that_refuses_root_runs_as_another_user_and_owns_its_data() {
     let folder = tempfile::tempdir().unwrap();
     let spawner = Spawner::new(launcher()).unwrap();
     let mut start = command(

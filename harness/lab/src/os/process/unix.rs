@@ -15,8 +15,8 @@ use tokio::time::sleep;
 use super::exec::{Entrance, check_parent};
 use super::{Exit, family, needs_linux};
 
-/// How often it is looked whether a process has ended.
-const LOOK_INTERVAL: Duration = Duration::from_millis(5);
+/// How often a process is polled for its exit.
+const POLL_INTERVAL: Duration = Duration::from_millis(5);
 
 /// A child by its number, which is its own until it is reaped.
 #[derive(Debug)]
@@ -32,7 +32,7 @@ impl Handle {
         Handle::of_process(child.id())
     }
 
-    /// The same for any process. Only a child can be waited for.
+    /// Makes a handle for any process. Only a child can be waited for.
     pub(super) fn of_process(number: u32) -> io::Result<Self> {
         Ok(Handle {
             number,
@@ -45,30 +45,32 @@ impl Handle {
         !family::is_gone(self.number) && self.signal(Signal::STOP).is_ok()
     }
 
-    /// A process that has ended already is not an error.
+    /// Sends a signal. It is no error if the process has ended.
     pub(super) fn signal(&self, signal: Signal) -> io::Result<()> {
         let is_reaped = self
             .is_reaped
             .lock()
             .unwrap_or_else(PoisonError::into_inner);
-        match *is_reaped {
-            true => Ok(()),
-            false => family::signal(self.number, signal),
+        if *is_reaped {
+            Ok(())
+        } else {
+            family::signal(self.number, signal)
         }
     }
 
-    /// Whether it has ended; perhaps waits for that, without the runtime. It keeps its number.
+    /// Whether the process has ended, without reaping it. With `wait`, blocks until it has.
     pub(super) fn has_ended(&self, wait: bool) -> io::Result<bool> {
-        let patience = match wait {
-            true => WaitIdOptions::empty(),
-            false => WaitIdOptions::NOHANG,
+        let patience = if wait {
+            WaitIdOptions::empty()
+        } else {
+            WaitIdOptions::NOHANG
         };
         let options = WaitIdOptions::EXITED | WaitIdOptions::NOWAIT | patience;
         let pid = self.pid().ok_or(rustix::io::Errno::SRCH)?;
         Ok(waitid(WaitId::Pid(pid), options)?.is_some())
     }
 
-    /// Reaps it if it has ended.
+    /// Reaps the process if it has ended.
     pub(super) fn reap(&self) -> io::Result<Option<Exit>> {
         let mut is_reaped = self
             .is_reaped
@@ -97,8 +99,8 @@ impl ExitWatch {
     }
 
     /// Returns when the process may have ended.
-    pub(super) async fn is_near(&self) -> io::Result<()> {
-        sleep(LOOK_INTERVAL).await;
+    pub(super) async fn await_possible_exit(&self) -> io::Result<()> {
+        sleep(POLL_INTERVAL).await;
         Ok(())
     }
 }
@@ -117,20 +119,27 @@ pub fn sees_processes() -> Result<(), String> {
 /// The state of a process, as the letter of ps(1), if it has not ended.
 pub(super) fn states(process: u32) -> io::Result<Vec<char>> {
     let all = listed()?.into_iter();
-    let own = all.filter(|(number, ..)| *number == process);
-    let states = own.map(|(_, _, state)| state);
+    let own = all.filter(|row| row.number == process);
+    let states = own.map(|row| row.state);
     Ok(states.filter(|state| *state != 'Z').collect())
 }
 
-/// Those that a process has started.
+/// The direct children of a process.
 pub(super) fn children(process: u32) -> io::Result<Vec<u32>> {
     let all = listed()?.into_iter();
-    let own = all.filter(|(_, parent, _)| *parent == process);
-    Ok(own.map(|(number, ..)| number).collect())
+    let own = all.filter(|row| row.parent == process);
+    Ok(own.map(|row| row.number).collect())
+}
+
+/// A line of the output of `ps`.
+struct ProcessRow {
+    number: u32,
+    parent: u32,
+    state: char,
 }
 
 /// The number, the parent and the state of every process.
-fn listed() -> io::Result<Vec<(u32, u32, char)>> {
+fn listed() -> io::Result<Vec<ProcessRow>> {
     #[expect(
         clippy::disallowed_methods,
         reason = "this is the lab looking at processes"
@@ -144,14 +153,20 @@ fn listed() -> io::Result<Vec<(u32, u32, char)>> {
     }
     let process = |line: &str| {
         let mut words = line.split_whitespace();
-        let (number, parent) = (words.next()?.parse().ok()?, words.next()?.parse().ok()?);
-        Some((number, parent, words.next()?.chars().next()?))
+        let number = words.next()?.parse().ok()?;
+        let parent = words.next()?.parse().ok()?;
+        let state = words.next()?.chars().next()?;
+        Some(ProcessRow {
+            number,
+            parent,
+            state,
+        })
     };
     let lines = String::from_utf8_lossy(&output.stdout);
     Ok(lines.lines().filter_map(process).collect())
 }
 
-/// Sees that the node can be where it is to be, which is here.
+/// Fails if `entrance` needs a feature of Linux, or if the harness is gone.
 pub(super) fn enter(entrance: &Entrance) -> io::Result<()> {
     if entrance.net.is_some() || entrance.announce_saves {
         return Err(needs_linux());

@@ -24,6 +24,7 @@ pub(super) struct Content {
     pub(super) status: Status,
     /// The last page that a sync changed.
     tip: u64,
+    /// How many syncs in a row have continued where the previous one ended, up to [`STREAK`].
     streak: u32,
     /// The pages that the last sync compared, unless it compared all.
     window: Option<Range<u64>>,
@@ -74,14 +75,18 @@ impl Content {
         Ok(true)
     }
 
-    /// Compares as little as the file's habits allow.
+    /// Updates the durable pages. A large file that is written like a log is compared only near its
+    /// last change, and any other file as a whole.
     fn compare_cheaply(&mut self, file: &File, size: u64) -> io::Result<Written> {
         if self.streak < STREAK || self.durable.end() <= SMALL || size < self.durable.size() {
             return self.compare_all(file, file.metadata()?.len());
         }
         self.durable.resize(size);
-        let (start, end) = (self.tip.saturating_sub(1), self.durable.end());
-        let (mut at, mut tip, mut found) = (start, None, Written::Nothing);
+        let start = self.tip.saturating_sub(1);
+        let end = self.durable.end();
+        let mut at = start;
+        let mut tip = None;
+        let mut found = Written::Nothing;
         // Half a chunk of unchanged pages ends the search.
         while at < end.min(tip.unwrap_or(start) + CHUNK / 2) {
             let changed = self.durable.read_chunk(file, at..end)?;
@@ -92,7 +97,8 @@ impl Content {
         let Some(tip) = tip else {
             return self.compare_all(file, file.metadata()?.len());
         };
-        (self.tip, self.window) = (tip, Some(start..at));
+        self.tip = tip;
+        self.window = Some(start..at);
         Ok(found)
     }
 
@@ -101,7 +107,9 @@ impl Content {
         let changed = self.durable.read(file, 0..u64::MAX)?;
         self.window = None;
         if let (Some(first), Some(last)) = (changed.first(), changed.last()) {
-            let (first, last) = (first.number, last.number);
+            let first = first.number;
+            let last = last.number;
+            // A log's changes begin at its tip or later, and lie close together.
             let continues = first >= self.tip && last - first < 2 * changed.len() as u64;
             self.streak = if continues {
                 STREAK.min(self.streak + 1)

@@ -55,7 +55,7 @@ pub struct Loss {
     pub before: Image,
     /// The folder as the disk had it.
     pub after: Image,
-    /// The difference.
+    /// What the loss has removed.
     pub forgotten: Forgotten,
 }
 
@@ -63,7 +63,12 @@ pub struct Loss {
 pub(crate) type Effects = BTreeMap<DiskRule, BTreeSet<PathBuf>>;
 
 /// A file's size and time of change.
-type Stamp = (u64, i64, i64);
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+struct Stamp {
+    size: u64,
+    ctime: i64,
+    ctime_nanos: i64,
+}
 
 /// The durable state of a folder.
 #[derive(Debug)]
@@ -81,7 +86,7 @@ pub(crate) struct Shadow {
     write_through: BTreeMap<Id, Scope>,
     /// Write-through files that are being created.
     awaited: BTreeMap<PathBuf, Scope>,
-    /// Pages in memory.
+    /// How many pages the shadow holds in memory.
     held: usize,
     since_commit: Duration,
     since_write_back: Duration,
@@ -93,16 +98,17 @@ impl Shadow {
         Shadow::sharing(&folder.canonicalize()?, rules, &Image::default())
     }
 
-    /// The same, without a second copy of the pages that `image` has.
+    /// Like [`Self::of`], but shares the pages that `image` already has.
     fn sharing(folder: &Path, rules: DiskRules, image: &Image) -> io::Result<Self> {
         let mut journal = FileSystemJournal::new(folder)?;
         journal.commit()?;
         for (path, id) in journal.paths(Names::Committed) {
             if let Some(inode) = journal.inodes.get_mut(&id) {
                 let entry = image.entries.get(&path);
-                inode.content.durable = entry.map(|it| it.pages.clone()).unwrap_or_default();
+                inode.content.durable = entry.map(|entry| entry.pages.clone()).unwrap_or_default();
                 // Nothing tells how a file that was there before the shadow got its zeros.
-                inode.content.status.is_preallocated = entry.is_none_or(|it| it.is_preallocated);
+                inode.content.status.is_preallocated =
+                    entry.is_none_or(|entry| entry.is_preallocated);
             }
         }
         let mut shadow = Shadow {
@@ -137,7 +143,7 @@ impl Shadow {
                 match self.journal.file(path)? {
                     Some(file) => self.write_through(file, *scope),
                     None => {
-                        let future = lasting(path).filter(|it| !it.exists());
+                        let future = resolve_parent(path).filter(|path| !path.exists());
                         self.awaited.extend(future.map(|path| (path, *scope)));
                     }
                 }
@@ -164,9 +170,10 @@ impl Shadow {
                 if self.rules.has(DiskRule::FolderSyncs) {
                     self.folder_syncs.tie(from, to);
                 }
-                match to.symlink_metadata().is_ok() {
-                    true => self.replace_with(from),
-                    false => Ok(()),
+                if to.symlink_metadata().is_ok() {
+                    self.replace_with(from)
+                } else {
+                    Ok(())
                 }
             }
         }
@@ -180,14 +187,15 @@ impl Shadow {
         }
         self.find_awaited()?;
         let file = self.journal.seen_file(path, seen)?;
-        let Some(file) = file.filter(|it| !self.write_through.contains_key(it)) else {
+        let Some(file) = file.filter(|file| !self.write_through.contains_key(file)) else {
             return Ok(());
         };
         self.commit()?;
-        let Some(own_path) = self.journal.inodes.get(&file).map(|it| it.path()) else {
+        let Some(own_path) = self.journal.inodes.get(&file).map(|inode| inode.path()) else {
             return Ok(());
         };
-        if self.update(file, |it, file| it.drop_unsynced(file, &own_path))? == Some(true) {
+        if self.update(file, |content, file| content.drop_unsynced(file, &own_path))? == Some(true)
+        {
             let paths = self.journal.paths(Names::Committed).into_iter();
             let paths = paths.filter(|(_, id)| *id == file).map(|(path, _)| path);
             self.blame(DiskRule::FailedSyncs, paths);
@@ -236,6 +244,7 @@ impl Shadow {
             self.blame(DiskRule::FolderSyncs, undone);
         }
         self.strip_replaced(&mut after);
+        // Once everything counts as synced, the image is the folder as its programs left it.
         self.sync_all()?;
         let before = self.image(Names::Committed)?;
         if written_back > 0 {
@@ -261,11 +270,12 @@ impl Shadow {
             effects: take(&mut self.effects),
             ..Shadow::sharing(&self.folder, self.rules.clone(), &loss.after)?
         };
-        match self.image(Names::Committed)?.reads_like(&loss.after) {
-            true => Ok(()),
-            false => Err(io::Error::other(
+        if self.image(Names::Committed)?.reads_like(&loss.after) {
+            Ok(())
+        } else {
+            Err(io::Error::other(
                 "another process still writes to the folder",
-            )),
+            ))
         }
     }
 
@@ -277,20 +287,22 @@ impl Shadow {
         // A file that is ordered already may have been synced while it had no name.
         if self.journal.ordered.insert(file) && self.rules.has(DiskRule::BareRenames) {
             self.update(file, Content::resolve_doubt)?;
-            self.with_content(file, |it| {
-                it.bare.get_or_insert_with(|| it.durable.clone());
+            self.with_content(file, |content| {
+                content.bare.get_or_insert_with(|| content.durable.clone());
             });
         }
         Ok(())
     }
 
-    /// Takes from replaced files the content that only ext4's habits have saved.
+    /// Applies the rule `bare-renames`: replaced files lose the content that was never synced, and
+    /// that only ext4's `auto_da_alloc` has saved.
     fn strip_replaced(&mut self, image: &mut Image) {
         for (path, entry) in &mut image.entries {
             let inode = self.journal.inodes.get(&entry.id());
-            let bare = inode.and_then(|it| it.content.bare.clone());
+            let bare = inode.and_then(|inode| inode.content.bare.clone());
             // A file whose truncation is not committed still has its old content.
-            let bare = bare.filter(|it| *it != entry.pages && !self.cut.contains_key(&entry.id()));
+            let bare =
+                bare.filter(|pages| *pages != entry.pages && !self.cut.contains_key(&entry.id()));
             if let Some(bare) = bare {
                 entry.pages = bare;
                 self.blame(DiskRule::BareRenames, [path.clone()]);
@@ -298,6 +310,7 @@ impl Shadow {
         }
     }
 
+    /// Records that a stricter rule has changed what a loss leaves of these paths.
     fn blame(&mut self, rule: DiskRule, paths: impl IntoIterator<Item = PathBuf>) {
         for path in paths {
             self.effects.entry(rule).or_default().insert(path);
@@ -320,10 +333,15 @@ impl Shadow {
         Ok(())
     }
 
+    /// Makes a file's content durable, and commits the journal if ext4 would.
     fn sync_file(&mut self, file: Id, seen: &Metadata, scope: Scope) -> io::Result<()> {
-        self.with_content(file, |it| it.bare = None);
+        self.with_content(file, |content| content.bare = None);
         // A file without a durable name is new, or lies outside where the shadow knows too little.
-        let is_named = self.journal.inodes.get(&file).is_some_and(|it| it.is_named);
+        let is_named = self
+            .journal
+            .inodes
+            .get(&file)
+            .is_some_and(|inode| inode.is_named);
         let is_resized = self.cut.contains_key(&file) || self.extended.contains_key(&file);
         let surely_commits = !is_named || is_resized;
         if surely_commits {
@@ -331,7 +349,9 @@ impl Shadow {
         }
         let matters =
             !(self.cut.is_empty() && self.extended.is_empty()) || self.journal.has_changes()?;
-        match self.update(file, |it, file| it.sync(file, seen, scope, matters))? {
+        match self.update(file, |content, file| {
+            content.sync(file, seen, scope, matters)
+        })? {
             Some(true) if matters && !surely_commits => self.commit()?,
             Some(_) => {}
             None => drop(self.journal.ordered.insert(file)),
@@ -368,7 +388,7 @@ impl Shadow {
         self.since_write_back = Duration::ZERO;
         self.commit()?;
         for id in Vec::from_iter(self.journal.inodes.keys().copied()) {
-            self.with_content(id, |it| it.bare = None);
+            self.with_content(id, |content| content.bare = None);
             if self.rules.has(DiskRule::FolderSyncs) {
                 self.journal.sync_entries(id);
             }
@@ -384,19 +404,21 @@ impl Shadow {
             self.folder_syncs.adopt(&mut self.journal);
             // Their writes so far need no later commit, which would take later names with it.
             for (file, seen, _) in self.write_through_files(Status::has_changed)? {
-                self.update(file, |it, file| it.sync(file, &seen, Scope::Inode, false))?;
+                self.update(file, |content, file| {
+                    content.sync(file, &seen, Scope::Inode, false)
+                })?;
             }
         }
         for (file, before) in take(&mut self.cut) {
             if self.stamp(file) == Some(before) {
                 self.cut.insert(file, before);
                 // The call may have failed.
-                self.with_content(file, |it| it.bare = None);
+                self.with_content(file, |content| content.bare = None);
             }
             self.update(file, Content::save)?;
         }
         for (file, size) in take(&mut self.extended) {
-            if self.stamp(file).is_some_and(|(present, ..)| present < size) {
+            if self.stamp(file).is_some_and(|stamp| stamp.size < size) {
                 self.extended.insert(file, size);
             } else if let Some(inode) = self.journal.inodes.get_mut(&file) {
                 inode.content.resolve_doubt(&inode.file)?;
@@ -414,7 +436,7 @@ impl Shadow {
 
     fn extend(&mut self, path: &Path, size: u64) -> io::Result<()> {
         if let Some(file) = self.journal.file(path)?
-            && self.stamp(file).is_some_and(|(present, ..)| present < size)
+            && self.stamp(file).is_some_and(|stamp| stamp.size < size)
         {
             self.extended.insert(file, size);
             self.preallocate(path)?;
@@ -430,7 +452,7 @@ impl Shadow {
     }
 
     fn with_status(&mut self, file: Id, change: impl FnOnce(&mut Status)) {
-        self.with_content(file, |it| change(&mut it.status));
+        self.with_content(file, |content| change(&mut content.status));
     }
 
     fn with_content(&mut self, file: Id, change: impl FnOnce(&mut Content)) {
@@ -444,13 +466,13 @@ impl Shadow {
         let Some(file) = self.journal.file(path)? else {
             return Ok(());
         };
-        if let Some(stamp) = self.stamp(file).filter(|stamp| size < Some(stamp.0)) {
+        if let Some(stamp) = self.stamp(file).filter(|stamp| size < Some(stamp.size)) {
             self.update(file, Content::resolve_doubt)?;
             self.extended.remove(&file);
             self.cut.insert(file, stamp);
         }
         if size == Some(0) && self.rules.has(DiskRule::BareRenames) {
-            self.with_content(file, |it| it.bare = Some(Pages::default()));
+            self.with_content(file, |content| content.bare = Some(Pages::default()));
         }
         // ext4 writes an emptied file on close. ZooKeeper never syncs its first snapshot, and would
         // not start without this rule.
@@ -460,6 +482,7 @@ impl Shadow {
         }
     }
 
+    /// Starts tracking the write-through files that have been created since their `open` was seen.
     fn find_awaited(&mut self) -> io::Result<()> {
         for (path, scope) in take(&mut self.awaited) {
             match self.journal.file(&path)? {
@@ -494,7 +517,11 @@ impl Shadow {
 
     fn stamp(&self, file: Id) -> Option<Stamp> {
         let metadata = self.journal.inodes.get(&file)?.file.metadata().ok()?;
-        Some((metadata.len(), metadata.ctime(), metadata.ctime_nsec()))
+        Some(Stamp {
+            size: metadata.len(),
+            ctime: metadata.ctime(),
+            ctime_nanos: metadata.ctime_nsec(),
+        })
     }
 
     fn image(&self, names: Names) -> io::Result<Image> {
@@ -540,6 +567,6 @@ fn held(journal: &FileSystemJournal) -> usize {
 }
 
 /// The path of a future file in a form that outlives the process, unlike `/proc/PID/cwd`.
-fn lasting(path: &Path) -> Option<PathBuf> {
+fn resolve_parent(path: &Path) -> Option<PathBuf> {
     Some(path.parent()?.canonicalize().ok()?.join(path.file_name()?))
 }

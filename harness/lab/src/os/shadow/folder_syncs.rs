@@ -18,7 +18,7 @@ pub(super) struct FolderSyncs {
 }
 
 impl FolderSyncs {
-    /// A file is about to get another name.
+    /// Ties the two folders of a rename or link, so that they are synced together.
     pub(super) fn tie(&mut self, from: &Path, to: &Path) {
         let folder = |path: &Path| Some(id(&path.parent()?.metadata().ok()?));
         if let (Some(from), Some(to)) = (folder(from), folder(to)) {
@@ -28,10 +28,11 @@ impl FolderSyncs {
 
     /// Follows the sync of a folder. The journal has just been committed.
     pub(super) fn sync(&mut self, folder: Id, journal: &mut FileSystemJournal) {
-        let (mut waiting, mut seen) = (vec![folder], BTreeSet::new());
+        let mut waiting = vec![folder];
+        let mut seen = BTreeSet::new();
         while let Some(folder) = waiting.pop() {
             if seen.insert(folder) {
-                let ties = self.tied.iter().filter(|(one, _)| *one == folder);
+                let ties = self.tied.iter().filter(|(from, _)| *from == folder);
                 waiting.extend(ties.map(|(_, other)| *other));
                 journal.sync_entries(folder);
             }

@@ -31,16 +31,16 @@ pub struct Image {
 #[derive(Debug)]
 pub(super) struct Entry {
     pub(super) metadata: Metadata,
-    /// Empty unless it is a file.
+    /// The content of a file. Empty for a folder or a link.
     pub(super) pages: Pages,
-    /// Whether its pages of zeros may be preallocated space.
+    /// Whether the file's pages of zeros may be preallocated space.
     pub(super) is_preallocated: bool,
     /// The target, if it is a symbolic link.
     pub(super) target: Option<PathBuf>,
 }
 
 impl Image {
-    /// Whether it has a file.
+    /// Whether the image has a file.
     pub fn has_files(&self) -> bool {
         self.entries.values().any(|entry| entry.metadata.is_file())
     }
@@ -60,6 +60,7 @@ impl Image {
     /// Turns a folder that holds `present` into this image, and touches only the differences.
     pub(super) fn write_over(&self, present: &Image, folder: &Path) -> io::Result<()> {
         let mut placed = BTreeMap::new();
+        // First update or remove the present entries, children before their folders.
         for (path, old) in present.entries.iter().rev() {
             let place = folder.join(path);
             match self.entries.get(path) {
@@ -74,6 +75,7 @@ impl Image {
                 _ => remove(&place)?,
             }
         }
+        // Then create the missing entries, folders before their children.
         for (path, entry) in &self.entries {
             let place = folder.join(path);
             if place.symlink_metadata().is_ok() {
@@ -124,7 +126,8 @@ impl Image {
             .values()
             .map(|entry| (entry.id(), &entry.pages));
         let kept: BTreeMap<Id, &Pages> = kept.collect();
-        let (mut seen, mut losses) = (BTreeSet::new(), BTreeSet::new());
+        let mut seen = BTreeSet::new();
+        let mut losses = BTreeSet::new();
         for (path, entry) in &self.entries {
             let old = kept.get(&entry.id()).copied();
             let bytes = entry.pages.lost_in(old.unwrap_or(&Pages::default()));
@@ -166,8 +169,9 @@ impl Entry {
 }
 
 fn remove(path: &Path) -> io::Result<()> {
-    match path.symlink_metadata()?.is_dir() {
-        true => fs::remove_dir_all(path),
-        false => fs::remove_file(path),
+    if path.symlink_metadata()?.is_dir() {
+        fs::remove_dir_all(path)
+    } else {
+        fs::remove_file(path)
     }
 }

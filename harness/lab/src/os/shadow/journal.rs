@@ -33,16 +33,16 @@ pub(super) struct Inode {
     pub(super) is_named: bool,
     /// The durable entries, if it is a folder.
     entries: Vec<(OsString, Id)>,
-    /// Its entries when it was last synced itself. Only the rule `folder-syncs` keeps them.
+    /// A folder's entries at its own last sync. Only the rule `folder-syncs` keeps them.
     synced_entries: Vec<(OsString, Id)>,
 }
 
 /// Which of a folder's entries count as durable.
 #[derive(Clone, Copy)]
 pub(super) enum Names {
-    /// Those of the last commit, as in ext4.
+    /// The entries of the last commit, as in ext4.
     Committed,
-    /// Those of the folder's own last sync.
+    /// The entries of the folder's own last sync.
     Synced,
 }
 
@@ -68,7 +68,7 @@ impl FileSystemJournal {
             inodes: BTreeMap::new(),
             ordered: BTreeSet::new(),
             strays: VecDeque::new(),
-            inotify: inotify::init(flags).map_err(unwatched)?,
+            inotify: inotify::init(flags).map_err(inotify_error)?,
             watches: BTreeMap::new(),
             dirty: BTreeSet::new(),
         };
@@ -109,7 +109,7 @@ impl FileSystemJournal {
             .map_or(Ok(None), |seen| self.seen_file(path, &seen))
     }
 
-    /// The same for a path that was just looked up.
+    /// Like [`Self::file`], for a path whose metadata was just read.
     pub(super) fn seen_file(&mut self, path: &Path, seen: &Metadata) -> io::Result<Option<Id>> {
         if !seen.is_file() || self.inodes.contains_key(&id(seen)) {
             return Ok(seen.is_file().then(|| id(seen)));
@@ -135,7 +135,7 @@ impl FileSystemJournal {
         }
     }
 
-    /// Whether it remembers too many files without a name.
+    /// Whether the journal remembers too many files without a name.
     pub(super) fn is_crowded(&self) -> bool {
         self.strays.len() > STRAYS_MAX
     }
@@ -167,16 +167,18 @@ impl FileSystemJournal {
 
     /// Counts a folder's committed entries as synced. Returns false if it knows no such inode.
     pub(super) fn sync_entries(&mut self, folder: Id) -> bool {
-        let inode = self.inodes.get_mut(&folder);
-        inode
-            .map(|it| it.synced_entries.clone_from(&it.entries))
-            .is_some()
+        let Some(inode) = self.inodes.get_mut(&folder) else {
+            return false;
+        };
+        inode.synced_entries.clone_from(&inode.entries);
+        true
     }
 
     /// The durable paths, relative to the folder.
     pub(super) fn paths(&self, names: Names) -> Vec<(PathBuf, Id)> {
         let mut paths = vec![(PathBuf::new(), self.root)];
-        let (mut next, mut seen) = (0, BTreeSet::new());
+        let mut next = 0;
+        let mut seen = BTreeSet::new();
         while let Some((path, inode)) = paths.get(next).cloned() {
             if seen.insert(inode) {
                 let entries = match names {
@@ -194,9 +196,10 @@ impl FileSystemJournal {
         if self.inodes.contains_key(&id(seen)) {
             return Ok(id(seen));
         }
-        let access = match seen.is_symlink() {
-            true => OFlags::PATH | OFlags::NOFOLLOW,
-            false => OFlags::RDONLY | OFlags::NONBLOCK,
+        let access = if seen.is_symlink() {
+            OFlags::PATH | OFlags::NOFOLLOW
+        } else {
+            OFlags::RDONLY | OFlags::NONBLOCK
         };
         let file = File::from(open(path, access | OFlags::CLOEXEC, Mode::empty())?);
         let metadata = file.metadata()?;
@@ -225,10 +228,12 @@ impl FileSystemJournal {
 
     fn watch(&mut self, inode: Id, events: WatchFlags) -> io::Result<()> {
         let watch = inotify::add_watch(&self.inotify, self.inodes[&inode].path(), events);
-        self.watches.insert(watch.map_err(unwatched)?, inode);
+        self.watches.insert(watch.map_err(inotify_error)?, inode);
         Ok(())
     }
 
+    /// Drains inotify: changed folders become dirty, and closed files ordered. After an overflow,
+    /// every watch counts as having fired.
     fn read_events(&mut self) -> io::Result<()> {
         let mut buffer = [MaybeUninit::uninit(); 1_024];
         let mut reader = inotify::Reader::new(&self.inotify, &mut buffer);
@@ -240,9 +245,10 @@ impl FileSystemJournal {
             if event.events().contains(ReadFlags::IGNORED) {
                 self.watches.remove(&event.wd());
             }
-            let watches = match event.events().contains(ReadFlags::QUEUE_OVERFLOW) {
-                true => 0..=i32::MAX,
-                false => event.wd()..=event.wd(),
+            let watches = if event.events().contains(ReadFlags::QUEUE_OVERFLOW) {
+                0..=i32::MAX
+            } else {
+                event.wd()..=event.wd()
             };
             for (_, watched) in self.watches.range(watches) {
                 match self.inodes.get(watched) {
@@ -268,7 +274,7 @@ impl FileSystemJournal {
                 Ok(())
             });
             match tracked {
-                // It was renamed just now, and the event may not have arrived yet.
+                // The entry was renamed just now, and the event may not have arrived yet.
                 Err(error) if error.kind() == ErrorKind::NotFound => {
                     self.dirty.insert(folder);
                 }
@@ -283,9 +289,12 @@ impl FileSystemJournal {
 
     /// The inodes that committed or synced entries lead to. A loss may bring any of them back.
     fn listed(&self) -> BTreeSet<Id> {
-        let (mut waiting, mut listed) = (vec![self.root], BTreeSet::new());
+        let mut waiting = vec![self.root];
+        let mut listed = BTreeSet::new();
         while let Some(id) = waiting.pop() {
-            if let Some(inode) = self.inodes.get(&id).filter(|_| listed.insert(id)) {
+            if let Some(inode) = self.inodes.get(&id)
+                && listed.insert(id)
+            {
                 let entries = inode.entries.iter().chain(&inode.synced_entries);
                 waiting.extend(entries.map(|(_, id)| *id));
             }
@@ -295,7 +304,8 @@ impl FileSystemJournal {
 
     /// Drops the inodes that lost their last name. A file that moved out may come back.
     fn sweep(&mut self) {
-        let (paths, listed) = (self.paths(Names::Committed).into_iter(), self.listed());
+        let paths = self.paths(Names::Committed).into_iter();
+        let listed = self.listed();
         let named: BTreeSet<Id> = paths.map(|(_, inode)| inode).chain([self.root]).collect();
         self.strays.retain(|stray| !named.contains(stray));
         self.inodes.retain(|id, inode| {
@@ -312,7 +322,7 @@ impl FileSystemJournal {
 }
 
 impl Inode {
-    /// A path that leads to it under any name.
+    /// A path in `/proc` that leads to this inode, whatever its name is now.
     pub(super) fn path(&self) -> PathBuf {
         format!("/proc/self/fd/{}", self.file.as_raw_fd()).into()
     }
@@ -324,8 +334,9 @@ impl Inode {
     }
 }
 
-/// The kernel reports these limits as too many open files, or as a full disk.
-fn unwatched(error: Errno) -> io::Error {
+/// Explains an error of inotify. The kernel reports its limits as too many open files, or as a full
+/// disk.
+fn inotify_error(error: Errno) -> io::Error {
     io::Error::other(format!(
         "cannot watch the folder ({error}); raise fs.inotify.max_user_instances and \
          fs.inotify.max_user_watches"

@@ -64,7 +64,8 @@ impl Pages {
     /// Takes these pages from `file`, and returns those that differed. It does not read holes:
     /// etcd preallocates 64 MB for each log.
     pub(super) fn read(&mut self, file: &File, range: Range<u64>) -> io::Result<Vec<ChangedPage>> {
-        let (mut at, end) = (range.start, range.end.min(self.end()));
+        let mut at = range.start;
+        let end = range.end.min(self.end());
         let find = |place| match seek(file, place) {
             Err(Errno::NXIO) => Ok(end * PAGE),
             found => found.map(|offset| offset.min(end * PAGE)),
@@ -87,7 +88,8 @@ impl Pages {
         Ok(changed)
     }
 
-    /// The same for the first [`CHUNK`] pages of the range, with one system call.
+    /// Like [`Self::read`] for the first [`CHUNK`] pages of the range, usually with one system
+    /// call.
     pub(super) fn read_chunk(
         &mut self,
         file: &File,
@@ -95,7 +97,8 @@ impl Pages {
     ) -> io::Result<Vec<ChangedPage>> {
         fits(self.held())?;
         let mut buffer = [0; CHUNK_LEN];
-        let (wanted, mut filled) = (self.left(range.start, CHUNK_LEN), 0);
+        let wanted = self.left(range.start, CHUNK_LEN);
+        let mut filled = 0;
         while filled < wanted {
             let offset = range.start * PAGE + filled as u64;
             match file.read_at(&mut buffer[filled..wanted], offset)? {
@@ -149,13 +152,14 @@ impl Pages {
         changed.sum()
     }
 
-    /// Gives these bytes to a file that holds `present`.
+    /// Changes a file that holds `present` so that it holds these pages.
     pub(super) fn write_over(&self, present: &Pages, file: &File) -> io::Result<()> {
         file.set_len(self.size)?;
         self.write_pages(present, file)
     }
 
-    /// The same without setting the size, which would cut off what a program appends meanwhile.
+    /// Writes the pages that differ from `present`. It does not set the size, which would cut off
+    /// what a program appends meanwhile.
     pub(super) fn write_pages(&self, present: &Pages, file: &File) -> io::Result<()> {
         for number in self.differing(present) {
             file.write_all_at(&self.page(number)[..self.used(number)], number * PAGE)?;
@@ -163,6 +167,7 @@ impl Pages {
         Ok(())
     }
 
+    /// The numbers of the pages that differ from those of `other`.
     fn differing(&self, other: &Pages) -> Vec<u64> {
         let theirs = other
             .pages
@@ -183,10 +188,11 @@ impl Pages {
     }
 
     fn set(&mut self, number: u64, page: &[u8]) {
-        match page == ZEROS {
-            true => self.pages.remove(&number),
-            false => self.pages.insert(number, page.into()),
-        };
+        if page == ZEROS {
+            self.pages.remove(&number);
+        } else {
+            self.pages.insert(number, page.into());
+        }
     }
 
     /// How many bytes of a page lie within the file.
@@ -203,10 +209,11 @@ impl Pages {
 
 /// Refuses more pages than a shadow holds.
 pub(super) fn fits(pages: usize) -> io::Result<()> {
-    match pages <= PAGES_MAX {
-        true => Ok(()),
-        false => Err(io::Error::other(
+    if pages <= PAGES_MAX {
+        Ok(())
+    } else {
+        Err(io::Error::other(
             "the folder holds more than 2 GiB; test with less data",
-        )),
+        ))
     }
 }

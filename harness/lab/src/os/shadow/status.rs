@@ -41,12 +41,17 @@ struct Fields {
 }
 
 impl Fields {
-    fn of(it: &Metadata) -> Self {
+    fn of(metadata: &Metadata) -> Self {
         Fields {
-            size_and_blocks: (it.len(), it.blocks()),
-            modified: (it.mtime(), it.mtime_nsec()),
-            changed: (it.ctime(), it.ctime_nsec()),
-            links_mode_and_owner: (it.nlink(), it.mode(), it.uid(), it.gid()),
+            size_and_blocks: (metadata.len(), metadata.blocks()),
+            modified: (metadata.mtime(), metadata.mtime_nsec()),
+            changed: (metadata.ctime(), metadata.ctime_nsec()),
+            links_mode_and_owner: (
+                metadata.nlink(),
+                metadata.mode(),
+                metadata.uid(),
+                metadata.gid(),
+            ),
         }
     }
 }
@@ -54,7 +59,7 @@ impl Fields {
 /// The state of a file's inode since its last sync.
 #[derive(Debug, Default)]
 pub(super) struct Status {
-    /// None for a new file.
+    /// The inode's fields at the last sync. `None` for a new file.
     synced: Option<Fields>,
     /// Whether the inode has a change that the next `fsync` would commit.
     pub(super) is_dirty: bool,

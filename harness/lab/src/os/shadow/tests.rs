@@ -77,7 +77,8 @@ struct Model {
 impl Model {
     /// Writes, syncs and preallocates: as a log does, at random places, or both.
     fn play(&mut self, bench: &mut Bench, scatter: u32, chance: &mut Chance) {
-        let (file, mut tip) = (bench.file(), self.blocks.len());
+        let file = bench.file();
+        let mut tip = self.blocks.len();
         for value in (1..=u8::MAX).take(chance.index(256)) {
             let count = 1 + chance.index(90);
             match chance.below(100) {
@@ -145,7 +146,8 @@ fn every_block_keeps_its_synced_value_or_a_later_one_and_the_rest_is_counted() {
     let seeds = prerequisites::cluster_seeds(10).end;
     let mut harmful = 0;
     for (seed, disk) in (0..seeds).zip(["ext4", "ext4", "posix"].into_iter().cycle()) {
-        let (mut bench, mut model) = (Bench::on(disk, ""), Model::default());
+        let mut bench = Bench::on(disk, "");
+        let mut model = Model::default();
         let mut chance = Chance::new(seed, "program");
         for written_back in [0, 50] {
             model.play(&mut bench, [0, 15, 100][chance.index(3)], &mut chance);
@@ -182,7 +184,8 @@ fn the_seed_chooses_the_pages_that_were_written_back() {
     let left = |seed| {
         let mut bench = Bench::with(&"o".repeat(1 << 17));
         bench.file().write_all_at(&vec![b'n'; 1 << 17], 0).unwrap();
-        bench.lose(50, seed).0
+        let (bytes, _) = bench.lose(50, seed);
+        bytes
     };
     let torn = left(1);
     assert!(torn.contains(&b'o') && torn.contains(&b'n'));
@@ -196,7 +199,8 @@ fn a_sync_between_a_notice_and_its_call_does_not_hide_the_call() {
     bench.commit();
     bench.file().set_len(1).unwrap();
     bench.commit();
-    assert_eq!(bench.lose(0, 0).0, b"o");
+    let (bytes, _) = bench.lose(0, 0);
+    assert_eq!(bytes, b"o");
 }
 
 #[test]
@@ -215,7 +219,8 @@ fn a_long_log_commits_a_name_only_with_a_first_write_to_preallocated_space() {
             file.write_all_at(b"record", offset).unwrap();
         }
         bench.note(sync);
-        assert_eq!(bench.lose(0, 0).1.names, names_lost, "{far_write:?}");
+        let (_, forgotten) = bench.lose(0, 0);
+        assert_eq!(forgotten.names, names_lost, "{far_write:?}");
     }
 }
 
@@ -237,7 +242,8 @@ fn a_folder_that_changes_during_the_loss_is_refused() {
 
 #[test]
 fn a_linked_folder_outside_is_named_and_left_alone() {
-    let (mut bench, outside) = (Bench::with("old"), tempfile::tempdir().unwrap());
+    let mut bench = Bench::with("old");
+    let outside = tempfile::tempdir().unwrap();
     let log = outside.path().canonicalize().unwrap().join("log");
     fs::write(&log, "synced").unwrap();
     bench.note(|_| sync(log.clone()));
@@ -255,14 +261,16 @@ fn a_linked_folder_outside_is_named_and_left_alone() {
 /// anything. The folder starts with `file`, which holds `old`, and the empty folders `a` and `b`.
 fn left_by(disk: &str, steps: &str) -> String {
     let mut bench = Bench::on(disk, "old");
-    let (root, shadow) = (bench.folder.path(), &mut bench.shadow);
+    let root = bench.folder.path();
+    let shadow = &mut bench.shadow;
     for folder in ["a", "b"] {
         fs::create_dir(root.join(folder)).unwrap();
     }
     shadow.settle().unwrap();
     for step in steps.split("; ") {
         let words = Vec::from_iter(step.split(' '));
-        let (path, last) = (root.join(words[1]), words[words.len() - 1]);
+        let path = root.join(words[1]);
+        let last = words[words.len() - 1];
         match words[0] {
             "write" => {
                 shadow.note(&Notice::Truncate(path.clone(), 0)).unwrap();
@@ -273,7 +281,8 @@ fn left_by(disk: &str, steps: &str) -> String {
                 file.write_all_at(last.as_bytes(), 0).unwrap();
             }
             "move" => {
-                let (from, to) = (path.clone(), root.join(last));
+                let from = path.clone();
+                let to = root.join(last);
                 shadow.note(&Notice::Name { from, to }).unwrap();
                 fs::rename(path, root.join(last)).unwrap();
             }
@@ -292,7 +301,7 @@ fn left_by(disk: &str, steps: &str) -> String {
         Some(format!("{}={content}", path.display()))
     };
     let files = loss.after.entries.keys().filter_map(file);
-    let rules = shadow.effects().keys().map(|it| it.name().to_owned());
+    let rules = shadow.effects().keys().map(|rule| rule.name().to_owned());
     Vec::from_iter(files.chain(rules)).join(" ")
 }
 

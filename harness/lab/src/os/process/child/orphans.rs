@@ -17,7 +17,7 @@ const WRAPPERS: [&str; 14] = [
     "ash", "bash", "busybox", "dash", "go", "ksh", "make", "sh", "sudo", "time", "timeout", "tini",
     "uv", "zsh",
 ];
-const LOOK_INTERVAL: Duration = Duration::from_millis(10);
+const POLL_INTERVAL: Duration = Duration::from_millis(10);
 
 /// The processes that have outlived their server. Dropping this kills them.
 #[derive(Debug)]
@@ -39,7 +39,7 @@ impl Orphans {
         let victims = stop_down_to_server(leader.pid)?;
         for member in family::descendants(leader.pid) {
             if let Ok(handle) = Handle::of_process(member) {
-                // It may lead a group of its own, as the children of PostgreSQL do.
+                // A child may lead a group of its own, as the children of PostgreSQL do.
                 leader.guard.watch(member);
                 orphans.members.push((member, handle));
             }
@@ -48,27 +48,27 @@ impl Orphans {
         // member is stopped.
         for victim in victims[1..].iter().rev() {
             family::signal(*victim, Signal::KILL)?;
-            family::has_gone(*victim).await?;
+            family::await_gone(*victim).await?;
         }
         leader.end_by(Signal::KILL, EFFECT_DEADLINE).await?;
         Ok(orphans)
     }
 
-    /// How many still run.
+    /// How many orphans still run.
     pub(crate) fn count(&self) -> usize {
         self.members
             .iter()
-            .filter(|it| !family::is_gone(it.0))
+            .filter(|(pid, _)| !family::is_gone(*pid))
             .count()
     }
 
-    /// Lets them work until the deadline, and kills the rest. Returns when they are gone.
+    /// Lets the orphans run until the deadline, and kills the rest. Returns when they are gone.
     pub(crate) async fn end(mut self, deadline: Instant) -> io::Result<()> {
         while self.count() > 0 && Instant::now() < deadline {
-            sleep(LOOK_INTERVAL).await;
+            sleep(POLL_INTERVAL).await;
         }
         for member in self.kill() {
-            family::has_gone(member).await?;
+            family::await_gone(member).await?;
         }
         Ok(())
     }
