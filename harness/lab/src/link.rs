@@ -64,7 +64,8 @@ impl Links {
         for (number, link) in names.iter().enumerate() {
             let (listener, address) = proxy::listen().await?;
             let back = &ways[&Link::new(&link.to, &link.from)];
-            // Far apart: a proxy gives its connections the seeds after its own.
+            // The proxies' seeds are far apart, because each gives the following ones to its
+            // connections.
             let seed = seed.wrapping_add((number as u64) << 32);
             let proxy = Proxy::new(Arc::clone(&ways[link]), Arc::clone(back), seed);
             links
@@ -104,7 +105,8 @@ impl Links {
         watcher: impl Fn(&Link, &[u8]) + Clone + Send + Sync + 'static,
     ) {
         for (link, proxy) in &self.proxies {
-            let (link, watcher) = (link.clone(), watcher.clone());
+            let link = link.clone();
+            let watcher = watcher.clone();
             let counters = &proxy.forward.counters;
             counters.watch_arrivals(move |bytes| watcher(&link, bytes));
         }

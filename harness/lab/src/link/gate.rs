@@ -21,7 +21,7 @@ pub(crate) struct Counters {
     passed_bytes: AtomicU64,
     passed_messages: AtomicU64,
     connections: AtomicU64,
-    /// Hears the bytes that have reached the link, whether they will cross or not.
+    /// Is called with the bytes that have reached the link, whether they will cross or not.
     arrival_watcher: OnceLock<Watcher>,
 }
 
@@ -46,9 +46,9 @@ pub struct Traffic {
     pub arrived_bytes: u64,
     /// Bytes that crossed.
     pub passed_bytes: u64,
-    /// Pieces in which they crossed; about one for each message of a quiet sender.
+    /// The number of writes in which the bytes crossed: about one a message for a quiet sender.
     pub passed_messages: u64,
-    /// Connections that were attempted over it.
+    /// Connections that were attempted over the link.
     pub connections: u64,
 }
 
@@ -87,8 +87,8 @@ impl Counters {
 
 /// The gate's answer to an attempt to pass bytes.
 #[derive(Debug)]
-pub(crate) enum Turn {
-    /// So many of them crossed.
+pub(crate) enum GateAnswer {
+    /// This many bytes crossed.
     Passed(usize),
     /// Ask again at that time, or when the shape changes.
     Until(Instant),
@@ -145,60 +145,69 @@ impl Gate {
         self.changes.subscribe()
     }
 
-    /// Offers bytes that reached the link at `arrived` and drew `luck` (0 to 1) for their jitter.
-    pub(crate) fn pass(&self, offer: &Offer<'_>, now: Instant, receiver: &TcpStream) -> Turn {
+    /// Writes as many of the offered bytes to `receiver` as the link's shape allows now.
+    pub(crate) fn pass(&self, offer: &Offer<'_>, now: Instant, receiver: &TcpStream) -> GateAnswer {
         let mut state = self.lock();
         let most = match state.admit(offer, now) {
             Ok(most) => most.min(offer.bytes.len()),
-            Err(turn) => return turn,
+            Err(answer) => return answer,
         };
         match receiver.try_write(&offer.bytes[..most]) {
             Ok(written) => {
                 state.charge(written, now);
                 offer.counters.passed(written);
-                Turn::Passed(written)
+                GateAnswer::Passed(written)
             }
-            Err(error) if error.kind() == io::ErrorKind::WouldBlock => Turn::Full,
-            Err(_) => Turn::Broken,
+            Err(error) if error.kind() == io::ErrorKind::WouldBlock => GateAnswer::Full,
+            Err(_) => GateAnswer::Broken,
         }
     }
 
-    /// Whether the end of a stream may cross now: it travels like a byte, but weighs nothing.
-    pub(crate) fn pass_end(&self, offer: &Offer<'_>, now: Instant) -> Turn {
+    /// Whether the end of a stream may cross now. It is delayed like a byte, but uses no bandwidth.
+    pub(crate) fn pass_end(&self, offer: &Offer<'_>, now: Instant) -> GateAnswer {
         match self.lock().admit(offer, now) {
-            Ok(_) => Turn::Passed(0),
-            Err(turn) => turn,
+            Ok(_) => GateAnswer::Passed(0),
+            Err(answer) => answer,
         }
     }
 
-    /// The state stays whole at every step, so a panic elsewhere does not spoil it.
+    /// Locks the state. Poisoning is ignored, because every step leaves the state consistent.
     fn lock(&self) -> MutexGuard<'_, GateState> {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
+}
+
+/// The gate that one direction of a connection passes, and the counters of its bytes.
+#[derive(Clone, Copy)]
+pub(crate) struct Direction<'a> {
+    pub(crate) gate: &'a Gate,
+    pub(crate) counters: &'a Counters,
 }
 
 /// Bytes at the front of a connection's queue.
 pub(crate) struct Offer<'a> {
     pub(crate) bytes: &'a [u8],
     pub(crate) arrived: Instant,
-    pub(crate) luck: f64,
+    /// The share of the link's jitter that these bytes have drawn, from 0 to 1.
+    pub(crate) jitter_share: f64,
     pub(crate) counters: &'a Counters,
 }
 
 impl GateState {
     /// How many bytes may go now, or what to wait for.
-    fn admit(&self, offer: &Offer<'_>, now: Instant) -> Result<usize, Turn> {
+    fn admit(&self, offer: &Offer<'_>, now: Instant) -> Result<usize, GateAnswer> {
         if self.shape.cut {
-            return Err(Turn::Cut);
+            return Err(GateAnswer::Cut);
         }
         let is_watched = offer.counters.arrival_watcher.get().is_some();
         let held = WATCHED_HOLD * u32::from(is_watched);
-        let due = offer.arrived + held + self.shape.delay + self.shape.jitter.mul_f64(offer.luck);
+        let due =
+            offer.arrived + held + self.shape.delay + self.shape.jitter.mul_f64(offer.jitter_share);
         if now < due {
-            return Err(Turn::Until(due));
+            return Err(GateAnswer::Until(due));
         }
         match (self.shape.bytes_per_second, self.free_at) {
-            (Some(_), Some(free_at)) if now < free_at => Err(Turn::Until(free_at)),
+            (Some(_), Some(free_at)) if now < free_at => Err(GateAnswer::Until(free_at)),
             _ => {
                 let piece = self.shape.piece().unwrap_or(u64::MAX);
                 Ok(usize::try_from(piece).unwrap_or(usize::MAX))

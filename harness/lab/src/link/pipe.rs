@@ -9,7 +9,7 @@ use tokio::io::Interest;
 use tokio::net::TcpStream;
 use tokio::time::{Instant, sleep_until};
 
-use super::gate::{Counters, Gate, Offer, Turn};
+use super::gate::{Counters, Direction, Gate, GateAnswer, Offer};
 
 /// A link holds at most this many bytes of a connection; then the sender has to wait, as it would
 /// for a full socket buffer.
@@ -29,17 +29,18 @@ pub(crate) enum PipeEnd {
 pub(crate) async fn carry(
     sender: &TcpStream,
     receiver: &TcpStream,
-    (gate, counters): (&Gate, &Counters),
-    mut luck: ChaCha8Rng,
+    direction: Direction<'_>,
+    mut rng: ChaCha8Rng,
 ) -> PipeEnd {
+    let Direction { gate, counters } = direction;
     let mut changes = gate.changes();
     let mut queue = Queue::default();
     let mut buffer = vec![0; READ_BYTES];
     loop {
         // Marked as seen before the gate is asked: a change after the question wakes the wait.
         changes.mark_unchanged();
-        let turn = queue.advance(gate, counters, receiver);
-        if matches!(turn, Some(Turn::Broken)) {
+        let answer = queue.advance(gate, counters, receiver);
+        if matches!(answer, Some(GateAnswer::Broken)) {
             return PipeEnd::Broken;
         }
         if queue.finished() {
@@ -48,12 +49,12 @@ pub(crate) async fn carry(
         tokio::select! {
             readable = sender.readable(), if queue.takes_more() => {
                 if readable.is_ok() {
-                    queue.fill(sender, &mut buffer, counters, &mut luck);
+                    queue.fill(sender, &mut buffer, counters, &mut rng);
                 } else {
-                    queue.close(luck.random());
+                    queue.close(rng.random());
                 }
             }
-            () = wait(turn, receiver) => {}
+            () = wait(answer, receiver) => {}
             // The gate outlives the connections that cross it, so this is a change.
             _ = changes.changed() => {}
         }
@@ -61,12 +62,12 @@ pub(crate) async fn carry(
 }
 
 /// Waits for what the gate asked to wait for; the caller watches for changes and new bytes.
-async fn wait(turn: Option<Turn>, receiver: &TcpStream) {
-    match turn {
-        Some(Turn::Until(time)) => sleep_until(time).await,
-        Some(Turn::Full) => drop(receiver.writable().await),
-        Some(Turn::Passed(_) | Turn::Broken) => {}
-        Some(Turn::Cut) | None => std::future::pending().await,
+async fn wait(answer: Option<GateAnswer>, receiver: &TcpStream) {
+    match answer {
+        Some(GateAnswer::Until(time)) => sleep_until(time).await,
+        Some(GateAnswer::Full) => drop(receiver.writable().await),
+        Some(GateAnswer::Passed(_) | GateAnswer::Broken) => {}
+        Some(GateAnswer::Cut) | None => std::future::pending().await,
     }
 }
 
@@ -76,9 +77,10 @@ fn read_once(sender: &TcpStream, buffer: &mut [u8]) -> io::Result<usize> {
     let mut read = None;
     let tried = sender.try_io(Interest::READABLE, || {
         let length = *read.insert(rustix::io::read(sender, &mut *buffer)?);
-        match (1..buffer.len()).contains(&length) {
-            true => Err(io::ErrorKind::WouldBlock.into()),
-            false => Ok(length),
+        if (1..buffer.len()).contains(&length) {
+            Err(io::ErrorKind::WouldBlock.into())
+        } else {
+            Ok(length)
         }
     });
     read.map_or(tried, Ok)
@@ -97,7 +99,7 @@ struct Piece {
     bytes: Vec<u8>,
     passed: usize,
     arrived: Instant,
-    luck: f64,
+    jitter_share: f64,
 }
 
 impl Queue {
@@ -115,46 +117,51 @@ impl Queue {
         sender: &TcpStream,
         buffer: &mut [u8],
         counters: &Counters,
-        luck: &mut ChaCha8Rng,
+        rng: &mut ChaCha8Rng,
     ) {
         match read_once(sender, buffer) {
-            Ok(0) => self.close(luck.random()),
+            Ok(0) => self.close(rng.random()),
             Ok(read) => {
                 counters.arrived(&buffer[..read]);
                 self.bytes += read;
-                self.push(buffer[..read].to_vec(), luck.random());
+                self.push(buffer[..read].to_vec(), rng.random());
             }
             Err(error) if error.kind() == io::ErrorKind::WouldBlock => {}
-            Err(_) => self.close(luck.random()),
+            Err(_) => self.close(rng.random()),
         }
     }
 
-    fn close(&mut self, luck: f64) {
+    fn close(&mut self, jitter_share: f64) {
         self.closed = true;
-        self.push(Vec::new(), luck);
+        self.push(Vec::new(), jitter_share);
     }
 
-    fn push(&mut self, bytes: Vec<u8>, luck: f64) {
+    fn push(&mut self, bytes: Vec<u8>, jitter_share: f64) {
         self.pieces.push_back(Piece {
             bytes,
             passed: 0,
             arrived: Instant::now(),
-            luck,
+            jitter_share,
         });
     }
 
     /// Passes as much as the gate allows; says what the first piece that stays waits for.
-    fn advance(&mut self, gate: &Gate, counters: &Counters, receiver: &TcpStream) -> Option<Turn> {
+    fn advance(
+        &mut self,
+        gate: &Gate,
+        counters: &Counters,
+        receiver: &TcpStream,
+    ) -> Option<GateAnswer> {
         while let Some(piece) = self.pieces.front_mut() {
             match piece.offer(gate, counters, receiver) {
-                Turn::Passed(written) => {
+                GateAnswer::Passed(written) => {
                     piece.passed += written;
                     self.bytes -= written;
                     if piece.passed == piece.bytes.len() {
                         self.pieces.pop_front();
                     }
                 }
-                turn => return Some(turn),
+                answer => return Some(answer),
             }
         }
         None
@@ -162,12 +169,12 @@ impl Queue {
 }
 
 impl Piece {
-    fn offer(&self, gate: &Gate, counters: &Counters, receiver: &TcpStream) -> Turn {
+    fn offer(&self, gate: &Gate, counters: &Counters, receiver: &TcpStream) -> GateAnswer {
         let bytes = &self.bytes[self.passed..];
         let offer = Offer {
             bytes,
             arrived: self.arrived,
-            luck: self.luck,
+            jitter_share: self.jitter_share,
             counters,
         };
         if self.bytes.is_empty() {

@@ -19,14 +19,15 @@ use super::proxy::{Proxy, listen};
 
 /// How long a probe may take to be established; a link that is cut already establishes none.
 const OPEN_DEADLINE: Duration = Duration::from_millis(250);
-/// How often that time is granted on a link that is not cut, where only a busy machine delays it.
+/// How often [`OPEN_DEADLINE`] is renewed on an uncut link, where only a busy machine delays a
+/// probe.
 const OPEN_ROUNDS: u32 = 20;
 
 /// An established connection across one directed link.
 #[derive(Debug)]
 pub(crate) struct Probe {
-    mouth: TcpStream,
-    ear: TcpStream,
+    sender: TcpStream,
+    receiver: TcpStream,
     /// Carries the connection; ends with the probe.
     _carrier: JoinSet<()>,
 }
@@ -36,8 +37,8 @@ impl Probe {
     pub(crate) async fn open(proxy: Arc<Proxy>) -> io::Result<Option<Probe>> {
         let sink = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).await?;
         let (entrance, address) = listen().await?;
-        let mouth = TcpStream::connect(address).await?;
-        mouth.set_nodelay(true)?;
+        let sender = TcpStream::connect(address).await?;
+        sender.set_nodelay(true)?;
         let (inbound, _) = entrance.accept().await?;
         let mut carrier = JoinSet::new();
         let counters = Arc::new(Counters::default());
@@ -45,9 +46,10 @@ impl Probe {
         for _ in 0..OPEN_ROUNDS {
             match timeout(OPEN_DEADLINE, sink.accept()).await {
                 Ok(accepted) => {
+                    let (receiver, _) = accepted?;
                     return Ok(Some(Probe {
-                        mouth,
-                        ear: accepted?.0,
+                        sender,
+                        receiver,
                         _carrier: carrier,
                     }));
                 }
@@ -61,7 +63,7 @@ impl Probe {
 
     /// Sends bytes; they wait in buffers if the link does not take them.
     pub(crate) async fn send(&mut self, bytes: usize) -> io::Result<()> {
-        self.mouth.write_all(&vec![b'?'; bytes]).await
+        self.sender.write_all(&vec![b'?'; bytes]).await
     }
 
     /// Waits until so many bytes have arrived. `None` if the deadline came first; how many arrived
@@ -69,7 +71,7 @@ impl Probe {
     pub(crate) async fn hear(&mut self, bytes: usize, deadline: Duration) -> Option<Duration> {
         let since = Instant::now();
         let mut heard = vec![0; bytes];
-        let reading = self.ear.read_exact(&mut heard);
+        let reading = self.receiver.read_exact(&mut heard);
         timeout(deadline, reading).await.ok()?.ok()?;
         Some(since.elapsed())
     }

@@ -22,7 +22,7 @@ use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tokio::time::timeout;
 
-use super::gate::{Counters, Gate};
+use super::gate::{Counters, Direction, Gate};
 use super::pipe::{self, PipeEnd};
 
 /// How long a destination may take to accept; on loopback it answers at once or never.
@@ -32,7 +32,7 @@ const ACCEPT_PAUSE: Duration = Duration::from_millis(10);
 /// How long reset connections may take to be gone.
 const RESET_DEADLINE: Duration = Duration::from_secs(1);
 
-/// One direction between two nodes: what passes, and what has passed.
+/// One direction between two nodes, with its gate and its counters.
 #[derive(Debug)]
 pub(crate) struct Way {
     pub(crate) gate: Gate,
@@ -79,7 +79,7 @@ impl Proxy {
                 accepted = listener.accept() => match accepted {
                     Ok((inbound, _)) => {
                         let proxy = Arc::clone(&self);
-                        connections.spawn(proxy.converse(inbound, destination));
+                        connections.spawn(proxy.serve_connection(inbound, destination));
                     }
                     // Out of descriptors, or the peer has gone already: the next one may do.
                     Err(error) => {
@@ -112,7 +112,7 @@ impl Proxy {
         }
     }
 
-    async fn converse(self: Arc<Self>, inbound: TcpStream, destination: SocketAddr) {
+    async fn serve_connection(self: Arc<Self>, inbound: TcpStream, destination: SocketAddr) {
         let number = self.connections.fetch_add(1, Ordering::SeqCst);
         let resets = self.resets.subscribe();
         self.open.send_modify(|open| {
@@ -123,10 +123,16 @@ impl Proxy {
             number,
         };
         self.forward.counters.connected();
-        let luck = ChaCha8Rng::seed_from_u64(self.seed.wrapping_add(number));
-        let forward = (&self.forward.gate, &self.forward.counters);
-        let backward = (&self.backward.gate, &self.backward.counters);
-        conduct(inbound, destination, [forward, backward], resets, luck).await;
+        let rng = ChaCha8Rng::seed_from_u64(self.seed.wrapping_add(number));
+        let forward = Direction {
+            gate: &self.forward.gate,
+            counters: &self.forward.counters,
+        };
+        let backward = Direction {
+            gate: &self.backward.gate,
+            counters: &self.backward.counters,
+        };
+        relay(inbound, destination, forward, backward, resets, rng).await;
     }
 
     /// Carries a connection of the lab's own over this link; it is not counted as the nodes'
@@ -137,23 +143,30 @@ impl Proxy {
         destination: SocketAddr,
         counters: Arc<Counters>,
     ) {
-        let luck = ChaCha8Rng::seed_from_u64(self.seed);
+        let rng = ChaCha8Rng::seed_from_u64(self.seed);
         // A sender of its own: a probe must not be reset together with the nodes' connections.
         let resets = watch::Sender::new(());
-        let forward = (&self.forward.gate, &*counters);
-        let backward = (&self.backward.gate, &*counters);
-        conduct(
+        let forward = Direction {
+            gate: &self.forward.gate,
+            counters: &counters,
+        };
+        let backward = Direction {
+            gate: &self.backward.gate,
+            counters: &counters,
+        };
+        relay(
             inbound,
             destination,
-            [forward, backward],
+            forward,
+            backward,
             resets.subscribe(),
-            luck,
+            rng,
         )
         .await;
     }
 }
 
-/// Keeps the list of open connections true on every way out.
+/// Removes a connection from the set of open ones when it is dropped.
 struct Registration<'a> {
     open: &'a watch::Sender<BTreeSet<u64>>,
     number: u64,
@@ -167,23 +180,23 @@ impl Drop for Registration<'_> {
     }
 }
 
-type Direction<'a> = (&'a Gate, &'a Counters);
-
-async fn conduct(
+/// Connects to `destination`, and relays both directions until the connection ends or is reset.
+async fn relay(
     inbound: TcpStream,
     destination: SocketAddr,
-    [forward, backward]: [Direction<'_>; 2],
+    forward: Direction<'_>,
+    backward: Direction<'_>,
     mut resets: watch::Receiver<()>,
-    luck: ChaCha8Rng,
+    rng: ChaCha8Rng,
 ) {
     let connecting = async {
-        if forward.0.shape().cut {
-            healed(forward.0).await;
+        if forward.gate.shape().cut {
+            healed(forward.gate).await;
             return None;
         }
         let outbound = connect(destination).await;
         if outbound.is_none() {
-            healed(backward.0).await;
+            healed(backward.gate).await;
         }
         outbound
     };
@@ -197,7 +210,7 @@ async fn conduct(
     };
     let _ = inbound.set_nodelay(true);
     tokio::select! {
-        () = both_ways(&inbound, &outbound, [forward, backward], luck) => {}
+        () = both_ways(&inbound, &outbound, forward, backward, rng) => {}
         _ = resets.changed() => {
             abort(&inbound);
             abort(&outbound);
@@ -205,16 +218,18 @@ async fn conduct(
     }
 }
 
-/// Until the end of one side has reached the other.
+/// Carries bytes in both directions, until the end of one stream has crossed or both are broken.
 async fn both_ways(
     inbound: &TcpStream,
     outbound: &TcpStream,
-    [forward, backward]: [Direction<'_>; 2],
-    luck: ChaCha8Rng,
+    forward: Direction<'_>,
+    backward: Direction<'_>,
+    rng: ChaCha8Rng,
 ) {
-    let mut there = std::pin::pin!(pipe::carry(inbound, outbound, forward, luck.clone()));
-    let mut back = std::pin::pin!(pipe::carry(outbound, inbound, backward, luck));
-    let (mut there_broken, mut back_broken) = (false, false);
+    let mut there = std::pin::pin!(pipe::carry(inbound, outbound, forward, rng.clone()));
+    let mut back = std::pin::pin!(pipe::carry(outbound, inbound, backward, rng));
+    let mut there_broken = false;
+    let mut back_broken = false;
     // A receiver that takes no more has ended its own stream, too: that end still has to cross
     // back, which a cut of that direction may prevent for now.
     while !(there_broken && back_broken) {
