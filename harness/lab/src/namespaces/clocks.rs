@@ -43,7 +43,7 @@ pub async fn restore(process: u32) -> Result<usize, ClockError> {
     change(process, None).await
 }
 
-/// Whether a process learns the time of day as the kernel meant it to.
+/// Whether a process's clock functions are unpatched, so that it sees the true time.
 ///
 /// # Errors
 /// If the process is gone, or may not be touched.
@@ -72,11 +72,11 @@ async fn change(process: u32, skew: Option<Skew>) -> Result<usize, ClockError> {
     }
     let at = |process| move |source| ClockError::Process { process, source };
     let pristine = Vdso::pristine().map_err(at(process))?;
-    let askers = match skew {
-        Some(_) => askers(process, &pristine).await.map_err(at(process))?,
+    let vdso_users = match skew {
+        Some(_) => vdso_users(process, &pristine).await.map_err(at(process))?,
         None => BTreeSet::new(),
     };
-    let held = StoppedProcesses::outside(process, &pristine.fragile()).await;
+    let held = StoppedProcesses::outside(process, &pristine.patched_ranges()).await;
     let held = held.map_err(at(process))?;
     for member in held.members() {
         let memory = Memory::open(member).map_err(at(member))?;
@@ -86,13 +86,13 @@ async fn change(process: u32, skew: Option<Skew>) -> Result<usize, ClockError> {
         let done = match skew {
             // A process that has only just started is searched while it is stopped.
             Some(_)
-                if !askers.contains(&member)
-                    && !asks(&memory, &pristine).map_err(at(member))? =>
+                if !vdso_users.contains(&member)
+                    && !uses_vdso(&memory, &pristine).map_err(at(member))? =>
             {
                 Ok(Err("it does not ask the vDSO for the time"))
             }
-            Some(skew) => lead_astray(&memory, own.start, &pristine, skew),
-            None => lead_back(&memory, own.start, &pristine),
+            Some(skew) => install_stub(&memory, own.start, &pristine, skew),
+            None => restore_functions(&memory, own.start, &pristine),
         };
         done.map_err(at(member))?
             .map_err(|why| impossible(member, why))?;
@@ -102,13 +102,13 @@ async fn change(process: u32, skew: Option<Skew>) -> Result<usize, ClockError> {
 
 /// Which of a process and its descendants ask the vDSO for the time. They are searched while they
 /// go on, and by a thread of its own: a program may keep its variables among many megabytes.
-async fn askers(process: u32, pristine: &Vdso) -> io::Result<BTreeSet<u32>> {
+async fn vdso_users(process: u32, pristine: &Vdso) -> io::Result<BTreeSet<u32>> {
     let pristine = pristine.clone();
     let search = move || {
         let family = [process].into_iter().chain(family::descendants(process));
         let ask = |member: &u32| {
             let memory = Memory::open(*member);
-            memory.is_ok_and(|memory| asks(&memory, &pristine).unwrap_or(false))
+            memory.is_ok_and(|memory| uses_vdso(&memory, &pristine).unwrap_or(false))
         };
         family.filter(ask).collect()
     };
@@ -118,7 +118,7 @@ async fn askers(process: u32, pristine: &Vdso) -> io::Result<BTreeSet<u32>> {
 }
 
 /// Whether a program has looked up one of the functions that tell the time of day.
-fn asks(memory: &Memory, pristine: &Vdso) -> io::Result<bool> {
+fn uses_vdso(memory: &Memory, pristine: &Vdso) -> io::Result<bool> {
     let Some(own) = memory.vdso()? else {
         return Ok(false);
     };
@@ -130,7 +130,7 @@ fn asks(memory: &Memory, pristine: &Vdso) -> io::Result<bool> {
 /// The result of changing one process. The inner error says why the change is impossible.
 type Done = io::Result<Result<(), &'static str>>;
 
-fn lead_astray(memory: &Memory, base: u64, pristine: &Vdso, skew: Skew) -> Done {
+fn install_stub(memory: &Memory, base: u64, pristine: &Vdso, skew: Skew) -> Done {
     let Some(room) = pristine.room(stub::BYTES) else {
         return Ok(Err("there is no room left in the vDSO"));
     };
@@ -142,7 +142,7 @@ fn lead_astray(memory: &Memory, base: u64, pristine: &Vdso, skew: Skew) -> Done 
     Ok(Ok(()))
 }
 
-fn lead_back(memory: &Memory, base: u64, pristine: &Vdso) -> Done {
+fn restore_functions(memory: &Memory, base: u64, pristine: &Vdso) -> Done {
     // The code stays where it is: a thread may still be on its way through it.
     for function in pristine.functions() {
         let original = pristine.bytes(function.at, stub::JUMP_BYTES);

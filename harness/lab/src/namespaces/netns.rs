@@ -16,7 +16,7 @@ mod words;
 
 pub(crate) use counts::LinkCounts;
 pub use enter::{be_first, cross, enter};
-pub(crate) use network::netlink::Netlink;
+pub(crate) use network::netlink::{Device, Netlink};
 pub(crate) use network::{BridgeNetwork, connections};
 pub use support::{Support, Support as Faculty};
 pub use trial::{try_from_outside, try_out};

@@ -11,14 +11,14 @@ use tokio::time::sleep;
 use super::memory::Memory;
 use crate::os::process::{family, of_threads};
 
-const LOOK_INTERVAL: Duration = Duration::from_millis(1);
-/// How often they are stopped at most until no thread is where it must not be.
+const POLL_INTERVAL: Duration = Duration::from_millis(1);
+/// How often to stop the processes in search of a moment when no thread is in the code to patch.
 const TRIES: u32 = 50;
 
-/// Processes that stand still. Dropping it lets those go on that did not stand still before.
+/// Stopped processes. Dropping this resumes those that were running before.
 #[derive(Debug)]
 pub(super) struct StoppedProcesses {
-    /// Whether each stood still before.
+    /// Each process, and whether it was already stopped.
     members: BTreeMap<u32, bool>,
 }
 
@@ -34,7 +34,7 @@ impl StoppedProcesses {
                 return Ok(held);
             }
             drop(held);
-            sleep(LOOK_INTERVAL).await;
+            sleep(POLL_INTERVAL).await;
         }
         Err(io::Error::other(
             "a thread was reading the clock at every attempt",
@@ -47,10 +47,10 @@ impl StoppedProcesses {
 
     async fn all(process: u32) -> io::Result<StoppedProcesses> {
         let mut held = StoppedProcesses {
-            members: [(process, family::is_still(process))].into(),
+            members: [(process, family::is_stopped(process))].into(),
         };
         family::signal(process, Signal::STOP)?;
-        if family::stands_still(process).await? {
+        if family::await_stopped(process).await? {
             held.members
                 .extend(family::stop_descendants(process).await?);
             return Ok(held);
@@ -80,13 +80,13 @@ impl Drop for StoppedProcesses {
     fn drop(&mut self) {
         let going = self.members.iter().filter(|(_, stood)| !**stood);
         for (member, _) in going {
-            // It may have been killed meanwhile.
+            // The process may have been killed meanwhile.
             let _ = family::signal(*member, Signal::CONT);
         }
     }
 }
 
-/// Where each thread goes on.
+/// The address of the next instruction of each thread of a stopped process.
 fn program_counters(process: u32) -> io::Result<Vec<u64>> {
     let lines = of_threads(process, "syscall")?;
     let last = |line: &String| {

@@ -4,20 +4,19 @@ use std::fs::{self, File, OpenOptions};
 use std::io;
 use std::os::unix::fs::FileExt;
 
-/// No more of a mapping is searched: addresses of functions are kept with a program's variables,
-/// not in its heap.
+/// The most that is searched of a mapping. Function addresses lie among a program's variables, not
+/// in its large heap.
 const SEARCHED_BYTES_MAX: u64 = 64 << 20;
 const PIECE_BYTES: u64 = 1 << 20;
 
-/// The memory of a process, which stays that of this process also when its number is given to
-/// another.
+/// The memory of a process. The open file keeps referring to it even if its pid is reused.
 #[derive(Debug)]
 pub(super) struct Memory {
     process: u32,
     file: File,
 }
 
-/// A part of it.
+/// A mapped region of a process's memory.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Mapping {
     pub(super) start: u64,
@@ -110,7 +109,7 @@ impl Mapping {
         })
     }
 
-    /// Variables are private, cannot be executed, and are not the kernel's.
+    /// Whether the region may hold variables: it is private, not executable, and not the kernel's.
     fn has_variables(&self) -> bool {
         let fits = self.permissions.starts_with('r') && self.permissions.ends_with("-p");
         fits && !self.name.starts_with("[v")

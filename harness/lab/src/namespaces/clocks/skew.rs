@@ -5,18 +5,18 @@ use std::io;
 /// How a clock goes wrong, from a moment on.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Skew {
-    /// How far it jumps, in milliseconds; back, if negative.
+    /// How far the clock jumps, in milliseconds; back, if negative.
     pub jump_ms: i64,
-    /// By how many millionths it runs fast from then on; slow, if negative.
+    /// By how many millionths the clock runs fast from then on; slow, if negative.
     pub drift_ppm: i64,
-    /// The moment, in nanoseconds since 1970.
+    /// When the skew begins, in nanoseconds since 1970.
     pub since: u64,
 }
 
 /// Why a process's clock was not changed.
 #[derive(Debug, thiserror::Error)]
 pub enum ClockError {
-    /// It cannot be done here, or not to this program.
+    /// This machine or this program does not support clock faults.
     #[error("the clock of process {process} cannot be changed: {why}")]
     Impossible {
         /// The process.

@@ -6,11 +6,11 @@
 
 use super::Skew;
 
-/// How long the code is, with its three numbers.
+/// The size of the code, including its three parameters.
 pub(super) const BYTES: usize = SINCE + 24;
-/// How long the jump is.
+/// The size of a jump instruction.
 pub(super) const JUMP_BYTES: usize = 5;
-/// Where the numbers are.
+/// The offsets of the three parameters, which follow the instructions.
 const SINCE: usize = 0xe0;
 const DRIFT: usize = SINCE + 8;
 const JUMP: usize = SINCE + 16;
@@ -43,7 +43,7 @@ pub(super) fn entry(name: Name) -> u64 {
     }
 }
 
-/// The code, which may stand anywhere.
+/// The position-independent code, with the parameters of `skew` filled in.
 pub(super) fn code(skew: Skew) -> [u8; BYTES] {
     let mut code = [0; BYTES];
     code[..INSTRUCTIONS.len()].copy_from_slice(&INSTRUCTIONS);
@@ -54,13 +54,13 @@ pub(super) fn code(skew: Skew) -> [u8; BYTES] {
     code
 }
 
-/// A jump that stands at `from` and leads to `to`.
+/// Encodes a jump instruction at the address `from` to the address `to`.
 pub(super) fn jump(from: u64, to: u64) -> [u8; JUMP_BYTES] {
     let distance = to.wrapping_sub(from + JUMP_BYTES as u64).to_le_bytes();
     [0xe9, distance[0], distance[1], distance[2], distance[3]]
 }
 
-/// Made by an assembler from what stands beside it.
+/// Machine code; the assembly is in the comments.
 #[rustfmt::skip]
 const INSTRUCTIONS: [u8; 0xd9] = [
     // clock_gettime(edi: clock, rsi: timespec), at 0x00

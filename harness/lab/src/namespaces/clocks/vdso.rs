@@ -23,12 +23,12 @@ pub(super) struct Vdso {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Function {
     pub(super) name: stub::Name,
-    /// Where it begins in the image.
+    /// Where the function begins in the image.
     pub(super) at: u64,
 }
 
 impl Vdso {
-    /// That of this process: the kernel gives all processes of one kind the same.
+    /// Reads the unpatched vDSO of this process. All processes of one architecture get the same.
     pub(super) fn pristine() -> io::Result<Self> {
         let memory = Memory::open(std::process::id())?;
         let place = memory.vdso()?.ok_or_else(|| unknown("there is none"))?;
@@ -59,7 +59,7 @@ impl Vdso {
             .unwrap_or_default()
     }
 
-    /// Where `bytes` unused bytes are, behind everything else.
+    /// The offset of `bytes` unused bytes at the end of the image, if it has that many.
     pub(super) fn room(&self, bytes: usize) -> Option<u64> {
         // The section headers come last, and may end with zeros.
         let header = header(&self.image)?;
@@ -70,9 +70,9 @@ impl Vdso {
         (end + bytes as u64 <= self.length()).then_some(end)
     }
 
-    /// Where no thread may be while the functions are changed: behind the first byte of what is
-    /// overwritten.
-    pub(super) fn fragile(&self) -> Vec<std::ops::Range<u64>> {
+    /// The ranges in which no thread may be during the patch: each overwritten function entry,
+    /// without its first byte.
+    pub(super) fn patched_ranges(&self) -> Vec<std::ops::Range<u64>> {
         let overwritten =
             |function: &Function| function.at + 1..function.at + stub::JUMP_BYTES as u64;
         self.functions.iter().map(overwritten).collect()

@@ -24,7 +24,7 @@ pub(super) fn of(call: &StoppedCall) -> io::Result<Vec<Notice>> {
     }
     let caller = Caller(format!("/proc/{}", call.thread).into());
     match caller.notices(call) {
-        Err(error) if is_futile(&error) || !caller.is_alive() => Ok(Vec::new()),
+        Err(error) if is_bad_argument(&error) || !caller.is_alive() => Ok(Vec::new()),
         notices => notices,
     }
 }
@@ -45,7 +45,7 @@ pub(super) fn files(call: &StoppedCall) -> Vec<PathBuf> {
 }
 
 /// Whether the call has a bad descriptor or address.
-fn is_futile(error: &io::Error) -> bool {
+fn is_bad_argument(error: &io::Error) -> bool {
     matches!(
         error.raw_os_error(),
         Some(libc::ENOENT | libc::EIO | libc::EINVAL)
@@ -171,9 +171,10 @@ fn opened(path: PathBuf, flags: i32) -> Vec<Notice> {
 }
 
 fn scope(is_whole_inode: bool) -> Scope {
-    match is_whole_inode {
-        true => Scope::Inode,
-        false => Scope::Data,
+    if is_whole_inode {
+        Scope::Inode
+    } else {
+        Scope::Data
     }
 }
 

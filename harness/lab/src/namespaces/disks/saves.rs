@@ -5,22 +5,22 @@ use std::time::Duration;
 /// How a node's saves are treated.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Saves {
-    /// They are carried out.
+    /// The syncs are carried out.
     #[default]
     AsUsual,
-    /// They are carried out so much later.
+    /// The syncs are carried out so much later.
     Late(Duration),
-    /// They fail with an input/output error.
+    /// The syncs fail with an input/output error.
     Fail,
 }
 
 /// How many saves a node has made.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct SaveCounts {
-    /// All of them.
+    /// The number of all syncs.
     pub asked: u64,
-    /// Those that were carried out late, or will be.
+    /// The syncs that were delayed, including those that still wait.
     pub delayed: u64,
-    /// Those that failed because they were to.
+    /// The syncs that the supervisor made fail.
     pub failed: u64,
 }

@@ -15,9 +15,9 @@ use testimony_box::inside;
 /// disk, where space is counted in whole pages.
 const PROBE_BYTES: usize = 64 * 1024;
 const PROBE: &str = ".testimony-probe";
-/// While a disk is being filled its owner may write: it is tried again.
+/// How often filling a disk is tried, since its node may write or delete meanwhile.
 const TRIES: u32 = 20;
-/// A size of 0 would mean that there is no limit.
+/// The smallest size of a disk. To tmpfs, a size of 0 means no limit.
 const PAGE_BYTES: u64 = 4_096;
 const FLAGS: MountFlags = MountFlags::NOSUID.union(MountFlags::NODEV);
 
@@ -32,9 +32,9 @@ pub struct SmallDisk {
 /// The reason why writes to a disk fail.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Obstacle {
-    /// No room is left on it.
+    /// No room is left on the disk.
     Full,
-    /// It can only be read.
+    /// The disk can only be read.
     ReadOnly,
 }
 
@@ -56,12 +56,12 @@ impl SmallDisk {
         disk.remount(bytes, false).map(|()| disk)
     }
 
-    /// Where it is.
+    /// The folder on which the disk is mounted.
     pub fn folder(&self) -> &Path {
         &self.folder
     }
 
-    /// Leaves no room on it beyond what is used, in bytes. Sees that nothing more can be written.
+    /// Shrinks the disk to the bytes in use, and returns their number. Verifies that writes fail.
     ///
     /// # Errors
     /// If its owner keeps writing and deleting, so that there is always some room.
@@ -69,7 +69,7 @@ impl SmallDisk {
         let mut last = io::Error::other("it was not tried");
         for _ in 0..TRIES {
             let used = self.used()?;
-            // Refused if more is used by now.
+            // The kernel refuses the remount if more is used by now.
             match self
                 .remount(used.max(PAGE_BYTES), false)
                 .and_then(|()| self.obstacle())
@@ -86,10 +86,10 @@ impl SmallDisk {
         Err(last)
     }
 
-    /// Gives it its room back. Sees that something can be written.
+    /// Restores the disk's size. Verifies that a write succeeds.
     ///
     /// # Errors
-    /// If nothing can.
+    /// If the disk still cannot be written.
     pub fn make_room(&self) -> io::Result<()> {
         self.remount(self.bytes, false)?;
         self.expect(None)
@@ -104,10 +104,10 @@ impl SmallDisk {
         self.expect(Some(Obstacle::ReadOnly))
     }
 
-    /// Lets its owner write to it again. Sees that something can be written.
+    /// Makes the disk writable again. Verifies that a write succeeds.
     ///
     /// # Errors
-    /// If nothing can.
+    /// If the disk still cannot be written.
     pub fn unlock(&self) -> io::Result<()> {
         self.remount(self.bytes, false)?;
         self.expect(None)
@@ -132,7 +132,7 @@ impl SmallDisk {
         }
     }
 
-    /// Unmounts it. What was on it is left in the folder if it is to be kept.
+    /// Unmounts the disk. With `keep`, its files are copied into the folder.
     ///
     /// # Errors
     /// If it cannot be copied, or not be unmounted.
@@ -146,7 +146,7 @@ impl SmallDisk {
         } else {
             Ok(())
         };
-        // A process that still uses it keeps it until then.
+        // The unmount is lazy, because a process may still use the disk.
         unmount(&self.folder, UnmountFlags::DETACH)?;
         copied?;
         if keep {
@@ -167,7 +167,8 @@ impl SmallDisk {
             Some(Obstacle::ReadOnly) => "read-only",
         };
         let folder = self.folder.display();
-        let (wanted, found) = (word(wanted), word(found));
+        let wanted = word(wanted);
+        let found = word(found);
         Err(io::Error::other(format!(
             "{folder} should be {wanted}, but is {found}"
         )))
@@ -199,12 +200,13 @@ impl Drop for SmallDisk {
     }
 }
 
-/// Copies a folder and the files in it; what is neither is not kept.
+/// Copies a folder recursively, and skips links and special files.
 fn copy(from: &Path, to: &Path) -> io::Result<()> {
     fs::create_dir_all(to)?;
     for entry in fs::read_dir(from)? {
         let entry = entry?;
-        let (kind, target) = (entry.file_type()?, to.join(entry.file_name()));
+        let kind = entry.file_type()?;
+        let target = to.join(entry.file_name());
         if kind.is_dir() {
             copy(&entry.path(), &target)?;
         } else if kind.is_file() {

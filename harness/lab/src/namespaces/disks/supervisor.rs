@@ -23,10 +23,10 @@ use crate::os::kernel::{self, Decision, StoppedCall};
 use crate::os::seccomp::{self, WANTS_RENAMES, WANTS_SHADOW, is_save};
 use holding::Holding;
 
-/// Nothing is due for so long at most.
+/// The timeout of a poll while no delayed sync is waiting.
 const IDLE: Duration = Duration::from_secs(1);
 
-/// Decides what becomes of saves. Dropping it ends the thread; then no save works any more.
+/// Passes, delays or fails the nodes' syncs. Dropping it ends its thread, and later syncs fail.
 #[derive(Debug)]
 pub struct Supervisor {
     shared: Arc<SupervisorState>,
@@ -36,28 +36,35 @@ pub struct Supervisor {
 #[derive(Debug)]
 struct SupervisorState {
     orders: Mutex<Orders>,
-    /// Rings when something has changed.
-    bell: OwnedFd,
+    /// An eventfd that wakes the thread after a change of the orders.
+    waker: OwnedFd,
     disk: Option<VolatileDisk>,
 }
 
 #[derive(Debug, Default)]
 struct Orders {
     /// The current treatment of each node's saves, and how often it has been set.
-    saves: BTreeMap<NodeName, (Saves, u64)>,
+    saves: BTreeMap<NodeName, SavePolicy>,
     counts: BTreeMap<NodeName, SaveCounts>,
     /// Processes that the supervisor does not listen to yet.
     newcomers: Vec<Process>,
     /// How many of the expected programs still have a process.
     programs: usize,
-    /// Whether the power is going, so that no call is answered.
+    /// Whether a power loss is under way, during which no call is answered.
     stalled: bool,
     ended: bool,
     watcher: Option<SaveWatcher>,
     holding: Holding,
 }
 
-/// Hears of each save before it goes on.
+#[derive(Clone, Copy, Debug, Default)]
+struct SavePolicy {
+    saves: Saves,
+    /// How often the node's policy has been set.
+    generation: u64,
+}
+
+/// Is called before each sync of a node.
 struct SaveWatcher(Box<dyn Fn(&NodeName) + Send>);
 
 impl std::fmt::Debug for SaveWatcher {
@@ -66,7 +73,7 @@ impl std::fmt::Debug for SaveWatcher {
     }
 }
 
-/// A process of a node. Its children are heard of in the same place.
+/// A supervised program of a node. Its children share its seccomp listener.
 #[derive(Debug)]
 struct Process {
     node: NodeName,
@@ -75,24 +82,24 @@ struct Process {
 
 #[derive(Debug)]
 enum ListenerStage {
-    /// It has not said yet where it is to be listened to; it does so here.
-    Announced(OwnedFd),
-    /// It is listened to here.
-    Heard(Arc<OwnedFd>),
+    /// The process has yet to send its seccomp listener over this socket.
+    Expected(OwnedFd),
+    /// The process's calls arrive on this seccomp listener.
+    Listening(Arc<OwnedFd>),
 }
 
 /// A save that goes on later.
 struct DelayedSave {
     due: Instant,
     node: NodeName,
-    /// How often anything had been decided for the node when it came.
-    decisions: u64,
+    /// The generation of the node's policy when the sync arrived.
+    generation: u64,
     listener: Arc<OwnedFd>,
     call: StoppedCall,
 }
 
 impl Supervisor {
-    /// Begins to listen.
+    /// Starts the supervisor's thread.
     ///
     /// # Errors
     /// If the machine has no more threads or descriptors.
@@ -112,7 +119,7 @@ impl Supervisor {
         let flags = EventfdFlags::CLOEXEC | EventfdFlags::NONBLOCK;
         let shared = Arc::new(SupervisorState {
             orders: Mutex::default(),
-            bell: eventfd(0, flags)?,
+            waker: eventfd(0, flags)?,
             disk,
         });
         let work = SupervisorThread {
@@ -126,8 +133,8 @@ impl Supervisor {
         Ok(Supervisor { shared, thread })
     }
 
-    /// Will listen to a process of a node. What is returned is to be the standard input of that
-    /// process, which is to call [`announce_saves`](crate::os::seccomp::announce_saves).
+    /// Prepares to supervise a process of a node. The returned socket must be the standard input of
+    /// that process, which must call [`announce_saves`](crate::os::seccomp::announce_saves).
     ///
     /// # Errors
     /// If the machine has no more descriptors.
@@ -139,26 +146,28 @@ impl Supervisor {
         } else if self.shared.orders().holding.stops_renames {
             rustix::io::write(&ours, &WANTS_RENAMES)?;
         }
-        let stage = ListenerStage::Announced(ours);
+        let stage = ListenerStage::Expected(ours);
         self.shared.orders().programs += 1;
         self.shared.orders().newcomers.push(Process {
             node: node.clone(),
             stage,
         });
-        self.shared.ring();
+        self.shared.wake();
         Ok(theirs)
     }
 
-    /// Decides so on what a node saves, from now on and in every incarnation. What waits goes on.
+    /// Sets how a node's syncs are treated from now on, also after restarts. Delayed syncs are
+    /// released.
     pub fn decide(&self, node: &NodeName, saves: Saves) {
         let mut orders = self.shared.orders();
         let decided = orders.saves.entry(node.clone()).or_default();
-        *decided = (saves, decided.1 + 1);
+        decided.saves = saves;
+        decided.generation += 1;
         drop(orders);
-        self.shared.ring();
+        self.shared.wake();
     }
 
-    /// The disk that it reports to.
+    /// The disk to which the supervisor reports syncs, if it has one.
     pub fn disk(&self) -> Option<&VolatileDisk> {
         self.shared.disk.as_ref()
     }
@@ -171,7 +180,7 @@ impl Supervisor {
     /// Stops or resumes the answers to all calls. Nothing becomes durable in between.
     pub fn stall(&self, stalled: bool) {
         self.shared.orders().stalled = stalled;
-        self.shared.ring();
+        self.shared.wake();
     }
 
     /// Whether any process of the expected programs is left, even one that has detached itself.
@@ -193,7 +202,7 @@ impl Supervisor {
 impl Drop for Supervisor {
     fn drop(&mut self) {
         self.shared.orders().ended = true;
-        self.shared.ring();
+        self.shared.wake();
         if let Some(thread) = self.thread.take() {
             let _ = thread.join();
         }
@@ -205,9 +214,9 @@ impl SupervisorState {
         self.orders.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Wakes the thread. A bell that is too full to ring is ringing already.
-    fn ring(&self) {
-        let _ = rustix::io::write(&self.bell, &1_u64.to_ne_bytes());
+    /// Wakes the thread. The write fails only if the eventfd is full, and so already readable.
+    fn wake(&self) {
+        let _ = rustix::io::write(&self.waker, &1_u64.to_ne_bytes());
     }
 }
 
@@ -223,55 +232,57 @@ impl SupervisorThread {
     fn run(mut self) {
         while !self.shared.orders().ended {
             self.processes.append(&mut self.shared.orders().newcomers);
-            let heard = match self.rest() {
-                Ok(heard) => heard,
+            let events = match self.wait_for_events() {
+                Ok(events) => events,
                 Err(error) => {
                     tracing::error!(%error, "the disk supervisor has stopped");
                     return;
                 }
             };
-            if heard.last().is_some_and(|bell| !bell.is_empty()) {
-                let _ = rustix::io::read(&self.shared.bell, &mut [0_u8; 8]);
+            if events.last().is_some_and(|waker| !waker.is_empty()) {
+                let _ = rustix::io::read(&self.shared.waker, &mut [0_u8; 8]);
             }
             self.age();
-            self.hear(&heard);
+            self.handle_events(&events);
             self.end_holds();
-            self.go_on();
+            self.release_due();
         }
     }
 
     fn age(&mut self) {
         let before = std::mem::replace(&mut self.aged, now());
         let stalled = self.shared.orders().stalled;
-        if let Some(disk) = self.shared.disk.as_ref().filter(|_| !stalled) {
+        if !stalled && let Some(disk) = &self.shared.disk {
             disk.age(self.aged - before);
         }
     }
 
-    /// Waits until a node saves, an order changes, or a delayed save is due. What was heard of each
-    /// process.
-    fn rest(&self) -> io::Result<Vec<PollFlags>> {
+    /// Waits until a node syncs, an order changes, or a delayed sync is due. Returns the poll
+    /// events of each process, and last those of the eventfd.
+    fn wait_for_events(&self) -> io::Result<Vec<PollFlags>> {
         let next = self.waiting.iter().map(|waiting| waiting.due).min();
-        let next = next.filter(|_| !self.shared.orders().stalled);
-        let until = next.map_or(IDLE, |due| due.saturating_duration_since(now()));
+        let until = match next {
+            Some(due) if !self.shared.orders().stalled => due.saturating_duration_since(now()),
+            _ => IDLE,
+        };
         let limit = Timespec {
             tv_sec: i64::try_from(until.as_secs()).unwrap_or(i64::MAX),
             tv_nsec: until.subsec_nanos().into(),
         };
         let processes = self.processes.iter().map(Process::as_fd);
-        let all = processes.chain([self.shared.bell.as_fd()]);
-        let mut heard: Vec<_> = all
+        let all = processes.chain([self.shared.waker.as_fd()]);
+        let mut events: Vec<_> = all
             .map(|fd| PollFd::from_borrowed_fd(fd, PollFlags::IN))
             .collect();
-        match poll(&mut heard, Some(&limit)) {
+        match poll(&mut events, Some(&limit)) {
             Err(error) if error != rustix::io::Errno::INTR => Err(error.into()),
-            _ => Ok(heard.iter().map(PollFd::revents).collect()),
+            _ => Ok(events.iter().map(PollFd::revents).collect()),
         }
     }
 
-    fn hear(&mut self, heard: &[PollFlags]) {
+    fn handle_events(&mut self, events: &[PollFlags]) {
         let processes = std::mem::take(&mut self.processes);
-        for (process, flags) in processes.into_iter().zip(heard) {
+        for (process, flags) in processes.into_iter().zip(events) {
             let next = if flags.is_empty() {
                 Some(process)
             } else {
@@ -288,17 +299,17 @@ impl SupervisorThread {
     fn listen(&mut self, process: Process, flags: PollFlags) -> Option<Process> {
         let Process { node, stage } = process;
         match stage {
-            ListenerStage::Announced(socket) => {
+            ListenerStage::Expected(socket) => {
                 let listener = Arc::new(receive(&socket)?);
                 if self.shared.disk.is_some() {
                     kernel::wake_in_turns(&*listener);
                 }
                 Some(Process {
                     node,
-                    stage: ListenerStage::Heard(listener),
+                    stage: ListenerStage::Listening(listener),
                 })
             }
-            ListenerStage::Heard(listener) => {
+            ListenerStage::Listening(listener) => {
                 if flags.intersects(PollFlags::HUP | PollFlags::NVAL) {
                     // A call of a dead process must not reach the disk after the power is back.
                     self.waiting
@@ -307,9 +318,10 @@ impl SupervisorThread {
                     return None;
                 }
                 // A signal to this thread makes the listener report an error, once.
-                let call = match flags.contains(PollFlags::IN) {
-                    true => seccomp::next_stopped_call(&listener),
-                    false => Ok(None),
+                let call = if flags.contains(PollFlags::IN) {
+                    seccomp::next_stopped_call(&listener)
+                } else {
+                    Ok(None)
                 };
                 match call {
                     Ok(Some(call)) => self.admit(&node, &listener, call),
@@ -320,21 +332,24 @@ impl SupervisorThread {
                 }
                 Some(Process {
                     node,
-                    stage: ListenerStage::Heard(listener),
+                    stage: ListenerStage::Listening(listener),
                 })
             }
         }
     }
 
+    /// Counts a stopped call, and passes, delays or fails it as its node's policy says.
     fn save(&mut self, node: &NodeName, listener: &Arc<OwnedFd>, call: StoppedCall) {
         let mut orders = self.shared.orders();
-        let (saves, decisions) = orders.saves.get(node).copied().unwrap_or_default();
+        let SavePolicy { saves, generation } = orders.saves.get(node).copied().unwrap_or_default();
         let saves = if is_save(&call) {
             saves
         } else {
             Saves::AsUsual
         };
-        if let Some(watcher) = orders.watcher.as_ref().filter(|_| is_save(&call)) {
+        if let Some(watcher) = &orders.watcher
+            && is_save(&call)
+        {
             watcher.0(node);
         }
         let stalled = orders.stalled;
@@ -355,7 +370,7 @@ impl SupervisorThread {
         self.waiting.push(DelayedSave {
             due: now() + delay,
             node: node.clone(),
-            decisions,
+            generation,
             listener: Arc::clone(listener),
             call,
         });
@@ -371,25 +386,21 @@ impl SupervisorThread {
         decide(
             listener,
             call.id,
-            disk.map_or(Decision::GoOn, |disk| disk.follow(call)),
+            disk.map_or(Decision::Proceed, |disk| disk.follow(call)),
         );
     }
 
-    /// Lets those saves go on that have waited long enough, or came before the last decision.
-    fn go_on(&mut self) {
+    /// Releases the delayed syncs that are due, or whose node's policy has changed since.
+    fn release_due(&mut self) {
         let orders = self.shared.orders();
         if orders.stalled {
             return;
         }
-        let decisions = |node: &NodeName| {
-            orders
-                .saves
-                .get(node)
-                .map_or(0, |(_, decisions)| *decisions)
-        };
+        let generation =
+            |node: &NodeName| orders.saves.get(node).map_or(0, |policy| policy.generation);
         let now = now();
         let is_due = |waiting: &mut DelayedSave| {
-            waiting.due <= now || decisions(&waiting.node) > waiting.decisions
+            waiting.due <= now || generation(&waiting.node) > waiting.generation
         };
         let due: Vec<DelayedSave> = self.waiting.extract_if(.., is_due).collect();
         drop(orders);
@@ -402,8 +413,8 @@ impl SupervisorThread {
 impl AsFd for Process {
     fn as_fd(&self) -> BorrowedFd<'_> {
         match &self.stage {
-            ListenerStage::Announced(socket) => socket.as_fd(),
-            ListenerStage::Heard(listener) => listener.as_fd(),
+            ListenerStage::Expected(socket) => socket.as_fd(),
+            ListenerStage::Listening(listener) => listener.as_fd(),
         }
     }
 }

@@ -16,23 +16,23 @@ pub use saves::{SaveCounts, Saves};
 
 use crate::os::process::needs_linux;
 
-/// Would decide what becomes of saves.
+/// A stand-in for the supervisor of syncs. It cannot be constructed.
 #[derive(Debug)]
 pub struct Supervisor(Infallible);
 
-/// Would be a file system in memory.
+/// A stand-in for a disk in memory. It cannot be constructed.
 #[derive(Debug)]
 pub struct SmallDisk(Infallible);
 
-/// Would forget unsynced data.
+/// A stand-in for a disk that loses unsynced data. It cannot be constructed.
 #[derive(Debug)]
 pub(crate) struct VolatileDisk(Infallible);
 
-/// Would be a folder's state.
+/// A stand-in for a folder's state. It cannot be constructed.
 #[derive(Debug)]
 pub(crate) struct Image(Infallible);
 
-/// Would be the effect of a power loss.
+/// A stand-in for the effect of a power loss.
 #[derive(Debug)]
 pub(crate) struct Loss {
     pub(crate) before: Image,

@@ -14,7 +14,8 @@ use super::notices;
 use crate::os::kernel::{Decision, StoppedCall};
 use crate::os::shadow::{Loss, Notice, Shadow};
 
-/// A shadow keeps each file open, and three PostgreSQL nodes have 3,000.
+/// The limit of open files to ask for. A shadow keeps each file open, and three PostgreSQL nodes
+/// have 3,000.
 const DESCRIPTORS: u64 = 65_536;
 
 /// A folder and its shadow. A [`Supervisor`](super::Supervisor) reports the syncs.
@@ -37,7 +38,7 @@ impl VolatileDisk {
         VolatileDisk::with_rules(folder, DiskRules::default())
     }
 
-    /// The same on a disk that is stricter than ext4.
+    /// Like [`Self::of`], with `rules` that are stricter than ext4's.
     pub(crate) fn with_rules(folder: &Path, rules: DiskRules) -> io::Result<Self> {
         let mut limit = getrlimit(Resource::Nofile);
         let wanted = limit
@@ -94,12 +95,14 @@ impl VolatileDisk {
 
     /// Follows a sync that is about to fail.
     pub(super) fn fail(&self, call: &StoppedCall) {
-        // The next loss reports an error.
+        // An error stays in the state, and the next power loss reports it.
         let _ = self.state().with(|shadow| {
-            notices::of(call)?.iter().try_for_each(|it| match it {
-                Notice::Sync(path, seen, _) => shadow.fail_sync(path, seen),
-                _ => Ok(()),
-            })
+            notices::of(call)?
+                .iter()
+                .try_for_each(|notice| match notice {
+                    Notice::Sync(path, seen, _) => shadow.fail_sync(path, seen),
+                    _ => Ok(()),
+                })
         });
     }
 
@@ -115,14 +118,14 @@ impl VolatileDisk {
             ))
         });
         if !synced.unwrap_or(false) {
-            return Decision::GoOn;
+            return Decision::Proceed;
         }
         state.last_sync = Some(Instant::now());
         Decision::Succeed
     }
 
     pub(super) fn age(&self, time: Duration) {
-        // The next loss reports an error.
+        // An error stays in the state, and the next power loss reports it.
         let _ = self.state().with(|shadow| shadow.age(time));
     }
 
@@ -136,6 +139,7 @@ impl VolatileDisk {
 }
 
 impl State {
+    /// Runs `work` on the shadow. After one error, every later call returns that error.
     fn with<T>(&mut self, work: impl FnOnce(&mut Shadow) -> io::Result<T>) -> io::Result<T> {
         let shadow = self
             .shadow

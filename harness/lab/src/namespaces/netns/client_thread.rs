@@ -23,7 +23,7 @@ pub(crate) struct ClientThread {
 }
 
 impl ClientThread {
-    /// Opens one in the namespace that is found there.
+    /// Starts a thread with its own runtime in the network namespace at the path `space`.
     pub(crate) fn open(space: PathBuf) -> io::Result<Self> {
         let (open, closed) = oneshot::channel::<()>();
         let (answer, answered) = mpsc::channel();
@@ -35,7 +35,7 @@ impl ClientThread {
             match ready() {
                 Ok(runtime) => {
                     let _ = answer.send(Ok(runtime.handle().clone()));
-                    // An error says that this is dropped, which is what is waited for.
+                    // This returns when the `ClientThread` drops the sender.
                     let _ = runtime.block_on(closed);
                 }
                 Err(error) => {
@@ -55,7 +55,7 @@ impl ClientThread {
         })
     }
 
-    /// Where tasks are spawned that are to be carried out here.
+    /// The runtime handle that spawns tasks on this thread.
     pub(crate) fn tasks(&self) -> &Handle {
         &self.tasks
     }
@@ -65,7 +65,7 @@ impl Drop for ClientThread {
     fn drop(&mut self) {
         self.open = None;
         if let Some(thread) = self.thread.take() {
-            // A panic of a task has been told where the task was waited for.
+            // A task's panic was already reported to the code that awaited the task.
             let _ = thread.join();
         }
     }

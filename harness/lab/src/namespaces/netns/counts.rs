@@ -7,8 +7,8 @@ use testimony_engine::Link;
 /// How many packets each link has dropped since its cut, and passed since the start.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct LinkCounts {
-    /// Of links that are cut.
+    /// The packets dropped on each link that is cut.
     pub(crate) dropped: BTreeMap<Link, u64>,
-    /// Of all links.
+    /// The packets passed on each link.
     pub(crate) passed: BTreeMap<Link, u64>,
 }

@@ -32,8 +32,8 @@ const OWN: UnshareFlags = UnshareFlags::NEWNET
     .union(UnshareFlags::NEWUTS)
     .union(UnshareFlags::NEWIPC);
 
-/// Does `words` inside: calls this program with [`INSIDE_FLAG`] and these words in namespaces of
-/// its own. Its exit code. The process must have one thread.
+/// Runs this program with [`INSIDE_FLAG`] and the arguments `words` in new namespaces, and returns
+/// its exit code. The process must have one thread.
 ///
 /// # Errors
 /// If this program cannot be started again. Why it could not enter is told by the process that
@@ -53,7 +53,7 @@ pub fn enter(words: &[OsString]) -> io::Result<u8> {
         WaitIdOptions::EXITED | WaitIdOptions::STOPPED | WaitIdOptions::NOWAIT,
     )?;
     if status.is_some_and(|status| status.stopped()) {
-        if let Err(error) = name_users(pid) {
+        if let Err(error) = write_id_maps(pid) {
             kill_process(pid, Signal::KILL)?;
             return Err(explained(
                 "cannot map user and group ids in the new namespaces",
@@ -62,34 +62,35 @@ pub fn enter(words: &[OsString]) -> io::Result<u8> {
         }
         kill_process(pid, Signal::CONT)?;
     }
-    forwarder::to_its_end(&child)
+    forwarder::wait_for_child(&child)
 }
 
-/// Leaves for new namespaces and does `words` there; `parent` is the process that called
-/// [`enter`]. The exit code. The process must have one thread.
+/// Creates the namespaces, runs `words` in them, and returns the exit code. `parent` is the process
+/// that called [`enter`]. The process must have one thread.
 ///
 /// # Errors
-/// If this machine does not let it; the error says why.
+/// If this machine forbids a step; the error says why.
 pub fn cross(parent: u32, words: &[OsString]) -> io::Result<u8> {
     bind_to_parent(parent)?;
-    leave()?;
+    unshare_namespaces()?;
     kill_process(getpid(), Signal::STOP)?;
     // The kernel may have dropped the request when the process became another user.
     bind_to_parent(parent)?;
     let mut command = call(FIRST_SUBCOMMAND)?;
     command.arg("--").args(words);
-    // Never written to: it ends with this process, and so the next one hears of that.
+    // Nothing is written to this pipe. It closes when this process dies, which tells the child.
     command.stdin(Stdio::piped());
-    forwarder::to_its_end(&command.spawn()?)
+    forwarder::wait_for_child(&command.spawn()?)
 }
 
-/// Is process 1 of the new namespaces: makes them ready, and does `words`. The exit code.
+/// Acts as PID 1 of the new namespaces: mounts their file systems, runs `words`, and returns the
+/// exit code.
 ///
 /// # Errors
-/// If this machine does not let it; the error says why.
+/// If this machine forbids a step; the error says why.
 pub fn be_first(words: &[OsString]) -> io::Result<u8> {
     set_parent_process_death_signal(Some(Signal::KILL))?;
-    let mortality = io::stdin().as_fd().try_clone_to_owned()?;
+    let parent_pipe = io::stdin().as_fd().try_clone_to_owned()?;
     let private = MountPropagationFlags::REC | MountPropagationFlags::PRIVATE;
     mount_change("/", private)
         .map_err(|error| explained("this machine refuses private mounts", &error.into()))?;
@@ -103,16 +104,16 @@ pub fn be_first(words: &[OsString]) -> io::Result<u8> {
         }
     };
     own("proc", "/proc")?;
-    // Postgres leaves memory there that it shares with itself, when it is killed.
+    // A killed PostgreSQL leaves its shared memory behind in `/dev/shm`.
     own("tmpfs", "/dev/shm")?;
     let mut command = call(INSIDE_FLAG)?;
     command.args(words).stdin(Stdio::null());
-    forwarder::as_first(command, mortality)
+    forwarder::run_as_init(command, parent_pipe)
 }
 
-/// With users of its own, if that is allowed: then nothing outside can be harmed, not even by
-/// root. Else as root without.
-fn leave() -> io::Result<()> {
+/// Unshares the namespaces. A user namespace is included if it is allowed, since then even root
+/// cannot harm anything outside. Without it, only root succeeds.
+fn unshare_namespaces() -> io::Result<()> {
     #[expect(
         deprecated,
         reason = "the replacement is unsafe for the sake of other flags: this process has one \
@@ -131,7 +132,7 @@ fn explained(what: &str, error: &io::Error) -> io::Error {
 }
 
 /// Writes the maps of users and groups for a process that has just entered a user namespace.
-fn name_users(process: Pid) -> io::Result<()> {
+fn write_id_maps(process: Pid) -> io::Result<()> {
     let folder = PathBuf::from(format!("/proc/{}", process.as_raw_pid()));
     let space = |folder: &Path| fs::read_link(folder.join("ns/user"));
     if space(&folder)? == space(Path::new("/proc/self"))? {
@@ -143,26 +144,26 @@ fn name_users(process: Pid) -> io::Result<()> {
     }
     let user = rustix::process::geteuid().as_raw();
     let group = rustix::process::getegid().as_raw();
-    fs::write(folder.join("uid_map"), names("/proc/self/uid_map", user)?)?;
-    fs::write(folder.join("gid_map"), names("/proc/self/gid_map", group)?)
+    fs::write(folder.join("uid_map"), id_map("/proc/self/uid_map", user)?)?;
+    fs::write(folder.join("gid_map"), id_map("/proc/self/gid_map", group)?)
 }
 
 /// Root maps every id to itself. Any other user becomes root in the namespace, which has no other
 /// id.
-fn names(own: &str, number: u32) -> io::Result<String> {
+fn id_map(own: &str, number: u32) -> io::Result<String> {
     if !rustix::process::geteuid().is_root() {
         return Ok(format!("0 {number} 1\n"));
     }
-    let mut names = String::new();
+    let mut id_map = String::new();
     for line in fs::read_to_string(own)?.lines() {
         if let [here, _, count] = line.split_whitespace().collect::<Vec<_>>()[..] {
-            names.push_str(&format!("{here} {here} {count}\n"));
+            id_map.push_str(&format!("{here} {here} {count}\n"));
         }
     }
-    Ok(names)
+    Ok(id_map)
 }
 
-/// This program, called with that word.
+/// A command that starts this program with `word` as its first argument.
 pub(super) fn call(word: &str) -> io::Result<Command> {
     #[expect(
         clippy::disallowed_methods,

@@ -10,16 +10,16 @@ use tokio::net::unix::pipe;
 use tokio::runtime::{Builder, Runtime};
 use tokio::signal::unix::{Signal as Signals, SignalKind, signal};
 
-/// Waits for a child of this process, the only one, and passes on to it what this process is told.
-/// Its exit code; 128 and the number of a signal that ended it, as a shell has it.
-pub(super) fn to_its_end(child: &Child) -> io::Result<u8> {
+/// Waits for this process's only child, and forwards signals to it. Returns its exit code, which is
+/// 128 plus the signal's number after a signal.
+pub(super) fn wait_for_child(child: &Child) -> io::Result<u8> {
     let pid = super::enter::pid_of(child)?;
     runtime()?.block_on(async {
         let mut stop_signals = StopSignals::listen()?;
         let mut deaths = signal(SignalKind::child())?;
         loop {
-            // It may have ended before the signal handler was installed.
-            if let Some(code) = bury(pid)? {
+            // The child may have ended before the signal handler was installed.
+            if let Some(code) = reap_all(pid)? {
                 return Ok(code);
             }
             tokio::select! {
@@ -30,30 +30,29 @@ pub(super) fn to_its_end(child: &Child) -> io::Result<u8> {
     })
 }
 
-/// Starts the command and waits for it as process 1: all orphans are buried as well, and when
-/// `mortality` is closed at its other end, this returns, by which everything ends.
-pub(super) fn as_first(mut command: Command, mortality: OwnedFd) -> io::Result<u8> {
+/// Starts the command and waits for it as PID 1, which also reaps all orphans. Returns early if the
+/// other end of `parent_pipe` closes.
+pub(super) fn run_as_init(mut command: Command, parent_pipe: OwnedFd) -> io::Result<u8> {
     runtime()?.block_on(async {
         let mut stop_signals = StopSignals::listen()?;
         let mut deaths = signal(SignalKind::child())?;
-        let mut mortality = pipe::Receiver::from_owned_fd(mortality)?;
+        let mut parent_pipe = pipe::Receiver::from_owned_fd(parent_pipe)?;
         let pid = super::enter::pid_of(&command.spawn()?)?;
         loop {
-            if let Some(code) = bury(pid)? {
+            if let Some(code) = reap_all(pid)? {
                 return Ok(code);
             }
             tokio::select! {
                 signal = stop_signals.next() => pass_on(pid, signal),
                 _ = deaths.recv() => {}
                 // The parent is gone, so nothing reads the exit code.
-                _ = mortality.read_u8() => return Ok(u8::MAX),
+                _ = parent_pipe.read_u8() => return Ok(u8::MAX),
             }
         }
     })
 }
 
-/// A runtime that has no thread of its own: in the namespaces of another process than its
-/// children's, a process must not make any.
+/// A runtime without threads. A process whose children get another PID namespace cannot start any.
 fn runtime() -> io::Result<Runtime> {
     Builder::new_current_thread().enable_all().build()
 }
@@ -84,12 +83,12 @@ impl StopSignals {
 }
 
 fn pass_on(pid: Pid, signal: Signal) {
-    // It may have ended meanwhile; that is heard of next.
+    // The child may have ended, which the next round of the loop notices.
     let _ = kill_process(pid, signal);
 }
 
-/// Reaps all that have ended. The exit code of this one, if it is among them.
-fn bury(pid: Pid) -> io::Result<Option<u8>> {
+/// Reaps every child that has ended. Returns the exit code of `pid`, if it is among them.
+fn reap_all(pid: Pid) -> io::Result<Option<u8>> {
     let mut code = None;
     loop {
         match wait(WaitOptions::NOHANG) {

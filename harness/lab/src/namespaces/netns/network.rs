@@ -20,7 +20,7 @@ use super::LinkCounts;
 use super::client_thread::ClientThread;
 use crate::namespaces::packets::{self, Switch, Treatment, plain_frames};
 use filter::Filter;
-use netlink::Netlink;
+use netlink::{Device, Netlink};
 use prober::Prober;
 use space::Space;
 
@@ -28,11 +28,11 @@ use space::Space;
 const LOOPBACK: u32 = 1;
 /// The number that the bridge is given; those of its ports follow.
 const BRIDGE: u32 = 1_000;
-/// Two more cables' ends for each node are numbered from here, if the switch is in between: the
-/// port of the bridge, and the end that the switch has.
+/// With the switch, each node has a second veth pair. These are the first indexes of its ends: the
+/// port of the bridge, and the end that the switch uses.
 const PORT: u32 = 2_000;
 const SWITCHED: u32 = 3_000;
-/// Where the harness is, beside the bridge.
+/// The harness's own address, on the bridge.
 const CONTROLLER: Ipv4Addr = Ipv4Addr::new(10, 99, 0, 254);
 
 /// All that joins the nodes. Dropping it takes it down.
@@ -42,7 +42,7 @@ pub(crate) struct BridgeNetwork {
     spaces: BTreeMap<NodeName, Space>,
     filter: Filter,
     prober: Prober,
-    /// In every node's cable, if any packet is ever to be treated.
+    /// The packet switch between each node and the bridge, if the plan needs one.
     switch: Option<Switch>,
 }
 
@@ -67,24 +67,23 @@ impl Cables {
     /// Lays the cable of a node: to the bridge, or to where the switch will be and from there to
     /// the bridge.
     fn connect(&mut self, space: &Space, number: u8, switched: bool) -> io::Result<()> {
-        let own = (format!("v{number}"), BRIDGE + u32::from(number));
+        let own = Device::new(format!("v{number}"), BRIDGE + u32::from(number));
         let bridge = (!switched).then_some(BRIDGE);
-        space.connect(&self.links, (&own.0, own.1), bridge)?;
-        // Before the bridge: a port that is gone already cannot be removed.
-        self.indices.insert(0, own.1);
+        space.connect(&self.links, &own, bridge)?;
+        // Ports go first in the list, so that they are removed before the bridge.
+        self.indices.insert(0, own.index);
         if !switched {
             return Ok(());
         }
         space.send_plain_frames()?;
         let here = File::open("/proc/thread-self/ns/net")?;
-        let port = (format!("x{number}"), PORT + u32::from(number));
-        let end = (format!("w{number}"), SWITCHED + u32::from(number));
-        let (named, peer) = ((port.0.as_str(), port.1), (end.0.as_str(), end.1));
+        let port = Device::new(format!("x{number}"), PORT + u32::from(number));
+        let end = Device::new(format!("w{number}"), SWITCHED + u32::from(number));
         self.links
-            .add_cable(named, Some(BRIDGE), peer, here.as_fd())?;
-        self.indices.insert(0, port.1);
-        self.links.bring_up(end.1)?;
-        plain_frames(&port.0)
+            .add_cable(&port, Some(BRIDGE), &end, here.as_fd())?;
+        self.indices.insert(0, port.index);
+        self.links.bring_up(end.index)?;
+        plain_frames(&port.name)
     }
 
     /// Puts the switch into the cables of the nodes.
@@ -95,22 +94,21 @@ impl Cables {
 }
 
 impl BridgeNetwork {
-    /// Sets it up; everything passes. With a seed, the switch is in the cables, and the seed
-    /// decides which packets are treated how. Must be called within a runtime, in namespaces of
-    /// our own.
+    /// Builds the network without any fault. If `switched` has a seed, packets pass the switch,
+    /// which draws from that seed. Must be called within a runtime, in the run's own namespaces.
     pub(crate) async fn build(names: &[NodeName], switched: Option<u64>) -> io::Result<Self> {
         let mut cables = Cables {
             links: Netlink::route()?,
             indices: Vec::new(),
         };
-        space::settle()?;
+        space::apply_settings()?;
         cables.links.bring_up(LOOPBACK)?;
         cables.links.add_bridge("br0", BRIDGE)?;
         cables.indices.push(BRIDGE);
         cables.links.add_address(BRIDGE, CONTROLLER)?;
         let mut spaces = BTreeMap::new();
         for (name, number) in names.iter().zip(1_u8..) {
-            let space = Space::found(Ipv4Addr::new(10, 99, 0, number))?;
+            let space = Space::create(Ipv4Addr::new(10, 99, 0, number))?;
             cables.connect(&space, number, switched.is_some())?;
             spaces.insert(name.clone(), space);
         }
@@ -139,19 +137,19 @@ impl BridgeNetwork {
         self.spaces.get(node).map(Space::path)
     }
 
-    /// A place for clients beside a node.
+    /// Starts a thread for clients in the node's namespace.
     pub(crate) fn client_thread(&self, node: &NodeName) -> io::Result<ClientThread> {
         let space = self.space(node);
         let unknown = || io::Error::other(format!("there is no node {node}"));
         ClientThread::open(space.ok_or_else(unknown)?)
     }
 
-    /// Drops what is sent along these links, which are not cut yet, from one moment on.
+    /// Cuts these links, all at the same moment.
     pub(crate) async fn cut(&self, links: &BTreeSet<Link>) -> io::Result<()> {
         self.filter.cut(links).await
     }
 
-    /// Lets pass what is sent along these links, which are cut, from one moment on.
+    /// Heals these cut links, all at the same moment.
     pub(crate) async fn join(&self, links: &BTreeSet<Link>) -> io::Result<()> {
         self.filter.join(links).await
     }
@@ -161,14 +159,14 @@ impl BridgeNetwork {
         self.filter.counts().await
     }
 
-    /// Sends one packet along a link; its number.
+    /// Sends one packet along a link, and returns its number.
     pub(crate) async fn probe(&self, link: &Link) -> io::Result<u64> {
         self.prober.send(link).await
     }
 
     /// Whether the packet of that number has arrived.
-    pub(crate) fn has_heard(&self, probe: u64) -> bool {
-        self.prober.has_heard(probe)
+    pub(crate) fn has_arrived(&self, probe: u64) -> bool {
+        self.prober.has_arrived(probe)
     }
 
     /// Sends packets along a link until one arrives; whether one did before the deadline.
@@ -176,14 +174,15 @@ impl BridgeNetwork {
         self.prober.passes(link, deadline).await
     }
 
-    /// How many connections to the receiver the sender of a link has an end of.
+    /// How many connections the sender of a link has to its receiver.
     #[cfg(test)]
     pub(crate) fn connections(&self, link: &Link) -> io::Result<usize> {
-        let (from, to) = (&self.spaces[&link.from], &self.spaces[&link.to]);
+        let from = &self.spaces[&link.from];
+        let to = &self.spaces[&link.to];
         Ok(connections::list(&from.sockets, to.address)?.len())
     }
 
-    /// Treats what is sent along a link so, from now on.
+    /// Sets the packet faults of a link.
     pub(crate) fn treat(&self, link: &Link, treatment: Treatment) -> io::Result<()> {
         let (switch, from, to) = self.switched(link)?;
         switch.treat(from, to, treatment);
@@ -223,7 +222,7 @@ impl BridgeNetwork {
         Ok((switch, from.address, to.address))
     }
 
-    /// Resets the connections between the two nodes at the end of the one that sends; how many.
+    /// Resets the connections between the two nodes at the sender's end, and returns their number.
     pub(crate) fn reset(&self, link: &Link) -> io::Result<usize> {
         let unknown = || io::Error::other(format!("there is no link {link} in this cluster"));
         let from = self.spaces.get(&link.from).ok_or_else(unknown)?;
@@ -235,12 +234,12 @@ impl BridgeNetwork {
 type Probes = BTreeMap<NodeName, (tokio::net::UdpSocket, SocketAddr)>;
 
 fn probes(spaces: &BTreeMap<NodeName, Space>) -> io::Result<Probes> {
-    let one = |(name, space): (&NodeName, &Space)| {
+    let probe_socket = |(name, space): (&NodeName, &Space)| {
         let port = space.probe.local_addr()?.port();
         let socket = space.probe.try_clone()?;
         socket.set_nonblocking(true)?;
         let socket = tokio::net::UdpSocket::from_std(socket)?;
         Ok((name.clone(), (socket, (space.address, port).into())))
     };
-    spaces.iter().map(one).collect()
+    spaces.iter().map(probe_socket).collect()
 }

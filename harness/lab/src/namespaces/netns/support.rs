@@ -10,8 +10,8 @@ use testimony_engine::FaultKind;
 pub struct Support {
     /// The name of the feature.
     pub what: String,
-    /// The faults that need it.
+    /// The faults that need the feature.
     pub faults: BTreeSet<FaultKind>,
-    /// Why it is not there, and what to do about that.
+    /// Why the feature is missing, and what to do about that.
     pub missing: Option<String>,
 }

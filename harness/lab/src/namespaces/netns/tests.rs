@@ -24,9 +24,9 @@ use crate::recording::folder::Folder;
 use crate::run::injections::Injections;
 use crate::testing::{DEADLINE, Fake, eventually, is_inside, launcher};
 
-mod breakage;
+mod faults;
 
-/// Long for a packet between two namespaces, short for a test.
+/// The timeout for a packet between two namespaces.
 const A_MOMENT: Duration = Duration::from_millis(300);
 
 fn names(count: u32) -> Vec<NodeName> {
@@ -49,7 +49,7 @@ impl Scene {
         Scene::with(&[]).await
     }
 
-    /// With all that faults of these kinds need.
+    /// Starts three nodes with the equipment that faults of these kinds need.
     async fn with(kinds: &[FaultKind]) -> Scene {
         let folder = tempfile::tempdir().unwrap();
         let target = Arc::new(Fake::default()) as Arc<dyn Target>;
@@ -229,8 +229,8 @@ async fn connections_are_reset_at_both_ends_and_made_anew() {
             .unwrap();
         assert!(note.ends_with("ends of connections dropped"), "{note}");
     }
-    let nobody = Action::Reset {
+    let unknown_link = Action::Reset {
         links: links("n1>n4"),
     };
-    assert!(scene.faults.inject(3, &nobody).await.is_err());
+    assert!(scene.faults.inject(3, &unknown_link).await.is_err());
 }

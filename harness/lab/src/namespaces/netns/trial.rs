@@ -14,8 +14,8 @@ use super::{Support, TRY_SUBCOMMAND, enter};
 
 mod equipment;
 
-/// Tries everything, in namespaces of its own: calls this program with [`TRY_SUBCOMMAND`].
-/// That answers in JSON, with the list, or with a text that says why it has no namespaces.
+/// Tries every feature in new namespaces, by starting this program with [`TRY_SUBCOMMAND`]. The
+/// child answers in JSON with the list, or with the reason why it got no namespaces.
 ///
 /// # Errors
 /// If the lab cannot be here at all: why, and what to do about that.
@@ -37,8 +37,8 @@ pub fn try_from_outside() -> Result<Vec<Support>, String> {
     })
 }
 
-/// Tries everything here, which is in namespaces of their own. If there can be no network, nothing
-/// else is tried.
+/// Tries each feature. The caller must already be in the run's namespaces. If the network cannot be
+/// built, nothing else is tried.
 pub async fn try_out() -> Vec<Support> {
     let names = [NodeName::numbered(1), NodeName::numbered(2)];
     let network = BridgeNetwork::build(&names, None).await;
@@ -97,10 +97,8 @@ async fn resets(network: &BridgeNetwork, there: &Link) -> Support {
     let tried = async {
         let address = network.address(&there.to);
         let address = address.ok_or_else(|| io::Error::other("the node has no address"))?;
-        let (here, beyond) = (
-            network.client_thread(&there.from)?,
-            network.client_thread(&there.to)?,
-        );
+        let here = network.client_thread(&there.from)?;
+        let beyond = network.client_thread(&there.to)?;
         let listen = beyond.tasks().spawn(TcpListener::bind((address, 0)));
         let listener = listen.await.map_err(io::Error::other)??;
         let connect = here
@@ -121,7 +119,7 @@ async fn resets(network: &BridgeNetwork, there: &Link) -> Support {
     }
 }
 
-/// Nothing needs it, but runs are duller without.
+/// Whether the kernel can cap TCP's backoff. No fault needs that, but nodes recover sooner with it.
 fn prompt_recovery() -> Support {
     let known = Path::new("/proc/sys/net/ipv4/tcp_rto_max_ms").exists();
     let advice = "Linux before 6.15 cannot cap TCP's backoff: after a cut of some seconds, old connections \

@@ -44,7 +44,7 @@ pub fn try_from_outside() -> Result<Vec<Support>, String> {
     Err(needs_linux().to_string())
 }
 
-/// Says of the first thing that the lab does that it is missing, and nothing of what needs that.
+/// Reports that network namespaces are missing, and tries no other feature.
 pub async fn try_out() -> Vec<Support> {
     vec![Support {
         what: "a network namespace for each node".to_owned(),
@@ -53,11 +53,11 @@ pub async fn try_out() -> Vec<Support> {
     }]
 }
 
-/// Would join the nodes.
+/// A stand-in for the nodes' network. It cannot be constructed.
 #[derive(Debug)]
 pub(crate) struct BridgeNetwork(Infallible);
 
-/// Would be a place for clients beside a node.
+/// A stand-in for the thread of a node's clients. It cannot be constructed.
 #[derive(Debug)]
 pub(crate) struct ClientThread(Infallible);
 
@@ -104,7 +104,7 @@ impl BridgeNetwork {
         match self.0 {}
     }
 
-    pub(crate) fn has_heard(&self, _: u64) -> bool {
+    pub(crate) fn has_arrived(&self, _: u64) -> bool {
         match self.0 {}
     }
 

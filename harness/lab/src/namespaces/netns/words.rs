@@ -6,7 +6,7 @@ pub const LAB: &str = testimony_engine::LabKind::Netns.name();
 pub const ENTER_SUBCOMMAND: &str = "__enter";
 /// The hidden subcommand that must call [`be_first`](super::be_first) with what follows it.
 pub const FIRST_SUBCOMMAND: &str = "__first";
-/// Stands before the words of a call that is made inside.
+/// The first argument of this program when it runs inside the namespaces.
 pub const INSIDE_FLAG: &str = "--inside";
 /// The hidden subcommand that must call [`try_out`](super::try_out) inside, and write what it
 /// returns to its standard output as JSON.

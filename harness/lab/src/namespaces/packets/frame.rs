@@ -11,9 +11,10 @@ const IPV4: [u8; 2] = [0x08, 0x00];
 
 /// Where an IPv4 packet comes from and goes to; `None` if the frame holds none.
 pub(super) fn ends(frame: &[u8]) -> Option<(Ipv4Addr, Ipv4Addr)> {
-    let packet = frame
-        .get(NETWORK..)
-        .filter(|_| frame[12..NETWORK] == IPV4)?;
+    let packet = frame.get(NETWORK..)?;
+    if frame[12..NETWORK] != IPV4 {
+        return None;
+    }
     let address = |at: usize| -> Option<Ipv4Addr> {
         let octets: [u8; 4] = packet.get(at..at + 4)?.try_into().ok()?;
         Some(octets.into())
@@ -36,7 +37,7 @@ pub(super) fn payload(frame: &[u8]) -> Option<&[u8]> {
     packet.get(ip_header + header..usize::from(length))
 }
 
-/// Turns one bit over, anywhere behind the Ethernet header. The checksums of IP, TCP and UDP notice
+/// Flips one bit, anywhere behind the Ethernet header. The checksums of IP, TCP and UDP notice
 /// every single bit, so the receiver's kernel drops such a frame and no program ever sees it.
 pub(super) fn damage(frame: &mut [u8], chance: &mut Chance) {
     let Some(packet) = frame.get_mut(NETWORK..) else {
@@ -64,7 +65,10 @@ mod tests {
     fn a_bare_acknowledgement_has_an_empty_payload_and_a_torn_frame_none() {
         let mut segment = frame(IPV4);
         // 20 bytes of IP header, and 32 of TCP header.
-        (segment[14], segment[17], segment[23], segment[46]) = (0x45, 52, 6, 0x80);
+        segment[14] = 0x45;
+        segment[17] = 52;
+        segment[23] = 6;
+        segment[46] = 0x80;
         segment.resize(66, 0);
         segment.extend(b"hello");
         assert_eq!(payload(&segment), Some(&b""[..]));

@@ -7,45 +7,45 @@ use testimony_engine::Chance;
 
 use super::Treatment;
 
-/// So much may wait for its turn on a link that lets few bytes pass: what it passes in this time,
+/// The queue of a throttled link holds what the link passes in this many seconds.
 const QUEUE_TIME: u64 = 1;
-/// and never less than this. What comes when the queue is full is lost, as in any router.
+/// The smallest size of a throttled link's queue. A frame that finds the queue full is lost.
 const QUEUE_BYTES_MIN: u64 = 16 * 1024;
 
 /// How long a frame waits at most on a link that passes so many bytes a second.
 pub(crate) fn wait_max(rate: u64) -> Duration {
-    time_of(room(rate), rate)
+    time_of(queue_bytes(rate), rate)
 }
 
-fn room(rate: u64) -> u64 {
+fn queue_bytes(rate: u64) -> u64 {
     (rate * QUEUE_TIME).max(QUEUE_BYTES_MIN)
 }
 
 /// Counts the frames so far by their treatment.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Counts {
-    /// How many came.
+    /// How many frames entered the link.
     pub came: u64,
-    /// How many of them arrive later than they would by themselves.
+    /// How many frames arrive later than they would by themselves.
     pub delayed: u64,
-    /// How many of them are lost.
+    /// How many frames are lost.
     pub lost: u64,
-    /// How many of them arrive twice.
+    /// How many frames arrive twice.
     pub doubled: u64,
-    /// How many of them may arrive behind later ones.
+    /// How many frames may arrive behind later ones.
     pub late: u64,
-    /// How many of them are damaged.
+    /// How many frames are damaged.
     pub damaged: u64,
-    /// How many of them found the queue full.
+    /// How many frames found the queue full.
     pub overflowed: u64,
 }
 
 /// Counts the frames that were dropped or passed at the end of a line.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Arrivals {
-    /// How many were dropped since the line was cut; `None` if it is not.
+    /// How many frames were dropped since the line was cut; `None` if it is not.
     pub(crate) dropped: Option<u64>,
-    /// How many have passed since the start.
+    /// How many frames have passed since the start.
     pub(crate) passed: u64,
 }
 
@@ -60,11 +60,11 @@ impl Arrivals {
 /// The treatment drawn for one frame.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) struct Fate {
-    /// When it arrives; `None` if it never does.
+    /// When the frame arrives; `None` if it never does.
     pub(super) arrival: Option<Instant>,
-    /// Whether it arrives twice.
+    /// Whether the frame arrives twice.
     pub(super) doubled: bool,
-    /// Whether it arrives damaged.
+    /// Whether the frame arrives damaged.
     pub(super) damaged: bool,
 }
 
@@ -72,22 +72,23 @@ pub(super) struct Fate {
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Line {
     treatment: Treatment,
-    /// How often it was told how to treat.
-    pub(super) orders: u64,
+    /// How often the line's treatment has been set.
+    pub(super) generation: u64,
     pub(super) counts: Counts,
     pub(super) arrivals: Arrivals,
-    /// When all that came before has passed, as far as the rate allows.
+    /// When the throttle has passed all earlier frames.
     free_at: Option<Instant>,
     /// When the last frame that keeps the order arrives.
     last_arrival: Option<Instant>,
 }
 
 impl Line {
-    /// Treats frames that come from now on so. What waits is not waited for.
+    /// Sets the treatment of future frames. They do not queue behind earlier ones.
     pub(super) fn treat(&mut self, treatment: Treatment) {
         self.treatment = treatment;
-        self.orders += 1;
-        (self.free_at, self.last_arrival) = (None, None);
+        self.generation += 1;
+        self.free_at = None;
+        self.last_arrival = None;
     }
 
     /// Draws the fate of a frame of `length` bytes that comes `now`.
@@ -165,7 +166,8 @@ mod tests {
 
     /// Sends frames, one each millisecond. Returns when each arrives, counted from the first.
     fn arrivals(treatment: Treatment, length: usize) -> (Vec<Option<Duration>>, Counts) {
-        let (mut line, mut chance) = (Line::default(), Chance::new(1, "test"));
+        let mut line = Line::default();
+        let mut chance = Chance::new(1, "test");
         line.treat(treatment);
         let start = Instant::now();
         let mut send = |number| {
@@ -198,7 +200,8 @@ mod tests {
 
     #[test]
     fn delay_and_jitter_keep_the_order() {
-        let (delay, jitter) = (Duration::from_millis(20), Duration::from_millis(10));
+        let delay = Duration::from_millis(20);
+        let jitter = Duration::from_millis(10);
         let (arrivals, counts) = arrivals(
             Treatment {
                 delay,

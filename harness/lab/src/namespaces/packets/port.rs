@@ -12,7 +12,7 @@ use rustix::net::{
 
 use crate::os::kernel::{self, Offload};
 
-/// So much may have come before it is read, if the machine allows; what comes beyond is lost.
+/// The receive buffer to ask for. Frames that do not fit into it are lost.
 const BUFFER_BYTES: usize = 8 << 20;
 
 /// One end of a cable.
@@ -50,16 +50,16 @@ pub fn plain_frames(interface: &str) -> io::Result<()> {
 }
 
 impl Port {
-    /// The end of a cable that is an interface of this thread's network namespace. Unless it
-    /// `hears`, it only sends.
-    pub(super) fn open(interface: &str, hears: bool) -> io::Result<Port> {
+    /// Opens a raw socket on an interface of this thread's network namespace. Unless it `receives`,
+    /// it only sends.
+    pub(super) fn open(interface: &str, receives: bool) -> io::Result<Port> {
         let flags = SocketFlags::CLOEXEC | SocketFlags::NONBLOCK;
         let socket = socket_with(AddressFamily::PACKET, SocketType::RAW, flags, None)?;
         // Only the machine's root may exceed the machine's limit.
         set_socket_recv_buffer_size_force(&socket, BUFFER_BYTES)
             .or_else(|_| set_socket_recv_buffer_size(&socket, BUFFER_BYTES))?;
         let index = netdevice::name_to_index(&socket, interface)?;
-        kernel::bind_to_interface(&socket, index, hears)?;
+        kernel::bind_to_interface(&socket, index, receives)?;
         Ok(Port { socket })
     }
 

@@ -23,7 +23,7 @@ type Pair = (Ipv4Addr, Ipv4Addr);
 const TURN: usize = 64;
 /// Larger than any frame, also where an interface was left to make large ones.
 const FRAME_BYTES_MAX: usize = 1 << 17;
-/// Nothing is due for so long at most.
+/// The timeout of a poll while no frame is waiting.
 const IDLE: Duration = Duration::from_secs(1);
 
 /// A thread that carries frames between the two ends of each node's cable. Dropping it ends the
@@ -37,15 +37,15 @@ pub struct Switch {
 #[derive(Debug)]
 struct SwitchState {
     lines: Mutex<Lines>,
-    /// Rings when something has changed.
-    bell: OwnedFd,
+    /// An eventfd that wakes the thread after a change of the lines.
+    waker: OwnedFd,
     watcher: OnceLock<PayloadWatcher>,
 }
 
-/// Hears each payload that a node sends, and its ends.
-struct PayloadWatcher(Box<Hearer>);
+/// Is called with the source, the destination and the payload of each packet that a node sends.
+struct PayloadWatcher(Box<PayloadCallback>);
 
-type Hearer = dyn Fn(Pair, &[u8]) + Send + Sync;
+type PayloadCallback = dyn Fn(Pair, &[u8]) + Send + Sync;
 
 impl std::fmt::Debug for PayloadWatcher {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
@@ -56,13 +56,13 @@ impl std::fmt::Debug for PayloadWatcher {
 #[derive(Debug, Default)]
 struct Lines {
     lines: BTreeMap<Pair, Line>,
-    /// Whether some are treated otherwise than before.
+    /// Whether a line's treatment has changed since the thread last looked.
     changed: bool,
-    /// Why the thread has ended, or that it shall.
+    /// Why the thread has ended. Setting this also tells it to end.
     ended: Option<String>,
 }
 
-/// A cable that was cut open: the end at the node, and the end at the bridge.
+/// The two ports between which the switch carries one node's frames.
 struct Cable {
     node: Port,
     bridge: Port,
@@ -75,8 +75,8 @@ struct DelayedFrame {
     number: u64,
     cable: usize,
     pair: Pair,
-    /// How often the line had been told how to treat when the frame came.
-    orders: u64,
+    /// The generation of the line's treatment when the frame came.
+    generation: u64,
     frame: Vec<u8>,
 }
 
@@ -86,26 +86,28 @@ impl Switch {
     /// frames are lost, doubled, late or damaged once some are to be.
     ///
     /// # Errors
-    /// If there is no such interface, or this process may not hear it.
+    /// If there is no such interface, or this process may not open a raw socket on it.
     pub fn start(cables: &[(String, String)], seed: u64) -> io::Result<Switch> {
         Switch::carrying(cables, seed, true)
     }
 
-    /// The same for the frames that the nodes send. Those for a node must reach it by another way.
+    /// Like [`Self::start`], but carries only the frames that nodes send. Frames for a node must
+    /// reach it by another way.
     pub(crate) fn start_outgoing(cables: &[(String, String)], seed: u64) -> io::Result<Switch> {
         Switch::carrying(cables, seed, false)
     }
 
     fn carrying(cables: &[(String, String)], seed: u64, both_ways: bool) -> io::Result<Switch> {
         let open = |(node, bridge): &(String, String)| {
-            let (node, bridge) = (Port::open(node, true)?, Port::open(bridge, both_ways)?);
+            let node = Port::open(node, true)?;
+            let bridge = Port::open(bridge, both_ways)?;
             Ok(Cable { node, bridge })
         };
         let cables = cables.iter().map(open).collect::<io::Result<Vec<_>>>()?;
         let flags = EventfdFlags::CLOEXEC | EventfdFlags::NONBLOCK;
         let shared = Arc::new(SwitchState {
             lines: Mutex::default(),
-            bell: eventfd(0, flags)?,
+            waker: eventfd(0, flags)?,
             watcher: OnceLock::new(),
         });
         let work = SwitchThread {
@@ -121,14 +123,13 @@ impl Switch {
         Ok(Switch { shared, thread })
     }
 
-    /// Treats the packets from one address to another so, from now on. What waits on its way is
-    /// let go.
+    /// Sets the faults for the packets from one address to another. Waiting packets are released.
     pub fn treat(&self, from: Ipv4Addr, to: Ipv4Addr, treatment: Treatment) {
         let mut lines = self.shared.lines();
         lines.lines.entry((from, to)).or_default().treat(treatment);
         lines.changed = true;
         drop(lines);
-        self.shared.ring();
+        self.shared.wake();
     }
 
     /// Counts the packets from one address to another since the start, by their treatment.
@@ -148,7 +149,7 @@ impl Switch {
         *dropped = is_cut.then(|| dropped.unwrap_or(0));
     }
 
-    /// How many of those packets were dropped and passed, from the first `set_cut` on.
+    /// How many packets between two addresses were dropped and passed since the first `set_cut`.
     pub(crate) fn arrivals(&self, pair: Pair) -> Arrivals {
         let lines = self.shared.lines();
         let line = lines.lines.get(&pair);
@@ -162,7 +163,7 @@ impl Switch {
             .get_or_init(|| PayloadWatcher(Box::new(watcher)));
     }
 
-    /// Why it carries no frames any more, if it does not.
+    /// Why the switch has stopped, if it has.
     pub fn failure(&self) -> Option<String> {
         self.shared.lines().ended.clone()
     }
@@ -171,7 +172,7 @@ impl Switch {
 impl Drop for Switch {
     fn drop(&mut self) {
         self.shared.end("the lab shut it down".to_owned());
-        self.shared.ring();
+        self.shared.wake();
         if let Some(thread) = self.thread.take() {
             let _ = thread.join();
         }
@@ -187,9 +188,9 @@ impl SwitchState {
         self.lines().ended.get_or_insert(why);
     }
 
-    /// Wakes the thread. A bell that is too full to ring is ringing already.
-    fn ring(&self) {
-        let _ = rustix::io::write(&self.bell, &1_u64.to_ne_bytes());
+    /// Wakes the thread. The write fails only if the eventfd is full, and so already readable.
+    fn wake(&self) {
+        let _ = rustix::io::write(&self.waker, &1_u64.to_ne_bytes());
     }
 }
 
@@ -213,19 +214,19 @@ impl SwitchThread {
     }
 
     fn round(&mut self) -> io::Result<()> {
-        self.rest()?;
-        let _ = rustix::io::read(&self.shared.bell, &mut [0_u8; 8]);
+        self.wait_for_events()?;
+        let _ = rustix::io::read(&self.shared.waker, &mut [0_u8; 8]);
         for cable in 0..self.cables.len() {
-            self.carry_in(cable)?;
-            self.carry_out(cable)?;
+            self.forward_to_node(cable)?;
+            self.forward_from_node(cable)?;
         }
-        self.hasten();
+        self.release_outdated();
         self.deliver();
         Ok(())
     }
 
-    /// Until a frame has come, something has changed, or the next frame is due.
-    fn rest(&self) -> io::Result<()> {
+    /// Waits until a frame has come, something has changed, or the next frame is due.
+    fn wait_for_events(&self) -> io::Result<()> {
         let next = self.waiting.peek().map(|Reverse(waiting)| waiting.arrival);
         let until = next.map_or(IDLE, |arrival| arrival.saturating_duration_since(now()));
         let limit = Timespec {
@@ -236,17 +237,17 @@ impl SwitchThread {
             .cables
             .iter()
             .flat_map(|cable| [&cable.node, &cable.bridge]);
-        let mut heard: Vec<PollFd<'_>> =
+        let mut polled: Vec<PollFd<'_>> =
             ports.map(|port| PollFd::new(port, PollFlags::IN)).collect();
-        heard.push(PollFd::new(&self.shared.bell, PollFlags::IN));
-        match poll(&mut heard, Some(&limit)) {
+        polled.push(PollFd::new(&self.shared.waker, PollFlags::IN));
+        match poll(&mut polled, Some(&limit)) {
             Err(error) if error != rustix::io::Errno::INTR => Err(error.into()),
             _ => Ok(()),
         }
     }
 
     /// Passes frames from the bridge on unchanged, since they were treated when they were sent.
-    fn carry_in(&mut self, cable: usize) -> io::Result<()> {
+    fn forward_to_node(&mut self, cable: usize) -> io::Result<()> {
         let cable = &self.cables[cable];
         for _ in 0..TURN {
             let Some(length) = cable.bridge.receive(&mut self.buffer)? else {
@@ -257,7 +258,7 @@ impl SwitchThread {
         Ok(())
     }
 
-    fn carry_out(&mut self, cable: usize) -> io::Result<()> {
+    fn forward_from_node(&mut self, cable: usize) -> io::Result<()> {
         for _ in 0..TURN {
             let Some(length) = self.cables[cable].node.receive(&mut self.buffer)? else {
                 break;
@@ -284,7 +285,8 @@ impl SwitchThread {
             self.cables[cable].bridge.send(frame);
             return;
         };
-        let (fate, orders) = (line.admit(now(), length, &mut self.chance), line.orders);
+        let fate = line.admit(now(), length, &mut self.chance);
+        let generation = line.generation;
         drop(lines);
         let Some(arrival) = fate.arrival else {
             return;
@@ -295,20 +297,19 @@ impl SwitchThread {
         }
         for _ in 0..=u32::from(fate.doubled) {
             self.sent += 1;
-            let (number, frame) = (self.sent, frame.clone());
             self.waiting.push(Reverse(DelayedFrame {
                 arrival,
-                number,
+                number: self.sent,
                 cable,
                 pair,
-                orders,
-                frame,
+                generation,
+                frame: frame.clone(),
             }));
         }
     }
 
-    /// Lets those go at once that came before their link was to be treated otherwise.
-    fn hasten(&mut self) {
+    /// Makes the waiting frames due at once whose line's treatment has changed since they came.
+    fn release_outdated(&mut self) {
         let mut lines = self.shared.lines();
         if !std::mem::take(&mut lines.changed) {
             return;
@@ -317,7 +318,7 @@ impl SwitchThread {
         let mut waiting = std::mem::take(&mut self.waiting).into_vec();
         for Reverse(frame) in &mut waiting {
             let line = lines.lines.get(&frame.pair);
-            if line.is_some_and(|line| line.orders > frame.orders) {
+            if line.is_some_and(|line| line.generation > frame.generation) {
                 frame.arrival = frame.arrival.min(at_once);
             }
         }
@@ -334,7 +335,9 @@ impl SwitchThread {
             let line = lines.lines.get_mut(&next.pair);
             let passes = line.is_none_or(|line| line.arrivals.admit());
             drop(lines);
-            if let Some(Reverse(next)) = self.waiting.pop().filter(|_| passes) {
+            if let Some(Reverse(next)) = self.waiting.pop()
+                && passes
+            {
                 self.cables[next.cable].bridge.send(&next.frame);
             }
         }

@@ -10,18 +10,18 @@ use testimony_engine::Flaws;
 pub struct Treatment {
     /// How much later every frame arrives.
     pub delay: Duration,
-    /// How much later again it arrives at most; frames keep their order all the same.
+    /// The largest random delay on top of `delay`. Frames keep their order.
     pub jitter: Duration,
-    /// How much passes.
+    /// The link's bandwidth, if it is throttled.
     pub bytes_per_second: Option<u64>,
-    /// Which are lost, doubled, or let pass by later ones.
+    /// The shares of frames that are lost, duplicated or reordered.
     pub flaws: Flaws,
-    /// How many in a hundred are damaged.
+    /// The percentage of frames that are corrupted.
     pub damaged: u32,
 }
 
 impl Treatment {
-    /// Both together: delays add up, of everything else the worse holds.
+    /// Combines two treatments. Delays add up, and of every other field the worse value holds.
     pub fn with(self, other: Treatment) -> Treatment {
         let rates = self
             .bytes_per_second

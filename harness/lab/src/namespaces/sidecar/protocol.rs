@@ -6,11 +6,33 @@ use serde::{Deserialize, Serialize};
 
 use crate::namespaces::packets::{Arrivals, Counts, Treatment};
 
-/// It changes with the messages, because a sidecar may come from an image of another release.
+/// The protocol's version. Raise it when a message changes, because a sidecar may come from an
+/// image of another release.
 pub(crate) const VERSION: u32 = 1;
 
 /// An IP address, and the hardware address of the device that has it.
-pub(crate) type Interface = (Ipv4Addr, [u8; 6]);
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+#[serde(from = "InterfacePair", into = "InterfacePair")]
+pub(crate) struct Interface {
+    pub(crate) address: Ipv4Addr,
+    pub(crate) hardware: [u8; 6],
+}
+
+/// An [`Interface`] as a message holds it.
+type InterfacePair = (Ipv4Addr, [u8; 6]);
+
+impl From<InterfacePair> for Interface {
+    fn from(pair: InterfacePair) -> Self {
+        let (address, hardware) = pair;
+        Interface { address, hardware }
+    }
+}
+
+impl From<Interface> for InterfacePair {
+    fn from(interface: Interface) -> Self {
+        (interface.address, interface.hardware)
+    }
+}
 
 /// One network of a node.
 #[derive(Debug, Serialize, Deserialize)]
@@ -34,11 +56,11 @@ pub(crate) enum Order {
     Treat(Vec<Ipv4Addr>, Treatment),
     /// Sends a number to another sidecar.
     Probe(SocketAddr, u64),
-    /// The answer is `Counted`.
+    /// Counts the packets to these addresses. The answer is `Counted`.
     Count(Vec<Ipv4Addr>),
-    /// The answer is `Reset`.
+    /// Resets the connections to these addresses. The answer is `Reset`.
     Reset(Vec<Ipv4Addr>),
-    /// The answer is `Listeners`.
+    /// Lists the node's listening sockets. The answer is `Listeners`.
     ListListeners,
     /// From now on the sidecar reports each payload as `Sent`.
     WatchSends,
@@ -47,9 +69,9 @@ pub(crate) enum Order {
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) enum Outcome {
     Done,
-    /// The port on which the sidecar hears probes.
+    /// The port on which the sidecar receives probes.
     Connected(u16),
-    /// For each pair of addresses.
+    /// The packet counts for each pair of an own address and a peer's.
     Counted(Vec<(Counts, Arrivals)>),
     /// How many connections were reset.
     Reset(usize),
@@ -69,6 +91,8 @@ pub(crate) enum SidecarReport {
 /// Reads `02:42:ac:11:00:02`.
 pub(crate) fn hardware_address(text: &str) -> Option<[u8; 6]> {
     let bytes = text.trim().split(':');
-    let bytes: Option<Vec<u8>> = bytes.map(|it| u8::from_str_radix(it, 16).ok()).collect();
+    let bytes: Option<Vec<u8>> = bytes
+        .map(|digits| u8::from_str_radix(digits, 16).ok())
+        .collect();
     bytes?.try_into().ok()
 }

@@ -14,7 +14,7 @@ use std::thread;
 use testimony_engine::trigger::Form;
 
 use super::protocol::{Attachment, Order, Outcome, SidecarReport, VERSION, hardware_address};
-use crate::namespaces::netns::{Netlink, connections};
+use crate::namespaces::netns::{Device, Netlink, connections};
 use crate::namespaces::packets::{Switch, plain_frames};
 
 const DEVICES: &str = "/sys/class/net";
@@ -30,11 +30,11 @@ pub fn serve(orders: impl BufRead, output: impl Write + Send + 'static) -> io::R
     let mut sidecar = None;
     for line in orders.lines() {
         let outcome = match (serde_json::from_str(&line?), &sidecar) {
-            (Ok(order), None) => Sidecar::connect(order, &reports).and_then(|it| {
-                let port = sidecar.insert(it).probes.local_addr()?.port();
+            (Ok(order), None) => Sidecar::connect(order, &reports).and_then(|connected| {
+                let port = sidecar.insert(connected).probes.local_addr()?.port();
                 Ok(Outcome::Connected(port))
             }),
-            (Ok(order), Some(sidecar)) => sidecar.obey(order, &reports),
+            (Ok(order), Some(sidecar)) => sidecar.execute(order, &reports),
             (Err(_), _) => Err(other_release()),
         };
         let answer = outcome.map_err(|error| error.to_string());
@@ -64,24 +64,26 @@ impl Sidecar {
         let lay = |(number, network)| lay_cable(&links, number, network);
         let cables: io::Result<Vec<_>> = networks.iter().enumerate().map(lay).collect();
         let sidecar = Sidecar {
-            addresses: networks.iter().map(|network| network.own.0).collect(),
+            addresses: networks.iter().map(|network| network.own.address).collect(),
             switch: Switch::start_outgoing(&cables?, seed)?,
             sockets: Netlink::sockets()?,
             probes: UdpSocket::bind((Ipv4Addr::UNSPECIFIED, 0))?,
         };
         for (number, network) in networks.iter().enumerate() {
-            let index = number_of(&cable_ends(number).0, "ifindex")?;
+            let (routed, _) = cable_ends(number);
+            let index = number_of(&routed, "ifindex")?;
             for peer in &network.peers {
-                sidecar.set_cut(&[peer.0], false);
-                links.add_route(index, network.own.0, *peer)?;
+                sidecar.set_cut(&[peer.address], false);
+                links.add_route(index, network.own.address, peer.address, peer.hardware)?;
             }
         }
-        let (socket, reports) = (sidecar.probes.try_clone()?, reports.clone());
-        thread::Builder::new().spawn(move || hear(&socket, &reports))?;
+        let socket = sidecar.probes.try_clone()?;
+        let reports = reports.clone();
+        thread::Builder::new().spawn(move || receive_probes(&socket, &reports))?;
         Ok(sidecar)
     }
 
-    fn obey(&self, order: Order, reports: &Sender<SidecarReport>) -> io::Result<Outcome> {
+    fn execute(&self, order: Order, reports: &Sender<SidecarReport>) -> io::Result<Outcome> {
         let switch = &self.switch;
         if let Some(why) = switch.failure() {
             return Err(io::Error::other(format!("the switch has stopped: {why}")));
@@ -125,7 +127,8 @@ impl Sidecar {
         }
     }
 
-    /// A socket that is bound to the address in one network can send into another.
+    /// Every pair of an own address and a peer's, since a socket that is bound in one network can
+    /// send into another.
     fn pairs(&self, peer: &[Ipv4Addr]) -> Vec<(Ipv4Addr, Ipv4Addr)> {
         let from = |own: &Ipv4Addr| Vec::from_iter(peer.iter().map(|peer| (*own, *peer)));
         self.addresses.iter().flat_map(from).collect()
@@ -139,11 +142,18 @@ fn cable_ends(number: usize) -> (String, String) {
 
 /// Returns the devices between which the switch carries the frames of one network.
 fn lay_cable(links: &Netlink, number: usize, network: &Attachment) -> io::Result<(String, String)> {
-    let (hardware, (routed, switched)) = (network.own.1, cable_ends(number));
+    let hardware = network.own.hardware;
+    let (routed, switched) = cable_ends(number);
     let device = device_with(hardware)?;
-    let (mtu, here) = (number_of(&device, "mtu")?, File::open("/proc/self/ns/net")?);
+    let mtu = number_of(&device, "mtu")?;
+    let here = File::open("/proc/self/ns/net")?;
     // The kernel chooses the indices.
-    links.add_cable((&routed, 0), None, (&switched, 0), here.as_fd())?;
+    links.add_cable(
+        &Device::new(&routed, 0),
+        None,
+        &Device::new(&switched, 0),
+        here.as_fd(),
+    )?;
     for end in [&routed, &switched] {
         links.configure(number_of(end, "ifindex")?, hardware, mtu)?;
     }
@@ -168,7 +178,7 @@ fn number_of(device: &str, property: &str) -> io::Result<u32> {
     text.trim().parse().map_err(io::Error::other)
 }
 
-fn hear(socket: &UdpSocket, reports: &Sender<SidecarReport>) {
+fn receive_probes(socket: &UdpSocket, reports: &Sender<SidecarReport>) {
     let mut bytes = [0; 8];
     loop {
         if let Ok(8) = socket.recv(&mut bytes) {

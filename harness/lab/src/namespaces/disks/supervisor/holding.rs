@@ -13,14 +13,14 @@ use crate::namespaces::disks::notices;
 use crate::os::kernel::StoppedCall;
 use crate::os::seccomp::{is_rename, is_save};
 
-/// Hears of a call with its number and files, and says whether to hold it.
+/// Is given a call's id, kind and files, and returns whether to hold it.
 type Holder = Box<dyn Fn(u64, DiskCall, Vec<PathBuf>) -> bool + Send>;
 
 #[derive(Default)]
 pub(super) struct Holding {
     pub(super) stops_renames: bool,
     holder: Option<Holder>,
-    /// The oldest first.
+    /// The held calls, the oldest first.
     calls: Vec<HeldCall>,
     fails_next_sync: bool,
 }
@@ -48,18 +48,19 @@ impl fmt::Debug for Holding {
 impl Holding {
     /// Drops the calls of a program that has ended.
     pub(super) fn forget(&mut self, listener: &Arc<OwnedFd>) {
-        self.calls.retain(|it| !Arc::ptr_eq(&it.listener, listener));
+        self.calls
+            .retain(|held| !Arc::ptr_eq(&held.listener, listener));
     }
 
     fn waiting(&mut self) -> impl Iterator<Item = &mut HeldCall> {
         self.calls
             .iter_mut()
-            .filter(|it| it.fate == CallFate::Waits)
+            .filter(|held| held.fate == CallFate::Waits)
     }
 }
 
 impl Supervisor {
-    /// Also hears of the renames of the programs that start from now on.
+    /// Also intercepts the renames of the programs that start from now on.
     pub(crate) fn stop_renames(&self) {
         self.shared.orders().holding.stops_renames = true;
     }
@@ -76,14 +77,16 @@ impl Supervisor {
     pub(crate) fn stop_holding(&self) {
         self.change_holding(|holding| {
             holding.holder = None;
-            holding.waiting().for_each(|it| it.fate = CallFate::GoesOn);
+            holding
+                .waiting()
+                .for_each(|held| held.fate = CallFate::GoesOn);
         });
     }
 
     /// Lets one call go on, unless it has failed or its program has ended.
     pub(crate) fn release(&self, id: u64) {
         self.change_holding(|holding| {
-            if let Some(held) = holding.waiting().find(|it| it.call.id == id) {
+            if let Some(held) = holding.waiting().find(|held| held.call.id == id) {
                 held.fate = CallFate::GoesOn;
             }
         });
@@ -93,7 +96,10 @@ impl Supervisor {
     /// so the oldest is the one that was struck.
     pub(crate) fn fail_one(&self) {
         self.change_holding(|holding| {
-            let failed = holding.waiting().next().map(|it| it.fate = CallFate::Fails);
+            let failed = holding
+                .waiting()
+                .next()
+                .map(|held| held.fate = CallFate::Fails);
             holding.fails_next_sync = failed.is_none();
         });
     }
@@ -109,7 +115,7 @@ impl Supervisor {
 
     fn change_holding(&self, change: impl FnOnce(&mut Holding)) {
         change(&mut self.shared.orders().holding);
-        self.shared.ring();
+        self.shared.wake();
     }
 }
 
@@ -133,10 +139,9 @@ impl SupervisorThread {
             drop(orders);
             return self.save(node, listener, call);
         };
-        let (node, listener) = (node.clone(), Arc::clone(listener));
         holding.calls.push(HeldCall {
-            node,
-            listener,
+            node: node.clone(),
+            listener: Arc::clone(listener),
             call,
             fate,
         });

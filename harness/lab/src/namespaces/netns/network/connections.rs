@@ -18,43 +18,56 @@ const LISTENING: u32 = 1 << 10;
 /// A socket, as the kernel names it: its family, and then ports, addresses, device, and a number
 /// of its own.
 #[derive(Clone, PartialEq, Eq)]
-pub(crate) struct SocketId(u8, [u8; SocketId::BYTES]);
+pub(crate) struct SocketId {
+    family: u8,
+    bytes: [u8; SocketId::BYTES],
+}
 
 impl SocketId {
     const BYTES: usize = 48;
 
-    /// Of an answer, behind family, state, timer and retransmissions.
+    /// Reads the id in a `struct inet_diag_msg`, after family, state, timer and retransmissions.
     fn of(answer: &[u8]) -> Option<Self> {
         let bytes = answer.get(4..4 + SocketId::BYTES)?;
-        Some(SocketId(answer[0], bytes.try_into().ok()?))
+        Some(SocketId {
+            family: answer[0],
+            bytes: bytes.try_into().ok()?,
+        })
     }
 
     fn local(&self) -> SocketAddr {
-        SocketAddr::new(self.address(4), u16::from_be_bytes([self.1[0], self.1[1]]))
+        SocketAddr::new(
+            self.address(4),
+            u16::from_be_bytes([self.bytes[0], self.bytes[1]]),
+        )
     }
 
     fn remote(&self) -> IpAddr {
         self.address(20)
     }
 
-    /// Java, and Go's servers, use sockets of IPv6 for IPv4 too.
+    /// The IP address at this offset. An IPv4 address in an IPv6 socket, as Java and Go have them,
+    /// is returned as IPv4.
     fn address(&self, at: usize) -> IpAddr {
-        match self.0 {
-            AF_INET => IpAddr::from(std::array::from_fn::<u8, 4, _>(|it| self.1[at + it])),
-            _ => {
-                IpAddr::from(std::array::from_fn::<u8, 16, _>(|it| self.1[at + it])).to_canonical()
-            }
+        match self.family {
+            AF_INET => IpAddr::from(std::array::from_fn::<u8, 4, _>(|index| {
+                self.bytes[at + index]
+            })),
+            _ => IpAddr::from(std::array::from_fn::<u8, 16, _>(|index| {
+                self.bytes[at + index]
+            }))
+            .to_canonical(),
         }
     }
 }
 
-/// Resets every connection to `remote` that the namespace of this socket has an end of; how many
-/// there were. An error if one of them is still there afterwards.
+/// Resets every connection to `remote` in the namespace of `sockets`, and returns their number.
+/// Fails if one survives.
 pub(crate) fn reset(sockets: &Netlink, remote: Ipv4Addr) -> io::Result<usize> {
     let open = list(sockets, remote)?;
     for id in &open {
         match sockets.command(request(NetlinkMessage::order(SOCK_DESTROY), CONNECTED, id)) {
-            // It has ended meanwhile by itself.
+            // The connection has ended meanwhile by itself.
             Err(error) if error.kind() == io::ErrorKind::NotFound => {}
             Err(error) if error.kind() == io::ErrorKind::Unsupported => {
                 return Err(io::Error::other(
@@ -87,17 +100,20 @@ pub(crate) fn listeners(sockets: &Netlink) -> io::Result<Vec<SocketAddr>> {
 fn in_states(sockets: &Netlink, states: u32) -> io::Result<Vec<SocketId>> {
     let mut found = Vec::new();
     for family in [AF_INET, AF_INET6] {
-        let any = SocketId(family, [0; SocketId::BYTES]);
+        let any = SocketId {
+            family,
+            bytes: [0; SocketId::BYTES],
+        };
         let question = request(NetlinkMessage::question(SOCK_DIAG_BY_FAMILY), states, &any);
         sockets.dump(question, |answer| found.extend(SocketId::of(answer)))?;
     }
     Ok(found)
 }
 
-/// Family, protocol, no extras, the states that are meant, and the socket.
+/// Appends a `struct inet_diag_req_v2`: family, protocol, no extensions, states, and the socket.
 fn request(mut message: NetlinkMessage, states: u32, id: &SocketId) -> NetlinkMessage {
-    message.bytes(&[id.0, IPPROTO_TCP, 0, 0]);
+    message.bytes(&[id.family, IPPROTO_TCP, 0, 0]);
     message.bytes(&states.to_ne_bytes());
-    message.bytes(&id.1);
+    message.bytes(&id.bytes);
     message
 }

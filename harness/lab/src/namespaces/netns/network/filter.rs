@@ -42,7 +42,7 @@ impl Filter {
         Ok(filter)
     }
 
-    /// Cuts exactly these links, and no others, from one moment on.
+    /// Cuts these links in one transaction. Links that are cut already stay so.
     pub(crate) async fn cut(&self, more: &BTreeSet<Link>) -> io::Result<()> {
         self.change("add", more).await
     }

@@ -19,7 +19,7 @@ const REQUEST: u16 = 0x1;
 const ACKNOWLEDGE: u16 = 0x4;
 const EXCLUSIVE: u16 = 0x200;
 const CREATE: u16 = 0x400;
-/// Asks for all there are.
+/// The flag `NLM_F_DUMP`, which asks for all objects of a kind.
 const DUMP: u16 = 0x300;
 const ERROR: u16 = 2;
 const DONE: u16 = 3;
@@ -54,22 +54,47 @@ const ANSWER_BYTES: usize = 64 * 1024;
 #[derive(Debug)]
 pub(crate) struct Netlink(OwnedFd);
 
-/// One question or command, grown from front to back.
+/// A netlink request that is being built.
 pub(crate) struct NetlinkMessage(Vec<u8>);
 
+/// A network device that is to be created.
+pub(crate) struct Device {
+    pub(crate) name: String,
+    /// The interface index. With 0, the kernel chooses one.
+    pub(crate) index: u32,
+}
+
+impl Device {
+    pub(crate) fn new(name: impl Into<String>, index: u32) -> Self {
+        Device {
+            name: name.into(),
+            index,
+        }
+    }
+}
+
+/// The first message in a buffer from the kernel.
+struct ParsedMessage<'a> {
+    kind: u16,
+    body: &'a [u8],
+    /// The bytes after this message.
+    behind: &'a [u8],
+}
+
 impl Netlink {
-    /// For links and addresses of this thread's namespace.
+    /// Opens a socket for the links, addresses and routes of this thread's namespace.
     pub(crate) fn route() -> io::Result<Self> {
         Netlink::open(None)
     }
 
-    /// For sockets of this thread's namespace.
+    /// Opens a socket that lists and destroys the sockets of this thread's namespace.
     pub(crate) fn sockets() -> io::Result<Self> {
         Netlink::open(Some(netlink::SOCK_DIAG))
     }
 
     fn open(protocol: Option<rustix::net::Protocol>) -> io::Result<Self> {
-        let (family, kind) = (AddressFamily::NETLINK, SocketType::RAW);
+        let family = AddressFamily::NETLINK;
+        let kind = SocketType::RAW;
         Ok(Netlink(socket_with(
             family,
             kind,
@@ -86,17 +111,19 @@ impl Netlink {
         self.command(message)
     }
 
-    /// Makes a cable between a port of the bridge (or of none), which is up, and a device in
-    /// another namespace, which is not: it can be only when both ends are there.
+    /// Makes a veth pair. `device` is brought up here, as a port of `bridge` if there is one.
+    /// `peer_device` lies in `peer_space` and stays down, since it can come up only once both
+    /// exist.
     pub(crate) fn add_cable(
         &self,
-        (name, index): (&str, u32),
+        device: &Device,
         bridge: Option<u32>,
-        (peer_name, peer_index): (&str, u32),
+        peer_device: &Device,
         peer_space: BorrowedFd<'_>,
     ) -> io::Result<()> {
-        let mut message = NetlinkMessage::link(RTM_NEWLINK, CREATE | EXCLUSIVE, index, IFF_UP);
-        message.text(IFLA_IFNAME, name);
+        let mut message =
+            NetlinkMessage::link(RTM_NEWLINK, CREATE | EXCLUSIVE, device.index, IFF_UP);
+        message.text(IFLA_IFNAME, &device.name);
         if let Some(bridge) = bridge {
             message.number(IFLA_MASTER, bridge);
         }
@@ -104,8 +131,8 @@ impl Netlink {
             info.text(INFO_KIND, "veth");
             info.nest(INFO_DATA, |data| {
                 data.nest(VETH_INFO_PEER, |peer| {
-                    peer.link_body(peer_index, 0);
-                    peer.text(IFLA_IFNAME, peer_name);
+                    peer.link_body(peer_device.index, 0);
+                    peer.text(IFLA_IFNAME, &peer_device.name);
                     peer.number(IFLA_NET_NS_FD, peer_space.as_raw_fd().cast_unsigned());
                 });
             });
@@ -123,7 +150,7 @@ impl Netlink {
         self.command(NetlinkMessage::link(RTM_DELLINK, 0, index, 0))
     }
 
-    /// Gives a link an address in a network of 256.
+    /// Gives a link an address in a /24 network.
     pub(crate) fn add_address(&self, index: u32, address: Ipv4Addr) -> io::Result<()> {
         let mut message = NetlinkMessage::new(RTM_NEWADDR, ACKNOWLEDGE | CREATE | EXCLUSIVE);
         message.bytes(&[AF_INET, 24, 0, 0]);
@@ -146,7 +173,8 @@ impl Netlink {
         &self,
         index: u32,
         source: Ipv4Addr,
-        (address, hardware): (Ipv4Addr, [u8; 6]),
+        address: Ipv4Addr,
+        hardware: [u8; 6],
     ) -> io::Result<()> {
         let mut neighbour = NetlinkMessage::new(RTM_NEWNEIGH, ACKNOWLEDGE | CREATE | EXCLUSIVE);
         neighbour.bytes(&[AF_INET, 0, 0, 0]);
@@ -171,30 +199,30 @@ impl Netlink {
         self.exchange(message, |_, _| {})
     }
 
-    /// Asks for all there are; `each` gets the body of every answer.
+    /// Sends a dump request, and calls `on_answer` with the body of every answer.
     pub(crate) fn dump(
         &self,
         message: NetlinkMessage,
-        mut each: impl FnMut(&[u8]),
+        mut on_answer: impl FnMut(&[u8]),
     ) -> io::Result<()> {
-        self.exchange(message, |_, body| each(body))
+        self.exchange(message, |_, body| on_answer(body))
     }
 
     fn exchange(
         &self,
         message: NetlinkMessage,
-        mut each: impl FnMut(u16, &[u8]),
+        mut on_answer: impl FnMut(u16, &[u8]),
     ) -> io::Result<()> {
         send(&self.0, &message.finished(), SendFlags::empty())?;
         let mut buffer = vec![0; ANSWER_BYTES];
         loop {
             let (read, _) = recv(&self.0, &mut *buffer, RecvFlags::empty())?;
             let mut rest = &buffer[..read];
-            while let Some((kind, body, behind)) = first(rest) {
+            while let Some(ParsedMessage { kind, body, behind }) = parse_first(rest) {
                 match kind {
                     ERROR => return outcome(body),
                     DONE => return Ok(()),
-                    _ => each(kind, body),
+                    _ => on_answer(kind, body),
                 }
                 rest = behind;
             }
@@ -209,7 +237,7 @@ impl NetlinkMessage {
         message
     }
 
-    /// A question for all there are of a kind.
+    /// A request for all objects of a kind.
     pub(crate) fn question(kind: u16) -> Self {
         NetlinkMessage::new(kind, DUMP)
     }
@@ -226,7 +254,7 @@ impl NetlinkMessage {
         message
     }
 
-    /// Family, type, index, flags, and which flags are meant.
+    /// Appends a `struct ifinfomsg`: family, type, index, flags, and the mask of flags to change.
     fn link_body(&mut self, index: u32, up: u32) {
         self.bytes(&[0; 4]);
         self.bytes(&index.to_ne_bytes());
@@ -253,7 +281,7 @@ impl NetlinkMessage {
         self.nest(kind, |inside| inside.bytes(bytes));
     }
 
-    /// An attribute of whatever is written meanwhile: its length, its kind, its content, padded.
+    /// Appends an attribute whose value `content` writes, with its length, kind and padding.
     fn nest(&mut self, kind: u16, content: impl FnOnce(&mut Self)) {
         let start = self.0.len();
         self.bytes(&[0; 2]);
@@ -272,14 +300,14 @@ impl NetlinkMessage {
 }
 
 /// The first message of what the kernel sent: its kind, its body, and what is behind it.
-fn first(bytes: &[u8]) -> Option<(u16, &[u8], &[u8])> {
+fn parse_first(bytes: &[u8]) -> Option<ParsedMessage<'_>> {
     let header = bytes.get(..HEADER_BYTES)?;
     let length = u32::from_ne_bytes(header[..4].try_into().ok()?);
     let kind = u16::from_ne_bytes(header[4..6].try_into().ok()?);
     let length = usize::try_from(length).ok()?;
     let body = bytes.get(HEADER_BYTES..length)?;
     let behind = bytes.get(length.next_multiple_of(4)..).unwrap_or_default();
-    Some((kind, body, behind))
+    Some(ParsedMessage { kind, body, behind })
 }
 
 /// Decodes the kernel's reply to a command: 0, or a negative error number.
@@ -320,11 +348,11 @@ mod tests {
 
     #[test]
     fn messages_that_come_together_are_told_apart() {
-        let one = NetlinkMessage::order(7).finished();
-        let both = [one.clone(), NetlinkMessage::order(8).finished()].concat();
-        let (kind, body, behind) = first(&both).unwrap();
-        assert_eq!((kind, body.len(), behind.len()), (7, 0, one.len()));
-        assert_eq!(first(behind).unwrap().0, 8);
-        assert!(first(&both[..10]).is_none());
+        let single = NetlinkMessage::order(7).finished();
+        let both = [single.clone(), NetlinkMessage::order(8).finished()].concat();
+        let ParsedMessage { kind, body, behind } = parse_first(&both).unwrap();
+        assert_eq!((kind, body.len(), behind.len()), (7, 0, single.len()));
+        assert_eq!(parse_first(behind).unwrap().kind, 8);
+        assert!(parse_first(&both[..10]).is_none());
     }
 }

@@ -16,46 +16,47 @@ use tokio::time::{Instant, timeout_at};
 /// How long to wait for a packet before another is sent: it may have been lost on a busy machine.
 const PATIENCE: Duration = Duration::from_millis(20);
 
-/// A socket in each node's namespace, which says and hears numbers.
+/// A socket in each node's namespace, which sends and receives numbered probes.
 #[derive(Debug)]
 pub(crate) struct Prober {
     sockets: BTreeMap<NodeName, (Arc<UdpSocket>, SocketAddr)>,
     next: AtomicU64,
     heard: watch::Sender<BTreeSet<u64>>,
-    _ears: JoinSet<()>,
+    _receivers: JoinSet<()>,
 }
 
 impl Prober {
-    /// Hears on the sockets, which are reached at these addresses. Must be called within a runtime.
+    /// Starts receiving on the sockets, each given with its address. Must be called within a
+    /// runtime.
     pub(crate) fn new(sockets: BTreeMap<NodeName, (UdpSocket, SocketAddr)>) -> Self {
         let heard = watch::Sender::new(BTreeSet::new());
-        let mut ears = JoinSet::new();
+        let mut receivers = JoinSet::new();
         let mut shared = BTreeMap::new();
         for (node, (socket, address)) in sockets {
             let socket = Arc::new(socket);
-            ears.spawn(hear(Arc::clone(&socket), heard.clone()));
+            receivers.spawn(receive_probes(Arc::clone(&socket), heard.clone()));
             shared.insert(node, (socket, address));
         }
         Prober {
             sockets: shared,
             next: AtomicU64::new(1),
             heard,
-            _ears: ears,
+            _receivers: receivers,
         }
     }
 
-    /// Sends one packet along a link; its number.
+    /// Sends one packet along a link, and returns its number.
     pub(crate) async fn send(&self, link: &Link) -> io::Result<u64> {
         let number = self.next.fetch_add(1, Ordering::Relaxed);
         let unknown = || io::Error::other(format!("there is no link {link} in this cluster"));
-        let (mouth, _) = self.sockets.get(&link.from).ok_or_else(unknown)?;
-        let (_, ear) = self.sockets.get(&link.to).ok_or_else(unknown)?;
-        mouth.send_to(&number.to_be_bytes(), ear).await?;
+        let (socket, _) = self.sockets.get(&link.from).ok_or_else(unknown)?;
+        let (_, destination) = self.sockets.get(&link.to).ok_or_else(unknown)?;
+        socket.send_to(&number.to_be_bytes(), destination).await?;
         Ok(number)
     }
 
     /// Whether the packet of that number has arrived.
-    pub(crate) fn has_heard(&self, number: u64) -> bool {
+    pub(crate) fn has_arrived(&self, number: u64) -> bool {
         self.heard.borrow().contains(&number)
     }
 
@@ -76,7 +77,7 @@ impl Prober {
     }
 }
 
-async fn hear(socket: Arc<UdpSocket>, heard: watch::Sender<BTreeSet<u64>>) {
+async fn receive_probes(socket: Arc<UdpSocket>, heard: watch::Sender<BTreeSet<u64>>) {
     let mut bytes = [0; 8];
     loop {
         // Anything else that arrives here is not from us; an error is of a packet that we sent.

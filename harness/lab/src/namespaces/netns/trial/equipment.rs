@@ -15,8 +15,8 @@ use crate::namespaces::disks::{SmallDisk, Supervisor, VolatileDisk};
 use crate::namespaces::packets::Treatment;
 use crate::os::process::EXEC_SUBCOMMAND;
 
-/// Long for a packet between two namespaces.
-const A_MOMENT: Duration = Duration::from_secs(2);
+/// The timeout of each wait in a trial.
+const TIMEOUT: Duration = Duration::from_secs(2);
 
 pub(super) async fn treated_packets(names: &[NodeName; 2]) -> Support {
     let tried = async {
@@ -30,10 +30,11 @@ pub(super) async fn treated_packets(names: &[NodeName; 2]) -> Support {
                 ..Treatment::default()
             },
         )?;
-        let passes = network.passes(&there, A_MOMENT).await?;
-        match passes && network.treated(&there)?.delayed > 0 {
-            true => Ok(()),
-            false => Err(io::Error::other("no packet passes the switch")),
+        let passes = network.passes(&there, TIMEOUT).await?;
+        if passes && network.treated(&there)?.delayed > 0 {
+            Ok(())
+        } else {
+            Err(io::Error::other("no packet passes the switch"))
         }
     };
     use FaultKind::{CorruptLinks, LossyLinks, SlowLinks, Throttle};
@@ -64,7 +65,7 @@ pub(super) async fn clocks() -> Support {
     )
 }
 
-/// A process that has looked for what tells the time, and waits.
+/// Starts an idle process that has finished loading, and so has looked up the vDSO's clocks.
 fn sleeper() -> io::Result<Child> {
     #[expect(
         clippy::disallowed_methods,
@@ -73,7 +74,7 @@ fn sleeper() -> io::Result<Child> {
     let mut command = std::process::Command::new("cat");
     command.stdin(Stdio::piped()).stdout(Stdio::piped());
     let mut child = command.spawn()?;
-    // It answers, so it has begun.
+    // Once `cat` echoes a byte, it has finished loading.
     let mut answer = [0];
     if let (Some(stdin), Some(stdout)) = (&mut child.stdin, &mut child.stdout) {
         io::Write::write_all(stdin, b"?")?;
@@ -96,7 +97,7 @@ pub(super) fn saves() -> Support {
     )
 }
 
-/// Runs a program that syncs, and sees that the supervisor hears of it.
+/// Runs a program that syncs, and verifies that the supervisor intercepts the sync.
 fn supervise(supervisor: &Supervisor, program: &[&str], folder: &Path) -> io::Result<()> {
     let node = NodeName::numbered(1);
     let mut command = enter::call(EXEC_SUBCOMMAND)?;
@@ -143,7 +144,7 @@ async fn lose_power(folder: &Path) -> io::Result<()> {
             tokio::time::sleep(Duration::from_millis(1)).await;
         }
     };
-    let gone = tokio::time::timeout(A_MOMENT, gone).await;
+    let gone = tokio::time::timeout(TIMEOUT, gone).await;
     gone.map_err(|_| io::Error::other("the kernel does not report the end of a process"))?;
     if let Some(disk) = supervisor.disk() {
         disk.put_back(&disk.lose(0, &mut Chance::new(0, "trial"))?)?;

@@ -11,11 +11,11 @@ use super::{Scene, links};
 use crate::namespaces::clocks;
 use crate::testing::{DEADLINE, is_inside};
 
-const HERE: &str = "namespaces::netns::tests::breakage::";
+const HERE: &str = "namespaces::netns::tests::faults::";
 
 impl Scene {
-    /// Injects, has it checked, heals. What was seen of the injection and of the heal.
-    async fn breaks(&self, action: &Action, check: impl AsyncFn()) -> (String, String) {
+    /// Injects the fault, runs `check`, and heals. Returns the notes of the injection and the heal.
+    async fn under_fault(&self, action: &Action, check: impl AsyncFn()) -> (String, String) {
         let seen = self.faults.inject(1, action).await.unwrap();
         check().await;
         let healed = self.faults.heal(1).await.unwrap();
@@ -38,7 +38,8 @@ async fn slow_links_are_slow_in_their_direction_also_while_another_is_cut() {
         return;
     }
     let scene = Scene::with(&[FaultKind::SlowLinks]).await;
-    let (delay, jitter) = (Duration::from_millis(80), Duration::from_millis(20));
+    let delay = Duration::from_millis(80);
+    let jitter = Duration::from_millis(20);
     let links_slow = links("n1>n2 n1>n3");
     let slow = Action::Slow {
         links: links_slow,
@@ -46,7 +47,7 @@ async fn slow_links_are_slow_in_their_direction_also_while_another_is_cut() {
         jitter,
     };
     let (seen, healed) = scene
-        .breaks(&slow, async || {
+        .under_fault(&slow, async || {
             assert!(scene.takes("n1>n2").await >= delay - jitter);
             let cut = Action::Cut {
                 links: links("n2>n1 n1>n3"),
@@ -89,7 +90,7 @@ async fn links_that_lose_double_and_damage_are_seen_to_do_it() {
         links: all.clone(),
         flaws,
     };
-    let (seen, _) = scene.breaks(&lossy, async || {}).await;
+    let (seen, _) = scene.under_fault(&lossy, async || {}).await;
     for word in ["lost", "doubled", "overtaken"] {
         assert!(seen.contains(word), "{seen}");
     }
@@ -97,13 +98,13 @@ async fn links_that_lose_double_and_damage_are_seen_to_do_it() {
         links: all.clone(),
         percent: 20,
     };
-    let (seen, _) = scene.breaks(&corrupt, async || {}).await;
+    let (seen, _) = scene.under_fault(&corrupt, async || {}).await;
     assert!(seen.ends_with("damaged"), "{seen}");
     let throttle = Action::Throttle {
         links: all.clone(),
         bytes_per_second: 20_000,
     };
-    scene.breaks(&throttle, async || {}).await;
+    scene.under_fault(&throttle, async || {}).await;
     let nothing = Action::Lossy {
         links: all,
         flaws: Flaws::default(),
@@ -136,7 +137,7 @@ async fn a_clock_stays_wrong_when_its_node_is_restarted_until_it_is_set_right() 
         drift_ppm: 100,
     };
     let (seen, _) = scene
-        .breaks(&skew, async || {
+        .under_fault(&skew, async || {
             assert!(!is_right("n1") && is_right("n2"));
             let kill = Action::Kill {
                 nodes: nodes.clone(),
@@ -164,11 +165,11 @@ async fn a_disk_is_full_or_unwritable_and_its_node_goes_on_afterwards() {
         nodes: nodes.clone(),
     };
     let full = async || assert_eq!(write(), Err(ErrorKind::StorageFull));
-    scene.breaks(&fill, full).await;
+    scene.under_fault(&fill, full).await;
     assert_eq!(write(), Ok(()));
     let lock = Action::LockDisk { nodes };
     let locked = async || assert_eq!(write(), Err(ErrorKind::ReadOnlyFilesystem));
-    scene.breaks(&lock, locked).await;
+    scene.under_fault(&lock, locked).await;
     assert_eq!(write(), Ok(()));
     assert!(scene.site.status(&"n1".into()).await.is_some());
 }
@@ -182,7 +183,7 @@ async fn a_starving_node_is_seen_to_stand_still_and_then_answers() {
     let scene = Scene::with(&[]).await;
     let nodes = std::collections::BTreeSet::from(["n1".into()]);
     let starve = Action::Starve { nodes, percent: 10 };
-    let (seen, _) = scene.breaks(&starve, async || {}).await;
+    let (seen, _) = scene.under_fault(&starve, async || {}).await;
     assert!(seen.starts_with("n1 stood still for "), "{seen}");
     assert!(scene.site.status(&"n1".into()).await.is_some());
 }
