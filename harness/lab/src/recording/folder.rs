@@ -51,7 +51,7 @@ impl Folder {
         self.node(node).join("data")
     }
 
-    /// Drops what the nodes kept; their output stays.
+    /// Deletes the nodes' data folders. Their output stays.
     pub(crate) fn remove_data(&self, nodes: &[NodeName]) {
         for node in nodes {
             if let Err(error) = fs::remove_dir_all(self.data(node)) {

@@ -16,7 +16,7 @@ use super::folder::Folder;
 use crate::lab::error::LabError;
 use crate::os::clock::Clock;
 
-/// A `kill -9` of the harness loses at most what came in this time, and what it takes to write it.
+/// How often the history is flushed, which bounds what a `kill -9` of the harness loses.
 const FLUSH_INTERVAL: Duration = Duration::from_millis(50);
 
 /// A recorder, and the thread that flushes it however busy the runtime is.
@@ -77,7 +77,7 @@ impl Recording {
     fn join(&mut self) {
         self.running = None;
         if let Some(flusher) = self.flusher.take() {
-            // It only flushes; a panic in it is one of the recorder, which the next flush meets.
+            // The thread can only panic in the recorder, and the next flush meets that failure too.
             let _ = flusher.join();
         }
     }

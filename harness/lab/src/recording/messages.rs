@@ -28,7 +28,7 @@ impl Messages {
     }
 
     /// Notes that bytes have crossed a link. Both times count from the making of the file.
-    pub(crate) fn note(&mut self, [from, to]: [&str; 2], sent: Duration, arrived: Duration) {
+    pub(crate) fn note(&mut self, from: &str, to: &str, sent: Duration, arrived: Duration) {
         let what = Happening::Message {
             from: from.to_owned(),
             to: to.to_owned(),
@@ -37,7 +37,7 @@ impl Messages {
             arrived: true,
         };
         let time = (self.since + arrived).into();
-        // A full disk is met by the history, which matters more.
+        // The error is ignored, because writing the history reports a full disk.
         let _ = self
             .out
             .write_all(&Moment::to_lines(&[Moment { time, what }]));

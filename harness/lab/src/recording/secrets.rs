@@ -8,7 +8,8 @@ use std::path::Path;
 use testimony_engine::scenario::secrets::Secrets;
 
 const PIECE: usize = 1 << 18;
-/// The lab names `nodes/NAME/data`, and programs name what is below.
+/// The depth down to which the lab chooses the names: `nodes/NAME/data`. Only deeper names can
+/// contain a secret.
 const OWN_LEVELS: usize = 3;
 
 /// Redacts the files of a run that is over. It follows no link.
@@ -16,9 +17,10 @@ const OWN_LEVELS: usize = 3;
 /// # Errors
 /// The first file that could not be read or replaced; the others are redacted all the same.
 pub fn remove_secrets(folder: &Path, secrets: &Secrets) -> io::Result<()> {
-    match secrets.is_empty() {
-        true => Ok(()),
-        false => redact_folder(folder, 1, secrets),
+    if secrets.is_empty() {
+        Ok(())
+    } else {
+        redact_folder(folder, 1, secrets)
     }
 }
 
@@ -45,9 +47,10 @@ fn redact_folder(folder: &Path, level: usize, secrets: &Secrets) -> io::Result<(
             kind => kind.map(drop).map_err(named),
         };
         let name = entry.file_name().to_string_lossy().into_owned();
-        let renamed = match level > OWN_LEVELS && secrets.occur_in(&name) {
-            true => fs::rename(&path, folder.join(&*secrets.redact(&name))).map_err(named),
-            false => Ok(()),
+        let renamed = if level > OWN_LEVELS && secrets.occur_in(&name) {
+            fs::rename(&path, folder.join(&*secrets.redact(&name))).map_err(named)
+        } else {
+            Ok(())
         };
         first_error = first_error.and(done).and(renamed);
     }
@@ -56,7 +59,9 @@ fn redact_folder(folder: &Path, level: usize, secrets: &Secrets) -> io::Result<(
 
 fn is_structured(path: &Path) -> bool {
     let extension = path.extension().unwrap_or_default();
-    ["json", "jsonl", "toml"].iter().any(|it| extension == *it)
+    ["json", "jsonl", "toml"]
+        .iter()
+        .any(|known| extension == *known)
 }
 
 /// Writes a new file, because the old one may be a hard link to a file of the user's.
@@ -69,14 +74,16 @@ fn redact_file(path: &Path, secrets: &Secrets) -> io::Result<()> {
     let replaced = copy(path, &mut out, secrets)
         .and_then(|_| out.set_permissions(path.metadata()?.permissions()))
         .and_then(|()| fs::rename(&fresh, path));
-    // On a full disk the file goes, not the promise.
+    // If no redacted copy can be written, delete the file, so that no secret remains.
     replaced.or_else(|_| fs::remove_file(fresh).and(fs::remove_file(path)))
 }
 
 /// Copies a file without its secrets, and returns whether it had any.
 fn copy(path: &Path, out: &mut impl Write, secrets: &Secrets) -> io::Result<bool> {
-    let (mut file, mut differs) = (File::open(path)?, false);
-    let (mut waiting, mut redacted) = (Vec::new(), Vec::new());
+    let mut file = File::open(path)?;
+    let mut differs = false;
+    let mut waiting = Vec::new();
+    let mut redacted = Vec::new();
     loop {
         let is_last = (&mut file).take(PIECE as u64).read_to_end(&mut waiting)? == 0;
         let taken = secrets.redact_stream(&waiting, is_last, &mut redacted);
@@ -97,7 +104,8 @@ mod tests {
     #[test]
     fn a_secret_leaves_the_data_and_files_outside_the_run_stay_as_they_are() {
         let top = tempfile::tempdir().unwrap();
-        let (run, outside) = (top.path().join("run"), top.path().join("mine"));
+        let run = top.path().join("run");
+        let outside = top.path().join("mine");
         let data = run.join("nodes/n1/data");
         fs::create_dir_all(&data).unwrap();
         fs::write(&outside, "4711").unwrap();
