@@ -23,9 +23,9 @@ use error::LabError;
 use events::EventSink;
 use injection::Prepared;
 
-/// The nodes, whatever they are, and what can be done to them.
+/// A cluster that a run can start, query, inject faults into and stop.
 pub(crate) trait Lab: Send + Sync {
-    /// Starts every node, where nodes are started.
+    /// Starts every node. A lab whose cluster already runs does nothing.
     fn start(&self) -> BoxFuture<'_, Result<(), LabError>>;
 
     /// Makes what clients need before their first call, once the nodes serve.
@@ -49,10 +49,10 @@ pub(crate) trait Lab: Send + Sync {
         false
     }
 
-    /// The places for clients: beside each node, if they are not all in one.
+    /// A thread in each node's network, if the plan puts clients beside nodes. Otherwise empty.
     ///
     /// # Errors
-    /// If the kernel does not give them.
+    /// If the threads cannot be started.
     fn client_threads(&self, _plan: &Plan) -> Result<BTreeMap<NodeName, ClientThread>, LabError> {
         Ok(BTreeMap::new())
     }
@@ -79,7 +79,7 @@ pub(crate) trait Lab: Send + Sync {
     /// From now on holds and reports the calls that triggers on `before` wait for.
     fn hold_calls(&self, _sink: &EventSink) {}
 
-    /// Lets a held call of the node at this place go on.
+    /// Releases a held system call of the node with this index.
     fn release_call(&self, _node: usize, _id: u64) {}
 
     /// Lets all held calls go on, and holds no more.
@@ -90,7 +90,7 @@ pub(crate) trait Lab: Send + Sync {
         None
     }
 
-    /// Whether it will investigate the death of this node. Further faults would blur the cause.
+    /// Whether the lab will investigate this node's death. Further faults would hide its cause.
     fn investigates(&self, _node: &NodeName) -> bool {
         false
     }
@@ -100,23 +100,23 @@ pub(crate) trait Lab: Send + Sync {
         Box::pin(async {})
     }
 
-    /// Ends what was started. Returns what did not go as it should.
+    /// Stops the nodes. Returns a warning for each thing that went wrong.
     fn stop(&self) -> BoxFuture<'_, Vec<String>>;
 
-    /// Puts away what was made ready for the nodes, when they have ended.
+    /// Releases the nodes' disks and other equipment, once the nodes have ended.
     fn put_away(&self, _keep_data: bool) {}
 
-    /// Ends what was started at once, without the runtime.
+    /// Kills all that the lab has started, at once and without the async runtime.
     fn destroy(&self);
 }
 
-/// Where a place tells what happens by itself.
+/// The run's clock, and the channels on which a lab reports unexpected events to the run loop.
 #[derive(Clone, Debug)]
-pub(crate) struct Notes {
+pub(crate) struct RunChannels {
     /// The clock of the recording.
     pub(crate) clock: Clock,
-    /// A node ended although the lab did not ask it to.
+    /// Takes each node that ended although the lab did not ask it to.
     pub(crate) deaths: mpsc::UnboundedSender<Death>,
-    /// Something happened after which the run cannot go on.
-    pub(crate) breaks: mpsc::UnboundedSender<LabError>,
+    /// Takes the errors after which the run cannot go on.
+    pub(crate) fatal_errors: mpsc::UnboundedSender<LabError>,
 }

@@ -12,39 +12,45 @@ use tokio::sync::mpsc;
 
 use crate::os::process::{Child, Exit};
 
-/// How much of a dead node's standard error is told.
+/// How many bytes from the end of a dead node's standard error are reported.
 const TAIL_BYTES: u64 = 2_000;
 const LINES_MAX: usize = 6;
 
 /// A node ended although the lab did not ask it to.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("{node} ended by itself with {exit}; {}", last_words(stderr))]
+#[error("{node} ended by itself with {exit}; {}", quote_stderr(stderr))]
 pub struct Death {
     /// The node.
     pub node: NodeName,
-    /// How it ended.
+    /// How the node ended.
     pub exit: Exit,
-    /// The last lines that it wrote to its standard error.
+    /// The last lines that the node wrote to its standard error.
     pub stderr: String,
 }
 
 impl Death {
-    /// Which nodes ended, and why by their own account: one sentence for all that ended alike.
+    /// Describes which nodes ended, and the cause that their output gives. Nodes that ended in the
+    /// same way share a sentence.
     pub fn in_sentences(deaths: &[Death]) -> Vec<String> {
-        in_sentences(deaths.iter().map(|it| (&it.node, it.exit, &*it.stderr)))
+        in_sentences(
+            deaths
+                .iter()
+                .map(|death| (&death.node, death.exit, &*death.stderr)),
+        )
     }
 }
 
-/// The end of what a node wrote, in one line.
-pub(crate) fn last_words(stderr: &str) -> String {
+/// Quotes the end of a node's standard error for a message.
+pub(crate) fn quote_stderr(stderr: &str) -> String {
     end_of("stderr", stderr).unwrap_or_else(|| "its stderr is empty".to_owned())
 }
 
-/// The same of the output in a folder. Servers such as Redis write their errors to stdout.
-pub(crate) fn last_words_in(folder: &Path) -> String {
+/// Quotes the end of the `stderr` file in a folder, or else of `stdout`, where servers such as
+/// Redis write their errors.
+pub(crate) fn quote_output_in(folder: &Path) -> String {
     let said = |stream| end_of(stream, &tail(&folder.join(stream)).ok()?);
     let said = said("stderr").or_else(|| said("stdout"));
-    said.unwrap_or_else(|| last_words(""))
+    said.unwrap_or_else(|| quote_stderr(""))
 }
 
 fn end_of(stream: &str, output: &str) -> Option<String> {
@@ -75,14 +81,14 @@ pub(crate) async fn watch(
         tracing::info!(%node, %exit, "exited, which the fault allows");
     } else if !child.expected_to_end() {
         let stderr = tail(&stderr).unwrap_or_else(|error| format!("(cannot be read: {error})"));
-        // The run reports it in a sentence of its own.
+        // This is no warning, because the run reports the death itself.
         tracing::info!(%node, %exit, "ended by itself");
         // At the very end of a run the receiver is gone.
         let _ = deaths.send(Death { node, exit, stderr });
     }
 }
 
-/// The last lines that a file has got since it had `from` bytes, without Go's list of calls.
+/// The last lines of a file after its first `from` bytes, without Go's goroutine dump.
 pub(crate) fn last_lines(path: &Path, from: u64) -> Vec<String> {
     let text = tail_within(path, from, 32 * TAIL_BYTES).unwrap_or_default();
     let lines = text.lines().map(str::trim).filter(|line| !line.is_empty());
@@ -97,6 +103,7 @@ pub(crate) fn tail(path: &Path) -> io::Result<String> {
     tail_within(path, 0, TAIL_BYTES)
 }
 
+/// The last `bytes` of a file as trimmed text, but nothing before the offset `from`.
 pub(crate) fn tail_within(path: &Path, from: u64, bytes: u64) -> io::Result<String> {
     let mut file = File::open(path)?;
     let length = file.metadata()?.len();
@@ -115,8 +122,11 @@ mod tests {
             code: Some(1),
             signal: None,
         };
-        let (node, stderr) = (node.into(), stderr.to_owned());
-        Death { node, exit, stderr }
+        Death {
+            node: node.into(),
+            exit,
+            stderr: stderr.to_owned(),
+        }
     }
 
     #[test]

@@ -21,7 +21,7 @@ pub enum LabError {
         /// The operating system's error.
         source: io::Error,
     },
-    /// No ports, no sockets, no thread.
+    /// The lab could not get the ports, sockets or threads that it needs.
     #[error("cannot set up the nodes' network: {0}")]
     Network(#[source] io::Error),
     /// Something that the plan's faults need is not there.
@@ -48,7 +48,7 @@ pub enum LabError {
         waited.as_secs(), nodes.display()
     )]
     NotServing {
-        /// How long was waited.
+        /// How long the lab waited.
         waited: Duration,
         /// The nodes' last answers.
         seen: String,
@@ -62,7 +62,7 @@ pub enum LabError {
         waited.as_secs()
     )]
     OutOfReach {
-        /// How long was waited.
+        /// How long the lab waited.
         waited: Duration,
         /// The nodes' last answers.
         seen: String,
@@ -70,19 +70,19 @@ pub enum LabError {
     /// The setup that clients need has failed.
     #[error("the cluster serves, but the set-up for its clients failed: {0}")]
     SetUp(String),
-    /// A node does not keep to the protocol that it is spoken to in.
+    /// A node violates the protocol in which the lab talks to it.
     #[error("{node} violates the protocol{place}: {problem}: {text}")]
     Protocol {
         /// The node.
         node: NodeName,
-        /// Where it said it, for a person; may be empty.
+        /// Where in the node's output the violation is, in words. It may be empty.
         place: String,
         /// A description of the problem.
         problem: String,
         /// The node's output.
         text: String,
     },
-    /// The user ended it before the cluster served.
+    /// The user interrupted the run before the cluster served.
     #[error("interrupted before the cluster served")]
     Interrupted,
     /// The started nodes could not be made a cluster, or their client program could not start.

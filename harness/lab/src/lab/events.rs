@@ -19,22 +19,23 @@ impl EventSink {
         EventSink { nodes, signals }
     }
 
-    /// An event of a name that is no node's is dropped.
+    /// Reports an event of a node. If no node has that name, the event is dropped.
     pub(crate) fn report(&self, node: &str, event: NodeEvent) {
-        if let Some(node) = self.place(node) {
+        if let Some(node) = self.index_of(node) {
             // The loop is gone only when the run is over.
             let _ = self.signals.send(Signal::Observed { node, event });
         }
     }
 
     pub(crate) fn report_send(&self, link: &Link, sent: &[u8]) {
-        if let Some(to) = self.place(link.to.as_str()) {
-            let (bytes, form) = (sent.len(), Some(Form::of(sent)));
+        if let Some(to) = self.index_of(link.to.as_str()) {
+            let bytes = sent.len();
+            let form = Some(Form::of(sent));
             self.report(link.from.as_str(), NodeEvent::Send { to, bytes, form });
         }
     }
 
-    fn place(&self, node: &str) -> Option<usize> {
+    fn index_of(&self, node: &str) -> Option<usize> {
         self.nodes.iter().position(|name| name.as_str() == node)
     }
 }

@@ -5,7 +5,7 @@ pub(crate) use testimony_engine::journal::UNSUPPORTED;
 
 use super::verification::Seen;
 
-/// The reason why a fault of links cannot be seen.
+/// The reason why a fault of links cannot be verified.
 pub(crate) const ALL_CUT: &str = "cannot verify the fault: all its links are cut";
 
 /// One occurrence of a fault that lasts, with everything that its heal must remember.
@@ -28,7 +28,8 @@ pub(crate) trait Injection: Send {
 /// How a lab carries out an action. Nothing has been done yet.
 pub(crate) enum Prepared {
     Lasting(Box<dyn Injection>),
-    /// Only for an action that [is instant](testimony_engine::Action::is_instant).
+    /// Work that needs no heal, for an action that [is
+    /// instant](testimony_engine::Action::is_instant).
     Instant(BoxFuture<'static, Seen>),
 }
 

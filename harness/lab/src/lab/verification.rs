@@ -7,7 +7,7 @@ use futures_util::future::join_all;
 use testimony_engine::NodeName;
 pub(crate) use testimony_engine::journal::Seen;
 
-/// Does the same to every node, all at once, and goes on to the end also if one of them fails.
+/// Runs `act` on all nodes concurrently. Waits for all of them, and joins the errors.
 pub(crate) async fn all<'a, F>(
     nodes: &'a BTreeSet<NodeName>,
     act: impl Fn(&'a NodeName) -> F,
@@ -34,7 +34,7 @@ pub(crate) fn text(error: impl Display) -> String {
     format!("{error}")
 }
 
-/// The reason why a fault or a heal has failed that was not seen within the `limit`.
+/// The error for a fault or heal that was not verified within `limit`.
 pub(crate) fn too_late(what: &str, limit: std::time::Duration) -> String {
     let millis = limit.as_millis();
     format!("took longer than {millis} ms to verify the {what} (`verify_timeout`)")

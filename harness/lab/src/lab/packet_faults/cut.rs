@@ -15,7 +15,7 @@ use crate::link::LinkFault;
 use crate::namespaces::netns::LinkCounts;
 
 /// How often the network is asked what it has dropped.
-const LOOK_INTERVAL: Duration = Duration::from_millis(5);
+const POLL_INTERVAL: Duration = Duration::from_millis(5);
 
 pub(super) struct PacketCut<N> {
     network: Arc<PacketLinks<N>>,
@@ -38,25 +38,30 @@ impl<N: PacketNetwork> Injection for PacketCut<N> {
     /// Verified when the network has dropped a packet on every link, and passed none.
     fn inject(&mut self) -> BoxFuture<'_, Seen> {
         Box::pin(async {
-            let (net, links) = (&self.network.net, &self.fault.links);
+            let net = &self.network.net;
+            let links = &self.fault.links;
             self.network.faults.add(&self.fault);
             net.cut(links).await.map_err(text)?;
             let since = net.counts().await.map_err(text)?;
-            let (mut probes, mut unseen) = (BTreeMap::new(), Vec::from_iter(links));
+            let mut probes = BTreeMap::new();
+            let mut unseen = Vec::from_iter(links);
             loop {
                 let numbers = try_join_all(unseen.iter().map(|link| net.probe(link))).await;
                 probes.extend(numbers.map_err(text)?.into_iter().zip(unseen));
                 let now = net.counts().await.map_err(text)?;
-                if let Some((_, link)) = probes.iter().find(|(it, _)| net.has_heard(**it)) {
+                if let Some((_, link)) = probes.iter().find(|(probe, _)| net.has_arrived(**probe)) {
                     return Err(format!("{link} passed a packet while it was cut"));
                 }
-                check_silence(&since, &now, links)?;
+                check_nothing_passed(&since, &now, links)?;
                 // Another injection may lose a probe before it reaches the cut.
-                unseen = links.iter().filter(|it| dropped(&now, it) == 0).collect();
+                unseen = links
+                    .iter()
+                    .filter(|link| dropped(&now, link) == 0)
+                    .collect();
                 if unseen.is_empty() {
                     break;
                 }
-                sleep(LOOK_INTERVAL).await;
+                sleep(POLL_INTERVAL).await;
             }
             self.since = Some(since);
             Ok(Some(format!("{} links seen to drop packets", links.len())))
@@ -66,7 +71,8 @@ impl<N: PacketNetwork> Injection for PacketCut<N> {
     /// Verified when a packet has crossed each link. It heals and then fails if the cut leaked.
     fn heal(&mut self) -> BoxFuture<'_, Seen> {
         Box::pin(async {
-            let (PacketLinks { net, faults }, links) = (&*self.network, &self.fault.links);
+            let PacketLinks { net, faults } = &*self.network;
+            let links = &self.fault.links;
             let now = net.counts().await.map_err(text)?;
             faults.remove(&self.fault);
             // Another injection may cut some of the links too.
@@ -75,7 +81,7 @@ impl<N: PacketNetwork> Injection for PacketCut<N> {
             net.join(&open).await.map_err(text)?;
             let since = self.since.take();
             try_join_all(open.iter().map(|link| passes(net, link))).await?;
-            since.map_or(Ok(()), |since| check_silence(&since, &now, links))?;
+            since.map_or(Ok(()), |since| check_nothing_passed(&since, &now, links))?;
             let lost: u64 = links.iter().map(|link| dropped(&now, link)).sum();
             Ok(Some(format!("{lost} packets had been dropped")))
         })
@@ -83,9 +89,10 @@ impl<N: PacketNetwork> Injection for PacketCut<N> {
 }
 
 async fn passes(net: &impl PacketNetwork, link: &Link) -> Result<(), String> {
-    match net.passes(link, PASS_DEADLINE).await.map_err(at(link))? {
-        true => Ok(()),
-        false => Err(format!("{link} passes no packets after the heal")),
+    if net.passes(link, PASS_DEADLINE).await.map_err(at(link))? {
+        Ok(())
+    } else {
+        Err(format!("{link} passes no packets after the heal"))
     }
 }
 
@@ -93,8 +100,8 @@ fn dropped(counts: &LinkCounts, link: &Link) -> u64 {
     counts.dropped.get(link).copied().unwrap_or(0)
 }
 
-/// Fails if anything has passed on these links since.
-fn check_silence(
+/// Fails if a packet has passed one of these links between the two counts.
+fn check_nothing_passed(
     since: &LinkCounts,
     now: &LinkCounts,
     links: &BTreeSet<Link>,

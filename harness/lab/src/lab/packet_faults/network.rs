@@ -18,7 +18,7 @@ pub(crate) trait PacketNetwork: Send + Sync + 'static {
     /// Drops what is sent along these links.
     fn cut(&self, links: &BTreeSet<Link>) -> impl Future<Output = io::Result<()>> + Send;
 
-    /// Lets pass what is sent along these links, which are cut.
+    /// Heals these cut links, so that packets pass again.
     fn join(&self, links: &BTreeSet<Link>) -> impl Future<Output = io::Result<()>> + Send;
 
     /// How many packets were dropped and passed.
@@ -28,7 +28,7 @@ pub(crate) trait PacketNetwork: Send + Sync + 'static {
     fn probe(&self, link: &Link) -> impl Future<Output = io::Result<u64>> + Send;
 
     /// Whether the packet of that number has arrived.
-    fn has_heard(&self, probe: u64) -> bool;
+    fn has_arrived(&self, probe: u64) -> bool;
 
     /// Sends packets along a link until one arrives, and returns whether one did in time.
     fn passes(
@@ -37,7 +37,7 @@ pub(crate) trait PacketNetwork: Send + Sync + 'static {
         deadline: Duration,
     ) -> impl Future<Output = io::Result<bool>> + Send;
 
-    /// Treats what is sent along a link so, from the next probe on.
+    /// Sets the packet faults of a link. They apply from the next probe on.
     fn treat(&self, link: &Link, treatment: Treatment) -> io::Result<()>;
 
     /// Counts the treated packets of a link since the start.

@@ -15,13 +15,14 @@ use crate::link::{Effect, LinkFault};
 use crate::namespaces::packets::{Counts as Treated, Treatment, wait_max};
 
 /// How often the lab looks whether a packet has arrived.
-const LOOK_INTERVAL: Duration = Duration::from_millis(1);
-/// How many packets are sent at once to see what becomes of them, and how soon more.
+const POLL_INTERVAL: Duration = Duration::from_millis(1);
+/// How many probes are sent in one batch.
 const PROBES: usize = 20;
 /// How long the frame of a probe is: Ethernet, IP, UDP, and a number.
 const PROBE_BYTES: u64 = 14 + 20 + 8 + 8;
+/// How long to wait for a probe that may be lost, before the next batch is sent.
 const PROBE_INTERVAL: Duration = Duration::from_millis(10);
-/// How much later than it has to be a probe may be on a busy machine.
+/// The extra delay that a busy machine may add to a probe.
 const LATE_SLACK: Duration = Duration::from_millis(250);
 
 /// A fault that the lab's packet switch applies.
@@ -33,8 +34,8 @@ pub(super) struct PacketShape<N> {
 }
 
 impl<N: PacketNetwork> Injection for PacketShape<N> {
-    /// Verified when the switch has done each thing to some packet of every link, and no packet was
-    /// too fast. A link that is cut meanwhile shows nothing.
+    /// Verified when the switch has applied each part of the fault to a packet of every link, and
+    /// no probe arrived too early. A link that is cut meanwhile is skipped.
     fn inject(&mut self) -> BoxFuture<'_, Seen> {
         Box::pin(async {
             self.before = self.counts().await?;
@@ -44,8 +45,9 @@ impl<N: PacketNetwork> Injection for PacketShape<N> {
                 return Err(ALL_CUT.to_owned());
             }
             try_join_all(open.iter().map(|link| self.verify_fault(link))).await?;
-            let (open, all) = (open.len(), self.fault.links.len());
-            let done = words(&self.before, &self.counts().await?);
+            let open = open.len();
+            let all = self.fault.links.len();
+            let done = describe_counts(&self.before, &self.counts().await?);
             Ok(Some(format!("{open} of {all} links: {done}")))
         })
     }
@@ -58,7 +60,7 @@ impl<N: PacketNetwork> Injection for PacketShape<N> {
             let before = std::mem::take(&mut self.before);
             let open = self.network.faults.open(&self.fault);
             try_join_all(open.iter().map(|link| self.verify_heal(link))).await?;
-            Ok((!before.is_empty()).then(|| words(&before, &now)))
+            Ok((!before.is_empty()).then(|| describe_counts(&before, &now)))
         })
     }
 }
@@ -74,10 +76,11 @@ impl<N: PacketNetwork> PacketShape<N> {
 
     async fn verify_fault(&self, link: &Link) -> Result<(), String> {
         let PacketLinks { net, faults } = &*self.network;
-        let (wanted, before) = (treatment(self.fault.effect), self.before[link]);
-        let least = least(wanted);
+        let wanted = treatment(self.fault.effect);
+        let before = self.before[link];
+        let min_delay = min_delay(wanted);
         // Wait for probes that should be late, but soon resend those that may be lost.
-        let slack = if least.is_zero() {
+        let slack = if min_delay.is_zero() {
             PROBE_INTERVAL
         } else {
             LATE_SLACK
@@ -90,18 +93,22 @@ impl<N: PacketNetwork> PacketShape<N> {
             }
             // More probes while these wait would do nothing but fill the queue of a slow link.
             let queue = wanted.bytes_per_second.map_or(Duration::ZERO, wait_max);
-            let patience = least + wanted.jitter + slack + queue;
-            while !net.has_heard(probe) && since.elapsed() < patience {
-                sleep(LOOK_INTERVAL).await;
+            let patience = min_delay + wanted.jitter + slack + queue;
+            while !net.has_arrived(probe) && since.elapsed() < patience {
+                sleep(POLL_INTERVAL).await;
             }
-            let (took, heard) = (since.elapsed(), net.has_heard(probe));
-            if heard && took < least {
-                let (took, least) = (took.as_millis(), least.as_millis());
-                return Err(format!("{link} passed packets in {took} ms, not {least}"));
+            let took = since.elapsed();
+            let heard = net.has_arrived(probe);
+            if heard && took < min_delay {
+                let took = took.as_millis();
+                let min_delay = min_delay.as_millis();
+                return Err(format!(
+                    "{link} passed packets in {took} ms, not {min_delay}"
+                ));
             }
             let now = net.treated(link).await.map_err(at(link))?;
-            let measured = heard || least.is_zero();
-            if measured && has_met(wanted, before, now) || faults.is_cut(link) {
+            let measured = heard || min_delay.is_zero();
+            if measured && has_taken_effect(wanted, before, now) || faults.is_cut(link) {
                 return Ok(());
             }
         }
@@ -119,7 +126,7 @@ impl<N: PacketNetwork> PacketShape<N> {
         let now = net.treated(link).await.map_err(at(link))?;
         // Another fault may have begun meanwhile.
         let is_healthy = [left, treatment(faults.on(link))] == [Treatment::default(); 2];
-        if is_healthy && untouched(now) != untouched(before) {
+        if is_healthy && fault_counts(now) != fault_counts(before) {
             return Err(format!("{link} still disturbs packets after the heal"));
         }
         Ok(())
@@ -131,7 +138,8 @@ impl<N: PacketNetwork> PacketShape<N> {
     }
 
     async fn counts(&self) -> Result<BTreeMap<Link, Treated>, String> {
-        let (net, links) = (&self.network.net, &self.fault.links);
+        let net = &self.network.net;
+        let links = &self.fault.links;
         let counts = try_join_all(links.iter().map(|link| net.treated(link))).await;
         Ok(links.iter().cloned().zip(counts.map_err(text)?).collect())
     }
@@ -148,15 +156,15 @@ fn treatment(effect: Effect) -> Treatment {
 }
 
 /// How long the last of several probes takes at least.
-fn least(wanted: Treatment) -> Duration {
+fn min_delay(wanted: Treatment) -> Duration {
     let passing = wanted.bytes_per_second.map_or(Duration::ZERO, |rate| {
         Duration::from_millis(PROBES as u64 * PROBE_BYTES * 1_000 / rate.max(1))
     });
     wanted.delay + passing
 }
 
-/// Whether everything that is wanted has been done to some packet.
-fn has_met(wanted: Treatment, before: Treated, now: Treated) -> bool {
+/// Whether each part of the `wanted` fault has hit a packet between the two counts.
+fn has_taken_effect(wanted: Treatment, before: Treated, now: Treated) -> bool {
     let slows = wanted.delay + wanted.jitter > Duration::ZERO || wanted.bytes_per_second.is_some();
     let late = wanted.flaws.late > 0 && wanted.flaws.lateness > Duration::ZERO;
     let met = [
@@ -169,13 +177,13 @@ fn has_met(wanted: Treatment, before: Treated, now: Treated) -> bool {
     met.iter().any(|(wanted, _)| *wanted) && met.iter().all(|(wanted, met)| !wanted || *met)
 }
 
-/// The counts without those that grow also where nothing is done.
-fn untouched(counts: Treated) -> Treated {
+/// The counts without `came`, which also grows on a healthy link.
+fn fault_counts(counts: Treated) -> Treated {
     Treated { came: 0, ..counts }
 }
 
 /// Describes how packets were treated between two counts.
-fn words(before: &BTreeMap<Link, Treated>, now: &BTreeMap<Link, Treated>) -> String {
+fn describe_counts(before: &BTreeMap<Link, Treated>, now: &BTreeMap<Link, Treated>) -> String {
     let sum = |of: fn(&Treated) -> u64| -> u64 {
         let then = |link| before.get(link).map_or(0, of);
         now.iter()
