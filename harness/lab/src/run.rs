@@ -18,7 +18,7 @@ use testimony_engine::{Plan, RunSpec};
 
 use crate::lab::error::LabError;
 
-pub(crate) use options::BuildLab;
+pub(crate) use options::{BuildLab, BuiltLab};
 pub use options::{Ended, LabOptions};
 pub use progress::Progress;
 use run_loop::RunLoop;
@@ -32,7 +32,7 @@ pub(crate) fn perform(
 ) -> LocalBoxFuture<'_, Result<Ended, LabError>> {
     Box::pin(async move {
         let spec = RunSpec::try_from(plan).map_err(|error| LabError::Form(error.to_string()))?;
-        RunLoop::set(&spec, build, options).await?.perform().await
+        RunLoop::start(&spec, build, options).await?.perform().await
     })
 }
 

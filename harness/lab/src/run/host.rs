@@ -27,7 +27,7 @@ pub(crate) struct LabHost {
     has_addresses: bool,
     /// The nodes' network namespaces, once they exist.
     pub(crate) spaces: OnceLock<BTreeMap<NodeName, Option<PathBuf>>>,
-    breaks: mpsc::UnboundedSender<LabError>,
+    fatal_errors: mpsc::UnboundedSender<LabError>,
     held: Mutex<HostResources>,
 }
 
@@ -44,7 +44,7 @@ impl LabHost {
         target: &dyn Target,
         launcher: Launcher,
         folder: &Folder,
-        breaks: mpsc::UnboundedSender<LabError>,
+        fatal_errors: mpsc::UnboundedSender<LabError>,
     ) -> Result<Arc<Self>, LabError> {
         let spawner = Spawner::for_plan(launcher, plan).map_err(LabError::Network)?;
         let host = Arc::new(LabHost {
@@ -52,7 +52,7 @@ impl LabHost {
             folder: folder.clone(),
             has_addresses: plan.has_addresses(),
             spaces: OnceLock::new(),
-            breaks,
+            fatal_errors,
             held: Mutex::default(),
         });
         target
@@ -105,6 +105,6 @@ impl Host for LabHost {
 
     fn break_off(&self, why: String) {
         // The loop that listens is gone only when the run is over.
-        let _ = self.breaks.send(LabError::Client(why));
+        let _ = self.fatal_errors.send(LabError::Client(why));
     }
 }

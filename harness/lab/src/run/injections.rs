@@ -46,7 +46,7 @@ impl Injections {
         let declared = self
             .declared
             .as_ref()
-            .and_then(|it| faults::prepare(it, action, self.timeout));
+            .and_then(|context| faults::prepare(context, action, self.timeout));
         let injection =
             match declared.map_or_else(|| Arc::clone(&self.lab).prepare(id, action), Ok)? {
                 Prepared::Instant(work) if action.is_instant() => {
@@ -67,13 +67,16 @@ impl Injections {
             return Ok(None);
         };
         let mut injection = injection.lock().await;
-        // A node that a declared fault ends just now is back soon, and can be healed then.
-        let expects_exits = self.declared.as_ref().is_some_and(|it| it.expects_exits());
+        // A declared fault may have just ended the node. It is restarted soon, so retry the heal.
+        let expects_exits = self
+            .declared
+            .as_ref()
+            .is_some_and(|context| context.expects_exits());
         let retries_end = expects_exits.then(|| Instant::now() + self.timeout / 2);
         let attempts = async {
             loop {
                 match injection.heal().await {
-                    Err(_) if retries_end.is_some_and(|it| Instant::now() < it) => {
+                    Err(_) if retries_end.is_some_and(|end| Instant::now() < end) => {
                         sleep(faults::RETRY_INTERVAL).await;
                     }
                     healed => return healed,
@@ -87,7 +90,8 @@ impl Injections {
 
     /// Heals the faults that would outlive the run. Returns what is left for the user to do.
     pub(crate) async fn finish(self) -> Vec<String> {
-        let (left, mut remarks) = (self.active().clone(), Vec::new());
+        let left = self.active().clone();
+        let mut remarks = Vec::new();
         for (id, injection) in left {
             let advice = injection.lock().await.manual_heal();
             if let Some(advice) = advice

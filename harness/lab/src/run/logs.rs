@@ -16,7 +16,7 @@ use crate::recording::folder::Folder;
 
 /// The most that is read of a file at a time. Of a node that writes faster, lines are skipped.
 const CHUNK_MAX: u64 = 256 * 1024;
-/// The same where a skipped line could be a finding.
+/// The most that is read at a time if the output is searched, so that any line may be a finding.
 pub(super) const SEARCHED_CHUNK_MAX: u64 = 16 << 20;
 /// How often the files are read for triggers, and so how late a strike at a log line may be.
 const TRIGGER_INTERVAL: Duration = Duration::from_millis(10);
@@ -41,16 +41,17 @@ impl LogFollower {
         let mut files = Vec::new();
         for node in nodes {
             let streams = [Stream::Stdout, Stream::Stderr].into_iter();
-            files.extend(streams.zip(OutputSizes::STREAMS).map(|(stream, name)| {
-                let (node, path) = (node.clone(), folder.node(node).join(name));
-                LogFile {
-                    node,
-                    stream,
-                    file: OutputFile::at(path),
-                    read: 0,
-                    has_skipped: false,
-                }
-            }));
+            files.extend(
+                streams
+                    .zip(OutputSizes::STREAMS)
+                    .map(|(stream, name)| LogFile {
+                        node: node.clone(),
+                        stream,
+                        file: OutputFile::at(folder.node(node).join(name)),
+                        read: 0,
+                        has_skipped: false,
+                    }),
+            );
         }
         LogFollower {
             files,
@@ -60,7 +61,7 @@ impl LogFollower {
 
     /// A node that has written too fast for all its lines to be handed on.
     pub(super) fn flooding(&self) -> Option<&NodeName> {
-        Some(&self.files.iter().find(|it| it.has_skipped)?.node)
+        Some(&self.files.iter().find(|file| file.has_skipped)?.node)
     }
 
     /// Reports each line to the triggers, until the future is dropped.
@@ -94,7 +95,10 @@ impl LogFollower {
 impl LogFile {
     fn read(&mut self, has_ended: bool, chunk_max: u64) -> Option<Vec<u8>> {
         catch_up(&self.file.path);
-        let (file, length) = self.file.look().filter(|it| it.1 > self.read)?;
+        let (file, length) = self.file.look()?;
+        if length <= self.read {
+            return None;
+        }
         self.has_skipped |= length - self.read > chunk_max;
         self.read = self.read.max(length.saturating_sub(chunk_max));
         let mut bytes = vec![0; usize::try_from(length - self.read).ok()?];
@@ -136,10 +140,12 @@ mod tests {
 
     #[test]
     fn a_line_comes_once_and_whole_unless_its_node_has_ended() {
-        let (root, node) = (tempfile::tempdir().unwrap(), NodeName::numbered(1));
+        let root = tempfile::tempdir().unwrap();
+        let node = NodeName::numbered(1);
         let nodes = [node.clone()];
         let folder = Folder::create(root.path(), &nodes).unwrap();
-        let (mut follower, mut lines) = (LogFollower::new(&folder, &nodes), Vec::new());
+        let mut follower = LogFollower::new(&folder, &nodes);
+        let mut lines = Vec::new();
         for (text, ended) in [
             ("a\nb", None),
             ("a\nbc\nd", None),

@@ -42,8 +42,10 @@ pub(super) struct NodeWatch {
     /// Absent in virtual time, where no byte of a run may depend on the machine.
     machine: Option<MachineWatch>,
     members: MemberRequests,
-    /// When the present window began, and the awaited nodes' times then.
-    window: (Nanos, BTreeMap<NodeName, CpuTimes>),
+    /// When the lab last looked whether nodes are starved.
+    window_start: Nanos,
+    /// The processor times of the awaited nodes at `window_start`.
+    window_times: BTreeMap<NodeName, CpuTimes>,
     /// The process of the workload program or the check, while the run waits for its end.
     pub(super) program: Option<u32>,
     /// The nodes that keep a replica which is compared.
@@ -57,32 +59,45 @@ pub(super) struct NodeWatch {
 
 impl NodeWatch {
     pub(super) fn new(lab: &Arc<dyn Lab>, folder: &Folder, plan: &RunSpec) -> Self {
-        let (nodes, rules) = (&plan.node_names(), &plan.keys().findings);
+        let nodes = &plan.node_names();
+        let rules = &plan.keys().findings;
         let mut logs = LogFollower::new(folder, nodes);
         let is_virtual = plan.lab_kind().row().repeatable;
         if plan.searches_node_output() {
             logs.chunk_max = SEARCHED_CHUNK_MAX;
         }
-        let system = plan.description().filter(|_| !rules.agree.is_empty());
-        let agreeing = nodes
-            .iter()
-            .filter(|node| system.is_some_and(|it| it.serves_clients(node)));
-        let promise = |node: &NodeName| Some((node.clone(), lab.target()?.0.convergence(node)?));
+        let mut agreeing = Vec::new();
+        if !rules.agree.is_empty()
+            && let Some(system) = plan.description()
+        {
+            agreeing.extend(
+                nodes
+                    .iter()
+                    .filter(|node| system.serves_clients(node))
+                    .cloned(),
+            );
+        }
+        let searched = if rules.log.is_empty() {
+            Vec::new()
+        } else {
+            nodes.clone()
+        };
+        let promise = |node: &NodeName| {
+            let (target, _) = lab.target()?;
+            Some((node.clone(), target.convergence(node)?))
+        };
         NodeWatch {
             lab: Arc::clone(lab),
             logs,
             assertions: AssertionWatch::new(plan, folder),
-            agreeing: agreeing.cloned().collect(),
-            searched: nodes
-                .iter()
-                .filter(|_| !rules.log.is_empty())
-                .cloned()
-                .collect(),
+            agreeing,
+            searched,
             is_virtual,
             machine: (!is_virtual).then(|| MachineWatch::new(folder.nodes())),
             members: MemberRequests::default(),
             sees_processes: nodes.iter().all(|node| lab.processes(node).is_some()),
-            window: (Nanos::ZERO, BTreeMap::new()),
+            window_start: Nanos::ZERO,
+            window_times: BTreeMap::new(),
             replicas: nodes.iter().filter_map(promise).collect(),
             program: None,
             reader: None,
@@ -93,7 +108,8 @@ impl NodeWatch {
         }
     }
 
-    /// The clients begin.
+    /// Starts comparing the replicas, when the clients begin. With nothing to compare, that proof
+    /// counts as given.
     pub(super) fn begin(&mut self, conductor: &mut Conductor) {
         if !conductor.monitor().rules().divergence || self.replicas.len() < 2 {
             conductor.monitor().saw(Proof::Replicas);
@@ -111,7 +127,8 @@ impl NodeWatch {
     pub(super) fn begin_to_settle(&mut self, conductor: &Conductor) {
         self.reader = None;
         if conductor.has_recovered() && !self.replicas.is_empty() {
-            let (nodes, keys) = (self.replicas.keys().cloned(), conductor.used_keys());
+            let nodes = self.replicas.keys().cloned();
+            let keys = conductor.used_keys();
             let lab = Arc::clone(&self.lab);
             self.reader = Some(ReplicaReader::start(
                 lab,
@@ -133,7 +150,7 @@ impl NodeWatch {
             let nodes = self.agreeing.clone();
             self.replicas = nodes
                 .iter()
-                .map(|it| (it.clone(), Convergence::Eventually))
+                .map(|node| (node.clone(), Convergence::Eventually))
                 .collect();
             self.reader = Some(ReplicaReader::start(
                 Arc::clone(&self.lab),
@@ -149,7 +166,8 @@ impl NodeWatch {
         self.is_settling
     }
 
-    /// Does what is due ten times a second. `answers` are the status answers since the last call.
+    /// Passes new log lines, status `answers` and replicas to the monitor, restarts the nodes that
+    /// it asks for, and writes its findings. It is called ten times a second.
     pub(super) fn look(
         &mut self,
         now: Nanos,
@@ -225,7 +243,7 @@ impl NodeWatch {
         self.write(conductor)
     }
 
-    /// All programs have ended, so a line of assertions that has no end will not get one.
+    /// Reads the last assertions, also unfinished lines, once all programs have ended.
     pub(super) fn close(&mut self, now: Nanos, conductor: &mut Conductor) -> Result<(), LabError> {
         self.assertions.finish(now, conductor.monitor())?;
         conductor.monitor().saw(Proof::Assertions);
@@ -239,10 +257,8 @@ impl NodeWatch {
         self.logs.read(ended, |node, stream, line| {
             monitor.logged(now, node, stream, line);
         });
-        if let Some(node) = self
-            .logs
-            .flooding()
-            .filter(|_| !monitor.rules().log.is_empty())
+        if let Some(node) = self.logs.flooding()
+            && !monitor.rules().log.is_empty()
         {
             let text = format!(
                 "{node} logged over {} MiB at once, so `findings.log` has missed lines: let it log less.",
@@ -252,13 +268,15 @@ impl NodeWatch {
         }
     }
 
+    /// Tells the monitor, once in a [`WINDOW`], which awaited nodes are absent or starved.
     fn look_at_scheduling(&mut self, now: Nanos, conductor: &mut Conductor) {
-        let span = now.since(self.window.0);
+        let span = now.since(self.window_start);
         if span < WINDOW || !self.sees_processes {
             return;
         }
-        let (before, mut all) = (std::mem::take(&mut self.window.1), BTreeMap::new());
-        self.window.0 = now;
+        let before = std::mem::take(&mut self.window_times);
+        let mut all = BTreeMap::new();
+        self.window_start = now;
         let mut awaited = BTreeMap::new();
         for node in conductor.awaited_nodes() {
             let processes = self.lab.processes(&node).unwrap_or_default();
@@ -278,22 +296,27 @@ impl NodeWatch {
                 if times.show_starvation(before.get(&node), span) {
                     how = Scheduling::Starved;
                 }
-                self.window.1.insert(node.clone(), times);
+                self.window_times.insert(node.clone(), times);
             }
             all.insert(node, how);
         }
         conductor.monitor().scheduled(span, &all);
     }
 
-    /// A harness that is killed has left its findings. A run without any has no file.
+    /// Writes the findings whenever they change, so that they survive a kill of the harness. A run
+    /// without findings has no file.
     fn write(&mut self, conductor: &mut Conductor) -> Result<(), LabError> {
         let findings = conductor.monitor().findings();
         if findings != self.written {
-            // The node may spin or hang from now on, and the run take long to end.
-            let is_new = |it: &&Finding| self.written.iter().all(|known| known.cause != it.cause);
+            // Warn of a panic at once, because the node may now hang and the run take long to end.
+            let is_new = |finding: &&Finding| {
+                self.written
+                    .iter()
+                    .all(|known| known.cause != finding.cause)
+            };
             for panic in findings
                 .iter()
-                .filter(|it| it.kind == FindingKind::Panic)
+                .filter(|finding| finding.kind == FindingKind::Panic)
                 .filter(is_new)
             {
                 // The finding says that the node kept running, but its exit may yet replace it.

@@ -1,4 +1,4 @@
-//! Asks every node ten times a second what it takes itself for.
+//! Asks every node for its status ten times a second, and records the answers.
 
 mod output_sizes;
 
@@ -21,7 +21,7 @@ use output_sizes::OutputWatch;
 
 /// How often each node is asked, and a sample is taken.
 pub(crate) const INTERVAL: Duration = Duration::from_millis(100);
-/// A node that takes longer counts as silent.
+/// A node that takes longer than this to report its status counts as silent.
 const ANSWER_DEADLINE: Duration = Duration::from_millis(500);
 
 /// The latest answer of each node, and the file of samples. A silent node holds up no other.
@@ -34,7 +34,7 @@ pub(crate) struct Observer {
 }
 
 impl Observer {
-    /// Starts asking.
+    /// Creates `status.jsonl`, and starts a task for each node that polls its status.
     pub(crate) fn create(
         folder: &Folder,
         nodes: &[NodeName],

@@ -12,7 +12,7 @@ use super::host::command::Shell;
 use super::progress::Progress;
 use crate::lab::death::Death;
 use crate::lab::error::LabError;
-use crate::lab::{Lab, Notes};
+use crate::lab::{Lab, RunChannels};
 use crate::os::process::Launcher;
 use crate::recording::folder::Folder;
 
@@ -36,9 +36,16 @@ pub struct LabOptions {
 /// Builds a lab in the folder of the run, with the shell of its target if that has one. It starts
 /// no node.
 pub(crate) type BuildLab =
-    Box<dyn for<'a> FnOnce(&'a RunSpec, Launcher, &'a Folder, Notes) -> Building<'a>>;
+    Box<dyn for<'a> FnOnce(&'a RunSpec, Launcher, &'a Folder, RunChannels) -> Building<'a>>;
 
-type Building<'a> = LocalBoxFuture<'a, Result<(Arc<dyn Lab>, Option<Arc<Shell>>), LabError>>;
+type Building<'a> = LocalBoxFuture<'a, Result<BuiltLab, LabError>>;
+
+/// A lab whose nodes have not been started yet.
+pub(crate) struct BuiltLab {
+    pub(crate) lab: Arc<dyn Lab>,
+    /// The shell that runs the target's commands, if it has any.
+    pub(crate) shell: Option<Arc<Shell>>,
+}
 
 /// A run that came to its end.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -23,14 +23,13 @@ use crate::namespaces::netns::ClientThread;
 use crate::os::process::secrets_of;
 use padding::Padding;
 
-/// A client keeps its timeout itself; this is how long after it the lab gives up on one that does
-/// not.
+/// A client enforces its own timeout. The lab gives up on one that exceeds it by this much.
 const CLIENT_GRACE: Duration = Duration::from_millis(500);
 
 /// The dequeues that have timed out, and whose clients may still get an answer.
 #[derive(Default)]
 struct OverdueDequeues {
-    /// Shared by the processes that wait.
+    /// Each process that waits for a late answer holds a read lock, so a write lock waits for all.
     waiting: RwLock<()>,
     answered: AtomicU64,
 }
@@ -62,7 +61,6 @@ impl Processes {
         signals: mpsc::UnboundedSender<Signal>,
         events: Option<EventSink>,
     ) -> Result<Self, LabError> {
-        let (open, tasks) = (BTreeMap::new(), JoinSet::new());
         let client_threads = lab.client_threads(plan)?;
         let options = ClientOptions {
             timeout: plan.call_timeout,
@@ -71,14 +69,14 @@ impl Processes {
         };
         let secrets = secrets_of(plan).map_err(|error| LabError::Form(error.to_string()))?;
         let counts_deliveries =
-            matches!(plan.property(), Property::Promise(it) if it.is_of_delivery());
+            matches!(plan.property(), Property::Promise(promise) if promise.is_of_delivery());
         Ok(Processes {
             lab,
             options,
             recorder,
             signals,
-            open,
-            tasks,
+            open: BTreeMap::new(),
+            tasks: JoinSet::new(),
             events,
             plan: plan.clone(),
             secrets: Arc::new(secrets),
@@ -87,7 +85,7 @@ impl Processes {
         })
     }
 
-    /// Lets a process make a call; a new process comes to life.
+    /// Has a process make a call. Its task is started at its first call.
     pub(crate) fn invoke(&mut self, process: ProcessId, node: NodeName, call: Call) {
         let calls = self.open.entry(process).or_insert_with(|| {
             let (calls, inbox) = mpsc::unbounded_channel();
@@ -128,12 +126,12 @@ impl Processes {
         }
     }
 
-    /// Ends all; calls that are still open stay open in the history. Returns how many dequeues
-    /// completed after they were reported as unknown.
+    /// Ends all processes. Calls that are still open stay open in the history. Returns how many
+    /// dequeues completed after they were reported as unknown.
     pub(crate) async fn stop(mut self) -> u64 {
         self.tasks.shutdown().await;
         self.overdue
-            .map_or(0, |it| it.answered.load(Ordering::Relaxed))
+            .map_or(0, |overdue| overdue.answered.load(Ordering::Relaxed))
     }
 }
 
@@ -168,7 +166,7 @@ impl Drop for Completion<'_> {
 impl Task {
     async fn serve(self, mut calls: mpsc::UnboundedReceiver<(NodeName, Call)>) {
         let process = self.process;
-        // Made here, where the client is: it may open sockets at once.
+        // The client is made on this task's thread, since it may open sockets in its namespace.
         let mut client = self.lab.client(process, &self.options);
         if let Some(padding) = self.padding {
             client = padding.around(client);
@@ -177,13 +175,14 @@ impl Task {
         while let Some((node, call)) = calls.recv().await {
             self.recorder.invoke(process.0, &call, Some(node.as_str()));
             let answered = timeout(limit, client.invoke(&node, &call)).await;
-            let mut reply = answered.unwrap_or_else(|_| silent());
+            let mut reply = answered.unwrap_or_else(|_| timed_out_reply());
             self.secrets.redact_reply(&mut reply);
-            let late = self
-                .overdue
-                .as_ref()
-                .filter(|_| call.f == Function::Dequeue);
-            let Some((overdue, late)) = late.zip(client.late_reply()) else {
+            let overdue = if call.f == Function::Dequeue {
+                self.overdue.as_ref()
+            } else {
+                None
+            };
+            let Some((overdue, late)) = overdue.zip(client.late_reply()) else {
                 self.recorder.complete(process.0, &call, &reply);
                 if let (Some(events), Ending::Ok(_)) = (&self.events, &reply.ending) {
                     let answering = reply.node.as_deref().unwrap_or(node.as_str());
@@ -196,8 +195,11 @@ impl Task {
             // it. So the run goes on with a new process, while this call stays open in the history.
             let _waiting = overdue.waiting.try_read();
             self.report(call.clone(), reply.ending.clone());
-            let (task, call) = (&self, &call);
-            let mut completion = Completion { task, call, reply };
+            let mut completion = Completion {
+                task: &self,
+                call: &call,
+                reply,
+            };
             completion.reply = late.await;
             let is_answered = matches!(completion.reply.ending, Ending::Ok(_));
             overdue
@@ -218,7 +220,7 @@ impl Task {
 }
 
 /// The unknown outcome of a call whose client did not return.
-fn silent() -> Reply {
+fn timed_out_reply() -> Reply {
     let ending = Ending::Info("the client did not return".into());
     Reply {
         ending,

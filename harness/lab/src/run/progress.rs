@@ -6,12 +6,12 @@ use std::time::Duration;
 use testimony_engine::{ClusterStatus, FaultKind, Nanos, NodeName, Phase};
 use testimony_history::Ending;
 
-/// A look at a run, about ten times a second.
+/// A snapshot of a run's progress, taken about ten times a second.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Progress {
-    /// Where it stands.
+    /// The run's current phase.
     pub phase: Phase,
-    /// How long it has been going on.
+    /// How long the run has been going on.
     pub elapsed: Duration,
     /// Operations that ended in the last second.
     pub operations_per_second: u64,
@@ -34,14 +34,21 @@ pub struct Progress {
 /// How far back the rate looks.
 const WINDOW: Duration = Duration::from_secs(1);
 
-/// Counts what has ended.
+/// Counts the operations that have ended, by outcome.
 #[derive(Debug, Default)]
 pub(crate) struct Tally {
     completed: u64,
     failed: u64,
     unknown: u64,
     /// Earlier counts of ended operations, with their times.
-    past: VecDeque<(Nanos, u64)>,
+    past: VecDeque<EndedCount>,
+}
+
+/// How many operations had ended at a time.
+#[derive(Clone, Copy, Debug)]
+struct EndedCount {
+    time: Nanos,
+    ended: u64,
 }
 
 impl Tally {
@@ -74,16 +81,18 @@ impl Tally {
         }
     }
 
-    /// Operations that ended within the window.
+    /// The operations per second that ended within the last [`WINDOW`].
     fn rate(&mut self, now: Nanos) -> u64 {
         let ended = self.completed + self.failed + self.unknown;
-        self.past.push_back((now, ended));
-        while self.past.len() > 1 && self.past[0].0 + WINDOW < now {
+        self.past.push_back(EndedCount { time: now, ended });
+        while self.past.len() > 1 && self.past[0].time + WINDOW < now {
             self.past.pop_front();
         }
-        let (since, before) = self.past[0];
-        let millis = u64::try_from(now.since(since).as_millis()).unwrap_or(u64::MAX);
-        ((ended - before) * 1000).checked_div(millis).unwrap_or(0)
+        let oldest = self.past[0];
+        let millis = u64::try_from(now.since(oldest.time).as_millis()).unwrap_or(u64::MAX);
+        ((ended - oldest.ended) * 1000)
+            .checked_div(millis)
+            .unwrap_or(0)
     }
 }
 

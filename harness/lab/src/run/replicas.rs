@@ -20,8 +20,9 @@ const FINAL_PAUSE: Duration = Duration::from_millis(250);
 /// While clients call, a pause is at least so many times as long as the fastest answer took. A
 /// digest of a large state must not become the cluster's main load.
 const REST: u32 = 20;
-/// How long a node may take while clients call, and afterwards, when it may be read key by key.
+/// The timeout for reading a node's state, except for its final replica.
 const DEADLINE: Duration = Duration::from_secs(1);
+/// The timeout for reading a replica's final state, which may be read key by key.
 const FINAL_DEADLINE: Duration = Duration::from_secs(60);
 
 pub(super) type States = BTreeMap<NodeName, ReplicaState>;
@@ -43,8 +44,14 @@ pub(super) struct ReplicaReader {
     _task: JoinSet<()>,
 }
 
+/// A node's state, and how long reading it took.
+struct TimedState {
+    state: ReplicaState,
+    took: Duration,
+}
+
 impl ReplicaReader {
-    /// Starts reading.
+    /// Starts a task that reads `part` of all these nodes, round after round.
     pub(super) fn start(lab: Arc<dyn Lab>, nodes: Vec<NodeName>, part: StatePart) -> Self {
         let (sender, rounds) = mpsc::unbounded_channel();
         let mut task = JoinSet::new();
@@ -52,9 +59,12 @@ impl ReplicaReader {
             loop {
                 let reads = nodes.iter().map(|node| read(&*lab, node, &part));
                 let answers = nodes.iter().cloned().zip(join_all(reads).await);
-                let answers = Vec::from_iter(answers.filter_map(|(node, it)| Some((node, it?))));
-                let fastest = answers.iter().map(|(_, (_, took))| *took).min();
-                let states = answers.into_iter().map(|(node, (state, _))| (node, state));
+                let answers =
+                    Vec::from_iter(answers.filter_map(|(node, answer)| Some((node, answer?))));
+                let fastest = answers.iter().map(|(_, answer)| answer.took).min();
+                let states = answers
+                    .into_iter()
+                    .map(|(node, answer)| (node, answer.state));
                 if sender.send(states.collect()).is_err() {
                     return;
                 }
@@ -81,12 +91,9 @@ impl ReplicaReader {
 
 /// A node's state, and how long it took to tell it. A position counts only if a second answer is
 /// the same, since an update may come between a server's reading of position and state.
-async fn read(
-    lab: &dyn Lab,
-    node: &NodeName,
-    part: &StatePart,
-) -> Option<(ReplicaState, Duration)> {
-    let ((target, cluster), begun) = (lab.target()?, Instant::now());
+async fn read(lab: &dyn Lab, node: &NodeName, part: &StatePart) -> Option<TimedState> {
+    let (target, cluster) = lab.target()?;
+    let begun = Instant::now();
     let ask = || match part {
         StatePart::Replica => target.replica(cluster, node, &[]),
         StatePart::FinalReplica(keys) => target.replica(cluster, node, keys),
@@ -106,5 +113,9 @@ async fn read(
     } else {
         DEADLINE
     };
-    Some((timeout(deadline, twice).await.ok()??, begun.elapsed()))
+    let state = timeout(deadline, twice).await.ok()??;
+    Some(TimedState {
+        state,
+        took: begun.elapsed(),
+    })
 }

@@ -27,7 +27,7 @@ use super::injections::Injections;
 use super::logs::LogFollower;
 use super::node_watch::NodeWatch;
 use super::observer::{self, Observer};
-use super::options::{BuildLab, Ended, LabOptions};
+use super::options::{BuildLab, BuiltLab, Ended, LabOptions};
 use super::own_test::context::TestContext;
 use super::own_test::faults::record_exits;
 use super::own_test::programs::TestPrograms;
@@ -38,7 +38,7 @@ use crate::lab::death::Death;
 use crate::lab::error::LabError;
 use crate::lab::events::EventSink;
 use crate::lab::verification::Seen;
-use crate::lab::{Lab, Notes};
+use crate::lab::{Lab, RunChannels};
 use crate::os::clock::Clock;
 use crate::recording::folder::Folder;
 use crate::recording::history::Recording;
@@ -46,10 +46,11 @@ use held_calls::HeldCalls;
 
 /// A start that takes longer is reported, since a mistake in the scenario looks the same.
 const START_NOTICE: Duration = Duration::from_secs(15);
-/// A shrunk plan may have so few calls that a sound cluster completes none.
+/// A run that completes nothing gets the lab's clue only from this many calls on. A shrunk plan may
+/// have so few that even a sound cluster completes none.
 const CALLS_FOR_A_CLUE: u64 = 10;
 
-/// Everything of a run.
+/// The state of one run in real time.
 pub(super) struct RunLoop {
     _guard: DestroyOnDrop,
     _log_reporter: JoinSet<()>,
@@ -75,9 +76,9 @@ pub(super) struct RunLoop {
     trial: Option<PaddingTrial>,
     signals: mpsc::UnboundedReceiver<Signal>,
     death_notes: mpsc::UnboundedReceiver<Death>,
-    breaks: mpsc::UnboundedReceiver<LabError>,
+    fatal_errors: mpsc::UnboundedReceiver<LabError>,
     deaths: Vec<Death>,
-    /// Only an older plan of the virtual lab does not.
+    /// Whether the run writes its [`EndRecord`]. Only an older plan of the virtual lab does not.
     writes_ending: bool,
     tally: Tally,
     wake: Option<Nanos>,
@@ -112,7 +113,7 @@ enum LoopEvent {
 
 impl RunLoop {
     /// Makes the folder, the lab and the files, and starts the nodes.
-    pub(super) async fn set(
+    pub(super) async fn start(
         plan: &RunSpec,
         build: BuildLab,
         mut options: LabOptions,
@@ -121,13 +122,13 @@ impl RunLoop {
         let node_names = plan.node_names();
         let folder = Folder::create(&options.folder, &node_names)?;
         let (deaths, death_notes) = mpsc::unbounded_channel();
-        let (sender, breaks) = mpsc::unbounded_channel();
-        let notes = Notes {
+        let (sender, fatal_errors) = mpsc::unbounded_channel();
+        let notes = RunChannels {
             clock,
             deaths,
-            breaks: sender,
+            fatal_errors: sender,
         };
-        let (lab, shell) = build(plan, options.launcher.clone(), &folder, notes).await?;
+        let BuiltLab { lab, shell } = build(plan, options.launcher.clone(), &folder, notes).await?;
         let guard = DestroyOnDrop(Arc::clone(&lab));
         let context =
             TestContext::of(plan, &lab, &folder, shell.clone(), options.launcher.clone())?;
@@ -174,7 +175,7 @@ impl RunLoop {
             shell,
             signals,
             death_notes,
-            breaks,
+            fatal_errors,
             deaths: Vec::new(),
             writes_ending: plan.has_whole_ending(),
             tally: Tally::default(),
@@ -183,9 +184,9 @@ impl RunLoop {
         })
     }
 
-    /// From the first look at the nodes to the conductor's `Finish`; then takes everything down.
+    /// Carries out the whole run, then stops the lab and completes the run's files.
     pub(super) async fn perform(mut self) -> Result<Ended, LabError> {
-        let performed = self.play().await;
+        let performed = self.run_phases().await;
         self.held_calls = None;
         while let Ok(death) = self.death_notes.try_recv() {
             self.died(death);
@@ -216,12 +217,15 @@ impl RunLoop {
                 Some(()) = self.options.interrupts.recv() => {}
             }
         }
-        let is_mute = finished.completed() == 0 && finished.invoked() >= CALLS_FOR_A_CLUE;
-        let clue = lab.clue().filter(|_| is_mute && !finished.interrupted);
+        let completed_nothing = finished.completed() == 0 && finished.invoked() >= CALLS_FOR_A_CLUE;
+        // In the box this makes a system call, which stored runs have even if they need no clue.
+        let clue = lab.clue();
         let mut remarks = self.injections.finish().await;
         remarks.extend(lab.stop().await);
-        remarks.extend(clue.map(str::to_owned));
-        // Why a run broke off is told; its other nodes may have ended for the same reason just now.
+        if completed_nothing && !finished.interrupted {
+            remarks.extend(clue.map(str::to_owned));
+        }
+        // A run that broke off reports only its error. The remarks may just be effects of that.
         if performed.is_ok() {
             remarks.iter().for_each(|remark| tracing::warn!("{remark}"));
         }
@@ -245,7 +249,10 @@ impl RunLoop {
             Ok(())
         });
         let written = written.and(record_exits(&self.folder, &exits));
-        let written = written.and(self.programs.map_or(Ok(()), |it| it.record(&mut finished)));
+        let written = written.and(
+            self.programs
+                .map_or(Ok(()), |programs| programs.record(&mut finished)),
+        );
         performed.map_err(|error| match error {
             // A client often dies because its node did.
             LabError::Client(why) => LabError::Client(
@@ -273,12 +280,13 @@ impl RunLoop {
         self.watch.finish(now, &mut self.conductor)
     }
 
-    /// A failed assertion stands, also if its program has then broken the run off.
+    /// Turns an error into a warning if the user's own test has already found a violation. A failed
+    /// assertion stands, even if its program then broke the run off.
     fn unless_explained(&mut self, performed: Result<(), LabError>) -> Result<(), LabError> {
         let findings = self.conductor.monitor().findings();
         let has_failed = findings
             .iter()
-            .any(|it| it.kind.is_own() && it.is_violation());
+            .any(|finding| finding.kind.is_own() && finding.is_violation());
         performed.or_else(|error| match error {
             LabError::Write { .. } => Err(error),
             // A server may assert that its values are numbers.
@@ -291,16 +299,18 @@ impl RunLoop {
         })
     }
 
-    async fn play(&mut self) -> Result<(), LabError> {
+    /// Forms the cluster, waits until it serves, runs the conductor, and then the final steps.
+    async fn run_phases(&mut self) -> Result<(), LabError> {
         let lab = Arc::clone(&self.lab);
         let Some((target, cluster)) = lab.target() else {
             self.await_service().await?;
             self.conduct().await?;
             return self.examine().await;
         };
-        self.attend(target.form(cluster), LabError::Form).await?;
+        self.await_setup_step(target.form(cluster), LabError::Form)
+            .await?;
         self.await_service().await?;
-        self.attend(lab.set_up(), LabError::SetUp).await?;
+        self.await_setup_step(lab.set_up(), LabError::SetUp).await?;
         self.try_padding().await?;
         self.conduct().await?;
         self.examine().await?;
@@ -313,18 +323,19 @@ impl RunLoop {
     }
 
     async fn try_padding(&mut self) -> Result<(), LabError> {
-        let (Some(trial), lab) = (self.trial.take(), Arc::clone(&self.lab)) else {
+        let Some(trial) = self.trial.take() else {
             return Ok(());
         };
+        let lab = Arc::clone(&self.lab);
         let tried = self
-            .attend(Box::pin(trial.run(&*lab)), LabError::Form)
+            .await_setup_step(Box::pin(trial.run(&*lab)), LabError::Form)
             .await;
         tried.map_err(|error| self.trial.insert(trial).explain(error))
     }
 
     /// Waits for a step before the first call. A node's death is a better reason than the timeout
     /// of a command that needs the node.
-    async fn attend(
+    async fn await_setup_step(
         &mut self,
         step: BoxFuture<'_, Result<(), String>>,
         failed: fn(String) -> LabError,
@@ -332,14 +343,15 @@ impl RunLoop {
         tokio::select! {
             biased;
             Some(death) = self.death_notes.recv() => Err(LabError::DiedAtStart(Box::new(death))),
-            Some(error) = self.breaks.recv() => Err(error),
+            Some(error) = self.fatal_errors.recv() => Err(error),
             done = step => done.map_err(failed),
             Some(()) = self.options.interrupts.recv() => Err(LabError::Interrupted),
         }
     }
 
+    /// Passes events to the conductor and executes its commands, until it finishes.
     async fn conduct(&mut self) -> Result<(), LabError> {
-        // A command of the set-up may have waited for its program to be ready.
+        // Forget the set-up's failures to start a program, which may not have been ready yet.
         if let Some(shell) = &self.shell {
             shell.take_unstarted();
         }
@@ -357,7 +369,7 @@ impl RunLoop {
             }
             commands = match self.next_event().await {
                 LoopEvent::Signal(signal) => self.signal(signal),
-                LoopEvent::Work(work) => self.worked(work)?,
+                LoopEvent::Work(work) => self.finish_fault_work(work)?,
                 LoopEvent::Tick => {
                     let status = self.look()?;
                     self.signal(Signal::Status(status))
@@ -402,7 +414,8 @@ impl RunLoop {
                         .take_if(|at| Instant::now() > *at || has_wrong_port(&*self.lab, &status))
                         .is_some()
                     {
-                        let (seen, limit) = (words(&*self.lab, &status), span::format(waited));
+                        let seen = describe_status(&*self.lab, &status);
+                        let limit = span::format(waited);
                         tracing::warn!("the cluster does not serve yet ({seen}); it gets {limit}");
                     }
                     if Instant::now() > deadline {
@@ -410,7 +423,7 @@ impl RunLoop {
                         let clue = self.lab.clue().map(|clue| format!("; {clue}"));
                         return Err(LabError::NotServing {
                             waited,
-                            seen: words(&*self.lab, &status) + &clue.unwrap_or_default(),
+                            seen: describe_status(&*self.lab, &status) + &clue.unwrap_or_default(),
                             nodes,
                         });
                     }
@@ -445,7 +458,7 @@ impl RunLoop {
             Some(signal) = self.signals.recv() => LoopEvent::Signal(signal),
             Some(work) = self.works.next() => LoopEvent::Work(work),
             Some(death) = self.death_notes.recv() => LoopEvent::Death(death),
-            Some(error) = self.breaks.recv() => LoopEvent::Break(error),
+            Some(error) = self.fatal_errors.recv() => LoopEvent::Break(error),
             Some(()) = self.options.interrupts.recv() => LoopEvent::Interrupt,
             () = wait_until(wake) => {
                 self.wake = None;
@@ -488,7 +501,8 @@ impl RunLoop {
     fn look(&mut self) -> Result<ClusterStatus, LabError> {
         let now = self.clock.now();
         let status = self.observe(now)?;
-        let (phase, faults) = (self.conductor.phase(), self.journal.active().collect());
+        let phase = self.conductor.phase();
+        let faults = self.journal.active().collect();
         (self.options.progress)(&Progress {
             leaderless: self.lab.is_leaderless(),
             ..self.tally.progress(now, phase, &status, faults)
@@ -532,7 +546,8 @@ impl RunLoop {
         self.works.push(Box::pin(work));
     }
 
-    fn worked(&mut self, work: FaultReport) -> Result<Vec<Command>, LabError> {
+    /// Records a finished injection or heal, and reports it to the conductor.
+    fn finish_fault_work(&mut self, work: FaultReport) -> Result<Vec<Command>, LabError> {
         let signal = match work {
             FaultReport::Injected(injection, seen) => {
                 let written = self.journal.injected(injection, &seen);
@@ -600,7 +615,7 @@ fn has_wrong_port(lab: &dyn Lab, status: &ClusterStatus) -> bool {
 }
 
 /// Describes the nodes' status for an error message.
-fn words(lab: &dyn Lab, status: &ClusterStatus) -> String {
+fn describe_status(lab: &dyn Lab, status: &ClusterStatus) -> String {
     let describe = |(name, node): (&NodeName, &NodeStatus)| match node.role {
         _ if !node.alive => {
             let trouble = node.trouble.as_deref();
@@ -614,12 +629,12 @@ fn words(lab: &dyn Lab, status: &ClusterStatus) -> String {
     };
     let nodes: Vec<String> = status.nodes.iter().map(describe).collect();
     let leaderless = status.leader().is_none() && status.nodes.values().all(|node| node.alive);
-    let hint = match leaderless {
-        true => "; no node reports that it leads: for a system of your own, check [system.leader]",
-        false if has_wrong_port(lab, status) => {
-            "; if clients are to call such a port, correct `port`"
-        }
-        false => "",
+    let hint = if leaderless {
+        "; no node reports that it leads: for a system of your own, check [system.leader]"
+    } else if has_wrong_port(lab, status) {
+        "; if clients are to call such a port, correct `port`"
+    } else {
+        ""
     };
     printable(&nodes.join(", ")) + hint
 }

@@ -1,4 +1,4 @@
-//! Whole runs, of real processes that are no system at all.
+//! Tests whole runs on the processes of a fake system.
 
 use std::fs;
 use std::path::Path;
@@ -105,7 +105,7 @@ fn children() -> Vec<u32> {
     children
 }
 
-/// Those of them whose files are in that folder.
+/// The children of this process whose output goes into that folder.
 fn nodes_of(folder: &Path) -> Vec<u32> {
     let stdout = |pid: &u32| fs::read_link(format!("/proc/{pid}/fd/1"));
     let own = |pid: &u32| stdout(pid).is_ok_and(|file| file.starts_with(folder));
@@ -225,7 +225,7 @@ async fn a_run_that_is_dropped_in_the_middle_leaves_no_process() {
     assert!(!scene.history().events.is_empty());
 }
 
-/// Runs without an end in sight.
+/// Acts as a harness whose run lasts until the test kills it.
 pub(crate) async fn be_harness(folder: &Path) -> ! {
     let (_interrupts, heard) = mpsc::unbounded_channel();
     let options = LabOptions {
@@ -439,7 +439,8 @@ async fn a_run_in_namespaces_cuts_off_the_clients_beside_its_nodes() {
     );
     let records: Vec<InjectionRecord> = scene.lines("injections.jsonl");
     let cut = records.iter().find(|record| record.injection == 1).unwrap();
-    let (start, end) = (cut.started_at.unwrap(), cut.ended_at.unwrap());
+    let start = cut.started_at.unwrap();
+    let end = cut.ended_at.unwrap();
     let lost = scene.history().events.into_iter().filter(|event| {
         event.kind == Kind::Info
             && event

@@ -1,4 +1,4 @@
-//! Commands of the user's, with what they said kept in the recording.
+//! Runs the user's shell commands, and keeps their output in the run's folder.
 
 use std::fs;
 use std::io;
@@ -14,8 +14,8 @@ use crate::lab::verification::Seen;
 use crate::os::process::{Child, Exit, Spawner, Start};
 use crate::recording::folder::Folder;
 
-/// How much of what a command said is told.
-const TOLD_MAX: usize = 300;
+/// How many characters of a command's output are quoted.
+const QUOTED_CHARS_MAX: usize = 300;
 /// How often the size of a command's output is compared with its limit.
 const SIZE_INTERVAL: Duration = Duration::from_millis(50);
 
@@ -24,7 +24,7 @@ pub(crate) struct Shell {
     pub(crate) spawner: Spawner,
     folder: PathBuf,
     commands: AtomicU64,
-    /// How the first command failed that the shell could not start.
+    /// The error of the first command whose program the shell could not start.
     unstarted: Mutex<Option<String>>,
 }
 
@@ -42,8 +42,8 @@ impl Shell {
         })
     }
 
-    /// Runs a command to its end. What it said, or, if it fails, why. It ends when its future is
-    /// dropped, or when it has written more than `mebibytes`.
+    /// Runs a command, and returns the end of its output, or why it failed. The command is killed
+    /// when the future is dropped, or when it has written more than `mebibytes`.
     pub(crate) async fn run(&self, text: &str, mebibytes: Option<u64>) -> Seen {
         let args = ["-c".into(), text.into()];
         let text = self.spawner.secrets().redact(text);
@@ -63,18 +63,18 @@ impl Shell {
                 .map_err(|why| format!("`{text}` {why}"))?,
             None => running.0.ended().await.map_err(broken)?,
         };
-        let said = said(&path, heading.len() as u64);
+        let output_tail = output_tail(&path, heading.len() as u64);
         if exit.code == Some(0) {
-            return Ok((!said.is_empty()).then_some(said));
+            return Ok((!output_tail.is_empty()).then_some(output_tail));
         }
-        let failure = format!("`{text}` ended with {exit}: {said}");
+        let failure = format!("`{text}` ended with {exit}: {output_tail}");
         if exit.is_of_unstarted_program() {
             self.unstarted().get_or_insert_with(|| failure.clone());
         }
         Err(failure)
     }
 
-    /// How the first command since the last call failed that the shell could not start.
+    /// Takes the error of the first command since the last call whose program could not start.
     pub(crate) fn take_unstarted(&self) -> Option<String> {
         self.unstarted().take()
     }
@@ -87,17 +87,17 @@ impl Shell {
 }
 
 impl Running {
-    /// Waits for its end, unless its `output` grows past so many `mebibytes` first.
+    /// Waits for the command to end. Kills it if its `output` file grows beyond `mebibytes`.
     pub(crate) async fn ended_within(self, output: &Path, mebibytes: u64) -> Result<Exit, String> {
         loop {
             let ended = tokio::time::timeout(SIZE_INTERVAL, self.0.ended()).await;
-            if fs::metadata(output).is_ok_and(|it| it.len() > mebibytes << 20) {
+            if fs::metadata(output).is_ok_and(|metadata| metadata.len() > mebibytes << 20) {
                 drop(self);
                 // A command may flood again at each injection, which must not fill the disk.
                 let _ = fs::File::options()
                     .write(true)
                     .open(output)
-                    .and_then(|it| it.set_len(1 << 20));
+                    .and_then(|file| file.set_len(1 << 20));
                 return Err(format!(
                     "wrote more than {mebibytes} MiB of output, and was killed"
                 ));
@@ -122,9 +122,9 @@ impl Drop for Running {
     }
 }
 
-/// The end of what a command said, without the line that names it.
-fn said(path: &Path, from: u64) -> String {
-    let said = tail_within(path, from, 8 * TOLD_MAX as u64).unwrap_or_default();
-    let too_many = said.chars().count().saturating_sub(TOLD_MAX);
-    said.chars().skip(too_many).collect()
+/// The end of a command's output, which begins at the offset `from` of the file.
+fn output_tail(path: &Path, from: u64) -> String {
+    let output_tail = tail_within(path, from, 8 * QUOTED_CHARS_MAX as u64).unwrap_or_default();
+    let too_many = output_tail.chars().count().saturating_sub(QUOTED_CHARS_MAX);
+    output_tail.chars().skip(too_many).collect()
 }

@@ -14,7 +14,7 @@ use tokio::net::unix::pipe;
 use tokio::sync::{Mutex, mpsc};
 use tokio::time::timeout;
 
-use crate::lab::death::{last_words, tail};
+use crate::lab::death::{quote_stderr, tail};
 use crate::os::process::{Child, Spawner, Start};
 
 /// The longest line that a client program or a Maelstrom node may write.
@@ -27,7 +27,13 @@ pub(super) struct ClientProcess {
     folder: PathBuf,
     secrets: Arc<Secrets>,
     input: mpsc::UnboundedSender<String>,
-    output: Mutex<(BufReader<pipe::Receiver>, File)>,
+    output: Mutex<ClientOutput>,
+}
+
+/// A client program's standard output, and the file that gets a copy of it.
+struct ClientOutput {
+    output: BufReader<pipe::Receiver>,
+    copy: File,
 }
 
 impl ClientProcess {
@@ -61,7 +67,10 @@ impl ClientProcess {
             folder,
             secrets: Arc::clone(spawner.secrets()),
             input,
-            output: Mutex::new((output, received)),
+            output: Mutex::new(ClientOutput {
+                output,
+                copy: received,
+            }),
         })
     }
 
@@ -75,7 +84,7 @@ impl ClientProcess {
             _ => "closed its standard output".to_owned(),
         };
         let stderr = tail(&self.folder.join("stderr")).unwrap_or_default();
-        format!("{how}; {}", last_words(&stderr))
+        format!("{how}; {}", quote_stderr(&stderr))
     }
 }
 
@@ -87,7 +96,7 @@ impl Conversation for ClientProcess {
 
     fn receive(&self) -> BoxFuture<'_, Result<String, String>> {
         Box::pin(async {
-            let (output, copy) = &mut *self.output.lock().await;
+            let ClientOutput { output, copy } = &mut *self.output.lock().await;
             let mut line = Vec::new();
             let read = output.take(LINE_MAX).read_until(b'\n', &mut line).await;
             // The copies only help with debugging, so a full disk need not end the run here.

@@ -5,7 +5,7 @@ use std::path::PathBuf;
 
 use testimony_engine::finding::Shortage;
 
-/// With less than so many bytes of memory or of disk, one segment of a log may not fit.
+/// Memory or disk counts as short below this many bytes, where one segment of a log may not fit.
 const SCARCE: u64 = 64 << 20;
 
 pub(super) struct MachineWatch {
@@ -34,8 +34,8 @@ impl MachineWatch {
     }
 }
 
-/// Linux counts the kills for the limit of a control group here too; see `__oom_kill_process` in
-/// mm/oom_kill.c. Other systems have no such file.
+/// How many processes Linux has killed for lack of memory, also within control groups; see
+/// `__oom_kill_process` in mm/oom_kill.c. `None` on other systems.
 fn oom_kills() -> Option<u64> {
     number_in("/proc/vmstat", "oom_kill")
 }

@@ -44,7 +44,8 @@ impl MemberRequests {
     }
 }
 
-/// A target first looks whether the node is a member, and then does nothing.
+/// Asks the cluster to add the node, and returns whether it is a member now. A target does nothing
+/// if the node already is one.
 async fn add(lab: &dyn Lab, node: &NodeName) -> bool {
     let Some((target, cluster)) = lab.target() else {
         return false;

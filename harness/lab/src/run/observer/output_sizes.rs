@@ -12,14 +12,26 @@ use crate::run::logs::OutputFile;
 /// no error here ends a run.
 pub(super) struct OutputWatch {
     file: Option<File>,
-    nodes: Vec<(NodeName, [OutputFile; 2], [u64; 2])>,
+    nodes: Vec<NodeOutput>,
+}
+
+struct NodeOutput {
+    node: NodeName,
+    files: [OutputFile; 2],
+    /// The sizes of the files that were last recorded.
+    known: [u64; 2],
 }
 
 impl OutputWatch {
     pub(super) fn create(folder: &Folder, nodes: &[NodeName]) -> Self {
-        let files =
-            |node| OutputSizes::STREAMS.map(|it| OutputFile::at(folder.node(node).join(it)));
-        let nodes = nodes.iter().map(|node| (node.clone(), files(node), [0; 2]));
+        let files = |node| {
+            OutputSizes::STREAMS.map(|stream| OutputFile::at(folder.node(node).join(stream)))
+        };
+        let nodes = nodes.iter().map(|node| NodeOutput {
+            node: node.clone(),
+            files: files(node),
+            known: [0; 2],
+        });
         OutputWatch {
             file: File::create(folder.file(OutputSizes::FILE)).ok(),
             nodes: nodes.collect(),
@@ -28,7 +40,7 @@ impl OutputWatch {
 
     pub(super) fn note(&mut self, time: Nanos) {
         let size = |file: &mut OutputFile| file.look().map_or(0, |(_, length)| length);
-        for (node, files, known) in &mut self.nodes {
+        for NodeOutput { node, files, known } in &mut self.nodes {
             let bytes = files.each_mut().map(size);
             if std::mem::replace(known, bytes) == bytes {
                 continue;

@@ -34,7 +34,7 @@ pub(in crate::run) struct AssertionWatch {
 struct AssertingProgram {
     name: String,
     node: Option<NodeName>,
-    /// Whether it is the workload program or the check.
+    /// Whether this is the workload program or the check.
     is_of_test: bool,
     output: PathBuf,
     starts: u64,
@@ -67,7 +67,7 @@ impl AssertionWatch {
 
     /// Reports the failures that were written since the last call.
     pub(in crate::run) fn read(&mut self, now: Nanos, monitor: &mut Monitor) {
-        self.take_in(now, monitor, AssertingProgram::fresh_lines);
+        self.read_lines(now, monitor, AssertingProgram::fresh_lines);
     }
 
     /// When the workload program or the check last met an assertion. One that a node meets does
@@ -76,7 +76,7 @@ impl AssertionWatch {
         self.last_met_by_test
     }
 
-    fn take_in(
+    fn read_lines(
         &mut self,
         now: Nanos,
         monitor: &mut Monitor,
@@ -117,10 +117,10 @@ impl AssertionWatch {
         now: Nanos,
         monitor: &mut Monitor,
     ) -> Result<(), LabError> {
-        self.take_in(now, monitor, AssertingProgram::last_lines);
+        self.read_lines(now, monitor, AssertingProgram::last_lines);
         self.writers
             .iter()
-            .for_each(|it| assertion_files::remove_empty(&it.output));
+            .for_each(|writer| assertion_files::remove_empty(&writer.output));
         if !self.has_sdk {
             return Ok(());
         }
@@ -215,12 +215,14 @@ impl AssertionFile {
         let length = self
             .file
             .seek(SeekFrom::End(0))
-            .map_err(|it| it.to_string())?;
+            .map_err(|error| error.to_string())?;
         if length > FILE_MAX << 20 {
             return Err(format!("one start may write at most {FILE_MAX} MiB"));
         }
+        // The SDK has truncated the file.
         if length < self.read {
-            (self.read, self.rest) = (0, Vec::new());
+            self.read = 0;
+            self.rest = Vec::new();
         }
         let mut bytes = vec![0; usize::try_from(length - self.read).unwrap_or_default()];
         // A file that is truncated just now is read from its start at the next call.
@@ -230,7 +232,7 @@ impl AssertionFile {
         self.read = length;
         let end = bytes
             .iter()
-            .rposition(|it| *it == b'\n')
+            .rposition(|byte| *byte == b'\n')
             .map_or(0, |at| self.rest.len() + at + 1);
         self.rest.append(&mut bytes);
         Ok(String::from_utf8_lossy(self.rest.drain(..end).as_slice()).into_owned())

@@ -17,7 +17,7 @@ pub(crate) struct TestContext {
     pub(super) lab: Arc<dyn Lab>,
     pub(in crate::run) shell: Arc<Shell>,
     pub(super) folder: Folder,
-    /// With the secrets.
+    /// The plan's variables, including the values of its secrets.
     pub(super) variables: BTreeMap<String, String>,
     leader: Mutex<Option<NodeName>>,
     /// The process of the latest start of the workload program or the check.
@@ -57,7 +57,10 @@ impl TestContext {
 
     /// Whether a declared fault may end its node, which may happen long after its injection.
     pub(in crate::run) fn expects_exits(&self) -> bool {
-        self.plan.declared_faults().iter().any(|it| it.1.exits)
+        self.plan
+            .declared_faults()
+            .iter()
+            .any(|(_, fault)| fault.exits)
     }
 
     /// The leader by the latest status.
@@ -78,7 +81,7 @@ impl TestContext {
             "pid" => self
                 .lab
                 .processes(node)
-                .and_then(|it| it.first().map(u32::to_string)),
+                .and_then(|processes| processes.first().map(u32::to_string)),
             _ => self.part_of_address(node, word),
         };
         value.ok_or_else(|| format!("{node} has no {{{word}}} at present"))
@@ -89,7 +92,7 @@ impl TestContext {
             .plan
             .external
             .as_ref()
-            .and_then(|it| it.nodes.get(node))
+            .and_then(|external| external.nodes.get(node))
         {
             return Some(match word {
                 "url" => endpoint.url_with(self.shell.spawner.secrets()),
@@ -98,12 +101,12 @@ impl TestContext {
             });
         }
         let (target, cluster) = self.lab.target()?;
-        let it = cluster.node(node)?;
+        let member = cluster.node(node)?;
         target.placeholder(cluster, node, word).or(match word {
-            "url" => Some(format!("http://{}", it.client_listen)),
-            "host" | "ip" => Some(it.client_listen.ip().to_string()),
-            "port" => Some(it.client_listen.port().to_string()),
-            "peer-port" => Some(it.peer_listen.port().to_string()),
+            "url" => Some(format!("http://{}", member.client_listen)),
+            "host" | "ip" => Some(member.client_listen.ip().to_string()),
+            "port" => Some(member.client_listen.port().to_string()),
+            "peer-port" => Some(member.peer_listen.port().to_string()),
             _ => None,
         })
     }

@@ -19,7 +19,8 @@ pub(in crate::run) const RETRY_INTERVAL: Duration = Duration::from_millis(200);
 /// The most that a command may write, in MiB.
 const OUTPUT_MAX: u64 = 16;
 
-/// `None` if no declared fault carries the action out. The run allows each half the `limit`.
+/// Prepares the declared fault that carries out the action, if there is one. Its injection and its
+/// heal may each take `limit`.
 pub(in crate::run) fn prepare(
     context: &Arc<TestContext>,
     action: &Action,
@@ -36,9 +37,10 @@ pub(in crate::run) fn prepare(
         trouble: String::new(),
         exit_note: None,
     };
-    Some(match action.is_instant() {
-        true => Prepared::instant(async move { injection.inject().await }),
-        false => Prepared::lasting(injection),
+    Some(if action.is_instant() {
+        Prepared::instant(async move { injection.inject().await })
+    } else {
+        Prepared::lasting(injection)
     })
 }
 
@@ -81,7 +83,8 @@ impl DeclaredInjection {
     }
 
     async fn run(&self, step: &FaultStep) -> Seen {
-        let (context, words) = (&self.context, self.words(step)?);
+        let context = &self.context;
+        let words = self.words(step)?;
         match step {
             FaultStep::Command(command) => {
                 let script = command.filled_script(&context.variables, |word| words[word].clone());
@@ -105,7 +108,11 @@ impl DeclaredInjection {
     /// Whether the node has ended as the fault says it may.
     fn has_exited(&self) -> bool {
         let running = self.context.lab.processes(&self.node).unwrap_or_default();
-        self.fault.exits && self.processes.iter().any(|it| !running.contains(it))
+        self.fault.exits
+            && self
+                .processes
+                .iter()
+                .any(|process| !running.contains(process))
     }
 
     async fn verify(&self) -> Seen {
@@ -114,10 +121,17 @@ impl DeclaredInjection {
             Some(step) => self.run(step).await,
             None if self.fault.exits => Err(format!("{node} has not exited")),
             None if self.fault.built_in == Some(BuiltIn::TransferLeader) => {
-                let role = self.context.lab.status(node).await.and_then(|it| it.role);
-                (role == Some(Role::Leader))
-                    .then_some(None)
-                    .ok_or(format!("{node} does not lead"))
+                let role = self
+                    .context
+                    .lab
+                    .status(node)
+                    .await
+                    .and_then(|status| status.role);
+                if role == Some(Role::Leader) {
+                    Ok(None)
+                } else {
+                    Err(format!("{node} does not lead"))
+                }
             }
             None => Ok(None),
         }
@@ -148,7 +162,7 @@ impl DeclaredInjection {
             .lab
             .status(&self.node)
             .await
-            .is_none_or(|it| !it.alive)
+            .is_none_or(|status| !status.alive)
         {
             sleep(RETRY_INTERVAL).await;
         }
@@ -185,8 +199,9 @@ impl DeclaredInjection {
         }
     }
 
-    /// A little less than the run's limit, whose message could not name the failing step. That
-    /// limit allows for a restart. A transfer to a cut-off node must not hold the schedule so long.
+    /// The timeout of an injection or a heal. It is a little below the run's limit, whose message
+    /// could not name the failing step. A transfer gets only half, because the limit allows for a
+    /// restart, and a transfer to a cut-off node must not hold up the schedule that long.
     fn patience(&self) -> Duration {
         match self.fault.built_in {
             Some(BuiltIn::TransferLeader) => self.limit / 2,
@@ -222,13 +237,15 @@ impl Injection for DeclaredInjection {
         })
     }
 
-    /// A command may have changed anything, and a request only its node.
+    /// Tells the user which step heals the fault, if its effect may outlive the run: that of a
+    /// command, or of a request to an external cluster.
     fn manual_heal(&self) -> Option<String> {
-        let (context, heal) = (&self.context, self.fault.heal.as_ref()?);
+        let context = &self.context;
+        let heal = self.fault.heal.as_ref()?;
         let words = self.words(heal).ok()?;
         let step = match heal {
-            FaultStep::Command(it) => {
-                it.filled_script(&context.variables, |word| words[word].clone())
+            FaultStep::Command(command) => {
+                command.filled_script(&context.variables, |word| words[word].clone())
             }
             FaultStep::Request(_) => context.plan.external.as_ref().map(|_| heal.to_string())?,
         };

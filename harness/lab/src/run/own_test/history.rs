@@ -55,7 +55,7 @@ struct Pass {
     /// The bytes that wait because they may begin a secret.
     unredacted: Vec<u8>,
     lines: EventReader,
-    /// It is known from the first event on.
+    /// How the program's times map to the run's. It is known from the first event on.
     origin: Option<Origin>,
     is_at_end: bool,
     is_finished: bool,

@@ -77,7 +77,7 @@ impl TestContext {
         nodes.retain(|node| {
             self.plan
                 .description()
-                .is_none_or(|it| it.serves_clients(node))
+                .is_none_or(|system| system.serves_clients(node))
         });
         let all = |word| Vec::from_iter(nodes.iter().filter_map(|node| self.word(node, word).ok()));
         let addresses = all("host")

@@ -21,8 +21,8 @@ use crate::lab::death::{last_lines, tail_within};
 use crate::lab::error::LabError;
 use crate::os::process::{Exit, catch_up};
 
-/// A program whose operations cannot be followed goes on for this part of `recovery` after the last
-/// fault, so that it can complete some.
+/// A program whose operations cannot be followed goes on for `recovery` divided by this after the
+/// last fault, so that it can complete some.
 const BLIND_WAIT_PARTS: u32 = 5;
 /// So many events of a running program's history are read between two looks at the nodes.
 const EVENTS_AT_ONCE: usize = 20_000;
@@ -41,11 +41,11 @@ pub(in crate::run) struct TestPrograms {
     completed_lines: u64,
     /// How much the workload program had written before the faults.
     early_bytes: u64,
-    /// How much it had written when the last heal was over.
+    /// How much the workload program had written when the last heal was over.
     bytes_before_end: Option<u64>,
-    /// Its history as far as it was read while the run waited for an operation.
+    /// The program's history as far as it was read while the run waited for an operation.
     followed: Option<FollowedHistory>,
-    /// Whether the run has waited the whole patience for that.
+    /// Whether the run has waited in vain, for its whole patience, for an operation to complete.
     has_used_patience: bool,
     was_told_to_stop: bool,
 }
@@ -147,6 +147,8 @@ impl TestPrograms {
         has_just_healed || (lacks_leader && now < healed_at + stretch.recovery)
     }
 
+    /// Whether the workload program has completed an operation since `healed_at`, judged by its
+    /// history, or else by its output or assertions.
     fn activity(&mut self, now: Nanos, healed_at: Nanos, assertions: &AssertionWatch) -> Activity {
         if !self.context.plan.has_history() {
             return match self.completed_at_end() {
@@ -189,7 +191,8 @@ impl TestPrograms {
         fs::write(&path, "").map_err(LabError::write(&path))
     }
 
-    /// A check of a cluster that is not whole would only fail because of that.
+    /// Starts the user's check, if the cluster is healed and has recovered and the run is
+    /// undecided. On a damaged cluster the check would fail for that reason alone.
     pub(in crate::run) fn start_check(&mut self, now: Nanos, conductor: &mut Conductor) {
         let is_healed = conductor.summary().all_injections().heal_failed == 0;
         let is_whole = is_healed && conductor.has_recovered() && !conductor.monitor().is_decided();
@@ -216,7 +219,8 @@ impl TestPrograms {
         });
     }
 
-    /// Does what is due ten times a second.
+    /// Notes the leader and the progress of the faults, and handles the running program's exit or
+    /// timeout. It is called ten times a second.
     pub(in crate::run) fn look(
         &mut self,
         now: Nanos,
@@ -230,7 +234,7 @@ impl TestPrograms {
                     .context
                     .output(FindingKind::Workload)
                     .metadata()
-                    .map_or(0, |it| it.len());
+                    .map_or(0, |output| output.len());
             }
             self.faults.get_or_insert(now..now).end = now;
         }
@@ -282,12 +286,13 @@ impl TestPrograms {
         monitor.report(finding.with_excuse(Excuse::Timeout));
     }
 
+    /// Whether the plan has faults, and less than half of their time has passed.
     fn is_early(&self, now: Nanos, phase: Phase) -> bool {
         let plan = &self.context.plan;
         let is_before_half = self
             .faults
             .as_ref()
-            .is_none_or(|it| now < it.start + plan.time / 2);
+            .is_none_or(|faults| now < faults.start + plan.time / 2);
         phase <= Phase::Faults && is_before_half && plan.fault_kinds().next().is_some()
     }
 
@@ -335,7 +340,7 @@ impl TestPrograms {
             output
                 .unwrap_or_default()
                 .lines()
-                .filter(|it| pattern.is_in(it))
+                .filter(|line| pattern.is_in(line))
                 .count() as u64,
         )
     }
@@ -392,6 +397,8 @@ impl TestPrograms {
         }
     }
 
+    /// Reads from the program's history whether the cluster served after the last heal.
+    ///
     /// # Errors
     /// Why the history shows nothing.
     fn service_in_history(
@@ -410,6 +417,8 @@ impl TestPrograms {
         Ok(calls.at_end(monitor.last_fault_at().unwrap_or_default(), healed_at))
     }
 
+    /// Reads from the program's output or assertions whether the cluster served at the end.
+    ///
     /// # Errors
     /// Why the output and the assertions of the program do not show that it worked.
     fn service_in_output(
@@ -444,7 +453,8 @@ impl TestPrograms {
         })
     }
 
-    /// Adds those operations to the summary, and to the history once the lab has closed that.
+    /// Adds the workload program's operations to the summary and to the run's history, which the
+    /// lab must have closed.
     pub(in crate::run) fn record(self, summary: &mut RunSummary) -> Result<(), LabError> {
         let completed = self.completed_lines;
         if completed > 0 {
@@ -459,8 +469,10 @@ impl TestPrograms {
             return Ok(());
         };
         // Without faults, a program may be done before their time begins.
-        let faults = self.faults.filter(|_| !summary.injections.is_empty());
-        let faults = faults.unwrap_or(Nanos::ZERO..Nanos(u64::MAX));
+        let faults = match self.faults {
+            Some(faults) if !summary.injections.is_empty() => faults,
+            _ => Nanos::ZERO..Nanos(u64::MAX),
+        };
         // This sets the planned operations even if the history has no event.
         summary.count_recorded(&[], &faults);
         let path = self.context.folder.file("history.jsonl");

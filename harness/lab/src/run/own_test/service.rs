@@ -43,7 +43,7 @@ struct CompletedCall {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum ServiceAtEnd {
     Served,
-    /// It called, and nothing completed.
+    /// The program called, and nothing completed.
     Refused,
     NotAsked,
 }
@@ -78,7 +78,7 @@ impl LastCalls {
 
     /// Whether a call that was invoked at this time or later has shown that the cluster serves.
     pub(super) fn has_served_since(&self, time: Nanos) -> bool {
-        let completed = self.telling(time).completed;
+        let completed = self.relevant_calls(time).completed;
         completed.is_some_and(|call| call.invoked >= time)
     }
 
@@ -86,7 +86,7 @@ impl LastCalls {
     /// `last_fault`.
     pub(super) fn at_end(&self, last_fault: Nanos, healed: Nanos) -> ServiceAtEnd {
         let end = self.all.event.unwrap_or_default();
-        let latest = self.telling(healed.min(end));
+        let latest = self.relevant_calls(healed.min(end));
         let Some(last_event) = latest.event.filter(|time| *time >= last_fault) else {
             return ServiceAtEnd::NotAsked;
         };
@@ -101,7 +101,7 @@ impl LastCalls {
 
     /// The calls that show service at this time. Reads do not while the program makes updates,
     /// since a cluster that has lost its quorum may still answer reads.
-    fn telling(&self, time: Nanos) -> LatestTimes {
+    fn relevant_calls(&self, time: Nanos) -> LatestTimes {
         let has_open_update = self.open.values().any(|call| call.is_update);
         if has_open_update || self.updates.event >= Some(time - TAIL_MAX) {
             self.updates

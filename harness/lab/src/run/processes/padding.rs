@@ -24,8 +24,8 @@ pub(super) struct Padding(usize);
 
 impl Padding {
     pub(super) fn of(plan: &RunSpec) -> Option<Self> {
-        let bytes = plan.keys().value_size.filter(|_| plan.takes_large_values());
-        bytes.map(|bytes| Padding(bytes as usize))
+        let bytes = plan.keys().value_size?;
+        plan.takes_large_values().then_some(Padding(bytes as usize))
     }
 
     pub(super) fn around(self, inner: Box<dyn Client>) -> Box<dyn Client> {
@@ -35,10 +35,11 @@ impl Padding {
         })
     }
 
-    /// The letters depend on the number and do not repeat. So a mix of two values shows, and a
-    /// server cannot compress them away.
+    /// The padded text of a number. Its letters are pseudo-random and depend on the number, so that
+    /// a mix of two values is noticed, and a server cannot compress them away.
     fn text(self, number: i64) -> String {
-        let (mut text, mut state) = (format!("{MARK}{number}-"), number.cast_unsigned());
+        let mut text = format!("{MARK}{number}-");
+        let mut state = number.cast_unsigned();
         while text.len() < self.0 {
             // The multiplier of Knuth's MMIX.
             state = state
@@ -57,7 +58,10 @@ impl Padding {
     }
 
     fn unpad(self, value: &Value) -> Value {
-        let number_in = |text: &str| text.strip_prefix(MARK)?.rsplit_once('-')?.0.parse().ok();
+        let number_in = |text: &str| {
+            let (number, _) = text.strip_prefix(MARK)?.rsplit_once('-')?;
+            number.parse().ok()
+        };
         match value {
             Value::Int(number) => Value::str(&format!("{number} without padding")),
             Value::Str(text) if let Some(number) = number_in(text) => {
@@ -84,11 +88,12 @@ struct PaddingClient {
 impl Client for PaddingClient {
     fn invoke<'a>(&'a mut self, node: &'a NodeName, call: &'a Call) -> BoxFuture<'a, Reply> {
         Box::pin(async move {
-            let (padding, mut call) = (self.padding, call.clone());
+            let padding = self.padding;
+            let mut call = call.clone();
             call.value = call.value.map(|value| match (&call.f, &value) {
                 (Function::Write, _) => padding.pad(&value),
                 (Function::Cas, Value::List(pair)) => {
-                    Value::list(pair.iter().map(|it| padding.pad(it)))
+                    Value::list(pair.iter().map(|value| padding.pad(value)))
                 }
                 _ => value,
             });
@@ -112,8 +117,8 @@ pub(in crate::run) struct PaddingTrial {
 
 impl PaddingTrial {
     pub(in crate::run) fn of(plan: &RunSpec) -> Option<Self> {
-        let padding = Padding::of(plan).filter(|_| plan.system.is_some())?;
-        Some(PaddingTrial {
+        let padding = Padding::of(plan)?;
+        plan.system.is_some().then(|| PaddingTrial {
             padding,
             plan: plan.clone(),
         })
@@ -187,12 +192,14 @@ mod tests {
     fn only_the_text_that_was_sent_turns_back_into_its_number() {
         let padding = Padding(32);
         for number in [0, 17, -3, i64::MIN] {
-            let (text, value) = (padding.text(number), Value::Int(number));
+            let text = padding.text(number);
+            let value = Value::Int(number);
             assert_eq!(text.len(), 32);
             assert_eq!(padding.unpad(&padding.pad(&value)), value);
             assert_ne!(padding.unpad(&value), value);
             for at in 0..text.len() {
-                let (head, tail) = (&text[..at], &text[at + 1..]);
+                let head = &text[..at];
+                let tail = &text[at + 1..];
                 for damaged in [head, &format!("{head}\0{tail}"), &format!("{text}a")] {
                     assert!(matches!(padding.unpad(&Value::str(damaged)), Value::Str(_)));
                 }

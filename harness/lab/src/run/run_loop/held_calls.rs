@@ -13,15 +13,20 @@ pub(super) struct HeldCalls {
     lab: Arc<dyn Lab>,
     sink: EventSink,
     is_holding: bool,
-    /// Each with the place of its node.
-    calls: Vec<(usize, u64)>,
+    calls: Vec<HeldCallId>,
+}
+
+struct HeldCallId {
+    /// The index of the node that made the call.
+    node: usize,
+    id: u64,
 }
 
 impl HeldCalls {
     /// `None` if no trigger waits for a call.
     pub(super) fn of(plan: &RunSpec, lab: &Arc<dyn Lab>, sink: Option<&EventSink>) -> Option<Self> {
         let mut triggers = plan.keys().triggers.iter();
-        triggers.find(|it| matches!(it.on, EventPattern::Before(_)))?;
+        triggers.find(|trigger| matches!(trigger.on, EventPattern::Before(_)))?;
         Some(HeldCalls {
             lab: Arc::clone(lab),
             sink: sink?.clone(),
@@ -30,31 +35,33 @@ impl HeldCalls {
         })
     }
 
-    /// Before each step of the conductor.
+    /// Remembers the held call that a signal reports. Call this before each step of the conductor.
     pub(super) fn note(&mut self, signal: &Signal) {
         if let Signal::Observed {
             node,
             event: NodeEvent::Before { id, .. },
         } = signal
         {
-            self.calls.push((*node, *id));
+            self.calls.push(HeldCallId {
+                node: *node,
+                id: *id,
+            });
         }
     }
 
-    /// After each step.
+    /// Releases the calls that the conductor no longer holds, and starts or stops holding. Call
+    /// this after each step of the conductor.
     pub(super) fn follow(&mut self, conductor: &Conductor) {
-        let is_free = |(node, id): &mut (usize, u64)| !conductor.holds_call(*node, *id);
-        for (node, id) in self.calls.extract_if(.., is_free) {
+        let is_free = |call: &mut HeldCallId| !conductor.holds_call(call.node, call.id);
+        for HeldCallId { node, id } in self.calls.extract_if(.., is_free) {
             self.lab.release_call(node, id);
         }
         let is_wanted = conductor.phase() == Phase::Faults || !self.calls.is_empty();
-        match (
-            std::mem::replace(&mut self.is_holding, is_wanted),
-            is_wanted,
-        ) {
-            (false, true) => self.lab.hold_calls(&self.sink),
-            (true, false) => self.lab.stop_holding(),
-            _ => {}
+        let was_holding = std::mem::replace(&mut self.is_holding, is_wanted);
+        if is_wanted && !was_holding {
+            self.lab.hold_calls(&self.sink);
+        } else if was_holding && !is_wanted {
+            self.lab.stop_holding();
         }
     }
 }
