@@ -34,17 +34,18 @@ use crate::lab::events::EventSink;
 use crate::lab::injection::Prepared;
 use crate::os::process::Spawner;
 use crate::run::host::LabHost;
-use crate::run::{BuildLab, Ended, LabOptions, perform};
+use crate::run::{BuildLab, BuiltLab, Ended, LabOptions, perform};
 use cluster::ContainerCluster;
 use commands::Commands;
-use container::Surroundings;
+use container::ContainerContext;
 
 pub use crate::namespaces::sidecar::serve as serve_as_sidecar;
 pub use preflight::{PreflightError, ResolvedFile, requirements, suggest};
 pub use project::SIDECAR_SUBCOMMAND;
 pub use project::suggestion::Suggestion;
 
-/// In the run's folder. It is hidden, so that no pack takes it if the run is killed.
+/// The folder, within the run's, for copies of mounted files. It is hidden, so that no pack
+/// includes it if the run is killed.
 const FILE_COPIES: &str = ".mounts";
 /// How long the sidecars may take to count their packets at the end.
 const COUNT_PATIENCE: Duration = Duration::from_secs(2);
@@ -63,7 +64,8 @@ pub async fn run(
     mut file: ResolvedFile,
     mut options: LabOptions,
 ) -> Result<Ended, LabError> {
-    let (launcher, folder) = (options.launcher.clone(), &options.folder);
+    let launcher = options.launcher.clone();
+    let folder = &options.folder;
     let program = launcher.program.clone();
     let spawner = Spawner::for_plan(launcher, &RunSpec::of(plan)).map_err(LabError::Network)?;
     let commands = Commands::new(spawner, file.compose.clone(), &file.project.name, folder);
@@ -73,9 +75,10 @@ pub async fn run(
     copied.map_err(LabError::write(&copies.0))?;
     // The run's clock starts after this, since its limits follow the time of the first start.
     let provided = async {
-        let (project, nodes) = (&mut file.project, &file.nodes);
+        let project = &mut file.project;
+        let nodes = &file.nodes;
         images::provide(&commands, project, nodes, file.upgrade.as_deref()).await?;
-        images::provide_for_sidecars(&commands, project, nodes, (&file.sidecar, &program)).await
+        images::provide_for_sidecars(&commands, project, nodes, &file.sidecar, &program).await
     };
     tokio::select! {
         provided = provided => provided.map_err(LabError::Containers)?,
@@ -86,28 +89,34 @@ pub async fn run(
         Box::pin(async move {
             // With this, the user's `docker compose exec` finds the run's containers.
             let named = (plan.clone()).with_variable("COMPOSE_PROJECT_NAME", &file.project.name);
-            let host = LabHost::attach(&named, &*target, launcher, folder, notes.breaks.clone())?;
+            let host = LabHost::attach(
+                &named,
+                &*target,
+                launcher,
+                folder,
+                notes.fatal_errors.clone(),
+            )?;
             let system = plan.description();
-            let around = Arc::new(Surroundings {
+            let context = Arc::new(ContainerContext {
                 commands,
                 notes,
                 links: OnceLock::new(),
                 has_served: AtomicBool::new(false),
-                asks_nodes: system.is_some_and(|it| it.ready.is_some() || it.is_led()),
+                asks_nodes: system.is_some_and(|system| system.ready.is_some() || system.is_led()),
             });
-            let cluster = ContainerCluster::new(plan, target, file.project, around, folder);
+            let cluster = ContainerCluster::new(plan, target, file.project, context, folder);
             let mut cluster = cluster.map_err(LabError::Network)?;
             cluster.upgrade = file.upgrade;
             let shell = Arc::clone(&host.shell);
-            Ok((
-                Arc::new(ComposeLab {
+            Ok(BuiltLab {
+                lab: Arc::new(ComposeLab {
                     containers: Arc::new(cluster),
                     host,
                     deadline,
                     hits_only_links: plan.fault_kinds().all(FaultKind::is_of_links),
-                }) as _,
-                Some(shell),
-            ))
+                }),
+                shell: Some(shell),
+            })
         })
     });
     perform(plan, build, options).await
@@ -118,7 +127,7 @@ struct FileCopies(PathBuf);
 
 impl Drop for FileCopies {
     fn drop(&mut self) {
-        // Most runs have none.
+        // Most runs have no such folder.
         let _ = std::fs::remove_dir_all(&self.0);
     }
 }
@@ -173,10 +182,13 @@ impl Lab for ComposeLab {
     }
 
     fn prepare(self: Arc<Self>, _id: u64, action: &Action) -> Result<Prepared, String> {
-        let links = self.containers.around.links.get();
+        let links = self.containers.context.links.get();
         Ok(match (faults::prepare(&self.containers, action)?, links) {
             (Prepared::Lasting(fault), Some(links)) if self.hits_only_links => {
-                Prepared::lasting(faults::OnlyOnUsedLinks(fault, Arc::clone(links)))
+                Prepared::lasting(faults::OnlyOnUsedLinks {
+                    fault,
+                    links: Arc::clone(links),
+                })
             }
             (prepared, _) => prepared,
         })
@@ -192,22 +204,22 @@ impl Lab for ComposeLab {
     }
 
     fn report_events(&self, sink: &EventSink) {
-        if let Some(links) = self.containers.around.links.get() {
+        if let Some(links) = self.containers.context.links.get() {
             links.net.report_sends(sink);
         }
     }
 
     fn stop(&self) -> BoxFuture<'_, Vec<String>> {
         self.host.destroy();
-        let around = &self.containers.around;
+        let context = &self.containers.context;
         Box::pin(async {
             let mut remarks = Vec::new();
-            if let Some(links) = around.links.get()
-                && timeout(COUNT_PATIENCE, links.net.were_faults_in_vain()).await == Ok(true)
+            if let Some(links) = context.links.get()
+                && timeout(COUNT_PATIENCE, links.net.carried_only_probes()).await == Ok(true)
             {
-                remarks.push(faults::IN_VAIN.to_owned());
+                remarks.push(faults::LINKS_UNUSED.to_owned());
             }
-            let commands = Arc::clone(&around.commands);
+            let commands = Arc::clone(&context.commands);
             let cleaned = tokio::task::spawn_blocking(move || commands.clean()).await;
             remarks.extend(cleaned.ok().and_then(Result::err));
             remarks
@@ -216,7 +228,7 @@ impl Lab for ComposeLab {
 
     fn destroy(&self) {
         self.host.destroy();
-        if let Err(advice) = self.containers.around.commands.clean() {
+        if let Err(advice) = self.containers.context.commands.clean() {
             tracing::warn!("{advice}");
         }
     }

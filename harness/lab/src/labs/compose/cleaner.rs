@@ -10,7 +10,8 @@ use std::sync::{Mutex, PoisonError};
 
 use super::project::LABEL;
 
-/// Without BuildKit, the parents of a built image are the build cache, so they stay.
+/// The clean-up script. It keeps the parents of a built image, because without BuildKit they are
+/// the build cache.
 ///
 /// The word `idle` promises that the engine is carrying out no request of the run. Without it, a
 /// container that was just asked for may appear after the first sweep. The shell sweeps a third
@@ -36,7 +37,7 @@ sweep
 [ "$word" = idle ] || [ "$word" = busy ] || { sleep 15; sweep; }
 "#;
 
-/// The shell.
+/// The shell process that removes the run's containers, networks, volumes and images.
 #[derive(Debug)]
 pub(super) struct Cleaner {
     label: String,

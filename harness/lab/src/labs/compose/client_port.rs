@@ -23,7 +23,7 @@ pub(super) struct ClientPort {
 }
 
 impl ClientPort {
-    /// It is closed at first.
+    /// Reserves a port, which is closed at first.
     pub(super) fn new() -> io::Result<Self> {
         Ok(ClientPort {
             reserved: ReservedPort::for_the_lab()?,
@@ -62,7 +62,7 @@ async fn accept(listener: TcpListener, published: SocketAddr) {
     loop {
         match listener.accept().await {
             Ok((client, _)) => drop(tokio::spawn(forward(client, published))),
-            // The process has no file left, until a connection ends.
+            // The process is out of file descriptors until a connection ends.
             Err(_) => tokio::time::sleep(std::time::Duration::from_millis(10)).await,
         }
     }

@@ -13,7 +13,7 @@ use tokio::time::{sleep, timeout};
 
 use super::client_port::ClientPort;
 use super::commands::LOG;
-use super::container::{Container, Surroundings};
+use super::container::{Container, ContainerContext, PortMapping};
 use super::engine::DOCKER;
 use super::project::Project;
 use super::project::model::{escaped, sidecar_of};
@@ -23,18 +23,18 @@ use crate::lab::verification::{at, text};
 use crate::recording::folder::Folder;
 
 /// How often a node is asked whether it is back.
-const LOOK_INTERVAL: Duration = Duration::from_millis(20);
+const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
 pub(super) struct ContainerCluster {
     pub(super) cluster: Cluster,
     pub(super) target: Arc<dyn Target>,
-    pub(super) around: Arc<Surroundings>,
+    pub(super) context: Arc<ContainerContext>,
     project: Project,
     /// The nodes in their order, and then the other services.
     containers: Vec<Arc<Container>>,
     /// The image of `[system.upgrade]`.
     pub(super) upgrade: Option<String>,
-    /// The nodes whose next start is with that image.
+    /// The nodes whose next start is with the upgrade's image.
     upgrading: Mutex<BTreeSet<NodeName>>,
     seed: u64,
 }
@@ -45,10 +45,12 @@ impl ContainerCluster {
         plan: &RunSpec,
         target: Arc<dyn Target>,
         mut project: Project,
-        around: Arc<Surroundings>,
+        context: Arc<ContainerContext>,
         folder: &Folder,
     ) -> io::Result<Self> {
-        let (names, mut containers, mut nodes) = (plan.node_names(), Vec::new(), Vec::new());
+        let names = plan.node_names();
+        let mut containers = Vec::new();
+        let mut nodes = Vec::new();
         for (place, service) in project.services.iter().enumerate() {
             for replica in 1..=service.replicas {
                 let output = match (names.get(place), replica) {
@@ -57,18 +59,19 @@ impl ContainerCluster {
                     (None, _) => folder.file(&format!("services/{}.{replica}", service.name)),
                 };
                 let name = project.container(&service.name, replica);
-                let mut container = Container::new(&around, name, service.clone(), output);
+                let mut container = Container::new(&context, name, service.clone(), output);
                 if let Some(node) = names.get(place) {
-                    let (inner, port) = (service.client_port, ClientPort::new()?);
+                    let inner = service.client_port;
+                    let port = ClientPort::new()?;
                     nodes.push(cluster_node(node, port.address(), folder));
                     container.node = Some(node.clone());
-                    container.port = inner.map(|inner| (inner, port));
+                    container.port = inner.map(|inner| PortMapping { inner, port });
                 }
                 containers.push(Arc::new(container));
             }
         }
         for container in &containers {
-            if container.node.is_some() && around.commands.spawner.unbuffers_nodes() {
+            if container.node.is_some() && context.commands.spawner.unbuffers_nodes() {
                 project.unbuffer(&container.service.name);
             }
             if let Some(file) = container.renew_assertion_file()? {
@@ -78,7 +81,7 @@ impl ContainerCluster {
         Ok(ContainerCluster {
             cluster: Cluster { nodes },
             target,
-            around,
+            context,
             project,
             containers,
             upgrade: None,
@@ -92,34 +95,40 @@ impl ContainerCluster {
         let late = || format!("that took longer than {}", span::format(deadline));
         let started = timeout(deadline, self.compose_up()).await;
         if let Err(why) = started.unwrap_or_else(|_| Err(late())) {
-            let causes = join_all(self.containers.iter().map(|it| it.examine())).await;
-            let causes = causes.into_iter().flatten().map(|it| format!("\n  {it}"));
+            let causes =
+                join_all(self.containers.iter().map(|container| container.examine())).await;
+            let causes = causes
+                .into_iter()
+                .flatten()
+                .map(|cause| format!("\n  {cause}"));
             return Err(format!(
                 "Compose cannot start the services ({LOG} has its output): {why}{}",
                 String::from_iter(causes)
             ));
         }
-        let sidecar = |it: &Arc<Container>| {
-            let name = self.project.container(&sidecar_of(&it.service.name), 1);
-            Some((it.node.clone()?, name))
+        let sidecar = |container: &Arc<Container>| {
+            let name = self
+                .project
+                .container(&sidecar_of(&container.service.name), 1);
+            Some((container.node.clone()?, name))
         };
         let sidecars = Vec::from_iter(self.containers.iter().filter_map(sidecar));
-        let Surroundings {
+        let ContainerContext {
             commands, notes, ..
-        } = &*self.around;
-        let connected = Sidecars::connect(commands, &sidecars, self.seed, &notes.breaks);
+        } = &*self.context;
+        let connected = Sidecars::connect(commands, &sidecars, self.seed, &notes.fatal_errors);
         let connected = timeout(deadline, connected).await;
-        let connected = connected.map_or_else(|_| Err(late()), |it| it.map_err(text));
+        let connected = connected.map_or_else(|_| Err(late()), |result| result.map_err(text));
         let sidecars = connected.map_err(at("cannot take over the nodes' network"))?;
         let links = Arc::new(PacketLinks::new(sidecars));
-        self.around.links.get_or_init(|| links);
+        self.context.links.get_or_init(|| links);
         let adopted = try_join_all(self.containers.iter().map(Container::adopt)).await;
         adopted.map(drop)
     }
 
     async fn compose_up(&self) -> Result<(), String> {
         let (project, restarting) = &self.project.with_early_restarts();
-        let commands = &self.around.commands;
+        let commands = &self.context.commands;
         if !project.copies.is_empty() {
             commands.compose(project, &["create", "--no-build"]).await?;
         }
@@ -142,30 +151,33 @@ impl ContainerCluster {
     /// Waits for the health checks of the services that are no nodes. From then on the cluster
     /// counts as having served.
     pub(super) async fn await_services(&self, deadline: Duration) -> Result<(), String> {
-        let sick = |container: &Arc<Container>| {
+        let problem_of = |container: &Arc<Container>| {
             let life = container.life();
-            life.process.filter(|_| container.node.is_none())?;
-            let (name, trouble) = (&container.service.name, life.trouble?);
+            if life.process.is_none() || container.node.is_some() {
+                return None;
+            }
+            let name = &container.service.name;
+            let trouble = life.trouble?;
             Some(format!("the service `{name}` {trouble}"))
         };
-        let first_sick = || self.containers.iter().find_map(sick);
+        let first_problem = || self.containers.iter().find_map(problem_of);
         let healthy = async {
-            while first_sick().is_some() {
-                sleep(LOOK_INTERVAL).await;
+            while first_problem().is_some() {
+                sleep(POLL_INTERVAL).await;
             }
         };
         let _ = timeout(deadline, healthy).await;
-        self.around.has_served.store(true, Ordering::SeqCst);
-        first_sick().map_or(Ok(()), Err)
+        self.context.has_served.store(true, Ordering::SeqCst);
+        first_problem().map_or(Ok(()), Err)
     }
 
     pub(super) fn container(&self, node: &NodeName) -> Result<Arc<Container>, String> {
         let mut containers = self.containers.iter();
-        let found = containers.find(|it| it.node.as_ref() == Some(node));
+        let found = containers.find(|container| container.node.as_ref() == Some(node));
         found.cloned().ok_or(format!("there is no node {node}"))
     }
 
-    /// A node is asked only once it listens and has passed its health check.
+    /// The status of a running node. It is asked only once it listens and passes its health check.
     pub(super) async fn status(&self, node: &NodeName) -> Option<NodeStatus> {
         let life = self.container(node).ok()?.life();
         life.process?;
@@ -178,7 +190,8 @@ impl ContainerCluster {
         }
     }
 
-    /// The node's next start is with the new image, if it has the old image of the first node.
+    /// Marks the node to start with the upgrade's image next time, if it has the same image as the
+    /// first node.
     pub(super) fn plan_upgrade(&self, node: &NodeName) -> Result<(), String> {
         let image = |container: &Container| self.project.image(&container.service.name);
         if image(&*self.container(node)?) == image(&self.containers[0]) {
@@ -191,13 +204,13 @@ impl ContainerCluster {
     pub(super) async fn restart(&self, node: &NodeName) -> Result<(), String> {
         let container = self.container(node)?;
         let is_upgrading = self.upgrading().contains(node);
-        let started = match self.upgrade.as_ref().filter(|_| is_upgrading) {
-            Some(image) => {
+        let started = match &self.upgrade {
+            Some(image) if is_upgrading => {
                 let mut project = self.project.clone();
                 project.service(&container.service.name)["image"] = escaped(image);
                 container.replace(project).await
             }
-            None => container.start().await,
+            _ => container.start().await,
         };
         started.map_err(at(node))?;
         self.upgrading().remove(node);
@@ -210,7 +223,7 @@ impl ContainerCluster {
         while self.status(node).await.is_none_or(|status| !status.alive) {
             let ended = || format!("{node} ended by itself");
             container.life().process.ok_or_else(ended)?;
-            sleep(LOOK_INTERVAL).await;
+            sleep(POLL_INTERVAL).await;
         }
         Ok(())
     }
@@ -221,7 +234,7 @@ impl ContainerCluster {
     }
 }
 
-/// Only the address for clients has a meaning outside the containers.
+/// Describes a container as a node. Only its client address is valid outside the containers.
 fn cluster_node(name: &NodeName, address: SocketAddr, folder: &Folder) -> ClusterNode {
     ClusterNode {
         name: name.clone(),

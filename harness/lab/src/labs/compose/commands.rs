@@ -1,4 +1,4 @@
-//! Runs the commands of Compose and the engine that last, so that none outlives the run.
+//! Runs the long commands of Compose and the engine as children that cannot outlive the run.
 
 use std::fs::{self, OpenOptions};
 use std::io::{self, Write};
@@ -20,7 +20,7 @@ use crate::os::process::{Child, Exit, Pipes, Spawner, Start};
 /// The file in the run's folder that has the output of these commands.
 pub(super) const LOG: &str = "compose.log";
 
-/// The way to the engine for one run. What the run makes there goes with this.
+/// Runs one run's commands of the container engine. Dropping it removes all that they created.
 pub(super) struct Commands {
     pub(super) spawner: Spawner,
     compose: ComposeProgram,
@@ -62,11 +62,11 @@ impl Commands {
         self.run(&command, model.as_bytes()).await
     }
 
-    /// Runs a command to its end. The error is the last of what it said.
+    /// Runs a command to its end. The error is the last line of its output.
     pub(super) async fn run(&self, command: &[&str], input: &[u8]) -> Result<(), String> {
         let broken = |error: io::Error| format!("`{}` cannot be run: {error}", command[0]);
         let from = self.note(command).map_err(broken)?;
-        // All its output goes to the log, since a program that talks gets a pipe for one half.
+        // With `talk`, stdout is a pipe and stderr the log. Redirect stdout to the log too.
         let words = ["-c", "exec \"$@\" >&2", "sh"].iter().chain(command);
         let words = Vec::from_iter(words.map(|word| (*word).to_owned()));
         self.unfinished.fetch_add(1, Ordering::SeqCst);
@@ -95,32 +95,27 @@ impl Commands {
         target: &str,
     ) -> Result<(), String> {
         // The folder keeps its own owner and mode only if it is copied by the target's name.
-        let (place, parent) = (
-            Path::new(target),
-            Path::new(target).parent().unwrap_or(Path::new("/")),
-        );
+        let place = Path::new(target);
+        let parent = Path::new(target).parent().unwrap_or(Path::new("/"));
         let scratch = self.log.with_file_name(".copying");
         let link = scratch.join(place.file_name().unwrap_or_default());
-        let (from, to) = (
-            link.to_string_lossy(),
-            format!("{container}:{}", parent.display()),
-        );
+        let from = link.to_string_lossy();
+        let to = format!("{container}:{}", parent.display());
         let linked = fs::create_dir_all(&scratch).and_then(|()| symlink(source, &link));
         let is_copied = linked.is_ok()
             && self
                 .run(&[DOCKER, "cp", "-L", &from, &to], &[])
                 .await
                 .is_ok();
-        // A link that stays is hidden, and goes into no pack.
+        // If the removal fails, the folder is hidden, so no pack will include it.
         let _ = fs::remove_dir_all(&scratch);
         if is_copied {
             return Ok(());
         }
-        // A container with a read-only root refuses that.
-        let (from, to) = (
-            format!("{}/.", source.display()),
-            format!("{container}:{target}"),
-        );
+        // A container with a read-only root refuses a copy to the parent folder, so copy the
+        // content into the volume itself.
+        let from = format!("{}/.", source.display());
+        let to = format!("{container}:{target}");
         self.run(&[DOCKER, "cp", &from, &to], &[]).await
     }
 
@@ -138,7 +133,7 @@ impl Commands {
         Ok((child, pipes.ok_or(io::ErrorKind::BrokenPipe)?))
     }
 
-    /// Starts a command of the engine that copies a container's output into `folder`.
+    /// Starts a command of the engine that copies a container's output into the folder `to`.
     pub(super) async fn copy_output(&self, words: &[&str], to: &Path) -> io::Result<Arc<Child>> {
         fs::create_dir_all(to)?;
         let words = Vec::from_iter(words.iter().map(|word| (*word).to_owned()));
@@ -146,7 +141,8 @@ impl Commands {
             stderr: to.join("stderr"),
             ..Start::plain(DOCKER, &words, to.join("stdout"))
         };
-        Ok(self.start(start).await?.0)
+        let (child, _) = self.start(start).await?;
+        Ok(child)
     }
 
     /// Whether the clean-up has begun, so that an end of a container means nothing.

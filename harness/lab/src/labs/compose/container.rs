@@ -14,8 +14,8 @@ use super::commands::Commands;
 use super::engine::{Inspection, docker, inspect};
 use super::project::{Project, RestartPolicy, Service};
 use super::sidecars::Sidecars;
-use crate::lab::Notes;
-use crate::lab::death::{Death, last_words_in, tail};
+use crate::lab::RunChannels;
+use crate::lab::death::{Death, quote_output_in, tail};
 use crate::lab::error::LabError;
 use crate::lab::packet_faults::PacketLinks;
 use crate::lab::verification::text;
@@ -34,10 +34,10 @@ const EARLY_RESTARTS_MAX: u32 = 20;
 const RESTART_PAUSE: Duration = Duration::from_secs(1);
 
 /// The state shared by the containers of a run.
-pub(super) struct Surroundings {
+pub(super) struct ContainerContext {
     pub(super) commands: Arc<Commands>,
-    pub(super) notes: Notes,
-    /// Once the project is up.
+    pub(super) notes: RunChannels,
+    /// The network between the nodes. It is set once the project is up.
     pub(super) links: OnceLock<Arc<PacketLinks<Sidecars>>>,
     pub(super) has_served: AtomicBool,
     /// Whether the scenario has a way to tell that a node serves. The health check, whose interval
@@ -49,20 +49,28 @@ pub(super) struct Container {
     pub(super) name: String,
     pub(super) service: Service,
     pub(super) node: Option<NodeName>,
-    /// The port inside at which clients call it, and the port on this machine that leads there.
-    pub(super) port: Option<(u16, ClientPort)>,
-    /// Where its output is appended.
+    /// Present if clients call this container.
+    pub(super) port: Option<PortMapping>,
+    /// Where the container's output is appended.
     pub(super) folder: PathBuf,
-    around: Arc<Surroundings>,
+    context: Arc<ContainerContext>,
     life: watch::Sender<Life>,
-    /// Held while its state is changed.
+    /// Held while the container's state is changed.
     turn: Mutex<()>,
     early_restarts: AtomicU32,
 }
 
+/// How clients reach a container.
+pub(super) struct PortMapping {
+    /// The port inside the container.
+    pub(super) inner: u16,
+    /// The port on this machine that leads there.
+    pub(super) port: ClientPort,
+}
+
 /// Why clients cannot reach a node.
 #[derive(Debug, thiserror::Error)]
-enum Deafness {
+enum ListenProblem {
     #[error("listens only on {0}, and not on 0.0.0.0")]
     OnlyOn(std::net::SocketAddr),
     #[error("does not listen on port {0}")]
@@ -74,12 +82,12 @@ enum Deafness {
 /// The state of the current or the last start of a container.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Life {
-    /// While it runs: its first process if this machine shows it, or else the one that copies its
-    /// output.
+    /// The container's main process if this machine shows it, or else the process that copies its
+    /// output. `None` if the container does not run.
     pub(super) process: Option<u32>,
-    /// Why it does not serve, as far as the lab can see that without calling it.
+    /// Why the container does not serve, as far as the lab can see that without calling it.
     pub(super) trouble: Option<String>,
-    /// Whether it listens on other ports only.
+    /// Whether the container listens on other ports only.
     pub(super) has_wrong_port: bool,
     started_at: String,
     asked: Option<Shutdown>,
@@ -96,7 +104,7 @@ pub(super) enum Shutdown {
 
 impl Container {
     pub(super) fn new(
-        around: &Arc<Surroundings>,
+        context: &Arc<ContainerContext>,
         name: String,
         service: Service,
         folder: PathBuf,
@@ -107,7 +115,7 @@ impl Container {
             node: None,
             port: None,
             folder,
-            around: Arc::clone(around),
+            context: Arc::clone(context),
             life: watch::Sender::default(),
             turn: Mutex::default(),
             early_restarts: AtomicU32::new(0),
@@ -118,18 +126,17 @@ impl Container {
         self.life.borrow().clone()
     }
 
-    /// Makes the file for the assertions of a node's next start. A container keeps its environment,
-    /// so that names a link, which this returns.
+    /// Makes the assertion file for a node's next start, and returns a hard link to it. The link's
+    /// name is fixed, because a container's environment cannot change between starts.
     pub(super) fn renew_assertion_file(&self) -> std::io::Result<Option<PathBuf>> {
-        let file = self
-            .node
-            .as_ref()
-            .map(|_| self.around.commands.spawner.assertion_file(&self.folder));
-        let Some(file) = file.transpose()?.flatten() else {
+        if self.node.is_none() {
+            return Ok(None);
+        }
+        let Some(file) = self.context.commands.spawner.assertion_file(&self.folder)? else {
             return Ok(None);
         };
         let link = file.with_file_name(".current");
-        // Before the first start there is none.
+        // Before the first start there is no link to remove.
         let _ = std::fs::remove_file(&link);
         std::fs::hard_link(file, &link).map(|()| Some(link))
     }
@@ -146,15 +153,19 @@ impl Container {
         let state = inspect(&self.name).await.ok()?.state;
         self.copy_output(&["logs"]).await.ok()?.ended().await.ok()?;
         match (state.running, state.exit_code) {
-            (true, _) => Some(format!("`{}` {}", self.service.name, state.sickness()?)),
+            (true, _) => Some(format!(
+                "`{}` {}",
+                self.service.name,
+                state.health_problem()?
+            )),
             (false, 0) => None,
             (false, code) => Some(self.describe_exit(code)),
         }
     }
 
-    /// Starts it on the volumes that it has, unless it runs.
+    /// Starts the container on the volumes that it has, unless it runs.
     pub(super) async fn start(self: Arc<Self>) -> Result<(), String> {
-        to_the_end(async move {
+        run_to_completion(async move {
             let _turn = self.turn.lock().await;
             let before = self.life();
             if before.process.is_some() {
@@ -171,7 +182,10 @@ impl Container {
                     return Ok(());
                 }
                 if has_given_up {
-                    return Err(format!("the engine cannot start it; {}", self.last_words()));
+                    return Err(format!(
+                        "the engine cannot start it; {}",
+                        self.quote_stderr()
+                    ));
                 }
                 sleep(INSPECT_INTERVAL / 5).await;
             }
@@ -181,7 +195,7 @@ impl Container {
 
     /// Replaces the container, which has ended, by the one that `project` describes now.
     pub(super) async fn replace(self: Arc<Self>, project: Project) -> Result<(), String> {
-        to_the_end(async move {
+        run_to_completion(async move {
             let _turn = self.turn.lock().await;
             if self.life().process.is_some() {
                 return Ok(());
@@ -195,15 +209,16 @@ impl Container {
                 "--force-recreate",
             ];
             let up = [&up[..], &["--", &self.service.name]].concat();
-            self.around.commands.compose(&project, &up).await?;
+            self.context.commands.compose(&project, &up).await?;
             self.adopt().await
         })
         .await
     }
 
-    /// Returns how it ended, when the engine has reported that and its output is complete.
+    /// Kills or stops the container. Returns its exit once the engine has reported it and its
+    /// output is complete.
     pub(super) async fn end(self: Arc<Self>, how: Shutdown) -> Result<Exit, String> {
-        to_the_end(async move {
+        run_to_completion(async move {
             let _turn = self.turn.lock().await;
             if self.life().process.is_none() {
                 return Err("it is not running".to_owned());
@@ -224,16 +239,17 @@ impl Container {
         .await
     }
 
-    /// Freezes or thaws all its processes. Returns when the engine reports that state.
+    /// Freezes or thaws the container. Returns when the engine reports that state.
     pub(super) async fn set_paused(self: Arc<Self>, paused: bool) -> Result<(), String> {
-        to_the_end(async move {
+        run_to_completion(async move {
             let _turn = self.turn.lock().await;
             let verb = if paused { "pause" } else { "unpause" };
             let ordered = docker(&[verb, &self.name]).await;
             let state = inspect(&self.name).await?.state;
-            match state.running && state.paused == paused {
-                true => Ok(()),
-                false => ordered.and(Err(format!("the engine did not {verb} it"))),
+            if state.running && state.paused == paused {
+                Ok(())
+            } else {
+                ordered.and(Err(format!("the engine did not {verb} it")))
             }
         })
         .await
@@ -254,13 +270,17 @@ impl Container {
             ..Life::default()
         };
         self.life.send_replace(life);
-        let is_first = !self.around.has_served.load(Ordering::SeqCst);
-        let awaits_health = now.state.has_health_check() && (is_first || !self.around.asks_nodes);
-        tokio::spawn(Arc::clone(self).attend(output, awaits_health));
+        let is_first = !self.context.has_served.load(Ordering::SeqCst);
+        let awaits_health = now.state.has_health_check() && (is_first || !self.context.asks_nodes);
+        tokio::spawn(Arc::clone(self).watch_until_exit(output, awaits_health));
     }
 
-    /// Watches one life to its end. It is boxed because a restart leads here again.
-    fn attend(self: Arc<Self>, output: Arc<Child>, awaits_health: bool) -> BoxFuture<'static, ()> {
+    /// Watches the container until it exits. The future is boxed because a restart recurses.
+    fn watch_until_exit(
+        self: Arc<Self>,
+        output: Arc<Child>,
+        awaits_health: bool,
+    ) -> BoxFuture<'static, ()> {
         Box::pin(async move {
             let wait = ["wait", &self.name];
             let ended = tokio::select! {
@@ -276,11 +296,13 @@ impl Container {
             output.destroy();
             let mut asked = None;
             self.life.send_modify(|life| {
-                (life.process, life.exit_code, asked) = (None, code, life.asked);
+                life.process = None;
+                life.exit_code = code;
+                asked = life.asked;
             });
             // Any other code shows that it ended by itself before the kill arrived.
             let was_asked = asked.is_some_and(|how| how == Shutdown::Graceful || code == KILLED);
-            if !was_asked && !self.around.commands.is_over() {
+            if !was_asked && !self.context.commands.is_over() {
                 self.ended_by_itself(code).await;
             }
         })
@@ -290,63 +312,66 @@ impl Container {
     /// a container whose port is of no interest.
     async fn watch_service(&self, mut awaits_health: bool) -> Result<(), String> {
         loop {
-            let deafness = self.follow_listener().await?;
-            let mut trouble = deafness.as_ref().map(ToString::to_string);
+            let listen_problem = self.follow_listener().await?;
+            let mut trouble = listen_problem.as_ref().map(ToString::to_string);
             if awaits_health && trouble.is_none() {
-                trouble = inspect(&self.name).await?.state.sickness();
+                trouble = inspect(&self.name).await?.state.health_problem();
                 awaits_health = trouble.is_some();
             }
             self.life.send_modify(|life| {
                 life.trouble = trouble;
-                life.has_wrong_port = matches!(deafness, Some(Deafness::WrongPort { .. }));
+                life.has_wrong_port =
+                    matches!(listen_problem, Some(ListenProblem::WrongPort { .. }));
             });
             if self.port.is_none() && !awaits_health {
                 return Ok(());
             }
-            sleep(LISTEN_INTERVALS[usize::from(deafness.is_none())]).await;
+            sleep(LISTEN_INTERVALS[usize::from(listen_problem.is_none())]).await;
         }
     }
 
     /// Opens the port if the node listens, or closes it and says why.
-    async fn follow_listener(&self) -> Result<Option<Deafness>, String> {
-        let (Some(node), Some((inner, port)), Some(links)) =
-            (&self.node, &self.port, self.around.links.get())
+    async fn follow_listener(&self) -> Result<Option<ListenProblem>, String> {
+        let (Some(node), Some(PortMapping { inner, port }), Some(links)) =
+            (&self.node, &self.port, self.context.links.get())
         else {
             return Ok(None);
         };
         let mut listeners = links.net.listeners(node).await.map_err(text)?;
         // The engine's name server listens there too.
-        listeners.retain(|it| it.port() == *inner || !it.ip().is_loopback());
-        let on_port = || listeners.iter().filter(|it| it.port() == *inner);
-        let is_doomed = self.life().asked == Some(Shutdown::Kill);
-        if on_port().any(|it| !it.ip().is_loopback()) && !is_doomed {
+        listeners.retain(|address| address.port() == *inner || !address.ip().is_loopback());
+        let on_port = || listeners.iter().filter(|address| address.port() == *inner);
+        let is_being_killed = self.life().asked == Some(Shutdown::Kill);
+        if on_port().any(|address| !address.ip().is_loopback()) && !is_being_killed {
             let published = links.net.published(node);
             let published = published.ok_or("the engine has not published its port")?;
             return port.open(published).map(|()| None).map_err(text);
         }
         port.close().await;
-        let others = listeners.iter().map(|it| it.port().to_string());
+        let others = listeners.iter().map(|address| address.port().to_string());
         Ok(Some(match (on_port().next(), Vec::from_iter(others)) {
-            (Some(address), _) => Deafness::OnlyOn(*address),
-            (None, others) if others.is_empty() => Deafness::NoPort(*inner),
-            (None, others) => Deafness::WrongPort {
+            (Some(address), _) => ListenProblem::OnlyOn(*address),
+            (None, others) if others.is_empty() => ListenProblem::NoPort(*inner),
+            (None, others) => ListenProblem::WrongPort {
                 others,
                 expected: *inner,
             },
         }))
     }
 
-    /// Once the cluster has served, the end of a node is for the monitor to judge, whatever its
-    /// restart policy. Before, many files count on that policy to wait for another service.
+    /// Handles an exit that the lab did not ask for. Once the cluster has served, a node's exit
+    /// goes to the monitor, whatever its restart policy. Before that the policy is followed,
+    /// because many files rely on it to wait for another service.
     async fn ended_by_itself(self: Arc<Self>, code: i32) {
         let wants_restart = match self.service.restart {
             RestartPolicy::Never => false,
             RestartPolicy::OnFailure => code != 0,
             RestartPolicy::Always => true,
         };
-        let may_restart = match self.around.has_served.load(Ordering::SeqCst) {
-            true => self.node.is_none() && code != KILLED,
-            false => self.early_restarts.fetch_add(1, Ordering::SeqCst) < EARLY_RESTARTS_MAX,
+        let may_restart = if self.context.has_served.load(Ordering::SeqCst) {
+            self.node.is_none() && code != KILLED
+        } else {
+            self.early_restarts.fetch_add(1, Ordering::SeqCst) < EARLY_RESTARTS_MAX
         };
         if wants_restart && may_restart {
             let name = &self.service.name;
@@ -358,36 +383,41 @@ impl Container {
         } else if let Some(node) = self.node.clone() {
             let stderr = tail(&self.folder.join("stderr")).unwrap_or_default();
             let exit = exit(code);
-            let _ = self.around.notes.deaths.send(Death { node, exit, stderr });
+            let _ = self.context.notes.deaths.send(Death { node, exit, stderr });
         } else if code != 0 {
             self.break_off(format!("the service {}", self.describe_exit(code)));
         }
     }
 
     fn describe_exit(&self, code: i32) -> String {
-        let (name, said) = (&self.service.name, self.last_words());
+        let name = &self.service.name;
+        let said = self.quote_stderr();
         format!("`{name}` ended with {}; {said}", exit(code))
     }
 
-    fn last_words(&self) -> String {
-        last_words_in(&self.folder)
+    fn quote_stderr(&self) -> String {
+        quote_output_in(&self.folder)
     }
 
     async fn copy_output(&self, command: &[&str]) -> Result<Arc<Child>, String> {
         let words = [command, &[&self.name]].concat();
-        let copying = self.around.commands.copy_output(&words, &self.folder);
+        let copying = self.context.commands.copy_output(&words, &self.folder);
         copying.await.map_err(text)
     }
 
     async fn close_port(&self) {
-        if let Some((_, port)) = &self.port {
+        if let Some(PortMapping { port, .. }) = &self.port {
             port.close().await;
         }
     }
 
     fn break_off(&self, why: String) {
-        if !self.around.commands.is_over() {
-            let _ = self.around.notes.breaks.send(LabError::Containers(why));
+        if !self.context.commands.is_over() {
+            let _ = self
+                .context
+                .notes
+                .fatal_errors
+                .send(LabError::Containers(why));
         }
     }
 }
@@ -402,7 +432,7 @@ fn exit(code: i32) -> Exit {
 
 /// Completes a change although its caller stops waiting. The engine would complete it anyway, and
 /// the lab would no longer know the container's state.
-async fn to_the_end<T: Send + 'static>(
+async fn run_to_completion<T: Send + 'static>(
     change: impl Future<Output = Result<T, String>> + Send + 'static,
 ) -> Result<T, String> {
     tokio::spawn(change).await.map_err(text)?

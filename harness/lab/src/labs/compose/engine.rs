@@ -13,17 +13,17 @@ pub(super) const DOCKER: &str = "docker";
 /// Compose as a plugin of the engine's command, and as a program of its own.
 const COMPOSE: [&[&str]; 2] = [&[DOCKER, "compose"], &["docker-compose"]];
 
-/// An engine that answers.
+/// A container engine that is running, as `docker version` describes it.
 #[derive(Clone, Debug, Deserialize)]
 #[serde(rename_all = "PascalCase")]
 pub(super) struct Engine {
     pub(super) version: String,
     #[serde(default)]
     os: String,
-    /// In Go's words.
+    /// The processor architecture as Go names it, such as `amd64`.
     #[serde(default)]
     pub(super) arch: String,
-    /// Podman has both in one word: `linux/amd64`.
+    /// Podman reports system and architecture in one field: `linux/amd64`.
     #[serde(default)]
     os_arch: String,
 }
@@ -80,7 +80,8 @@ impl Engine {
         let engine = engine.map_err(|error| unreachable_engine(&error))?;
         let mut engine = engine.ok_or_else(no_version)?;
         if let Some((os, arch)) = engine.os_arch.split_once('/') {
-            (engine.os, engine.arch) = (os.to_owned(), arch.to_owned());
+            engine.os = os.to_owned();
+            engine.arch = arch.to_owned();
         }
         if engine.os != "linux" {
             let os = engine.os;
@@ -90,18 +91,18 @@ impl Engine {
         }
         let format = "{{.Endpoints.docker.Host}}";
         let endpoint = call(&[DOCKER, "context", "inspect", "--format", format], &[]);
-        match endpoint.is_ok_and(|it| is_remote(it.trim())) {
-            true => Err(
+        if endpoint.is_ok_and(|endpoint| is_remote(endpoint.trim())) {
+            return Err(
                 "the engine is on another machine, where clients cannot reach the ports that the \
                  lab publishes on loopback; run Testimony there, or change DOCKER_HOST or the \
                  context"
                     .to_owned(),
-            ),
-            false => Ok(engine),
+            );
         }
+        Ok(engine)
     }
 
-    /// Whether its containers can run this very program.
+    /// Whether the engine's containers can run this very program.
     pub(super) fn runs_this_program(&self) -> bool {
         let own = match std::env::consts::ARCH {
             "x86_64" => "amd64",
@@ -113,7 +114,7 @@ impl Engine {
 }
 
 impl ComposeProgram {
-    /// The error says what to install.
+    /// Finds Compose 2 or later. The error says what to install.
     pub(super) fn find() -> Result<Self, String> {
         let mut found = "Compose is not installed".to_owned();
         for command in COMPOSE {
@@ -155,16 +156,16 @@ impl ComposeProgram {
 impl ContainerState {
     pub(super) fn has_health_check(&self) -> bool {
         let status = self.health["Status"].as_str();
-        status.is_some_and(|it| !it.is_empty())
+        status.is_some_and(|status| !status.is_empty())
     }
 
-    /// Why its health check does not pass, if it has one.
-    pub(super) fn sickness(&self) -> Option<String> {
+    /// Why the container's health check does not pass, if it has one.
+    pub(super) fn health_problem(&self) -> Option<String> {
         if !self.has_health_check() || self.health["Status"] == "healthy" {
             return None;
         }
         let last = self.health["Log"].as_array().and_then(|log| log.last());
-        let said = last.and_then(|it| it["Output"].as_str()?.trim().lines().last());
+        let said = last.and_then(|entry| entry["Output"].as_str()?.trim().lines().last());
         Some(match said {
             Some(line) => format!("fails its health check: {}", printable(line)),
             None => "has not passed its health check yet".to_owned(),

@@ -15,18 +15,25 @@ use crate::lab::verification::{Seen, all, at};
 use crate::link::LinkFault;
 
 /// The message for a user whose nodes talk only to other services.
-pub(super) const IN_VAIN: &str = "no node has sent a packet to another, so faults of links test \
-    nothing. To cut nodes off from another service, make it a node that clients do not call; \
+pub(super) const LINKS_UNUSED: &str = "no node has sent a packet to another, so faults of links \
+    test nothing. To cut nodes off from another service, make it a node that clients do not call; \
     `testimony manual compose` shows how";
 
 pub(super) fn prepare(
     cluster: &Arc<ContainerCluster>,
     action: &Action,
 ) -> Result<Prepared, String> {
-    let links = cluster.around.links.get().ok_or("no container runs")?;
-    let (links, fault) = (Arc::clone(links), LinkFault::of(action));
+    let links = cluster.context.links.get().ok_or("no container runs")?;
+    let links = Arc::clone(links);
+    let fault = LinkFault::of(action);
     let cluster = Arc::clone(cluster);
-    let outage = |cluster, nodes, how| Prepared::lasting(ContainerOutage(cluster, nodes, how));
+    let outage = |cluster, nodes, how| {
+        Prepared::lasting(ContainerOutage {
+            cluster,
+            nodes,
+            how,
+        })
+    };
     Ok(match action.clone() {
         Action::Cut { .. } => packet_faults::cut(links, fault),
         Action::Slow { .. }
@@ -37,43 +44,54 @@ pub(super) fn prepare(
         Action::Kill { nodes } => outage(cluster, nodes, Shutdown::Kill),
         Action::Stop { nodes } => outage(cluster, nodes, Shutdown::Graceful),
         Action::Upgrade { nodes } => {
-            nodes.iter().try_for_each(|it| cluster.plan_upgrade(it))?;
+            nodes
+                .iter()
+                .try_for_each(|node| cluster.plan_upgrade(node))?;
             outage(cluster, nodes, Shutdown::Kill)
         }
-        Action::Pause { nodes } => Prepared::lasting(ContainerPause(cluster, nodes)),
+        Action::Pause { nodes } => Prepared::lasting(ContainerPause { cluster, nodes }),
         _ => return Err(UNSUPPORTED.to_owned()),
     })
 }
 
 /// A fault in a plan that has only faults of links. It does not count while the nodes use no link,
 /// since the run would otherwise pass without having tested anything.
-pub(super) struct OnlyOnUsedLinks(
-    pub(super) Box<dyn Injection>,
-    pub(super) Arc<PacketLinks<Sidecars>>,
-);
+pub(super) struct OnlyOnUsedLinks {
+    pub(super) fault: Box<dyn Injection>,
+    pub(super) links: Arc<PacketLinks<Sidecars>>,
+}
 
 impl Injection for OnlyOnUsedLinks {
     fn inject(&mut self) -> BoxFuture<'_, Seen> {
         Box::pin(async {
-            let note = self.0.inject().await?;
-            match self.1.net.were_faults_in_vain().await {
-                true => Err("no node has sent a packet to another".to_owned()),
-                false => Ok(note),
+            let note = self.fault.inject().await?;
+            if self.links.net.carried_only_probes().await {
+                Err("no node has sent a packet to another".to_owned())
+            } else {
+                Ok(note)
             }
         })
     }
 
     fn heal(&mut self) -> BoxFuture<'_, Seen> {
-        self.0.heal()
+        self.fault.heal()
     }
 }
 
-struct ContainerOutage(Arc<ContainerCluster>, BTreeSet<NodeName>, Shutdown);
+struct ContainerOutage {
+    cluster: Arc<ContainerCluster>,
+    nodes: BTreeSet<NodeName>,
+    how: Shutdown,
+}
 
 impl Injection for ContainerOutage {
     /// Verified when the engine has reported the exit of every container. The note says how.
     fn inject(&mut self) -> BoxFuture<'_, Seen> {
-        let ContainerOutage(cluster, nodes, how) = &*self;
+        let ContainerOutage {
+            cluster,
+            nodes,
+            how,
+        } = &*self;
         let ends = nodes.iter().map(move |node| async move {
             let exit = cluster.container(node)?.end(*how).await;
             Ok(format!("{node} ended with {}", exit.map_err(at(node))?))
@@ -86,16 +104,19 @@ impl Injection for ContainerOutage {
 
     /// Verified when every node answers again.
     fn heal(&mut self) -> BoxFuture<'_, Seen> {
-        Box::pin(all(&self.1, |node| self.0.restart(node)))
+        Box::pin(all(&self.nodes, |node| self.cluster.restart(node)))
     }
 }
 
-struct ContainerPause(Arc<ContainerCluster>, BTreeSet<NodeName>);
+struct ContainerPause {
+    cluster: Arc<ContainerCluster>,
+    nodes: BTreeSet<NodeName>,
+}
 
 impl Injection for ContainerPause {
     /// Verified when the engine shows every container as paused.
     fn inject(&mut self) -> BoxFuture<'_, Seen> {
-        let ContainerPause(cluster, nodes) = &*self;
+        let ContainerPause { cluster, nodes } = &*self;
         Box::pin(all(nodes, move |node| async move {
             let paused = cluster.container(node)?.set_paused(true).await;
             paused.map_err(at(node))
@@ -104,7 +125,7 @@ impl Injection for ContainerPause {
 
     /// Verified when the engine shows every container as running, and its node answers again.
     fn heal(&mut self) -> BoxFuture<'_, Seen> {
-        let ContainerPause(cluster, nodes) = &*self;
+        let ContainerPause { cluster, nodes } = &*self;
         Box::pin(all(nodes, move |node| async move {
             let resumed = cluster.container(node)?.set_paused(false).await;
             resumed.map_err(at(node))?;

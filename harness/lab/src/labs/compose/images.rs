@@ -25,10 +25,11 @@ pub(super) enum SidecarSource {
 }
 
 impl SidecarSource {
-    /// The error says how to get an image.
+    /// Chooses this program if the engine can run it, or else an image. The error says how to get
+    /// one.
     pub(super) fn choose(engine: &Engine) -> Result<Self, String> {
         let named = std::env::var(IMAGE_VARIABLE).ok();
-        let image = match named.filter(|it| !it.is_empty()) {
+        let image = match named.filter(|name| !name.is_empty()) {
             None if engine.runs_this_program() => return Ok(SidecarSource::ThisProgram),
             named => named.unwrap_or_else(|| USUAL_IMAGE.to_owned()),
         };
@@ -62,12 +63,12 @@ pub(super) async fn provide(
     nodes: &[String],
     upgrade: Option<&str>,
 ) -> Result<(), String> {
-    if entries(&project.model["services"]).any(|(_, it)| !it["build"].is_null()) {
+    if entries(&project.model["services"]).any(|(_, service)| !service["build"].is_null()) {
         let built = commands.compose(project, &["build"]).await;
         built.map_err(|why| format!("the images cannot be built: {why}; {LOG} has the rest"))?;
     }
     let mut declared = BTreeMap::new();
-    for name in Vec::from_iter(project.services.iter().map(|it| it.name.clone())) {
+    for name in Vec::from_iter(project.services.iter().map(|service| service.name.clone())) {
         let image = project.image(&name);
         if !declared.contains_key(&image) {
             let volumes = fetch(commands, &image, project.service(&name)).await;
@@ -125,13 +126,14 @@ async fn fetch(commands: &Commands, image: &str, service: &Value) -> Result<Vec<
 
 /// The TCP ports of `EXPOSE`: in the service's Dockerfile, or in its image if the engine has that.
 pub(super) fn exposed_ports(service: &Value) -> Vec<u16> {
-    let (build, image) = (&service["build"], plain(&service["image"]));
+    let build = &service["build"];
+    let image = plain(&service["image"]);
     let file = Path::new(&plain(&build["context"])).join(plain(&build["dockerfile"]));
     let recipe =
         std::fs::read_to_string(file).unwrap_or_else(|_| plain(&build["dockerfile_inline"]));
     let lines = recipe
         .lines()
-        .filter_map(|it| it.trim().strip_prefix("EXPOSE "));
+        .filter_map(|line| line.trim().strip_prefix("EXPOSE "));
     let mut words = Vec::from_iter(lines.flat_map(str::split_whitespace).map(str::to_owned));
     if words.is_empty() {
         let format = "--format={{json .Config.ExposedPorts}}";
@@ -143,12 +145,13 @@ pub(super) fn exposed_ports(service: &Value) -> Vec<u16> {
     words.iter().filter_map(port).collect()
 }
 
-/// Gives the sidecars their image. `program` is this one.
+/// Gives the sidecars their image. `program` is the path of the running executable.
 pub(super) async fn provide_for_sidecars(
     commands: &Commands,
     project: &mut Project,
     nodes: &[String],
-    (source, program): (&SidecarSource, &Path),
+    source: &SidecarSource,
+    program: &Path,
 ) -> Result<(), String> {
     if let SidecarSource::Image(image) = source {
         for node in nodes {
@@ -157,11 +160,12 @@ pub(super) async fn provide_for_sidecars(
         return Ok(());
     }
     let listed = call(&["ldd", &program.to_string_lossy()], &[]);
-    // A program that is linked statically has none.
+    // A program that is linked statically has no libraries, and `ldd` may fail on it.
     let mut files = libraries(&listed.unwrap_or_default());
-    let entry = match files.contains_key(LOADER) {
-        true => format!(r#"ENTRYPOINT ["/{LOADER}", "--library-path", "/", "/testimony"]"#),
-        false => r#"ENTRYPOINT ["/testimony"]"#.to_owned(),
+    let entry = if files.contains_key(LOADER) {
+        format!(r#"ENTRYPOINT ["/{LOADER}", "--library-path", "/", "/testimony"]"#)
+    } else {
+        r#"ENTRYPOINT ["/testimony"]"#.to_owned()
     };
     files.insert("testimony".to_owned(), program.to_owned());
     let mut archive = Vec::new();
@@ -196,6 +200,7 @@ fn libraries(listed: &str) -> BTreeMap<String, PathBuf> {
 fn append(archive: &mut Vec<u8>, name: &str, content: &[u8]) {
     let mut header = [0; BLOCK];
     let size = format!("{:011o}", content.len());
+    // The offsets of the name, mode, size, checksum, type and magic number.
     let fields = [
         (0, name),
         (100, "0000755"),

@@ -55,25 +55,35 @@ impl ResolvedFile {
         // Runs of one seed may begin at the same moment, in separate processes.
         let number = RandomState::new().hash_one(std::process::id()) >> 16;
         let names = plan.node_names();
-        let is_called = |place| names.get(place).is_some_and(|it| system.serves_clients(it));
+        let is_called = |place| {
+            names
+                .get(place)
+                .is_some_and(|node| system.serves_clients(node))
+        };
         let project = Project::new(&format!("testimony-{number:012x}"), model, table, is_called);
         let project = project.map_err(|problems| of_file(refusal(&table.file, &problems)))?;
-        let upgrade = system.upgrade.as_ref().and_then(|it| it.image.as_ref());
+        let upgrade = system
+            .upgrade
+            .as_ref()
+            .and_then(|upgrade| upgrade.image.as_ref());
         Ok(ResolvedFile {
             compose,
             sidecar: SidecarSource::choose(&engine).map_err(PreflightError::Machine)?,
             project,
             nodes: table.nodes.clone(),
-            upgrade: upgrade.map(|it| it.filled_text(&variables, |_| String::new())),
+            upgrade: upgrade.map(|image| image.filled_text(&variables, |_| String::new())),
         })
     }
 
     /// Sentences on which service is which node, and on what the run does to the file's settings.
     pub fn notes(&self) -> Vec<String> {
         let services = self.project.services.iter().zip(1..);
-        let names = services.map(|(it, number)| match self.nodes.contains(&it.name) {
-            true => format!("{} (n{number})", it.name),
-            false => it.name.clone(),
+        let names = services.map(|(service, number)| {
+            if self.nodes.contains(&service.name) {
+                format!("{} (n{number})", service.name)
+            } else {
+                service.name.clone()
+            }
         });
         let mut notes = vec![format!("services: {}", Vec::from_iter(names).join(", "))];
         for note in &self.project.notes {
@@ -81,7 +91,8 @@ impl ResolvedFile {
                 notes.push(note.clone());
             }
         }
-        if entries(&self.project.model["services"]).any(|(_, it)| !it["build"].is_null()) {
+        if entries(&self.project.model["services"]).any(|(_, service)| !service["build"].is_null())
+        {
             notes.push("each run first builds the images; its compose.log shows how far".into());
         }
         notes
@@ -123,7 +134,8 @@ pub fn requirements() -> Vec<(String, Option<String>)> {
         Ok(detail) => (format!("{what} ({detail})"), None),
         Err(advice) => (what.to_owned(), Some(advice)),
     };
-    let (engine, compose) = (Engine::find(), ComposeProgram::find());
+    let engine = Engine::find();
+    let compose = ComposeProgram::find();
     let sidecar = engine.as_ref().ok().map(|engine| {
         SidecarSource::choose(engine).map(|source| match source {
             SidecarSource::ThisProgram => "this one".to_owned(),
@@ -131,8 +143,8 @@ pub fn requirements() -> Vec<(String, Option<String>)> {
         })
     });
     let mut rows = vec![
-        row("a container engine", engine.map(|it| it.version)),
-        row("Compose 2 or later", compose.map(|it| it.version)),
+        row("a container engine", engine.map(|engine| engine.version)),
+        row("Compose 2 or later", compose.map(|compose| compose.version)),
     ];
     rows.extend(sidecar.map(|found| row("a program for the sidecars", found)));
     rows

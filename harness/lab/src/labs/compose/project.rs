@@ -41,7 +41,7 @@ const OF_THE_NAMESPACE: [&str; 8] = [
 #[derive(Clone, Debug)]
 pub(super) struct Project {
     pub(super) name: String,
-    /// Texts in it spell a dollar sign as `$$`.
+    /// The compose file as JSON. Its strings spell a dollar sign as `$$`.
     pub(super) model: Value,
     /// Where Compose looks for `.env`.
     pub(super) folder: PathBuf,
@@ -73,7 +73,8 @@ pub(super) enum RestartPolicy {
 }
 
 impl Project {
-    /// The error lists all that keeps the file from running apart from the rest of the machine.
+    /// Rewrites the resolved `model` into an isolated project. The error lists every setting that
+    /// prevents that.
     pub(super) fn new(
         name: &str,
         model: Value,
@@ -101,9 +102,9 @@ impl Project {
         project.note_privileges();
         project.drop_absent_dependencies();
         project.keep_names();
-        project.own_networks_and_volumes();
+        project.isolate_networks_and_volumes();
         project.share_builds();
-        project.own_services();
+        project.isolate_services();
         for (place, node) in compose.nodes.iter().enumerate() {
             let port = has_client_port(place).then(|| compose.port_of(place));
             project.services[place].client_port = port;
@@ -139,26 +140,29 @@ impl Project {
     /// The project for its first `up`, and the containers that the engine may restart meanwhile.
     /// Compose gives up on a service that others wait for as soon as that ends for good.
     pub(super) fn with_early_restarts(&self) -> (Project, Vec<String>) {
-        let (mut project, mut containers) = (self.clone(), Vec::new());
+        let mut project = self.clone();
+        let mut containers = Vec::new();
         for service in &self.services {
             let conditions = entries(&self.model["services"])
-                .filter_map(|(_, it)| it["depends_on"][&service.name]["condition"].as_str());
+                .filter_map(|(_, other)| other["depends_on"][&service.name]["condition"].as_str());
             let is_awaited = Vec::from_iter(conditions)
                 .iter()
-                .any(|it| *it != "service_started");
+                .any(|condition| *condition != "service_started");
             let policy = match service.restart {
                 RestartPolicy::OnFailure if is_awaited => "on-failure",
                 RestartPolicy::Always if is_awaited => "always",
                 _ => continue,
             };
             project.service(&service.name)["restart"] = policy.into();
-            containers.extend((1..=service.replicas).map(|it| self.container(&service.name, it)));
+            containers.extend(
+                (1..=service.replicas).map(|replica| self.container(&service.name, replica)),
+            );
         }
         (project, containers)
     }
 
-    /// The lab cannot keep a container with these keys apart from the machine, and some servers
-    /// need them.
+    /// Warns of the settings that let a container change this machine. They are not refused,
+    /// because some servers need them.
     fn note_privileges(&mut self) {
         for (name, service) in entries(&self.model["services"]) {
             let keys = [
@@ -177,7 +181,7 @@ impl Project {
     /// Compose leaves out the services of inactive profiles, but keeps optional dependencies on
     /// them. It would refuse those when it reads the file again.
     fn drop_absent_dependencies(&mut self) {
-        let present = Vec::from_iter(self.services.iter().map(|it| &it.name));
+        let present = Vec::from_iter(self.services.iter().map(|service| &service.name));
         for (_, service) in entries_mut(&mut self.model["services"]) {
             if let Some(Value::Object(awaited)) = service.get_mut("depends_on") {
                 awaited.retain(|name, how| present.contains(&name) || how["required"] != false);
@@ -190,38 +194,41 @@ impl Project {
         let project = plain(&self.model["name"]);
         let mut aliases = Vec::new();
         for (name, service) in entries_mut(&mut self.model["services"]) {
-            let own = take(service, "container_name").map(|it| plain(&it));
+            let own = take(service, "container_name").map(|value| plain(&value));
             let own = own.unwrap_or_else(|| format!("{project}-{name}-1"));
             aliases.extend([(name.clone(), name.clone()), (name.clone(), own)]);
             for link in items(&take(service, "links").unwrap_or_default()) {
                 let link = plain(link);
-                aliases.extend(link.split_once(':').map(|(to, it)| (to.into(), it.into())));
+                aliases.extend(
+                    link.split_once(':')
+                        .map(|(to, alias)| (to.into(), alias.into())),
+                );
             }
         }
         for (service, alias) in aliases {
             let networks = self.model["services"].get_mut(&service);
-            let networks = networks.and_then(|it| it.get_mut("networks"));
+            let networks = networks.and_then(|service| service.get_mut("networks"));
             for (_, network) in networks.into_iter().flat_map(entries_mut) {
-                if !items(&network["aliases"]).any(|it| *it == alias) {
+                if !items(&network["aliases"]).any(|known| *known == alias) {
                     push(&mut network["aliases"], alias.clone().into());
                 }
             }
         }
     }
 
-    fn own_networks_and_volumes(&mut self) {
+    fn isolate_networks_and_volumes(&mut self) {
         for kind in ["networks", "volumes"] {
-            for (name, it) in self.model.get_mut(kind).into_iter().flat_map(entries_mut) {
-                if take(it, "external").is_some_and(|it| is_set(&it)) {
+            for (name, resource) in self.model.get_mut(kind).into_iter().flat_map(entries_mut) {
+                if take(resource, "external").is_some_and(|external| is_set(&external)) {
                     self.notes.push(format!(
                         "the run makes a network of its own in place of the external `{name}`"
                     ));
                 }
-                it["name"] = format!("{}_{name}", self.name).into();
-                it["labels"][LABEL] = self.name.clone().into();
+                resource["name"] = format!("{}_{name}", self.name).into();
+                resource["labels"][LABEL] = self.name.clone().into();
                 if kind == "networks" {
-                    // The engine may be set to turn it on, and no fault would reach such traffic.
-                    it["enable_ipv6"] = false.into();
+                    // The engine may be set to turn IPv6 on, and no fault would reach such traffic.
+                    resource["enable_ipv6"] = false.into();
                 }
             }
         }
@@ -229,7 +236,8 @@ impl Project {
 
     /// Builds each image once and under a name of the run's, so that no tag of the user's moves.
     fn share_builds(&mut self) {
-        let (mut built, mut renamed) = (Vec::new(), BTreeMap::new());
+        let mut built = Vec::new();
+        let mut renamed = BTreeMap::new();
         for (_, service) in entries_mut(&mut self.model["services"]) {
             let Some(mut build) = take(service, "build") else {
                 continue;
@@ -237,15 +245,16 @@ impl Project {
             take(&mut build, "tags");
             build["labels"][LABEL] = self.name.clone().into();
             let recipe = (build, service["platform"].clone());
-            let number = built.iter().position(|it| *it == recipe);
+            let number = built.iter().position(|known| *known == recipe);
             let number = number.unwrap_or_else(|| {
-                service["build"] = recipe.0.clone();
+                let (build, _) = &recipe;
+                service["build"] = build.clone();
                 built.push(recipe);
                 built.len() - 1
             });
             let image = format!("{}-image-{}", self.name, number + 1);
             let former = std::mem::replace(&mut service["image"], image.clone().into());
-            renamed.extend(former.as_str().map(|it| (tagged(it), image)));
+            renamed.extend(former.as_str().map(|former| (tagged(former), image)));
         }
         for (_, service) in entries_mut(&mut self.model["services"]) {
             if let Some(image) = renamed.get(&tagged(&plain(&service["image"]))) {
@@ -254,7 +263,7 @@ impl Project {
         }
     }
 
-    fn own_services(&mut self) {
+    fn isolate_services(&mut self) {
         for (_, service) in entries_mut(&mut self.model["services"]) {
             service["labels"][LABEL] = self.name.clone().into();
             service["restart"] = "no".into();
@@ -292,13 +301,15 @@ impl Project {
             }
         }
         for (name, value) in entries(&take(service, "sysctls").unwrap_or_default()) {
-            let owner = match name.starts_with("net.") {
-                true => &mut sidecar,
-                false => &mut *service,
+            let owner = if name.starts_with("net.") {
+                &mut sidecar
+            } else {
+                &mut *service
             };
             owner["sysctls"][name] = value.clone();
         }
-        // A peer's packets do not come in where the route to it goes out.
+        // A peer's packets arrive on another device than the route to it uses, so reverse-path
+        // filtering has to be loose.
         sidecar["sysctls"]["net.ipv4.conf.all.rp_filter"] = "2".into();
         take(service, "ports");
         take(service, "expose");

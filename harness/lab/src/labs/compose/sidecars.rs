@@ -36,20 +36,20 @@ pub(super) struct Sidecars {
     all: BTreeMap<NodeName, SidecarEnd>,
     /// How many probes were sent, and so the number of the last.
     probes: AtomicU64,
-    hearing: Arc<Hearing>,
+    listener: Arc<ReportListener>,
 }
 
 /// The lab's end of one sidecar.
 struct SidecarEnd {
     orders: mpsc::UnboundedSender<(Order, Answer)>,
-    /// By the name of the network.
+    /// The sidecar's interfaces, by the name of their network.
     interfaces: BTreeMap<String, Interface>,
     published: Option<SocketAddr>,
     probe_port: u16,
 }
 
 /// Takes what the sidecars report without being asked.
-struct Hearing {
+struct ReportListener {
     owners: BTreeMap<Ipv4Addr, NodeName>,
     heard: Mutex<BTreeSet<u64>>,
     sink: OnceLock<EventSink>,
@@ -61,16 +61,17 @@ impl Sidecars {
         commands: &Arc<Commands>,
         containers: &[(NodeName, String)],
         seed: u64,
-        breaks: &mpsc::UnboundedSender<LabError>,
+        fatal_errors: &mpsc::UnboundedSender<LabError>,
     ) -> io::Result<Self> {
-        let inspections = try_join_all(containers.iter().map(|(_, it)| inspect(it))).await;
+        let inspections =
+            try_join_all(containers.iter().map(|(_, container)| inspect(container))).await;
         let inspections = inspections.map_err(io::Error::other)?;
         let nodes = || containers.iter().zip(&inspections);
-        let owners = nodes().flat_map(|((node, _), it)| {
-            let addresses = interfaces(it).into_values();
-            addresses.map(|(address, _)| (address, node.clone()))
+        let owners = nodes().flat_map(|((node, _), inspection)| {
+            let addresses = interfaces(inspection).into_values();
+            addresses.map(|interface| (interface.address, node.clone()))
         });
-        let hearing = Arc::new(Hearing {
+        let listener = Arc::new(ReportListener {
             owners: owners.collect(),
             heard: Mutex::default(),
             sink: OnceLock::new(),
@@ -78,7 +79,7 @@ impl Sidecars {
         let mut all = BTreeMap::new();
         for ((node, container), inspection) in nodes() {
             let end = SidecarEnd {
-                orders: attach(commands, (node, container), &hearing, breaks).await?,
+                orders: attach(commands, node, container, &listener, fatal_errors).await?,
                 interfaces: interfaces(inspection),
                 published: published(inspection),
                 probe_port: 0,
@@ -89,7 +90,7 @@ impl Sidecars {
         let mut sidecars = Sidecars {
             all,
             probes,
-            hearing,
+            listener,
         };
         let orders = containers.iter().zip(0..).map(|((node, _), place)| {
             let order = Order::Connect {
@@ -123,28 +124,30 @@ impl Sidecars {
 
     /// From now on reports what the nodes send to each other.
     pub(super) fn report_sends(&self, sink: &EventSink) {
-        self.hearing.sink.get_or_init(|| sink.clone());
+        self.listener.sink.get_or_init(|| sink.clone());
         for node in self.all.keys() {
-            // A sidecar that is gone has ended the run.
+            // The error can be ignored, because a sidecar's end already breaks the run.
             let _ = self.send(node, Order::WatchSends);
         }
     }
 
-    /// Whether faults have hit links, although only their own probes ever took one.
-    pub(super) async fn were_faults_in_vain(&self) -> bool {
+    /// Whether faults of links were injected although no packet except their probes used a link.
+    pub(super) async fn carried_only_probes(&self) -> bool {
         let probes = self.probes.load(Ordering::Relaxed);
         let links = self.links();
         let counts = try_join_all(links.iter().map(|link| self.treated(link))).await;
-        let came = counts.map(|counts| counts.iter().map(|it| it.came).sum::<u64>());
+        let came = counts.map(|counts| counts.iter().map(|counts| counts.came).sum::<u64>());
         probes > 0 && came.is_ok_and(|came| came <= probes)
     }
 
     fn networks_of(&self, node: &NodeName) -> Vec<Attachment> {
         let attachment = |(network, own): (&String, &Interface)| {
             let others = self.all.iter().filter(|(other, _)| *other != node);
-            let peers = others.filter_map(|(_, it)| it.interfaces.get(network).copied());
-            let (own, peers) = (*own, peers.collect());
-            Attachment { own, peers }
+            let peers = others.filter_map(|(_, end)| end.interfaces.get(network).copied());
+            Attachment {
+                own: *own,
+                peers: peers.collect(),
+            }
         };
         self.all[node].interfaces.iter().map(attachment).collect()
     }
@@ -157,10 +160,11 @@ impl Sidecars {
 
     /// The receiver's addresses in the networks that it shares with the sender.
     fn addresses(&self, link: &Link) -> io::Result<Vec<Ipv4Addr>> {
-        let (from, to) = (self.end(&link.from)?, self.end(&link.to)?);
+        let from = self.end(&link.from)?;
+        let to = self.end(&link.to)?;
         let shared = to.interfaces.iter();
         let shared = shared.filter(|(network, _)| from.interfaces.contains_key(*network));
-        Ok(shared.map(|(_, (address, _))| *address).collect())
+        Ok(shared.map(|(_, interface)| interface.address).collect())
     }
 
     async fn set_cut(&self, links: &BTreeSet<Link>, is_cut: bool) -> io::Result<()> {
@@ -213,7 +217,8 @@ impl PacketNetwork for Sidecars {
     }
 
     async fn counts(&self) -> io::Result<LinkCounts> {
-        let (links, mut counts) = (self.links(), LinkCounts::default());
+        let links = self.links();
+        let mut counts = LinkCounts::default();
         let all = try_join_all(links.iter().map(|link| self.count(link))).await?;
         for (link, pairs) in links.iter().zip(all) {
             for (_, Arrivals { dropped, passed }) in pairs {
@@ -235,20 +240,22 @@ impl PacketNetwork for Sidecars {
         Ok(number)
     }
 
-    fn has_heard(&self, probe: u64) -> bool {
-        locked(&self.hearing.heard).contains(&probe)
+    fn has_arrived(&self, probe: u64) -> bool {
+        locked(&self.listener.heard).contains(&probe)
     }
 
     async fn passes(&self, link: &Link, deadline: Duration) -> io::Result<bool> {
-        let (mut waited, mut sent) = (Duration::ZERO, Vec::new());
+        let mut waited = Duration::ZERO;
+        let mut sent = Vec::new();
         while waited < deadline {
             sent.push(self.probe(link).await?);
-            // The time that a busy engine takes to deliver the order is not the link's.
+            // Wait for an answer of the sidecar, so that a slow engine does not use up the
+            // deadline.
             self.count(link).await?;
             let since = Instant::now();
             sleep(PROBE_INTERVAL / if sent.len() == 1 { 10 } else { 1 }).await;
             waited += since.elapsed();
-            if sent.iter().any(|probe| self.has_heard(*probe)) {
+            if sent.iter().any(|probe| self.has_arrived(*probe)) {
                 return Ok(true);
             }
         }
@@ -262,15 +269,15 @@ impl PacketNetwork for Sidecars {
 
     async fn treated(&self, link: &Link) -> io::Result<Counts> {
         let pairs = self.count(link).await?;
-        let sum = |of: fn(&Counts) -> u64| pairs.iter().map(|(it, _)| of(it)).sum();
+        let sum = |of: fn(&Counts) -> u64| pairs.iter().map(|(counts, _)| of(counts)).sum();
         Ok(Counts {
-            came: sum(|it| it.came),
-            delayed: sum(|it| it.delayed),
-            lost: sum(|it| it.lost),
-            doubled: sum(|it| it.doubled),
-            late: sum(|it| it.late),
-            damaged: sum(|it| it.damaged),
-            overflowed: sum(|it| it.overflowed),
+            came: sum(|counts| counts.came),
+            delayed: sum(|counts| counts.delayed),
+            lost: sum(|counts| counts.lost),
+            doubled: sum(|counts| counts.doubled),
+            late: sum(|counts| counts.late),
+            damaged: sum(|counts| counts.damaged),
+            overflowed: sum(|counts| counts.overflowed),
         })
     }
 
@@ -283,7 +290,7 @@ impl PacketNetwork for Sidecars {
     }
 }
 
-impl Hearing {
+impl ReportListener {
     /// Reads a sidecar's lines until they end. Answers come in the order of the `waiting`.
     async fn listen(
         &self,
@@ -310,17 +317,20 @@ impl Hearing {
 /// Connects to the standard streams of a sidecar. Its end breaks the run.
 async fn attach(
     commands: &Arc<Commands>,
-    (node, container): (&NodeName, &str),
-    hearing: &Arc<Hearing>,
-    breaks: &mpsc::UnboundedSender<LabError>,
+    node: &NodeName,
+    container: &str,
+    listener: &Arc<ReportListener>,
+    fatal_errors: &mpsc::UnboundedSender<LabError>,
 ) -> io::Result<mpsc::UnboundedSender<(Order, Answer)>> {
     let words = ["attach", "--sig-proxy=false", container].map(str::to_owned);
     let (child, pipes) = commands.talk(DOCKER, &words).await?;
     let mut input = pipe::Sender::from_owned_fd(pipes.stdin)?;
     let output = pipe::Receiver::from_owned_fd(pipes.stdout)?;
     let (orders, mut queue) = mpsc::unbounded_channel::<(Order, Answer)>();
-    let (commands, hearing) = (Arc::clone(commands), Arc::clone(hearing));
-    let (node, breaks) = (node.clone(), breaks.clone());
+    let commands = Arc::clone(commands);
+    let listener = Arc::clone(listener);
+    let node = node.clone();
+    let fatal_errors = fatal_errors.clone();
     tokio::spawn(async move {
         let waiting = Mutex::default();
         let tell = async {
@@ -333,12 +343,12 @@ async fn attach(
         };
         let _: Option<()> = tokio::select! {
             ended = tell => ended,
-            ended = hearing.listen(&node, output, &waiting) => ended,
+            ended = listener.listen(&node, output, &waiting) => ended,
         };
         drop(child);
         if !commands.is_over() {
             let why = format!("the sidecar of {node} has ended, or the engine has; see {LOG}");
-            let _ = breaks.send(LabError::Containers(why));
+            let _ = fatal_errors.send(LabError::Containers(why));
         }
     });
     Ok(orders)
@@ -346,18 +356,19 @@ async fn attach(
 
 fn interfaces(container: &Inspection) -> BTreeMap<String, Interface> {
     let networks = entries(&container.network_settings["Networks"]);
-    let networks = networks.filter_map(|(name, it)| {
-        let address = it["IPAddress"].as_str()?.parse().ok()?;
-        let hardware = hardware_address(it["MacAddress"].as_str()?)?;
-        Some((name.clone(), (address, hardware)))
+    let networks = networks.filter_map(|(name, network)| {
+        let address = network["IPAddress"].as_str()?.parse().ok()?;
+        let hardware = hardware_address(network["MacAddress"].as_str()?)?;
+        Some((name.clone(), Interface { address, hardware }))
     });
     networks.collect()
 }
 
-/// A sidecar publishes one port at most.
+/// The address at which the engine has published a sidecar's only port.
 fn published(container: &Inspection) -> Option<SocketAddr> {
-    let mut bindings = entries(&container.network_settings["Ports"]).flat_map(|(_, it)| items(it));
-    let port: u16 = bindings.find_map(|it| it["HostPort"].as_str()?.parse().ok())?;
+    let mut bindings =
+        entries(&container.network_settings["Ports"]).flat_map(|(_, bindings)| items(bindings));
+    let port: u16 = bindings.find_map(|binding| binding["HostPort"].as_str()?.parse().ok())?;
     Some((Ipv4Addr::LOCALHOST, port).into())
 }
 

@@ -18,16 +18,19 @@ pub(crate) fn replicas(service: &Value) -> u64 {
 }
 
 pub(crate) fn tagged(image: &str) -> String {
-    let has_tag = image.rsplit('/').next().is_some_and(|it| it.contains(':'));
+    let has_tag = image
+        .rsplit('/')
+        .next()
+        .is_some_and(|name| name.contains(':'));
     format!("{image}{}", if has_tag { "" } else { ":latest" })
 }
 
-/// A text of the model as programs get it.
+/// A string of the model with Compose's `$$` unescaped. Any other value gives an empty string.
 pub(crate) fn plain(text: &Value) -> String {
     text.as_str().unwrap_or_default().replace("$$", "$")
 }
 
-/// A text as the model has to spell it.
+/// Escapes each `$`, so that Compose does not take it for a variable.
 pub(crate) fn escaped(text: &str) -> Value {
     text.replace('$', "$$").into()
 }

@@ -33,21 +33,26 @@ impl Project {
     pub(super) fn replace_bind_mounts(&mut self) -> Vec<String> {
         let services = entries(&self.model["services"]);
         let mounts = services.flat_map(|(_, service)| items(&service["volumes"]));
-        let written = mounts.filter(|it| it["type"] == "bind" && it["read_only"] != true);
-        let written = BTreeSet::from_iter(written.map(|it| PathBuf::from(plain(&it["source"]))));
-        let (mut problems, mut volumes) = (self.nested_mounts(&written), Vec::new());
+        let written = mounts.filter(|mount| mount["type"] == "bind" && mount["read_only"] != true);
+        let written =
+            BTreeSet::from_iter(written.map(|mount| PathBuf::from(plain(&mount["source"]))));
+        let mut problems = self.nested_mounts(&written);
+        let mut volumes = Vec::new();
         for (name, service) in entries_mut(&mut self.model["services"]) {
             let mounts = service.get_mut("volumes").into_iter().flat_map(items_mut);
-            for mount in mounts.filter(|it| it["type"] == "bind") {
+            for mount in mounts.filter(|mount| mount["type"] == "bind") {
                 let source = PathBuf::from(plain(&mount["source"]));
-                let (path, is_written) = (source.display(), written.contains(&source));
+                let path = source.display();
+                let is_written = written.contains(&source);
                 let refused = |why: &str| format!("service `{name}` mounts {path}, {why}");
                 if !is_written {
-                    // The engine would make it, as root.
+                    // The engine would create a missing source, as root.
                     let is_missing = source.try_exists().is_ok_and(|exists| !exists);
                     problems.extend(is_missing.then(|| refused("which does not exist")));
                     // A read-only mount does not keep a container from connecting.
-                    let is_socket = source.metadata().is_ok_and(|it| it.file_type().is_socket());
+                    let is_socket = source
+                        .metadata()
+                        .is_ok_and(|metadata| metadata.file_type().is_socket());
                     problems.extend(is_socket.then(|| refused(SOCKET)));
                 } else if is_small_file(&source) {
                     self.notes
@@ -58,7 +63,7 @@ impl Project {
                     self.notes.push(format!("{path} is mounted read-only"));
                 } else {
                     // The engine copies into a volume only where it is writable.
-                    let is_copied = self.copies.iter().any(|it| it.source == source);
+                    let is_copied = self.copies.iter().any(|copy| copy.source == source);
                     if mount["read_only"] != true && !is_copied {
                         match has_content(&source) {
                             Err(why) => problems.push(refused(&why)),
@@ -70,13 +75,13 @@ impl Project {
                             }),
                         }
                     }
-                    let place = written.iter().take_while(|it| **it != source).count();
+                    let place = written.iter().take_while(|other| **other != source).count();
                     *mount = as_volume(mount, place);
                     volumes.push(place);
                 }
             }
         }
-        let copied = self.copies.iter().map(|it| it.source.display());
+        let copied = self.copies.iter().map(|copy| copy.source.display());
         let notes = copied.map(|path| format!("containers write to a copy of {path}"));
         self.notes.extend(notes);
         for place in volumes {
@@ -91,24 +96,24 @@ impl Project {
     fn nested_mounts(&mut self, written: &BTreeSet<PathBuf>) -> Vec<String> {
         let mut mounts = BTreeSet::new();
         for (name, service) in entries(&self.model["services"]) {
-            let binds = items(&service["volumes"]).filter(|it| it["type"] == "bind");
-            mounts.extend(binds.map(|it| (PathBuf::from(plain(&it["source"])), name)));
+            let binds = items(&service["volumes"]).filter(|mount| mount["type"] == "bind");
+            mounts.extend(binds.map(|mount| (PathBuf::from(plain(&mount["source"])), name)));
         }
         let mut problems = Vec::new();
-        for ((outer, one), (inner, other)) in pairs(&mounts) {
+        for ((outer, first), (inner, other)) in pairs(&mounts) {
             let is_nested = inner != outer && inner.starts_with(outer);
             if !is_nested || !(written.contains(inner) || written.contains(outer)) {
                 continue;
             }
             let both = format!("{} and {}", outer.display(), inner.display());
-            match one == other || inner.is_file() || self.folder.starts_with(outer) {
-                true => self
-                    .notes
-                    .push(format!("{both} do not share what is written")),
-                false => problems.push(format!(
-                    "the services `{one}` and `{other}` mount {both}, which would not share what \
+            if first == other || inner.is_file() || self.folder.starts_with(outer) {
+                self.notes
+                    .push(format!("{both} do not share what is written"));
+            } else {
+                problems.push(format!(
+                    "the services `{first}` and `{other}` mount {both}, which would not share what \
                      is written: mount the same folder in both"
-                )),
+                ));
             }
         }
         problems
@@ -121,7 +126,8 @@ impl Project {
                 .recursive(true)
                 .mode(0o700)
                 .create(folder)?;
-            let (copy, status) = (folder.join(format!("{number}")), source.metadata()?);
+            let copy = folder.join(format!("{number}"));
+            let status = source.metadata()?;
             fs::copy(source, &copy)?;
             // Only root can give a file away, and the container's user must be able to write.
             let is_given = chown(&copy, Some(status.uid()), Some(status.gid())).is_ok();
@@ -158,7 +164,9 @@ impl Project {
         let project = self.name.clone();
         let service = self.service(node);
         let borrows = items(&service["volumes_from"]).next().is_some();
-        for target in declared.iter().filter(|_| !borrows) {
+        // With `volumes_from`, another service may provide the declared volumes.
+        let unprovided = if borrows { &[] } else { declared };
+        for target in unprovided {
             let is_there = |path: &Value| {
                 let path = plain(path);
                 Path::new(path.split(':').next().unwrap_or_default()) == Path::new(target)
@@ -169,10 +177,11 @@ impl Project {
                 push(&mut service["volumes"], mount);
             }
         }
-        let (mut names, mut has_one) = (Vec::new(), borrows);
+        let mut names = Vec::new();
+        let mut has_writable = borrows;
         let mounts = service.get_mut("volumes").into_iter().flat_map(items_mut);
-        for mount in mounts.filter(|it| it["type"] == "volume") {
-            has_one |= mount["read_only"] != true;
+        for mount in mounts.filter(|mount| mount["type"] == "volume") {
+            has_writable |= mount["read_only"] != true;
             if plain(&mount["source"]).is_empty() {
                 names.push(format!("testimony-{node}-{}", names.len() + 1));
                 mount["source"] = names.last().cloned().into();
@@ -183,17 +192,17 @@ impl Project {
                 json!({ "name": format!("{project}_{name}"), "labels": { LABEL: project } });
             self.model["volumes"][name] = volume;
         }
-        has_one
+        has_writable
     }
 }
 
 fn pairs<T>(all: &BTreeSet<T>) -> impl Iterator<Item = (&T, &T)> {
     all.iter()
-        .flat_map(move |one| all.iter().map(move |other| (one, other)))
+        .flat_map(move |first| all.iter().map(move |other| (first, other)))
 }
 
 fn is_small_file(path: &Path) -> bool {
-    let is_small = |it: fs::Metadata| it.is_file() && it.len() <= COPY_BYTES_MAX;
+    let is_small = |metadata: fs::Metadata| metadata.is_file() && metadata.len() <= COPY_BYTES_MAX;
     path.metadata().is_ok_and(is_small) && fs::File::open(path).is_ok()
 }
 
@@ -202,7 +211,8 @@ fn volume_name(place: usize) -> String {
 }
 
 fn as_volume(mount: &Value, place: usize) -> Value {
-    let is_empty = fs::read_dir(plain(&mount["source"])).map_or(true, |mut it| it.next().is_none());
+    let is_empty =
+        fs::read_dir(plain(&mount["source"])).map_or(true, |mut entries| entries.next().is_none());
     json!({
         "type": "volume",
         "source": volume_name(place),
@@ -224,13 +234,16 @@ fn has_content(source: &Path) -> Result<bool, String> {
     if !fs::metadata(source).map_err(unreadable)?.is_dir() {
         return Err(SOCKET.to_owned());
     }
-    let (mut folders, mut files, mut bytes) = (vec![source.to_owned()], 0, 0);
+    let mut folders = vec![source.to_owned()];
+    let mut files = 0;
+    let mut bytes = 0;
     while let Some(folder) = folders.pop() {
         for entry in fs::read_dir(folder).map_err(unreadable)? {
             let entry = entry.map_err(unreadable)?;
             let status = entry.metadata().map_err(unreadable)?;
             folders.extend(status.is_dir().then(|| entry.path()));
-            (files, bytes) = (files + 1, bytes + status.len());
+            files += 1;
+            bytes += status.len();
             if files > COPY_FILES_MAX || bytes > COPY_BYTES_MAX {
                 return Err(format!(
                     "which is writable and too large to copy (more than {COPY_FILES_MAX} files or \

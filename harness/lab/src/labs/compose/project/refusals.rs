@@ -7,10 +7,11 @@ use super::model::{entries, is_set, items, plain, replicas, sidecar_of};
 /// Keys with which a service uses or makes something outside its project.
 const OUTWARD_KEYS: [&str; 4] = ["external_links", "provider", "models", "use_api_socket"];
 
-/// One sentence for each obstacle.
+/// A sentence for each setting that keeps the compose file from running.
 pub(super) fn of(model: &Value, nodes: &[String]) -> Vec<String> {
-    let (services, mut found) = (&model["services"], Vec::new());
-    for node in nodes.iter().filter(|it| services[it].is_null()) {
+    let services = &model["services"];
+    let mut found = Vec::new();
+    for node in nodes.iter().filter(|node| services[node].is_null()) {
         let known = Vec::from_iter(entries(services).map(|(name, _)| name.as_str())).join(", ");
         found.push(format!(
             "there is no service `{node}`, which [compose] lists; the file has {known}. A service \
@@ -22,13 +23,17 @@ pub(super) fn of(model: &Value, nodes: &[String]) -> Vec<String> {
         if nodes.contains(name) && problems.is_empty() {
             problems.extend(of_node(model, name, nodes));
         }
-        found.extend(problems.iter().map(|it| format!("service `{name}` {it}")));
+        found.extend(
+            problems
+                .iter()
+                .map(|problem| format!("service `{name}` {problem}")),
+        );
     }
     for (name, volume) in entries(&model["volumes"]) {
-        found.extend(of_volume(volume).map(|it| format!("volume `{name}` {it}")));
+        found.extend(of_volume(volume).map(|problem| format!("volume `{name}` {problem}")));
     }
     for (name, network) in entries(&model["networks"]) {
-        found.extend(of_network(network).map(|it| format!("network `{name}` {it}")));
+        found.extend(of_network(network).map(|problem| format!("network `{name}` {problem}")));
     }
     found
 }
@@ -44,7 +49,7 @@ fn of_service(service: &Value) -> Vec<String> {
     }
     for key in ["network_mode", "pid", "ipc", "volumes_from"] {
         let mut values = items(&service[key]).chain([&service[key]]);
-        if values.any(|it| plain(it).starts_with("container:")) {
+        if values.any(|value| plain(value).starts_with("container:")) {
             found.push(format!(
                 "names a container in `{key}`, which is not the run's: name a service"
             ));
@@ -56,7 +61,8 @@ fn of_service(service: &Value) -> Vec<String> {
 }
 
 fn of_node(model: &Value, name: &str, nodes: &[String]) -> Option<String> {
-    let networks = |node: &str| entries(&model["services"][node]["networks"]).map(|it| it.0);
+    let networks =
+        |node: &str| entries(&model["services"][node]["networks"]).map(|(network, _)| network);
     let is_apart = |other: &&String| {
         networks(other).next().is_some()
             && other.as_str() > name
@@ -68,7 +74,7 @@ fn of_node(model: &Value, name: &str, nodes: &[String]) -> Option<String> {
     } else if replicas(service) != 1 {
         let count = replicas(service);
         format!("has {count} replicas, and a node is one container: write a service for each")
-    } else if networks(name).all(|it| model["networks"][it]["internal"] == true) {
+    } else if networks(name).all(|network| model["networks"][network]["internal"] == true) {
         "is only in networks with `internal: true`, where no port can be published".to_owned()
     } else if !model["services"][sidecar_of(name)].is_null() {
         format!("needs the name `{}` for its sidecar", sidecar_of(name))
@@ -82,7 +88,10 @@ fn of_volume(volume: &Value) -> Option<&'static str> {
     let is_in_memory = volume["driver_opts"]["type"] == "tmpfs";
     if is_set(&volume["external"]) {
         Some("is external, so the run would change data that is not its own: remove `external`")
-    } else if volume["driver"].as_str().is_some_and(|it| it != "local") {
+    } else if volume["driver"]
+        .as_str()
+        .is_some_and(|driver| driver != "local")
+    {
         Some("has a `driver`, which may keep its data outside the run: remove it")
     } else if is_set(&volume["driver_opts"]) && !is_in_memory {
         Some("has `driver_opts`, which may keep its data outside the run: remove them")
@@ -92,7 +101,10 @@ fn of_volume(volume: &Value) -> Option<&'static str> {
 }
 
 fn of_network(network: &Value) -> Option<String> {
-    if let Some(driver) = network["driver"].as_str().filter(|it| *it != "bridge") {
+    if let Some(driver) = network["driver"]
+        .as_str()
+        .filter(|driver| *driver != "bridge")
+    {
         Some(format!(
             "has the driver `{driver}`, and the lab supports only `bridge`"
         ))

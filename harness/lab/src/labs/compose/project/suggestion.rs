@@ -46,7 +46,7 @@ const AUXILIARY: [&str; 17] = [
     "prometheus",
     "grafana",
 ];
-/// The same of a service through which clients have to go.
+/// Words in the name or the command of a service through which clients have to go.
 const ROUTERS: [&str; 2] = ["router", "mongos"];
 
 /// The settings that `testimony init --from` writes into `[compose]`.
@@ -57,40 +57,60 @@ pub struct Suggestion {
     pub name: String,
     /// The group of services that clients most likely call.
     pub nodes: Vec<String>,
-    /// The port of each of them; empty if none of them has one.
+    /// The client port of each node. Empty if no node has one.
     pub ports: Vec<u16>,
     /// The services that run beside the nodes.
     pub others: Vec<String>,
-    /// The same in groups, without the jobs that end.
+    /// The other services in groups of replicas, without the jobs that end.
     pub other_groups: Vec<Vec<String>>,
 }
 
-type Named<'a> = (&'a String, &'a Value);
+/// A service of the compose file.
+#[derive(Clone, Copy)]
+struct NamedService<'a> {
+    name: &'a String,
+    service: &'a Value,
+}
+
+/// How likely a group of services is the nodes. Earlier fields weigh more.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct GroupRank {
+    holds_data: bool,
+    is_router: bool,
+    size: usize,
+    /// How many other groups it uses. Clients call the group in front of the others.
+    used_groups: usize,
+    has_port: bool,
+}
 
 impl Suggestion {
     /// `None` if the file has no service. `exposed` gives the ports that a service's image exposes.
     pub(crate) fn of(model: &Value, exposed: &dyn Fn(&Value) -> Vec<u16>) -> Option<Self> {
         let services = &model["services"];
         let is_job = |name: &str| {
-            let awaited = entries(services).map(|(_, it)| &it["depends_on"][name]["condition"]);
+            let awaited =
+                entries(services).map(|(_, service)| &service["depends_on"][name]["condition"]);
             Vec::from_iter(awaited).contains(&&"service_completed_successfully".into())
         };
-        let mut groups: Vec<Vec<Named<'_>>> = Vec::new();
-        for service in entries(services).filter(|(name, _)| !is_job(name)) {
+        let mut groups: Vec<Vec<NamedService<'_>>> = Vec::new();
+        for (name, service) in entries(services).filter(|(name, _)| !is_job(name)) {
+            let service = NamedService { name, service };
             match groups
                 .iter_mut()
-                .find(|it| it.iter().any(|it| is_alike(*it, service)))
+                .find(|group| group.iter().any(|member| is_alike(*member, service)))
             {
                 Some(group) => group.push(service),
                 None => groups.push(vec![service]),
             }
         }
         for group in &mut groups {
-            group.sort_by_key(|(name, _)| (name.len(), *name));
+            group.sort_by_key(|member| (member.name.len(), member.name));
         }
         let all = groups.clone();
         groups.sort_by_cached_key(|group| Reverse(rank(group, &all)));
-        let names = |group: &Vec<Named<'_>>| Vec::from_iter(group.iter().map(|it| it.0.clone()));
+        let names = |group: &Vec<NamedService<'_>>| {
+            Vec::from_iter(group.iter().map(|member| member.name.clone()))
+        };
         let (nodes, rest) = groups.split_first()?;
         let others = entries(services).map(|(name, _)| name.clone());
         Some(Suggestion {
@@ -103,15 +123,18 @@ impl Suggestion {
     }
 }
 
-/// The group with the highest rank is the nodes. Of equal groups, the one that uses others is in
-/// front of them.
-fn rank(group: &[Named<'_>], all: &[Vec<Named<'_>>]) -> (bool, bool, usize, usize, bool) {
+/// Ranks a group among `all` groups. The one with the highest rank is taken for the nodes.
+fn rank(group: &[NamedService<'_>], all: &[Vec<NamedService<'_>>]) -> GroupRank {
     let first = group[0];
-    let others = all.iter().filter(|it| it[0].0 != first.0);
-    let used = others.filter(|other| other.iter().any(|(name, _)| uses(first.1, name)));
-    let has_port = port::declared(first.1).is_some();
-    let (holds_data, routes) = (!is_called(first, &AUXILIARY), is_called(first, &ROUTERS));
-    (holds_data, routes, group.len(), used.count(), has_port)
+    let others = all.iter().filter(|other| other[0].name != first.name);
+    let used = others.filter(|other| other.iter().any(|member| uses(first.service, member.name)));
+    GroupRank {
+        holds_data: !has_any_word(first, &AUXILIARY),
+        is_router: has_any_word(first, &ROUTERS),
+        size: group.len(),
+        used_groups: used.count(),
+        has_port: port::declared(first.service).is_some(),
+    }
 }
 
 fn uses(service: &Value, other: &str) -> bool {
@@ -119,32 +142,36 @@ fn uses(service: &Value, other: &str) -> bool {
     let values = entries(&service["environment"]).map(|(_, value)| plain(value));
     let mut texts = command(service).into_iter().chain(values);
     !service["depends_on"][other].is_null()
-        || texts.any(|it| it.split(is_apart).any(|it| it == other))
+        || texts.any(|text| text.split(is_apart).any(|word| word == other))
 }
 
-fn is_alike(one: Named<'_>, other: Named<'_>) -> bool {
-    let both = [one, other];
-    let image = |it: &Value| {
-        it["image"]
+/// Whether two services seem to be replicas of each other, by their images, names and commands.
+fn is_alike(first: NamedService<'_>, other: NamedService<'_>) -> bool {
+    let both = [first, other];
+    let image = |service: &Value| {
+        service["image"]
             .is_string()
-            .then(|| tagged(&plain(&it["image"])))
+            .then(|| tagged(&plain(&service["image"])))
     };
-    let has_one_image = (image(one.1).is_some() && image(one.1) == image(other.1))
-        || (!one.1["build"].is_null() && one.1["build"] == other.1["build"]);
+    let has_one_image = (image(first.service).is_some()
+        && image(first.service) == image(other.service))
+        || (!first.service["build"].is_null() && first.service["build"] == other.service["build"]);
     let has_one_job = [&AUXILIARY[..], &ROUTERS]
         .iter()
-        .all(|known| is_called(one, known) == is_called(other, known));
-    let [program, other_program] = both.map(|it| program(it.1));
+        .all(|known| has_any_word(first, known) == has_any_word(other, known));
+    let [program, other_program] = both.map(|named| program(named.service));
     let is_same_program = program == other_program;
-    let fits = match stem(one.0) == stem(other.0) {
-        // A replica often starts otherwise than its primary, which may need no command.
-        true => {
-            let has_role =
-                |it: &Named<'_>| words(it.0).any(|it| it != "node" && ROLES.contains(&it));
-            is_same_program || program.and(other_program).is_none() || both.iter().any(has_role)
-        }
+    let fits = if stem(first.name) == stem(other.name) {
+        // A replica's command often differs from its primary's, which may need none.
+        let is_role = |word: &str| word != "node" && ROLES.contains(&word);
+        let has_role = both.iter().any(|named| words(named.name).any(is_role));
+        is_same_program || program.and(other_program).is_none() || has_role
+    } else {
         // Names such as red, green and blue have no stem.
-        false => is_same_program && !both.iter().any(|it| it.0.contains(char::is_numeric)),
+        is_same_program
+            && !both
+                .iter()
+                .any(|named| named.name.contains(char::is_numeric))
     };
     has_one_image && has_one_job && fits
 }
@@ -152,23 +179,24 @@ fn is_alike(one: Named<'_>, other: Named<'_>) -> bool {
 /// The words of a name without those that differ within a group: numbers, single letters, roles.
 fn stem(name: &str) -> Vec<&str> {
     words(name)
-        .filter(|it| it.len() > 1 && !ROLES.contains(it))
+        .filter(|word| word.len() > 1 && !ROLES.contains(word))
         .collect()
 }
 
 fn words(text: &str) -> impl Iterator<Item = &str> {
-    text.split(|it: char| !it.is_alphabetic())
-        .filter(|it| !it.is_empty())
+    text.split(|letter: char| !letter.is_alphabetic())
+        .filter(|word| !word.is_empty())
 }
 
 /// Whether one of these words is in the name of the service or of its program.
-fn is_called((name, service): Named<'_>, known: &[&str]) -> bool {
+fn has_any_word(named: NamedService<'_>, known: &[&str]) -> bool {
+    let NamedService { name, service } = named;
     let program = program(service).unwrap_or_default();
-    let is_sentinel = command(service).iter().any(|it| it == "--sentinel");
+    let is_sentinel = command(service).iter().any(|word| word == "--sentinel");
     let mut all = words(name)
         .chain(words(&program))
         .chain(is_sentinel.then_some("sentinel"));
-    all.any(|it| known.contains(&it))
+    all.any(|word| known.contains(&word))
 }
 
 /// The words with which a service starts, also those inside `sh -c`.
@@ -181,8 +209,8 @@ fn command(service: &Value) -> Vec<String> {
 /// The first word of the command that is no shell, unless options come first.
 fn program(service: &Value) -> Option<String> {
     let command = command(service);
-    let mut names = command.iter().filter_map(|it| it.rsplit('/').next());
-    let first = names.find(|it| !["sh", "bash", "-c", "-ec", "exec"].contains(it))?;
+    let mut names = command.iter().filter_map(|word| word.rsplit('/').next());
+    let first = names.find(|name| !["sh", "bash", "-c", "-ec", "exec"].contains(name))?;
     (!first.starts_with('-')).then(|| first.replace(char::is_numeric, ""))
 }
 

@@ -41,9 +41,9 @@ fn everything_gets_a_name_and_the_label_of_the_run() {
     file["services"]["web"] = service(&json!({ "ports": [{ "target": 80, "published": "80" }] }));
     let project = project(file).unwrap();
     for kind in ["services", "networks", "volumes"] {
-        for (name, it) in entries(&project.model[kind]) {
-            assert_eq!(it["labels"][LABEL], NAME, "{name}");
-            assert!(kind == "services" || plain(&it["name"]).starts_with(NAME));
+        for (name, resource) in entries(&project.model[kind]) {
+            assert_eq!(resource["labels"][LABEL], NAME, "{name}");
+            assert!(kind == "services" || plain(&resource["name"]).starts_with(NAME));
         }
     }
     let text = project.model.to_string();
@@ -67,7 +67,8 @@ fn a_sidecar_takes_the_place_and_the_names_of_its_node() {
     file["services"]["b"]["links"] = json!(["a:primary"]);
     file["services"]["agent"] = json!({ "image": "agent", "network_mode": "service:a" });
     let services = &project(file).unwrap().model["services"];
-    let (node, sidecar) = (&services["a"], &services["a-testimony"]);
+    let node = &services["a"];
+    let sidecar = &services["a-testimony"];
     let aliases = &sidecar["networks"]["default"]["aliases"];
     assert_eq!(*aliases, json!(["a", "first", "primary"]));
     assert_eq!(sidecar["hostname"], "h");
@@ -97,10 +98,10 @@ fn one_build_serves_all_its_users_and_moves_no_tag() {
 fn no_container_can_write_to_this_machine() {
     let folder = tempfile::tempdir().unwrap();
     let [file, shared, absent, copies] =
-        ["a.conf", "shared", "data", "copies"].map(|it| folder.path().join(it));
+        ["a.conf", "shared", "data", "copies"].map(|name| folder.path().join(name));
     std::fs::create_dir_all(shared.join("inner")).unwrap();
     std::fs::write(&file, "settings").unwrap();
-    let mounts = [&file, &shared, &absent].map(|it| bind(it, false));
+    let mounts = [&file, &shared, &absent].map(|source| bind(source, false));
     let mut compose = model(&json!({ "volumes": mounts }));
     let mut nested = compose.clone();
     compose["services"]["0"] = service(&json!({ "volumes": [bind(&shared, true)] }));
@@ -114,7 +115,7 @@ fn no_container_can_write_to_this_machine() {
     assert_eq!(std::fs::read(copies.join("1")).unwrap(), b"settings");
     assert_eq!([&of_a[1]["type"], &of_a[2]["type"]], ["volume"; 2]);
     assert_eq!(of_reader[0]["source"], of_a[1]["source"]);
-    let copied_in = Vec::from_iter(project.copies.iter().map(|it| &it.service));
+    let copied_in = Vec::from_iter(project.copies.iter().map(|copy| &copy.service));
     assert_eq!(copied_in, ["a"]);
     assert!(!absent.exists());
 }
@@ -191,7 +192,9 @@ fn what_cannot_be_kept_apart_is_refused_by_name() {
         ("networks default driver", json!("macvlan"), "`macvlan`"),
     ] {
         let mut file = model(&Value::Null);
-        *path.split(' ').fold(&mut file, |it, key| &mut it[key]) = value;
+        *path
+            .split(' ')
+            .fold(&mut file, |parent, key| &mut parent[key]) = value;
         let problems = project(file).unwrap_err();
         assert!(problems[0].contains(expected), "{problems:?}");
     }
