@@ -1,6 +1,5 @@
-//! A cluster that already runs, anywhere. Nothing of it is started, stopped or killed here; what
-//! breaks it and mends it are commands of the user's, and what they say decides whether a fault
-//! took effect.
+//! The `external` lab: a cluster that already runs. The lab starts and stops no node. The user's
+//! commands inject, verify and heal the faults.
 
 use std::collections::BTreeMap;
 use std::net::{Ipv4Addr, SocketAddr};
@@ -16,9 +15,9 @@ use crate::lab::Lab;
 use crate::lab::error::LabError;
 use crate::lab::injection::Prepared;
 use crate::run::host::LabHost;
-use crate::run::{BuildLab, Ended, LabOptions, perform};
+use crate::run::{BuildLab, BuiltLab, Ended, LabOptions, perform};
 
-/// Its name in plans.
+/// The lab's name in plans.
 pub const LAB: &str = LabKind::External.name();
 
 /// Runs a plan on the cluster that its `external` names. The recording is that of
@@ -33,20 +32,20 @@ pub async fn run(
 ) -> Result<Ended, LabError> {
     let build: BuildLab = Box::new(|plan, launcher, folder, notes| {
         Box::pin(async move {
-            let host = LabHost::attach(plan, &*target, launcher, folder, notes.breaks)?;
+            let host = LabHost::attach(plan, &*target, launcher, folder, notes.fatal_errors)?;
             let shell = Arc::clone(&host.shell);
-            Ok((
-                Arc::new(ExternalCluster::new(plan, target, host)?) as _,
-                Some(shell),
-            ))
+            Ok(BuiltLab {
+                lab: Arc::new(ExternalCluster::new(plan, target, host)?),
+                shell: Some(shell),
+            })
         })
     });
     let ended = perform(plan, build, options).await;
-    ended.map_err(as_seen_from_here)
+    ended.map_err(without_output_hint)
 }
 
-/// The output of such a cluster's nodes is elsewhere, so the error must not point to it.
-fn as_seen_from_here(error: LabError) -> LabError {
+/// Rewords an error that points to the nodes' output, which an external cluster keeps elsewhere.
+fn without_output_hint(error: LabError) -> LabError {
     match error {
         LabError::NotServing { waited, seen, .. } => LabError::OutOfReach { waited, seen },
         error => error,
@@ -62,7 +61,7 @@ struct ExternalCluster {
 
 impl ExternalCluster {
     fn new(plan: &RunSpec, target: Arc<dyn Target>, host: Arc<LabHost>) -> Result<Self, LabError> {
-        // The target knows by name where each node is.
+        // The addresses are placeholders, because the target finds each node by its name.
         let nowhere = SocketAddr::from((Ipv4Addr::UNSPECIFIED, 0));
         let node = |name: NodeName| ClusterNode {
             name,
@@ -116,7 +115,7 @@ impl Lab for ExternalCluster {
         Box::pin(async { Vec::new() })
     }
 
-    /// A cluster that was not started here is not ended here.
+    /// Kills the client programs, and leaves the cluster running.
     fn destroy(&self) {
         self.host.destroy();
     }

@@ -1,4 +1,4 @@
-//! Claims about commands of the user's: what they say decides.
+//! Tests the faults that a user's commands inject, verify and heal.
 
 use std::fs;
 use std::time::Duration;
@@ -18,17 +18,22 @@ fn fault(inject: &str, heal: &str, verify: &str) -> UserFault {
 }
 
 /// A cluster of one node, in a folder in which faults leave traces.
-fn elsewhere(folder: &tempfile::TempDir, fault: UserFault, patience: Duration) -> Injections {
+fn external_injections(
+    folder: &tempfile::TempDir,
+    fault: UserFault,
+    patience: Duration,
+) -> Injections {
     let external = serde_json::json!({ "nodes": { "n1": "http://127.0.0.1:9" } });
     let mut external: External = serde_json::from_value(external).unwrap();
     external.faults.insert("break".to_owned(), fault);
-    let (target, (breaks, _)) = (Fake::default(), tokio::sync::mpsc::unbounded_channel());
+    let target = Fake::default();
+    let (fatal_errors, _) = tokio::sync::mpsc::unbounded_channel();
     let folder = Folder::create(folder.path(), &[]).unwrap();
     let draft = testimony_engine::Draft::from_toml("seed = 1").unwrap();
     let mut plan = Plan::resolve(draft, &testimony_systems::bundled::raft::info()).unwrap();
     plan.external = Some(external);
     let plan = RunSpec::of(&plan);
-    let host = LabHost::attach(&plan, &target, launcher(), &folder, breaks).unwrap();
+    let host = LabHost::attach(&plan, &target, launcher(), &folder, fatal_errors).unwrap();
     let shell = Some(Arc::clone(&host.shell));
     let lab: Arc<dyn Lab> = Arc::new(ExternalCluster::new(&plan, Arc::new(target), host).unwrap());
     let context = TestContext::of(&plan, &lab, &folder, shell, launcher()).unwrap();
@@ -43,8 +48,8 @@ fn action() -> Action {
 }
 
 #[test]
-fn who_does_not_reach_the_cluster_is_sent_to_the_scenario_and_not_to_its_output() {
-    let error = as_seen_from_here(LabError::NotServing {
+fn an_unreachable_cluster_points_to_the_scenario_and_not_to_node_output() {
+    let error = without_output_hint(LabError::NotServing {
         waited: DEADLINE,
         seen: "n1 does not answer".to_owned(),
         nodes: "runs/1/nodes".into(),
@@ -67,20 +72,20 @@ async fn a_fault_is_in_effect_when_verify_says_so_and_healed_when_it_no_longer_d
         &format!("rm {template}"),
         &format!("test -e {template}"),
     );
-    let place = elsewhere(&folder, fault, DEADLINE);
-    place.inject(1, &action()).await.unwrap();
+    let injections = external_injections(&folder, fault, DEADLINE);
+    injections.inject(1, &action()).await.unwrap();
     assert!(fs::exists(&trace).unwrap());
-    place.heal(1).await.unwrap();
+    injections.heal(1).await.unwrap();
     assert!(!fs::exists(&trace).unwrap());
-    assert!(place.finish().await.is_empty());
+    assert!(injections.finish().await.is_empty());
 }
 
 #[tokio::test]
 async fn a_command_that_fails_is_a_fault_that_did_not_take_effect() {
     let folder = tempfile::tempdir().unwrap();
     let fault = fault("echo no route; exit 3", "true", "true");
-    let place = elsewhere(&folder, fault, DEADLINE);
-    let error = place.inject(1, &action()).await.unwrap_err();
+    let injections = external_injections(&folder, fault, DEADLINE);
+    let error = injections.inject(1, &action()).await.unwrap_err();
     assert!(
         error.contains("exit code 3") && error.contains("no route"),
         "{error}"
@@ -91,21 +96,21 @@ async fn a_command_that_fails_is_a_fault_that_did_not_take_effect() {
 async fn a_fault_that_verify_does_not_confirm_did_not_take_effect() {
     let folder = tempfile::tempdir().unwrap();
     let fault = fault("true", "true", "false");
-    let place = elsewhere(&folder, fault, Duration::from_millis(500));
-    let error = place.inject(1, &action()).await.unwrap_err();
+    let injections = external_injections(&folder, fault, Duration::from_millis(500));
+    let error = injections.inject(1, &action()).await.unwrap_err();
     assert!(error.contains("475 ms to verify the fault"), "{error}");
     // Parts of it may have been done, so it is healed all the same.
-    assert_eq!(place.heal(1).await, Ok(None));
+    assert_eq!(injections.heal(1).await, Ok(None));
 }
 
 #[tokio::test]
 async fn a_fault_that_does_not_go_away_is_not_healed() {
     let folder = tempfile::tempdir().unwrap();
     let fault = fault("true", "mend {node}; true", "true");
-    let place = elsewhere(&folder, fault, Duration::from_millis(500));
-    place.inject(1, &action()).await.unwrap();
-    assert!(place.heal(1).await.is_err());
-    let remarks = place.finish().await;
+    let injections = external_injections(&folder, fault, Duration::from_millis(500));
+    injections.inject(1, &action()).await.unwrap();
+    assert!(injections.heal(1).await.is_err());
+    let remarks = injections.finish().await;
     assert!(
         remarks[0].contains("run `mend n1; true` by hand"),
         "{remarks:?}"
@@ -121,8 +126,8 @@ async fn what_a_run_that_broke_off_has_left_broken_is_healed() {
         &format!("rm {trace}"),
         &format!("test -e {trace}"),
     );
-    let place = elsewhere(&folder, fault, DEADLINE);
-    place.inject(1, &action()).await.unwrap();
-    assert!(place.finish().await.is_empty());
+    let injections = external_injections(&folder, fault, DEADLINE);
+    injections.inject(1, &action()).await.unwrap();
+    assert!(injections.finish().await.is_empty());
     assert!(!fs::exists(&trace).unwrap());
 }
