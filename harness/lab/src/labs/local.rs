@@ -24,7 +24,7 @@ use crate::namespaces::netns::ClientThread;
 use crate::os::clock::Clock;
 use crate::recording::folder::Folder;
 use crate::run::host::LabHost;
-use crate::run::{BuildLab, Ended, LabOptions, perform};
+use crate::run::{BuildLab, BuiltLab, Ended, LabOptions, perform};
 use cluster::LocalCluster;
 use faults::Power;
 
@@ -45,9 +45,10 @@ pub async fn run(
     let build: BuildLab = Box::new(|plan, launcher, folder, notes| {
         Box::pin(async move {
             let attach =
-                |_| LabHost::attach(plan, &*target, launcher.clone(), folder, notes.breaks);
+                |_| LabHost::attach(plan, &*target, launcher.clone(), folder, notes.fatal_errors);
             let host = plan.system.as_ref().map(attach).transpose()?;
-            let (deaths, clock) = (notes.deaths, notes.clock);
+            let deaths = notes.deaths;
+            let clock = notes.clock;
             let local = LocalCluster::build(plan, target, launcher, folder, deaths, clock).await?;
             if let Some(host) = &host {
                 let space = |node: &NodeName| (node.clone(), local.network.space(node));
@@ -62,15 +63,15 @@ pub async fn run(
                     .collect()
             };
             let planned = (!plan.keys().triggers.is_empty()).then(planned);
-            let shell = host.as_ref().map(|it| Arc::clone(&it.shell));
-            Ok((
-                Arc::new(LocalLab {
+            let shell = host.as_ref().map(|host| Arc::clone(&host.shell));
+            Ok(BuiltLab {
+                lab: Arc::new(LocalLab {
                     host,
                     planned,
                     ..lab
-                }) as _,
+                }),
                 shell,
-            ))
+            })
         })
     });
     perform(plan, build, options).await
@@ -118,7 +119,7 @@ impl Lab for LocalLab {
     fn set_up(&self) -> BoxFuture<'_, Result<(), String>> {
         Box::pin(async {
             self.local.target.set_up(&self.local.cluster).await?;
-            // As after a longer life: few systems survive a power loss during their installation.
+            // Count all files as synced: few systems survive a power loss during installation.
             self.local.nodes.names().try_for_each(|node| {
                 let settled = self.local.equipment.settle(node);
                 settled.map_err(|error| format!("cannot follow the syncs of {node}: {error}"))
@@ -151,13 +152,16 @@ impl Lab for LocalLab {
     }
 
     fn client(&self, process: ProcessId, options: &ClientOptions) -> Box<dyn Client> {
-        let (target, cluster): (&Arc<dyn Target>, &Cluster) =
-            (&self.local.target, &self.local.cluster);
+        let target: &Arc<dyn Target> = &self.local.target;
+        let cluster: &Cluster = &self.local.cluster;
         target.client(cluster, process, options)
     }
 
     fn prepare(self: Arc<Self>, id: u64, action: &Action) -> Result<Prepared, String> {
-        let is_strike = self.planned.as_ref().is_some_and(|it| !it.contains(&id));
+        let is_strike = self
+            .planned
+            .as_ref()
+            .is_some_and(|planned| !planned.contains(&id));
         if is_strike && matches!(action, Action::Cut { .. }) {
             return Ok(Arc::clone(&self.local.network).cut_at_once(LinkFault::of(action)));
         }

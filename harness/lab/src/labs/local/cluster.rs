@@ -28,15 +28,16 @@ use crate::recording::folder::Folder;
 use crate::recording::messages::Messages;
 use crate::run::host::EXTRA_PORT;
 
-/// Where a node with an address of its own hears the others.
+/// Where a node with an address of its own listens for its peers.
 const PEER_PORT: u16 = 7_000;
-/// Where a node with an address of its own hears clients.
+/// Where a node with an address of its own listens for clients.
 const CLIENT_PORT: u16 = 8_000;
 
 /// The nodes of a run and their network.
 pub(crate) struct LocalCluster {
     pub(crate) cluster: Cluster,
-    /// Before the network: a namespace that processes live in stays.
+    /// Declared before `network` so that it is dropped first: a namespace lasts as long as a
+    /// process is in it.
     pub(crate) nodes: Nodes,
     pub(crate) network: Arc<dyn Network>,
     pub(crate) target: Arc<dyn Target>,
@@ -63,7 +64,11 @@ impl LocalCluster {
     ) -> Result<LocalCluster, LabError> {
         let names = plan.node_names();
         let wired = wire(plan, folder, clock).await;
-        let (nodes, network, mut ports) = wired.map_err(LabError::Network)?;
+        let Wiring {
+            nodes,
+            network,
+            mut ports,
+        } = wired.map_err(LabError::Network)?;
         let cluster = Cluster { nodes };
         let equipment = Equipment::of(plan, folder).map_err(LabError::Equipment)?;
         let spec = |name: &NodeName| {
@@ -73,9 +78,10 @@ impl LocalCluster {
                 net: network.space(name),
                 supervisor: equipment.supervisor(name),
             };
-            let port = match plan.has_addresses() {
-                true => EXTRA_PORT,
-                false => ports.push_mut(ReservedPort::new()?).address().port(),
+            let port = if plan.has_addresses() {
+                EXTRA_PORT
+            } else {
+                ports.push_mut(ReservedPort::new()?).address().port()
             };
             let spec = target.node_with_extra_port(&cluster, name, port);
             Ok((name.clone(), (spec, place)))
@@ -91,20 +97,25 @@ impl LocalCluster {
             seed: plan.seed,
             kills_children: plan.keys().kill_children.unwrap_or(true),
             skews: Mutex::default(),
-            turns: names.into_iter().map(|it| (it, Arc::default())).collect(),
+            turns: names
+                .into_iter()
+                .map(|name| (name, Arc::default()))
+                .collect(),
             target,
             equipment,
             _ports: ports,
         })
     }
 
-    /// The places for clients: beside each node, if they are not all in one.
+    /// A thread in each node's network, if the plan puts clients beside nodes. Otherwise empty.
     pub(crate) fn client_threads(
         &self,
         plan: &Plan,
     ) -> Result<BTreeMap<NodeName, ClientThread>, LabError> {
-        let beside = plan.clients_at == Some(ClientPlace::Beside);
-        let threads = self.nodes.names().filter(|_| beside).filter_map(|name| {
+        if plan.clients_at != Some(ClientPlace::Beside) {
+            return Ok(BTreeMap::new());
+        }
+        let threads = self.nodes.names().filter_map(|name| {
             let thread = self.network.client_thread(name)?;
             Some(thread.map(|thread| (name.clone(), thread)))
         });
@@ -140,27 +151,39 @@ impl LocalCluster {
     }
 }
 
-type Wired = (Vec<ClusterNode>, Arc<dyn Network>, Vec<ReservedPort>);
+/// A network, the nodes' addresses in it, and the ports that are reserved for them.
+struct Wiring {
+    nodes: Vec<ClusterNode>,
+    network: Arc<dyn Network>,
+    ports: Vec<ReservedPort>,
+}
 
-/// Where a node hears its peers, and where it hears clients.
-type Listens = [SocketAddr; 2];
+/// Where a node listens for its peers and for clients.
+struct ListenAddresses {
+    peer: SocketAddr,
+    client: SocketAddr,
+}
 
 /// Makes the network of the plan's lab, and places the nodes in it.
-async fn wire(plan: &RunSpec, folder: &Folder, clock: Clock) -> io::Result<Wired> {
-    let (names, row) = (plan.node_names(), plan.lab_kind().row());
+async fn wire(plan: &RunSpec, folder: &Folder, clock: Clock) -> io::Result<Wiring> {
+    let names = plan.node_names();
+    let row = plan.lab_kind().row();
     let mut ports = Vec::new();
-    let mut listens = |address: Option<IpAddr>| match address.filter(|_| plan.has_addresses()) {
-        Some(ip) => Ok([PEER_PORT, CLIENT_PORT].map(|port| (ip, port).into())),
-        None => {
+    let mut listens = |address: Option<IpAddr>| match address {
+        Some(ip) if plan.has_addresses() => Ok(ListenAddresses {
+            peer: (ip, PEER_PORT).into(),
+            client: (ip, CLIENT_PORT).into(),
+        }),
+        _ => {
             let reserved = [ReservedPort::new()?, ReservedPort::new()?];
-            let listens = reserved.each_ref().map(ReservedPort::address);
+            let [peer, client] = reserved.each_ref().map(ReservedPort::address);
             ports.extend(reserved);
-            Ok(listens)
+            Ok(ListenAddresses { peer, client })
         }
     };
     let mut place = |address: &dyn Fn(&NodeName) -> Option<IpAddr>| {
         let all = names.iter().map(|name| listens(address(name)));
-        io::Result::from_iter(all).map(|all: Vec<Listens>| nodes_at(&names, &all, folder))
+        io::Result::from_iter(all).map(|all: Vec<ListenAddresses>| nodes_at(&names, &all, folder))
     };
     let (nodes, network): (_, Arc<dyn Network>) = if row.has_addresses {
         let network = netns::BridgeNetwork::build(&names, equipment::switch_seed(plan)).await?;
@@ -173,19 +196,25 @@ async fn wire(plan: &RunSpec, folder: &Folder, clock: Clock) -> io::Result<Wired
         (nodes, Arc::new(network))
     } else {
         let mut nodes = place(&|_| None)?;
-        let peers = nodes.iter().map(|it| (it.name.clone(), it.peer_listen));
+        let peers = nodes
+            .iter()
+            .map(|node| (node.name.clone(), node.peer_listen));
         let links = Links::open(&peers.collect(), plan.seed).await?;
         for node in &mut nodes {
             node.routes = links.routes(&node.name);
         }
         (nodes, Arc::new(Proxies::new(links)))
     };
-    Ok((nodes, network, ports))
+    Ok(Wiring {
+        nodes,
+        network,
+        ports,
+    })
 }
 
-/// Nodes that reach each other directly.
-fn nodes_at(names: &[NodeName], listens: &[Listens], folder: &Folder) -> Vec<ClusterNode> {
-    let node = |(name, [peer, client]): (&NodeName, &Listens)| {
+/// Describes nodes whose routes lead directly to each other's addresses.
+fn nodes_at(names: &[NodeName], listens: &[ListenAddresses], folder: &Folder) -> Vec<ClusterNode> {
+    let node = |(name, ListenAddresses { peer, client }): (&NodeName, &ListenAddresses)| {
         let others = names
             .iter()
             .zip(listens)
@@ -196,7 +225,7 @@ fn nodes_at(names: &[NodeName], listens: &[Listens], folder: &Folder) -> Vec<Clu
             peer_listen: *peer,
             client_listen: *client,
             data: folder.data(name),
-            routes: others.map(|(other, at)| (other.clone(), at[0])).collect(),
+            routes: others.map(|(other, at)| (other.clone(), at.peer)).collect(),
         }
     };
     names.iter().zip(listens).map(node).collect()

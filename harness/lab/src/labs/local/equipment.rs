@@ -1,7 +1,7 @@
 //! The equipment that a plan's faults need, beyond nodes and their network.
 //!
-//! A run whose plan has no such fault has none of it: no packet passes a program of ours, no save
-//! is asked about, and data lie on the machine's own disk.
+//! Each piece is made only if the plan needs it. Otherwise packets bypass the switch, no sync is
+//! intercepted, and data lie on the machine's own disk.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -23,7 +23,8 @@ const DISK_BYTES: u64 = 512 << 20;
 /// The equipment that the faults of a plan need.
 #[derive(Debug, Default)]
 pub(crate) struct Equipment {
-    /// One for each node, so that no sync waits for the copying of another node.
+    /// Each node has its own supervisor, so that its syncs do not wait while another node's data is
+    /// copied.
     supervisors: BTreeMap<NodeName, Arc<Supervisor>>,
     disks: BTreeMap<NodeName, SmallDisk>,
     /// Where the effects of a stricter disk are recorded, if the plan has one.
@@ -44,10 +45,10 @@ pub(crate) fn switch_seed(plan: &RunSpec) -> Option<u64> {
         )
     };
     // Only the switch sees what nodes send.
-    (plans(plan, treats) || !plan.keys().triggers.is_empty()).then_some(plan.seed)
+    (has_fault(plan, treats) || !plan.keys().triggers.is_empty()).then_some(plan.seed)
 }
 
-fn plans(plan: &RunSpec, which: impl Fn(FaultKind) -> bool) -> bool {
+fn has_fault(plan: &RunSpec, which: impl Fn(FaultKind) -> bool) -> bool {
     plan.fault_kinds().any(which)
 }
 
@@ -58,7 +59,7 @@ impl Equipment {
         if !plan.lab_kind().can(Capability::Disks) {
             return Ok(equipment);
         }
-        if plans(plan, |kind| {
+        if has_fault(plan, |kind| {
             matches!(kind, FaultKind::FullDisk | FaultKind::ReadOnlyDisk)
         }) {
             for node in plan.node_names() {
@@ -69,25 +70,26 @@ impl Equipment {
         let rules = &plan.keys().disk;
         equipment.effects_file = (!rules.is_empty()).then(|| folder.file(RuleEffect::FILE));
         let drops_pages = |kind| kind == FaultKind::DiskFailure && rules.has(DiskRule::FailedSyncs);
-        let forgets = plans(plan, FaultKind::is_of_power) || plans(plan, drops_pages);
+        let needs_shadow = has_fault(plan, FaultKind::is_of_power) || has_fault(plan, drops_pages);
         let hinders_saves = |kind| matches!(kind, FaultKind::SlowDisk | FaultKind::DiskFailure);
         let awaits_syncs = plan
             .keys()
             .triggers
             .iter()
-            .any(|it| it.on == EventPattern::Sync);
+            .any(|trigger| trigger.on == EventPattern::Sync);
         for trigger in &plan.keys().triggers {
             if let EventPattern::Before(pattern) = &trigger.on {
                 equipment.awaited_calls.push(pattern.clone());
             }
         }
         let holds = !equipment.awaited_calls.is_empty();
-        if forgets || awaits_syncs || holds || plans(plan, hinders_saves) {
+        if needs_shadow || awaits_syncs || holds || has_fault(plan, hinders_saves) {
             for node in plan.node_names() {
                 let data = folder.data(&node);
-                let supervisor = match forgets {
-                    true => Supervisor::of_disk(VolatileDisk::with_rules(&data, rules.clone())?)?,
-                    false => Supervisor::start()?,
+                let supervisor = if needs_shadow {
+                    Supervisor::of_disk(VolatileDisk::with_rules(&data, rules.clone())?)?
+                } else {
+                    Supervisor::start()?
                 };
                 if holds {
                     supervisor.stop_renames();
@@ -126,7 +128,7 @@ impl Equipment {
                 Err(_) => path.file_name().unwrap_or_default().display().to_string(),
             };
             let files = Vec::from_iter(paths.iter().map(short));
-            let is_awaited = patterns.iter().any(|it| it.counts(call, &files));
+            let is_awaited = patterns.iter().any(|pattern| pattern.counts(call, &files));
             if is_awaited {
                 sink.report(node.as_str(), NodeEvent::Before { id, call, files });
             }
@@ -136,12 +138,17 @@ impl Equipment {
 
     /// Lets all held calls go on, and holds no more.
     pub(crate) fn stop_holding(&self) {
-        self.supervisors.values().for_each(|it| it.stop_holding());
+        self.supervisors
+            .values()
+            .for_each(|supervisor| supervisor.stop_holding());
     }
 
     /// Counts a node's folder as synced, if the node can lose power.
     pub(crate) fn settle(&self, node: &NodeName) -> io::Result<()> {
-        let disk = self.supervisors.get(node).and_then(|it| it.disk());
+        let disk = self
+            .supervisors
+            .get(node)
+            .and_then(|supervisor| supervisor.disk());
         disk.map_or(Ok(()), VolatileDisk::settle)
     }
 

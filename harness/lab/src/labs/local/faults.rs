@@ -33,7 +33,8 @@ pub(super) fn prepare(
     id: u64,
     action: &Action,
 ) -> Result<Prepared, String> {
-    let (network, links) = (Arc::clone(&local.network), LinkFault::of(action));
+    let network = Arc::clone(&local.network);
+    let links = LinkFault::of(action);
     let local = Arc::clone(local);
     let group = |nodes: BTreeSet<NodeName>| NodeGroup::new(Arc::clone(&local), nodes);
     let broken = |nodes, error| Prepared::lasting(BrokenDisk::new(group(nodes), error));
@@ -58,8 +59,14 @@ pub(super) fn prepare(
             nodes,
             jump_ms,
             drift_ppm,
-        } => Prepared::lasting(ClockSkew(group(nodes), Skew::from_now(jump_ms, drift_ppm))),
-        Action::SlowDisk { nodes, delay } => Prepared::lasting(SlowDisk(group(nodes), delay)),
+        } => Prepared::lasting(ClockSkew {
+            group: group(nodes),
+            skew: Skew::from_now(jump_ms, drift_ppm),
+        }),
+        Action::SlowDisk { nodes, delay } => Prepared::lasting(SlowDisk {
+            group: group(nodes),
+            delay,
+        }),
         Action::FailDisk { nodes } => broken(nodes, DiskError::Failing),
         Action::FailCall { nodes } => broken(nodes, DiskError::FailingOnce),
         Action::FillDisk { nodes } => broken(nodes, DiskError::Full),

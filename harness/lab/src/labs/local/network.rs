@@ -24,14 +24,15 @@ const UNUSED: &str = "no node has connected to another over the links of this la
      has no effect: let nodes reach each other at the addresses in `{peers}`, or use --lab netns";
 /// How long a reset waits for a connection. Some nodes open one for each request.
 const CONNECTION_WAIT: Duration = Duration::from_secs(1);
-const LOOK_INTERVAL: Duration = Duration::from_millis(2);
+const POLL_INTERVAL: Duration = Duration::from_millis(2);
 
 /// How the nodes reach each other. Each fault that it prepares brings its own heal.
 pub(crate) trait Network: Any + Send + Sync {
     /// Lets nothing pass the fault's links.
     fn cut(self: Arc<Self>, fault: Arc<LinkFault>) -> Prepared;
 
-    /// The same cut for a strike, which must not wait for probes to be opened.
+    /// Cuts the links without first opening probes, because a trigger's fault must take effect at
+    /// once.
     fn cut_at_once(self: Arc<Self>, fault: Arc<LinkFault>) -> Prepared {
         self.cut(fault)
     }
@@ -71,7 +72,7 @@ where
         while Instant::now() < deadline {
             let dropping = reset();
             match dropping.await.map_err(text)? {
-                0 => sleep(LOOK_INTERVAL).await,
+                0 => sleep(POLL_INTERVAL).await,
                 dropped => return Ok(Some(format!("{dropped} connections dropped"))),
             }
         }

@@ -62,7 +62,8 @@ impl Nodes {
         }
         for child in node.start(&self.spawner).await? {
             tracing::info!(node = %name, pid = child.pid(), "started");
-            let (name, stderr) = (name.clone(), node.folder().join("stderr"));
+            let name = name.clone();
+            let stderr = node.folder().join("stderr");
             let may_end = Arc::clone(node.may_end());
             tokio::spawn(watch(name, child, may_end, stderr, self.deaths.clone()));
         }
@@ -87,14 +88,14 @@ impl Nodes {
         self.node(name)?.kill_main().await
     }
 
-    /// SIGKILL to those children; returns when they are gone.
+    /// Kills the children that [`Self::kill_main`] has spared, and waits until they are gone.
     pub(crate) async fn kill_orphans(&self, name: &NodeName) -> io::Result<()> {
         self.node(name)?.end_orphans(Duration::ZERO).await
     }
 
     /// SIGKILL, without waiting for the node to stand still: a thread in an unanswered sync never
     /// does. Blocks until its programs are reaped.
-    pub(crate) fn strike(&self, name: &NodeName) {
+    pub(crate) fn kill_now(&self, name: &NodeName) {
         if let Some(node) = self.nodes.get(name) {
             node.destroy();
         }
@@ -115,14 +116,13 @@ impl Nodes {
         self.node(name)?.resume().await
     }
 
-    /// Whether it is there: started, not killed since, and not ended by itself.
+    /// Whether the node was started, and has neither been killed nor ended by itself.
     pub(crate) fn is_running(&self, name: &NodeName) -> bool {
         self.nodes.get(name).is_some_and(LocalNode::is_running)
     }
 
-    /// Whether a node may end by itself from now on, because something is done to it that no
-    /// program needs to outlive.
-    pub(crate) fn let_end(&self, name: &NodeName, may: bool) {
+    /// Sets whether the node may exit by itself, as under a fault that no program has to survive.
+    pub(crate) fn allow_exit(&self, name: &NodeName, may: bool) {
         if let Some(node) = self.nodes.get(name) {
             node.may_end().store(may, Ordering::SeqCst);
         }
@@ -183,7 +183,7 @@ impl Nodes {
             let ends = self.terminate(name).await.into_iter();
             ends.filter_map(|ended| match ended {
                 Ok(Exit { code: Some(0), .. }) => None,
-                // Most programs leave it to the kernel to end them; Java says itself that it was.
+                // Most programs die of the signal. Java exits with 128 plus its number.
                 Ok(Exit {
                     signal: Some(TERM), ..
                 }) => None,

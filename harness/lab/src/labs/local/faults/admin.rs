@@ -12,7 +12,7 @@ use crate::lab::injection::Injection;
 use crate::lab::verification::Seen;
 use crate::labs::local::cluster::LocalCluster;
 
-const LOOK_INTERVAL: Duration = Duration::from_millis(20);
+const POLL_INTERVAL: Duration = Duration::from_millis(20);
 /// How long to wait before a request that reached no leader is made again.
 const RETRY_INTERVAL: Duration = Duration::from_millis(100);
 
@@ -25,7 +25,7 @@ impl Injection for Removal {
     fn inject(&mut self) -> BoxFuture<'_, Seen> {
         let Removal { local, node } = self;
         if local.target.may_exit_when_removed() {
-            local.nodes.let_end(node, true);
+            local.nodes.allow_exit(node, true);
         }
         Box::pin(ask(local, AdminAction::RemoveMember(node.clone())))
     }
@@ -44,7 +44,7 @@ impl Injection for Removal {
                 sleep(RETRY_INTERVAL).await;
             }
             if local.target.may_exit_when_removed() {
-                local.nodes.let_end(node, false);
+                local.nodes.allow_exit(node, false);
                 if local.nodes.exit(node).is_some() {
                     local.restart(node).await?;
                 }
@@ -65,7 +65,7 @@ pub(super) async fn transfer(local: Arc<LocalCluster>, to: NodeName) -> Seen {
         if role == Some(Role::Leader) {
             return Ok(status.term.map(|term| format!("{to} leads in term {term}")));
         }
-        sleep(LOOK_INTERVAL).await;
+        sleep(POLL_INTERVAL).await;
     }
     Err(format!(
         "{to} should lead, but is {role:?} right after the transfer"

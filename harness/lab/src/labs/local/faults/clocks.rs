@@ -14,21 +14,25 @@ use crate::namespaces::clocks::{self, Skew};
 use crate::os::process::has_become_its_program;
 
 /// The clock of a program that has just started cannot be changed yet, so it is tried this long.
-const BEGINNING: Duration = Duration::from_secs(2);
-const LOOK_INTERVAL: Duration = Duration::from_millis(5);
+const STARTUP_TIMEOUT: Duration = Duration::from_secs(2);
+const POLL_INTERVAL: Duration = Duration::from_millis(5);
 
-pub(super) struct ClockSkew(pub(super) NodeGroup, pub(super) Skew);
+pub(super) struct ClockSkew {
+    pub(super) group: NodeGroup,
+    pub(super) skew: Skew,
+}
 
 impl Injection for ClockSkew {
     /// Verified when the clock functions of every process read back as changed.
     fn inject(&mut self) -> BoxFuture<'_, Seen> {
-        let ClockSkew(NodeGroup { local, nodes }, skew) = &*self;
+        let NodeGroup { local, nodes } = &self.group;
+        let skew = &self.skew;
         Box::pin(async move {
             let skewed = nodes.iter().map(|node| (node.clone(), *skew));
             local.skews().extend(skewed);
             all(nodes, |node| async move {
                 while !local.nodes.is_running(node) {
-                    sleep(LOOK_INTERVAL).await;
+                    sleep(POLL_INTERVAL).await;
                 }
                 local.apply_skew(node).await
             })
@@ -44,7 +48,7 @@ impl Injection for ClockSkew {
 
     /// Verified when the clock functions are as before. A node that is down starts with true time.
     fn heal(&mut self) -> BoxFuture<'_, Seen> {
-        let NodeGroup { local, nodes } = &self.0;
+        let NodeGroup { local, nodes } = &self.group;
         local.skews().retain(|node, _| !nodes.contains(node));
         Box::pin(all(nodes, move |node| async move {
             let _turn = local.turn(node).await;
@@ -66,13 +70,13 @@ impl LocalCluster {
         let Some(skew) = self.skews().get(node).copied() else {
             return Ok(());
         };
-        let deadline = Instant::now() + BEGINNING;
+        let deadline = Instant::now() + STARTUP_TIMEOUT;
         for process in self.nodes.processes(node) {
             while let Err(error) = self.skew_one(node, process, skew).await {
                 if Instant::now() > deadline {
                     return Err(at(node)(error));
                 }
-                sleep(LOOK_INTERVAL).await;
+                sleep(POLL_INTERVAL).await;
             }
         }
         Ok(())
@@ -91,7 +95,7 @@ impl LocalCluster {
 /// keeps them.
 async fn change(process: u32, skew: Option<Skew>) -> Result<(), String> {
     if inside::is_inside() {
-        let (jump_ms, drift_ppm) = skew.map_or((0, 0), |it| (it.jump_ms, it.drift_ppm));
+        let (jump_ms, drift_ppm) = skew.map_or((0, 0), |skew| (skew.jump_ms, skew.drift_ppm));
         let changed = inside::skew_clock(process, jump_ms, drift_ppm);
         return changed.map(drop).map_err(|error| error.to_string());
     }

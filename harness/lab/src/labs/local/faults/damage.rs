@@ -30,11 +30,14 @@ impl Injection for DamagedData {
     /// Verified when the node is gone and its folder reads back as damaged.
     fn inject(&mut self) -> BoxFuture<'_, Seen> {
         Box::pin(async {
-            let (local, node) = (Arc::clone(&self.local), self.node.clone());
+            let local = Arc::clone(&self.local);
+            let node = self.node.clone();
             local.kill(&node).await?;
             local.nodes.mark_damaged(&node);
             // The work goes on if the injection times out, so the heal waits for the turn.
-            let (turn, how, mut chance) = (local.turn(&node).await, self.how, self.chance.clone());
+            let turn = local.turn(&node).await;
+            let how = self.how;
+            let mut chance = self.chance.clone();
             let work = spawn_blocking(move || {
                 let _turn = turn;
                 damage(&local, &node, how, &mut chance)
@@ -49,23 +52,23 @@ impl Injection for DamagedData {
     /// Verified when the node answers, or has exited. The note says which.
     fn heal(&mut self) -> BoxFuture<'_, Seen> {
         Box::pin(async {
-            let (local, node) = (&*self.local, &self.node);
+            let local = &*self.local;
+            let node = &self.node;
             drop(local.turn(node).await);
             let mut note = format!("{node} started on the damaged data");
             if let Some(change) = &self.change {
-                local.nodes.let_end(node, true);
+                local.nodes.allow_exit(node, true);
                 local.restart(node).await?;
                 if let Some(exit) = local.nodes.exit(node) {
-                    local.nodes.strike(node);
-                    note = match change.undo().map_err(at(node))? {
-                        true => {
-                            format!("{node} refused the damaged data ({exit}); it was repaired")
-                        }
-                        false => format!("{node} changed the damaged data and ended ({exit})"),
+                    local.nodes.kill_now(node);
+                    note = if change.undo().map_err(at(node))? {
+                        format!("{node} refused the damaged data ({exit}); it was repaired")
+                    } else {
+                        format!("{node} changed the damaged data and ended ({exit})")
                     };
                     local.equipment.settle(node).map_err(at(node))?;
                 }
-                local.nodes.let_end(node, false);
+                local.nodes.allow_exit(node, false);
                 self.change = None;
             }
             local.restart(node).await?;

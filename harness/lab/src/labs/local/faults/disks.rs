@@ -13,7 +13,7 @@ use crate::lab::verification::{Seen, all, at};
 use crate::labs::local::cluster::LocalCluster;
 use crate::namespaces::disks::{SaveCounts, Saves, SmallDisk, Supervisor};
 
-const LOOK_INTERVAL: Duration = Duration::from_millis(5);
+const POLL_INTERVAL: Duration = Duration::from_millis(5);
 /// How long a node whose sync has failed is watched for its exit.
 const END_WATCH: Duration = Duration::from_millis(500);
 /// How long a heal waits for the next sync.
@@ -21,28 +21,34 @@ const SAVE_WATCH: Duration = Duration::from_millis(500);
 /// A node that has outlived a fault of its disk answers within this time, or it is restarted.
 const PATIENCE: Duration = Duration::from_secs(1);
 
-/// Every sync of the nodes takes so much longer.
-pub(super) struct SlowDisk(pub(super) NodeGroup, pub(super) Duration);
+/// Every sync of the nodes takes longer by `delay`.
+pub(super) struct SlowDisk {
+    pub(super) group: NodeGroup,
+    pub(super) delay: Duration,
+}
 
 impl Injection for SlowDisk {
     /// Verified when a sync of every node was delayed. A node that never syncs has no slow disk.
     fn inject(&mut self) -> BoxFuture<'_, Seen> {
         Box::pin(async {
-            decide(&self.0, Saves::Late(self.1), |counts| counts.delayed).await?;
+            decide(&self.group, Saves::Late(self.delay), |counts| {
+                counts.delayed
+            })
+            .await?;
             Ok(Some("a save was delayed on every node".to_owned()))
         })
     }
 
     /// Verified when the next sync of every node is not delayed, or none comes for a while.
     fn heal(&mut self) -> BoxFuture<'_, Seen> {
-        let NodeGroup { local, nodes } = &self.0;
+        let NodeGroup { local, nodes } = &self.group;
         Box::pin(all(nodes, move |node| async move {
             let supervisor = supervisor(local, node)?;
             supervisor.decide(node, Saves::AsUsual);
             let before = supervisor.counts(node);
             let deadline = Instant::now() + SAVE_WATCH;
             while supervisor.counts(node).asked == before.asked && Instant::now() < deadline {
-                sleep(LOOK_INTERVAL).await;
+                sleep(POLL_INTERVAL).await;
             }
             match supervisor.counts(node).delayed - before.delayed {
                 0 => Ok(()),
@@ -67,16 +73,25 @@ pub(super) enum DiskError {
 pub(super) struct BrokenDisk {
     group: NodeGroup,
     error: DiskError,
-    /// For each node: how often it had logged the error before, and what became of it.
-    nodes: BTreeMap<NodeName, (usize, OnceLock<String>)>,
+    nodes: BTreeMap<NodeName, AffectedNode>,
+}
+
+struct AffectedNode {
+    /// How often the node had logged the disk error before the fault.
+    logged_before: usize,
+    /// What became of the node, in words. The heal sets this.
+    fate: OnceLock<String>,
 }
 
 impl Injection for BrokenDisk {
     fn inject(&mut self) -> BoxFuture<'_, Seen> {
         let NodeGroup { local, nodes } = &self.group;
         for node in nodes {
-            local.nodes.let_end(node, true);
-            let before = (self.complaints(node), OnceLock::new());
+            local.nodes.allow_exit(node, true);
+            let before = AffectedNode {
+                logged_before: self.logged_errors(node),
+                fate: OnceLock::new(),
+            };
             self.nodes.insert(node.clone(), before);
         }
         match self.error {
@@ -93,7 +108,7 @@ impl Injection for BrokenDisk {
         let this = &*self;
         Box::pin(async move {
             all(&this.group.nodes, |node| this.heal_one(node)).await?;
-            let fates = this.nodes.values().filter_map(|(_, fate)| fate.get());
+            let fates = this.nodes.values().filter_map(|node| node.fate.get());
             Ok(Some(Vec::from_iter(fates.cloned()).join(", ")))
         })
     }
@@ -117,23 +132,27 @@ impl BrokenDisk {
             DiskError::ReadOnly => disk(local, node)?.unlock().map_err(at(node))?,
         }
         // This happens once: a repeated heal must not kill a node that is slow to start.
-        if let Some((before, fate)) = self.nodes.get(node)
+        if let Some(AffectedNode {
+            logged_before,
+            fate,
+        }) = self.nodes.get(node)
             && fate.get().is_none()
         {
-            let logged = match self.complaints(node) > *before {
-                true => "logged the disk error, and ",
-                false => "",
+            let logged = if self.logged_errors(node) > *logged_before {
+                "logged the disk error, and "
+            } else {
+                ""
             };
             let outcome = kill_if_silent(local, node).await?;
             fate.get_or_init(|| format!("{node} {logged}{outcome}"));
         }
         local.restart(node).await?;
-        local.nodes.let_end(node, false);
+        local.nodes.allow_exit(node, false);
         Ok(())
     }
 
     /// How often the node has logged the kernel's message. Only that shows that it tried to write.
-    fn complaints(&self, node: &NodeName) -> usize {
+    fn logged_errors(&self, node: &NodeName) -> usize {
         let message = match self.error {
             DiskError::Failing | DiskError::FailingOnce => return 0,
             DiskError::Full => "no space left on device",
@@ -148,9 +167,14 @@ async fn fail(group: &NodeGroup) -> Seen {
     decide(group, Saves::Fail, |counts| counts.failed).await?;
     let NodeGroup { local, nodes } = group;
     let deadline = Instant::now() + END_WATCH;
-    let running = || nodes.iter().filter(|it| local.nodes.is_running(it)).count();
+    let running = || {
+        nodes
+            .iter()
+            .filter(|node| local.nodes.is_running(node))
+            .count()
+    };
     while running() > 0 && Instant::now() < deadline {
-        sleep(LOOK_INTERVAL).await;
+        sleep(POLL_INTERVAL).await;
     }
     let all = nodes.len();
     Ok(Some(match running() {
@@ -159,23 +183,25 @@ async fn fail(group: &NodeGroup) -> Seen {
     }))
 }
 
-/// Verified when one call has failed. A heal must not find the node in the middle of its exit.
+/// Fails one disk call of the node. Then waits briefly for the node's exit, so that the heal does
+/// not find it half ended.
 async fn fail_once(local: &LocalCluster, node: &NodeName) -> Result<(), String> {
     let supervisor = supervisor(local, node)?;
     let before = supervisor.counts(node).failed;
     supervisor.fail_one();
     while supervisor.counts(node).failed == before {
-        sleep(LOOK_INTERVAL).await;
+        sleep(POLL_INTERVAL).await;
     }
     let deadline = Instant::now() + END_WATCH;
     while local.nodes.is_running(node) && Instant::now() < deadline {
-        sleep(LOOK_INTERVAL).await;
+        sleep(POLL_INTERVAL).await;
     }
     Ok(())
 }
 
 /// Verified when the lab's own write finds no room.
-async fn fill(NodeGroup { local, nodes }: &NodeGroup) -> Seen {
+async fn fill(group: &NodeGroup) -> Seen {
+    let NodeGroup { local, nodes } = group;
     let mut notes = Vec::new();
     for node in nodes {
         let used = disk(local, node)?.fill().map_err(at(node))?;
@@ -184,8 +210,8 @@ async fn fill(NodeGroup { local, nodes }: &NodeGroup) -> Seen {
     Ok(Some(notes.join(", ")))
 }
 
-/// The kernel cannot remount a disk read-only while a file is open for writing, so the node is
-/// killed first.
+/// Restarts the node on a read-only disk. It is killed first, because the kernel cannot remount a
+/// disk read-only while a file is open for writing.
 async fn lock(local: &LocalCluster, node: &NodeName) -> Result<(), String> {
     if local.nodes.is_running(node) {
         local.nodes.kill(node).await.map_err(at(node))?;
@@ -215,13 +241,13 @@ async fn kill_if_silent(local: &LocalCluster, node: &NodeName) -> Result<&'stati
 }
 
 /// Sets what happens to the nodes' syncs, and waits until it has happened to one of every node.
-async fn decide(group: &NodeGroup, saves: Saves, met: fn(SaveCounts) -> u64) -> Seen {
+async fn decide(group: &NodeGroup, saves: Saves, affected: fn(SaveCounts) -> u64) -> Seen {
     all(&group.nodes, |node| async move {
         let supervisor = supervisor(&group.local, node)?;
-        let before = met(supervisor.counts(node));
+        let before = affected(supervisor.counts(node));
         supervisor.decide(node, saves);
-        while met(supervisor.counts(node)) == before {
-            sleep(LOOK_INTERVAL).await;
+        while affected(supervisor.counts(node)) == before {
+            sleep(POLL_INTERVAL).await;
         }
         Ok(())
     })
@@ -229,7 +255,10 @@ async fn decide(group: &NodeGroup, saves: Saves, met: fn(SaveCounts) -> u64) -> 
 }
 
 pub(super) fn supervisor(local: &LocalCluster, node: &NodeName) -> Result<Arc<Supervisor>, String> {
-    let found = local.equipment.supervisor(node).map(|(it, _)| it);
+    let found = local
+        .equipment
+        .supervisor(node)
+        .map(|(supervisor, _)| supervisor);
     found.ok_or_else(|| format!("the lab does not intercept the saves of {node}"))
 }
 

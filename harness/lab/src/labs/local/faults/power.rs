@@ -28,7 +28,7 @@ use crate::recording::folder::Folder;
 const STALL: Duration = Duration::from_millis(100);
 /// Killed processes are gone within this time.
 const GONE_WITHIN: Duration = Duration::from_secs(3);
-const LOOK_INTERVAL: Duration = Duration::from_millis(2);
+const POLL_INTERVAL: Duration = Duration::from_millis(2);
 
 /// The power losses of a run.
 pub(in crate::labs::local) struct Power {
@@ -37,11 +37,11 @@ pub(in crate::labs::local) struct Power {
     clock: Clock,
     seed: u64,
     recovery: Duration,
-    latest: Mutex<BTreeMap<NodeName, Latest>>,
+    latest: Mutex<BTreeMap<NodeName, LatestLoss>>,
 }
 
 /// A node's latest power loss.
-struct Latest {
+struct LatestLoss {
     injection: u64,
     loss: Loss,
     stage: PowerStage,
@@ -93,11 +93,13 @@ impl Power {
         sleep(STALL).await;
         let cuts = nodes.iter().zip(turns).map(|(node, turn)| async move {
             self.kill(node).await?;
-            let (power, node, at) = (Arc::clone(self), node.clone(), self.clock.now());
+            let power = Arc::clone(self);
+            let node = node.clone();
+            let at = self.clock.now();
             // The work goes on if the injection times out, so the heal waits for the turn.
             let work = spawn_blocking(move || {
                 let _turn = turn;
-                let outage = power.forget(injection, &node, at, written_back);
+                let outage = power.roll_back(injection, &node, at, written_back);
                 outage.map_err(|error| format!("cannot put back the folder of {node}: {error}"))
             });
             work.await.map_err(|error| error.to_string())?
@@ -116,10 +118,10 @@ impl Power {
                 return Err(format!("the lab has damaged the folder of {node}"));
             }
             (Some(_), Some(exit)) => return Err(format!("{node} ended with {exit}")),
-            _ => self.reach(node, PowerStage::Started),
+            _ => self.set_stage(node, PowerStage::Started),
         }
         self.local.restart(node).await?;
-        self.reach(node, PowerStage::Answered);
+        self.set_stage(node, PowerStage::Answered);
         Ok(())
     }
 
@@ -152,8 +154,9 @@ impl Power {
 
     /// Returns when no process of the node is left that could write to its folder.
     async fn kill(&self, node: &NodeName) -> Result<(), String> {
-        let (local, name) = (Arc::clone(&self.local), node.clone());
-        let struck = spawn_blocking(move || local.nodes.strike(&name)).await;
+        let local = Arc::clone(&self.local);
+        let name = node.clone();
+        let struck = spawn_blocking(move || local.nodes.kill_now(&name)).await;
         struck.map_err(|error| error.to_string())?;
         let deadline = Instant::now() + GONE_WITHIN;
         while supervisor(&self.local, node)?.has_processes() {
@@ -162,18 +165,19 @@ impl Power {
                     "a process of {node} outlived the kill; run it in the foreground"
                 ));
             }
-            sleep(LOOK_INTERVAL).await;
+            sleep(POLL_INTERVAL).await;
         }
-        match self.local.refuses(node).await {
-            true => Ok(()),
-            false => Err(format!(
+        if self.local.refuses(node).await {
+            Ok(())
+        } else {
+            Err(format!(
                 "a process that the lab did not start serves as {node}"
-            )),
+            ))
         }
     }
 
     /// Puts the folder of a dead node back, and records the difference. Blocks.
-    fn forget(
+    fn roll_back(
         &self,
         injection: u64,
         node: &NodeName,
@@ -202,7 +206,7 @@ impl Power {
         };
         self.latest().insert(
             node.clone(),
-            Latest {
+            LatestLoss {
                 injection,
                 loss,
                 stage,
@@ -213,7 +217,7 @@ impl Power {
         Ok(outage)
     }
 
-    /// A loss that met only empty folders was a mere kill, and must not count.
+    /// Describes the outages. Fails if all folders were empty, since the loss was then only a kill.
     fn verify(&self, outages: &[Outage]) -> Seen {
         let latest = self.latest();
         let mut losses = outages.iter().filter_map(|outage| latest.get(&outage.node));
@@ -233,13 +237,13 @@ impl Power {
         file.write_all(line.as_bytes())
     }
 
-    fn reach(&self, node: &NodeName, stage: PowerStage) {
+    fn set_stage(&self, node: &NodeName, stage: PowerStage) {
         if let Some(latest) = self.latest().get_mut(node) {
             latest.stage = stage;
         }
     }
 
-    fn latest(&self) -> MutexGuard<'_, BTreeMap<NodeName, Latest>> {
+    fn latest(&self) -> MutexGuard<'_, BTreeMap<NodeName, LatestLoss>> {
         self.latest.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

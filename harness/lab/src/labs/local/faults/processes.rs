@@ -13,8 +13,9 @@ use crate::lab::verification::{Seen, all, at};
 use crate::labs::local::cluster::LocalCluster;
 
 /// How often a node is asked whether it is back.
-const LOOK_INTERVAL: Duration = Duration::from_millis(20);
-/// A child that has only inherited the port lets a request for the status wait for ever.
+const POLL_INTERVAL: Duration = Duration::from_millis(20);
+/// How long a killed node gets to answer a status request. A child that has only inherited the port
+/// would never answer.
 const ANSWER_WATCH: Duration = Duration::from_millis(200);
 
 /// The nodes that one injection affects.
@@ -36,7 +37,7 @@ impl Injection for Kill {
             Ok(notes
                 .into_iter()
                 .flatten()
-                .reduce(|all, it| format!("{all}, {it}")))
+                .reduce(|all, note| format!("{all}, {note}")))
         })
     }
 
@@ -76,7 +77,7 @@ impl Injection for GracefulStop {
             }
             // The children of a wrapper script end a moment after it.
             while !local.refuses(node).await {
-                sleep(LOOK_INTERVAL).await;
+                sleep(POLL_INTERVAL).await;
             }
             Ok(ends.join(", "))
         });
@@ -143,7 +144,7 @@ impl LocalCluster {
     async fn kill_main(&self, node: &NodeName) -> Seen {
         let spared = self.nodes.kill_main(node).await.map_err(at(node))?;
         let status = timeout(ANSWER_WATCH, self.status(node)).await;
-        if !status.ok().flatten().is_some_and(|it| it.alive) {
+        if !status.ok().flatten().is_some_and(|status| status.alive) {
             return Ok((spared > 0).then(|| format!("{spared} of {node}'s children went on")));
         }
         self.nodes.kill_orphans(node).await.map_err(at(node))?;
@@ -187,7 +188,7 @@ impl LocalCluster {
             if !self.nodes.is_running(node) {
                 return Err(format!("{node} ended by itself"));
             }
-            sleep(LOOK_INTERVAL).await;
+            sleep(POLL_INTERVAL).await;
         }
         Ok(())
     }

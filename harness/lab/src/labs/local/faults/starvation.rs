@@ -94,7 +94,7 @@ async fn starve(local: Arc<LocalCluster>, node: NodeName, percent: u32, out: wat
         let begun = Instant::now();
         let stopped = match stop(&local, &node, ran * (100 - percent) / percent).await {
             Ok(stopped) => stopped,
-            Err(error) => return out.send_modify(|it| it.failure = Some(error.to_string())),
+            Err(error) => return out.send_modify(|stops| stops.failure = Some(error.to_string())),
         };
         sleep(PERIOD * percent / 100).await;
         ran = begun.elapsed().saturating_sub(stopped);
@@ -128,7 +128,8 @@ async fn verify(
         if let Some(failure) = stops.failure {
             return Err(at(node)(failure));
         }
-        let (stopped, passed) = (stops.stopped.as_millis(), stops.passed.as_millis());
+        let stopped = stops.stopped.as_millis();
+        let passed = stops.passed.as_millis();
         let note = format!("{node} stood still for {stopped} of {passed} ms");
         let intended = passed * u128::from(100 - percent) / 100;
         match stops.periods {

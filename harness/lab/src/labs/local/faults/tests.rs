@@ -1,4 +1,4 @@
-//! Every fault on real processes: seen in effect, seen healed, and not seen where there is none.
+//! Tests that each fault and heal is verified on real processes, and fails if it has no effect.
 
 use std::any::Any;
 use std::collections::BTreeSet;
@@ -42,7 +42,7 @@ impl Scene {
         scene
     }
 
-    /// None of the nodes runs yet.
+    /// A cluster whose nodes have not been started.
     async fn empty(fake: Fake) -> Scene {
         let folder = tempfile::tempdir().unwrap();
         let names: Vec<NodeName> = (1..=3).map(NodeName::numbered).collect();
@@ -204,8 +204,8 @@ async fn healing_one_of_two_faults_leaves_the_other() {
     assert_eq!(proxies(&scene.site).shape(&link).unwrap(), Shape::default());
 }
 
-/// Each would put back what the other did, if it still counted while it is healed: a leader that
-/// was cut off from slow links kept them slow for the rest of a run.
+/// Two concurrent heals must not restore each other's faults. A leader that was cut off from slow
+/// links once kept them slow for the rest of a run.
 #[tokio::test]
 async fn faults_that_are_healed_together_leave_nothing() {
     let scene = Scene::set(Fake::default()).await;

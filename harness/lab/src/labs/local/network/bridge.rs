@@ -62,8 +62,8 @@ impl PacketNetwork for BridgeNetwork {
         BridgeNetwork::probe(self, link).await
     }
 
-    fn has_heard(&self, probe: u64) -> bool {
-        BridgeNetwork::has_heard(self, probe)
+    fn has_arrived(&self, probe: u64) -> bool {
+        BridgeNetwork::has_arrived(self, probe)
     }
 
     async fn passes(&self, link: &Link, deadline: Duration) -> io::Result<bool> {

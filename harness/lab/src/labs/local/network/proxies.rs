@@ -18,7 +18,7 @@ use crate::link::{Effect, LinkFault, LinkFaults, Links, Probe, Shape, Traffic};
 const CUT_WATCH: Duration = Duration::from_millis(30);
 /// How long a byte may take on a healed link, beyond the delay of other faults.
 const PASS_DEADLINE: Duration = Duration::from_secs(2);
-/// A probe that is this much later than it must be has shown enough.
+/// How long to wait for a probe beyond its minimum delay. By then the delay is proven.
 const LATE_ENOUGH: Duration = Duration::from_secs(1);
 /// The probe of a throttled link is so many times what the link passes at once.
 const THROTTLE_PIECES: u64 = 3;
@@ -40,7 +40,11 @@ impl Network for Proxies {
     }
 
     fn cut_at_once(self: Arc<Self>, fault: Arc<LinkFault>) -> Prepared {
-        Prepared::lasting(CountedCut(self, fault, BTreeMap::new()))
+        Prepared::lasting(CountedCut {
+            proxies: self,
+            fault,
+            traffic: BTreeMap::new(),
+        })
     }
 
     fn report_sends(&self, sink: EventSink) {
@@ -49,12 +53,16 @@ impl Network for Proxies {
     }
 
     fn shape(self: Arc<Self>, fault: Arc<LinkFault>) -> Prepared {
-        Prepared::lasting(ProxyShape(self, fault))
+        Prepared::lasting(ProxyShape {
+            proxies: self,
+            fault,
+        })
     }
 
     fn reset(self: Arc<Self>, fault: Arc<LinkFault>) -> Prepared {
         reset_when_connected(move || {
-            let (proxies, fault) = (Arc::clone(&self), Arc::clone(&fault));
+            let proxies = Arc::clone(&self);
+            let fault = Arc::clone(&fault);
             async move {
                 let resets = fault.links.iter().map(|link| proxies.links.reset(link));
                 Ok(try_join_all(resets).await?.into_iter().sum())
@@ -70,25 +78,34 @@ impl Network for Proxies {
 struct ProxyCut {
     proxies: Arc<Proxies>,
     fault: Arc<LinkFault>,
-    /// The nodes' traffic when the cut began, and probes that each have a byte waiting in a link.
-    evidence: Option<(BTreeMap<Link, Traffic>, Probes)>,
+    evidence: Option<CutEvidence>,
+}
+
+/// What the heal of a cut needs to verify the cut and itself.
+#[derive(Default)]
+struct CutEvidence {
+    /// The nodes' traffic when the cut began.
+    traffic: BTreeMap<Link, Traffic>,
+    /// The probes, each with a byte waiting in its link.
+    probes: Probes,
 }
 
 impl Injection for ProxyCut {
     /// Verified when no probe gets a byte across, and the nodes' own traffic has stopped.
     fn inject(&mut self) -> BoxFuture<'_, Seen> {
         Box::pin(async {
-            let (proxies, links) = (&self.proxies, &self.fault.links);
+            let proxies = &self.proxies;
+            let links = &self.fault.links;
             let mut probes = proxies.apply_under_probes(&self.fault).await?;
             let traffic = proxies.traffic(&self.fault)?;
             let watches = probes.iter_mut().map(|(link, probe)| crosses(link, probe));
             let crossed = join_all(watches).await.into_iter().flatten().next();
-            proxies.check_silence(&traffic)?;
+            proxies.check_nothing_passed(&traffic)?;
             if let Some(link) = crossed {
                 return Err(format!("{link} passed a byte while it was cut"));
             }
             let note = format!("{} of {} links probed", probes.len(), links.len());
-            self.evidence = Some((traffic, probes));
+            self.evidence = Some(CutEvidence { traffic, probes });
             Ok(Some(note))
         })
     }
@@ -96,8 +113,8 @@ impl Injection for ProxyCut {
     /// Verified when the waiting bytes have crossed. It heals and then fails if the cut leaked.
     fn heal(&mut self) -> BoxFuture<'_, Seen> {
         Box::pin(async {
-            let (traffic, probes) = self.evidence.take().unwrap_or_default();
-            let waited = self.proxies.check_silence(&traffic);
+            let CutEvidence { traffic, probes } = self.evidence.take().unwrap_or_default();
+            let waited = self.proxies.check_nothing_passed(&traffic);
             self.proxies.heal(&self.fault, probes).await?;
             Ok(Some(format!("{} bytes had waited", waited?)))
         })
@@ -106,11 +123,20 @@ impl Injection for ProxyCut {
 
 /// A cut without probes. A gate that is set passes no further byte, and the heal checks that
 /// against the nodes' traffic at the start.
-struct CountedCut(Arc<Proxies>, Arc<LinkFault>, BTreeMap<Link, Traffic>);
+struct CountedCut {
+    proxies: Arc<Proxies>,
+    fault: Arc<LinkFault>,
+    /// The nodes' traffic when the cut began.
+    traffic: BTreeMap<Link, Traffic>,
+}
 
 impl Injection for CountedCut {
     fn inject(&mut self) -> BoxFuture<'_, Seen> {
-        let CountedCut(proxies, fault, traffic) = self;
+        let CountedCut {
+            proxies,
+            fault,
+            traffic,
+        } = self;
         Box::pin(async move {
             if proxies.is_unused() {
                 return Err(UNUSED.to_owned());
@@ -122,35 +148,43 @@ impl Injection for CountedCut {
     }
 
     fn heal(&mut self) -> BoxFuture<'_, Seen> {
-        let CountedCut(proxies, fault, traffic) = self;
+        let CountedCut {
+            proxies,
+            fault,
+            traffic,
+        } = self;
         Box::pin(async move {
-            let waited = proxies.check_silence(&std::mem::take(traffic));
+            let waited = proxies.check_nothing_passed(&std::mem::take(traffic));
             proxies.set(proxies.faults.remove(fault))?;
             Ok(Some(format!("{} bytes had waited", waited?)))
         })
     }
 }
 
-struct ProxyShape(Arc<Proxies>, Arc<LinkFault>);
+struct ProxyShape {
+    proxies: Arc<Proxies>,
+    fault: Arc<LinkFault>,
+}
 
 impl Injection for ProxyShape {
     fn inject(&mut self) -> BoxFuture<'_, Seen> {
-        let ProxyShape(proxies, fault) = &*self;
+        let ProxyShape { proxies, fault } = &*self;
         Box::pin(async move {
             let Effect { shape, damaged, .. } = fault.effect;
             if damaged > 0 || shape == Shape::default() {
                 return Err(UNSUPPORTED.to_owned());
             }
             let probes = proxies.apply_under_probes(fault).await?;
-            match probes.is_empty() {
-                true => Err(ALL_CUT.to_owned()),
-                false => proxies.verify_delay(shape, probes).await,
+            if probes.is_empty() {
+                Err(ALL_CUT.to_owned())
+            } else {
+                proxies.verify_delay(shape, probes).await
             }
         })
     }
 
     fn heal(&mut self) -> BoxFuture<'_, Seen> {
-        Box::pin(self.0.heal(&self.1, Probes::new()))
+        Box::pin(self.proxies.heal(&self.fault, Probes::new()))
     }
 }
 
@@ -169,7 +203,9 @@ impl Proxies {
         let opened = opened.map_err(|error| format!("no probe: {error}"))?;
         self.set(self.faults.add(fault))?;
         let probes = fault.links.iter().cloned().zip(opened);
-        Ok(probes.filter_map(|(link, it)| Some((link, it?))).collect())
+        Ok(probes
+            .filter_map(|(link, probe)| Some((link, probe?)))
+            .collect())
     }
 
     /// Verified when a byte has crossed each link that no other fault cuts.
@@ -202,7 +238,8 @@ impl Proxies {
                 Some(_) => "let pass",
                 None => "could not be measured by",
             };
-            let (took, least) = (since.elapsed().as_millis(), least.as_millis());
+            let took = since.elapsed().as_millis();
+            let least = least.as_millis();
             if took < least {
                 return Err(format!(
                     "{link} {what} {bytes} bytes in {took} ms, not {least} ms or more"
@@ -236,14 +273,15 @@ impl Proxies {
                 None => "passes no bytes",
             },
         };
-        match self.faults.is_cut(link) {
-            true => Ok(()),
-            false => Err(format!("{link} {problem} after the heal")),
+        if self.faults.is_cut(link) {
+            Ok(())
+        } else {
+            Err(format!("{link} {problem} after the heal"))
         }
     }
 
-    /// Fails if anything has passed since. Returns how many bytes have arrived and wait.
-    fn check_silence(&self, since: &BTreeMap<Link, Traffic>) -> Result<u64, String> {
+    /// Fails if a byte has crossed a link after the counts in `since`. Returns how many bytes wait.
+    fn check_nothing_passed(&self, since: &BTreeMap<Link, Traffic>) -> Result<u64, String> {
         let mut waiting = 0;
         for (link, then) in since {
             let now = self.links.traffic(link).map_err(text)?;

@@ -29,6 +29,12 @@ pub(crate) struct Supervised {
     _listener: JoinSet<()>,
 }
 
+#[derive(Clone, Copy)]
+struct ByteCounts {
+    sent: usize,
+    crossed: usize,
+}
+
 impl Supervised {
     /// Gives each node a host, numbered from 1, and notes in `messages` what crosses their links.
     pub(crate) fn open(nodes: &[NodeName], messages: Messages) -> io::Result<Self> {
@@ -40,7 +46,8 @@ impl Supervised {
         }
         let (ours, theirs) = UnixStream::pair()?;
         inside::watch_links(theirs.as_fd())?;
-        let (sink, mut listener) = (Arc::default(), JoinSet::new());
+        let sink = Arc::default();
+        let mut listener = JoinSet::new();
         listener.spawn(listen(ours, nodes.to_vec(), messages, Arc::clone(&sink)));
         Ok(Supervised {
             hosts,
@@ -68,9 +75,12 @@ impl Supervised {
     }
 
     /// The bytes that have reached the fault's links, and those that have crossed them.
-    fn counts(&self, fault: &LinkFault) -> Result<[usize; 2], String> {
+    fn counts(&self, fault: &LinkFault) -> Result<ByteCounts, String> {
         let count = |what| inside::count(what, self.routes(fault)).map_err(text);
-        Ok([count(Count::Sent)?, count(Count::Crossed)?])
+        Ok(ByteCounts {
+            sent: count(Count::Sent)?,
+            crossed: count(Count::Crossed)?,
+        })
     }
 }
 
@@ -119,13 +129,14 @@ impl Network for Supervised {
 struct Disturbance {
     network: Arc<Supervised>,
     fault: Arc<LinkFault>,
-    before: Option<[usize; 2]>,
+    before: Option<ByteCounts>,
 }
 
 impl Injection for Disturbance {
     fn inject(&mut self) -> BoxFuture<'_, Seen> {
         Box::pin(async {
-            let (network, fault) = (&self.network, &self.fault);
+            let network = &self.network;
+            let fault = &self.fault;
             if network.is_unused() {
                 return Err(UNUSED.to_owned());
             }
@@ -138,14 +149,16 @@ impl Injection for Disturbance {
         })
     }
 
-    /// It heals and then fails if a cut has leaked.
+    /// Removes the fault, and then fails if bytes crossed during a cut.
     fn heal(&mut self) -> BoxFuture<'_, Seen> {
         Box::pin(async {
-            let (network, fault) = (&self.network, &self.fault);
+            let network = &self.network;
+            let fault = &self.fault;
             let now = network.counts(fault)?;
             network.set(network.faults.remove(fault))?;
             let before = self.before.take().unwrap_or(now);
-            let [sent, crossed] = [now[0] - before[0], now[1] - before[1]];
+            let sent = now.sent - before.sent;
+            let crossed = now.crossed - before.crossed;
             match (fault.effect.shape.cut, crossed) {
                 (true, 0) => Ok(Some(format!("{sent} bytes had met the cut"))),
                 (true, _) => Err(format!("{crossed} bytes crossed while the links were cut")),
@@ -165,7 +178,7 @@ fn conditions(effect: Effect) -> Conditions {
     conditions
 }
 
-/// Passes on what the supervisor tells of the links.
+/// Reads the supervisor's reports of traffic. Sends go to the triggers, and crossings to the story.
 async fn listen(
     socket: UnixStream,
     nodes: Vec<NodeName>,
@@ -178,8 +191,10 @@ async fn listen(
     while let Ok(Some(line)) = lines.next_line().await {
         match (serde_json::from_str(&line), sink.get()) {
             (Ok(Traffic::Sent { route, bytes, form }), Some(sink)) => {
-                let (to, form) = (place(route.1), Some(form));
-                sink.report(name(route.0), NodeEvent::Send { to, bytes, form });
+                let (sender, receiver) = route;
+                let to = place(receiver);
+                let form = Some(form);
+                sink.report(name(sender), NodeEvent::Send { to, bytes, form });
             }
             (
                 Ok(Traffic::Crossed {
@@ -189,7 +204,8 @@ async fn listen(
                 }),
                 _,
             ) => {
-                messages.note([name(route.0), name(route.1)], sent, arrived);
+                let (sender, receiver) = route;
+                messages.note(name(sender), name(receiver), sent, arrived);
             }
             _ => {}
         }

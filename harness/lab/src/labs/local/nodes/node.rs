@@ -24,26 +24,26 @@ const ORPHAN_PATIENCE: Duration = Duration::from_secs(1);
 #[derive(Debug)]
 pub(super) struct LocalNode {
     spec: NodeSpec,
-    /// The programs for its next start.
+    /// The programs for the node's next start.
     programs: Mutex<Vec<Program>>,
     place: Place,
     pub(super) prepared: AtomicBool,
-    /// Whether a fault has ever damaged its data.
+    /// Whether a fault has ever damaged the node's data.
     pub(super) damaged: AtomicBool,
     children: Mutex<Vec<Arc<Child>>>,
     orphans: Mutex<Vec<Orphans>>,
-    /// Whether it is expected to end by itself.
+    /// Whether the node is expected to end by itself.
     may_end: Arc<AtomicBool>,
 }
 
 /// Where a node lives.
 #[derive(Clone, Debug)]
 pub(crate) struct Place {
-    /// Where its output is appended.
+    /// Where the node's output is appended.
     pub(crate) folder: PathBuf,
-    /// Where it keeps its data.
+    /// Where the node keeps its data.
     pub(crate) data: PathBuf,
-    /// Its network namespace, if it has one of its own.
+    /// The node's network namespace, if it has one of its own.
     pub(crate) net: Option<PathBuf>,
     /// The supervisor of its saves, if it has one, and the supervisor's name for the node.
     pub(crate) supervisor: Option<(Arc<Supervisor>, NodeName)>,
@@ -63,53 +63,58 @@ impl LocalNode {
         }
     }
 
-    /// Whether it may end by itself; to be set, and to be looked at when it has ended.
+    /// The flag which says that a fault allows the node to exit. It is read when the node has
+    /// ended.
     pub(super) fn may_end(&self) -> &Arc<AtomicBool> {
         &self.may_end
     }
 
-    /// The numbers of its processes that have not ended.
+    /// The ids of the node's running processes.
     pub(super) fn processes(&self) -> Vec<u32> {
         let children = self.children();
         let living = children.iter().filter(|child| !child.has_ended());
         living.map(|child| child.pid()).collect()
     }
 
-    /// Where its output is appended.
+    /// Where the node's output is appended.
     pub(super) fn folder(&self) -> &Path {
         &self.place.folder
     }
 
-    /// Its data folder, and the files that the target gives it.
+    /// The node's data folder, and the files that the target gives it.
     pub(super) fn data(&self) -> (&Path, Vec<&Path>) {
         let files = self.spec.files.iter().map(|file| &*file.path);
         (&self.place.data, files.collect())
     }
 
-    /// How many lines of its output have these words in them, in whatever letters.
+    /// How many lines of the node's output contain `words`, ignoring case.
     pub(super) fn lines_with(&self, words: &str) -> usize {
         let files = ["stdout", "stderr"].map(|name| fs::read(self.place.folder.join(name)));
         let texts = files
             .iter()
             .flatten()
             .map(|text| String::from_utf8_lossy(text));
-        let has = |text: &str| text.lines().filter(|line| is_in(line, words)).count();
+        let has = |text: &str| {
+            text.lines()
+                .filter(|line| contains_ignoring_case(line, words))
+                .count()
+        };
         texts.map(|text| has(&text)).sum()
     }
 
-    /// How one of its programs has ended by itself.
+    /// The exit of a program of the node that has ended by itself, if one has.
     pub(super) fn exit(&self) -> Option<Exit> {
         self.children().iter().find_map(|child| child.own_exit())
     }
 
-    /// Whether all its programs run.
+    /// Whether all the node's programs run.
     pub(super) fn is_running(&self) -> bool {
         let children = self.children();
         !children.is_empty() && children.iter().all(|child| !child.has_ended())
     }
 
-    /// Starts its programs, after what comes before its first start. What a start that failed left
-    /// running is killed when the node is started again, or destroyed.
+    /// Starts the node's programs, and before the first start prepares the node. Processes that a
+    /// failed start leaves behind are killed at the next start, or by `destroy`.
     pub(super) async fn start(&self, spawner: &Spawner) -> io::Result<Vec<Arc<Child>>> {
         self.end_orphans(ORPHAN_PATIENCE).await?;
         if !self.prepared.load(Ordering::Acquire) {
@@ -130,12 +135,18 @@ impl LocalNode {
         Ok(self.children().clone())
     }
 
-    /// SIGKILL to all; returns when they are gone and reaped.
+    /// Kills all the node's processes, and waits until they are reaped.
     pub(super) async fn kill(&self) -> io::Result<Vec<Exit>> {
         let children = self.living()?;
-        let exits = match self.place.supervisor.iter().any(|it| it.0.is_holding()) {
-            true => try_join_all(children.iter().map(|child| child.kill_at_once())).await?,
-            false => try_join_all(children.iter().map(|child| child.kill())).await?,
+        let exits = if self
+            .place
+            .supervisor
+            .iter()
+            .any(|(supervisor, _)| supervisor.is_holding())
+        {
+            try_join_all(children.iter().map(|child| child.kill_at_once())).await?
+        } else {
+            try_join_all(children.iter().map(|child| child.kill())).await?
         };
         self.forget(&children);
         Ok(exits)
@@ -157,27 +168,28 @@ impl LocalNode {
         try_join_all(
             orphans
                 .into_iter()
-                .map(|it| it.end(Instant::now() + patience)),
+                .map(|orphans| orphans.end(Instant::now() + patience)),
         )
         .await?;
         Ok(())
     }
 
-    /// SIGSTOP to all; returns when they stand still.
+    /// Sends SIGSTOP to all the node's processes, and waits until they are stopped.
     pub(super) async fn pause(&self) -> io::Result<()> {
         let children = self.living()?;
         try_join_all(children.iter().map(|child| child.pause())).await?;
         Ok(())
     }
 
-    /// SIGCONT to all; returns when they go on.
+    /// Sends SIGCONT to all the node's processes, and waits until they run.
     pub(super) async fn resume(&self) -> io::Result<()> {
         let children = self.living()?;
         try_join_all(children.iter().map(|child| child.resume())).await?;
         Ok(())
     }
 
-    /// Asks all to end that have not, and kills those that do not. How each of these ended.
+    /// Sends SIGTERM to the running programs, and kills those that outlast `patience`. Returns how
+    /// each ended.
     pub(super) async fn stop(&self, patience: Duration) -> Vec<io::Result<Exit>> {
         self.orphans().clear();
         let children = self.children().clone();
@@ -215,7 +227,7 @@ impl LocalNode {
             let child = Child::new(spawner.start(self.command(program)).await?)?;
             let exit = child.ended().await?;
             if exit.code != Some(0) {
-                return Err(self.unprepared(program, exit));
+                return Err(self.preparation_error(program, exit));
             }
         }
         Ok(())
@@ -224,10 +236,10 @@ impl LocalNode {
     /// Copies a file to the run's folder, since one stored with the node's data is deleted with
     /// them.
     fn keep(&self, path: &Path, text: &str) -> io::Result<()> {
-        let name = path
-            .file_name()
-            .filter(|_| !path.starts_with(&self.place.folder));
-        let Some(name) = name else {
+        if path.starts_with(&self.place.folder) {
+            return Ok(());
+        }
+        let Some(name) = path.file_name() else {
             return Ok(());
         };
         let folder = self.place.folder.join("files");
@@ -235,13 +247,13 @@ impl LocalNode {
         fs::write(folder.join(name), text)
     }
 
-    fn unprepared(&self, program: &Program, exit: Exit) -> io::Error {
+    fn preparation_error(&self, program: &Program, exit: Exit) -> io::Error {
         let said = tail(&self.place.folder.join("stderr")).unwrap_or_default();
         let program = program.program.display();
         io::Error::other(format!("{program} ended with {exit}: {said}"))
     }
 
-    /// Those that have not ended; an error if the node does not run.
+    /// The node's running processes. Fails if there is none.
     fn living(&self) -> io::Result<Vec<Arc<Child>>> {
         let children = self.children().clone();
         let living: Vec<_> = children
@@ -310,7 +322,7 @@ impl LocalNode {
     }
 }
 
-fn is_in(line: &str, words: &str) -> bool {
+fn contains_ignoring_case(line: &str, words: &str) -> bool {
     line.to_lowercase().contains(&words.to_lowercase())
 }
 

@@ -36,20 +36,21 @@ pub(super) struct Change {
 ///
 /// Symbolic and hard links may lead to files that the run did not make, so they are left alone.
 pub(super) fn stored(folder: &Path, configuration: &[&Path]) -> io::Result<Vec<StoredFile>> {
-    let (mut found, mut open) = (Vec::new(), vec![folder.to_owned()]);
+    let mut found = Vec::new();
+    let mut open = vec![folder.to_owned()];
     while let Some(path) = open.pop() {
-        let about = fs::symlink_metadata(&path)?;
-        let is_own = about.nlink() == 1 && !configuration.contains(&&*path);
-        if about.is_dir() {
+        let metadata = fs::symlink_metadata(&path)?;
+        let is_own = metadata.nlink() == 1 && !configuration.contains(&&*path);
+        if metadata.is_dir() {
             for entry in fs::read_dir(&path)? {
                 open.push(entry?.path());
             }
-        } else if about.is_file() && is_own && !about.permissions().readonly() {
-            let used = used(&File::open(&path)?, about.len())?;
+        } else if metadata.is_file() && is_own && !metadata.permissions().readonly() {
+            let used = used(&File::open(&path)?, metadata.len())?;
             found.extend((used > 0).then_some(StoredFile { path, used }));
         }
     }
-    found.sort_by(|one, other| one.path.cmp(&other.path));
+    found.sort_by(|first, other| first.path.cmp(&other.path));
     if found.is_empty() {
         let text = "its data folder holds no data: have the node keep its files in `{data}`";
         return Err(io::Error::other(text));
@@ -61,16 +62,18 @@ pub(super) fn stored(folder: &Path, configuration: &[&Path]) -> io::Result<Vec<S
 pub(super) fn empty(folder: &Path) -> io::Result<()> {
     for entry in fs::read_dir(folder)? {
         let entry = entry?;
-        match entry.file_type()?.is_dir() {
-            true => fs::remove_dir_all(entry.path())?,
-            false => fs::remove_file(entry.path())?,
+        if entry.file_type()?.is_dir() {
+            fs::remove_dir_all(entry.path())?;
+        } else {
+            fs::remove_file(entry.path())?;
         }
     }
     Ok(())
 }
 
 pub(super) fn flip(file: &StoredFile, chance: &mut Chance) -> io::Result<(String, Change)> {
-    let (byte, bit) = (chance.below(file.used), chance.below(8));
+    let byte = chance.below(file.used);
+    let bit = chance.below(8);
     let change = Change::apply(&file.path, byte, byte + 1, |open, before| {
         let flipped = before.last().map_or(0, |old| old ^ (1 << bit));
         open.write_all_at(&[flipped], byte)
@@ -97,7 +100,8 @@ impl Change {
         damage: impl FnOnce(&File, &[u8]) -> io::Result<()>,
     ) -> io::Result<Change> {
         let file = File::options().read(true).write(true).open(path)?;
-        let (offset, length) = (from.saturating_sub(CONTEXT), file.metadata()?.len());
+        let offset = from.saturating_sub(CONTEXT);
+        let length = file.metadata()?.len();
         let before = read(&file, offset, to - offset)?;
         damage(&file, &before)?;
         let after = read(&file, offset, to - offset)?;
@@ -193,7 +197,7 @@ mod tests {
     #[test]
     fn links_configuration_and_empty_files_are_no_data() {
         let root = tempfile::tempdir().unwrap();
-        let [data, outside, link] = ["data", "outside", "link"].map(|it| root.path().join(it));
+        let [data, outside, link] = ["data", "outside", "link"].map(|name| root.path().join(name));
         fs::create_dir(&data).unwrap();
         fs::write(&outside, "the user's").unwrap();
         fs::hard_link(&outside, data.join("hard")).unwrap();

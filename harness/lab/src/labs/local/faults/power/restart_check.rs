@@ -14,12 +14,12 @@ use testimony_engine::power::FailedRestart;
 use testimony_engine::{NodeName, span};
 use tokio::time::{Instant, sleep};
 
-use super::{Latest, Power, PowerStage};
+use super::{LatestLoss, Power, PowerStage};
 use crate::lab::death::last_lines;
 use crate::namespaces::disks::{Image, Loss};
 use crate::os::process::{Exit, family};
 
-const LOOK_INTERVAL: Duration = Duration::from_millis(50);
+const POLL_INTERVAL: Duration = Duration::from_millis(50);
 /// A node has started if it still runs so long after its first answer. An etcd with a short log
 /// answers, and panics at the leader's first heartbeat.
 const PROBATION: Duration = Duration::from_secs(2);
@@ -34,10 +34,17 @@ const MARGIN: u32 = 4;
 enum StartResult {
     Answered(Duration),
     Exited(Exit),
-    /// It stayed silent while no node had any work for so long.
+    /// The node stayed silent while no node had any work for so long.
     Hung(Duration),
-    /// It stayed silent, but it or the machine may only be slow.
+    /// The node stayed silent, but it or the machine may only be slow.
     Undecided,
+}
+
+/// One start of a node from an image of its folder.
+struct RestartTrial {
+    result: StartResult,
+    /// The last lines that the node wrote during this start.
+    last_lines: Vec<String>,
 }
 
 impl Power {
@@ -63,9 +70,8 @@ impl Power {
         let after = self.try_all(&suspects, |loss| &loss.after).await?;
         let before = self.try_all(&suspects, |loss| &loss.before).await?;
         let trials = after.into_iter().zip(before);
-        for ((node, latest), ((after, last_lines), (before, _))) in suspects.into_iter().zip(trials)
-        {
-            match failure(after, before) {
+        for ((node, latest), (after, before)) in suspects.into_iter().zip(trials) {
+            match failure(after.result, before.result) {
                 Ok(failure) => {
                     let injection = latest.injection;
                     self.record(
@@ -74,7 +80,7 @@ impl Power {
                             injection,
                             node,
                             failure,
-                            last_lines,
+                            last_lines: after.last_lines,
                         },
                     )?;
                 }
@@ -85,14 +91,18 @@ impl Power {
     }
 
     /// The nodes that have exited or have never answered since their latest loss.
-    async fn suspects(&self) -> Vec<(NodeName, Latest)> {
+    async fn suspects(&self) -> Vec<(NodeName, LatestLoss)> {
         let all = std::mem::take(&mut *self.latest());
         let mut suspects = Vec::new();
         for (node, latest) in all {
             let is_down = match latest.stage {
                 PowerStage::Damaged | PowerStage::Off => false,
                 _ if self.local.nodes.exit(&node).is_some() => true,
-                PowerStage::Started => self.local.status(&node).await.is_none_or(|it| !it.alive),
+                PowerStage::Started => self
+                    .local
+                    .status(&node)
+                    .await
+                    .is_none_or(|status| !status.alive),
                 PowerStage::Answered => false,
             };
             suspects.extend(is_down.then_some((node, latest)));
@@ -103,11 +113,11 @@ impl Power {
     /// Starts the suspects together, since one may need the others. Returns their last lines too.
     async fn try_all(
         &self,
-        suspects: &[(NodeName, Latest)],
+        suspects: &[(NodeName, LatestLoss)],
         image: fn(&Loss) -> &Image,
-    ) -> io::Result<Vec<(StartResult, Vec<String>)>> {
+    ) -> io::Result<Vec<RestartTrial>> {
         for (node, latest) in suspects {
-            self.local.nodes.let_end(node, true);
+            self.local.nodes.allow_exit(node, true);
             self.kill(node).await.map_err(io::Error::other)?;
             image(&latest.loss).write_to(&self.folder.data(node))?;
         }
@@ -118,7 +128,10 @@ impl Power {
             let lines = outputs
                 .iter()
                 .flat_map(|(path, from)| last_lines(path, *from));
-            Ok((start, lines.collect()))
+            Ok(RestartTrial {
+                result: start,
+                last_lines: lines.collect(),
+            })
         });
         join_all(trials).await.into_iter().collect()
     }
@@ -133,7 +146,8 @@ impl Power {
     }
 
     async fn watch(&self, node: &NodeName) -> StartResult {
-        let (begun, patience) = (Instant::now(), self.recovery.max(PATIENCE_MIN));
+        let begun = Instant::now();
+        let patience = self.recovery.max(PATIENCE_MIN);
         let is_busy = || {
             let nodes = &self.local.nodes;
             nodes
@@ -143,7 +157,7 @@ impl Power {
         };
         let start = tokio::select! {
             _ = self.local.answers(node) => StartResult::Answered(begun.elapsed()),
-            start = lose_patience(patience, &is_busy) => start,
+            start = detect_hang(patience, &is_busy) => start,
         };
         if self.local.nodes.is_running(node) {
             sleep(PROBATION).await;
@@ -155,23 +169,25 @@ impl Power {
     }
 }
 
-/// Counts only the looks at which no node works or waits for a processor or a disk, so neither a
-/// long recovery nor a busy machine uses up the patience.
-async fn lose_patience(patience: Duration, is_busy: &(dyn Fn() -> bool + Sync)) -> StartResult {
-    let (deadline, mut idle) = (Instant::now() + patience * MARGIN, Duration::ZERO);
+/// Returns `Hung` once all nodes have been idle for `patience`. Time in which a node works, or
+/// waits for a processor or a disk, does not count, so a slow start ends as `Undecided`.
+async fn detect_hang(patience: Duration, is_busy: &(dyn Fn() -> bool + Sync)) -> StartResult {
+    let deadline = Instant::now() + patience * MARGIN;
+    let mut idle = Duration::ZERO;
     while idle < patience {
         if Instant::now() > deadline {
             return StartResult::Undecided;
         }
-        sleep(LOOK_INTERVAL).await;
+        sleep(POLL_INTERVAL).await;
         if !is_busy() {
-            idle += LOOK_INTERVAL;
+            idle += POLL_INTERVAL;
         }
     }
     StartResult::Hung(patience)
 }
 
-/// How the loss makes the node fail, or why that is not shown. Both continue the node's name.
+/// Compares the starts from the folder `after` and `before` the loss. Returns how the loss makes
+/// the node fail, or why that is not proven. Either text follows the node's name in a sentence.
 fn failure(after: StartResult, before: StartResult) -> Result<String, &'static str> {
     match (after, before) {
         (StartResult::Answered(_), _) => Err("starts from its synced data at the second attempt"),
@@ -218,11 +234,11 @@ mod tests {
     #[tokio::test]
     async fn a_node_that_works_or_waits_for_a_processor_never_hangs() {
         assert!(matches!(
-            lose_patience(LOOK_INTERVAL, &|| true).await,
+            detect_hang(POLL_INTERVAL, &|| true).await,
             StartResult::Undecided
         ));
         assert!(matches!(
-            lose_patience(LOOK_INTERVAL, &|| false).await,
+            detect_hang(POLL_INTERVAL, &|| false).await,
             StartResult::Hung(_)
         ));
     }
