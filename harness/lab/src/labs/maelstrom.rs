@@ -29,21 +29,20 @@ use testimony_engine::{
 };
 
 use crate::lab::error::LabError;
-use crate::run::{BuildLab, Ended, LabOptions, perform};
+use crate::run::{BuildLab, BuiltLab, Ended, LabOptions, perform};
 
 use cluster::MaelstromLab;
 pub use network::MessageCounts;
 use settings::RouterSettings;
 
-/// Its name in plans, as a lab and as the target that is in it.
+/// The name of both this lab and its target in plans.
 pub const LAB: &str = LabKind::Maelstrom.name();
 
 /// The faults for a program that speaks the protocol. The defaults are those that Maelstrom's own
 /// network also has (`src/maelstrom/net.clj`): links that are cut in one direction or both, lose
 /// messages or deliver them late, and nodes that are paused.
 ///
-/// A program keeps nothing on a disk unless it is made to, and one that does not is not wrong: so
-/// nodes are killed only if that is asked for.
+/// A Maelstrom program need not persist anything, so nodes are killed only on request.
 pub fn info() -> TargetInfo {
     use FaultKind::{
         Bridge, CutSite, DropConnections, Flapping, Halves, KillAll, KillMinority, KillOne,
@@ -109,10 +108,10 @@ pub fn check_settings(plan: &Plan) -> Result<(), String> {
 pub async fn run(plan: &Plan, options: LabOptions) -> Result<Ended, LabError> {
     let build: BuildLab = Box::new(|plan, launcher, folder, notes| {
         Box::pin(async move {
-            Ok((
-                Arc::new(MaelstromLab::new(plan, launcher, folder, notes)?) as _,
-                None,
-            ))
+            Ok(BuiltLab {
+                lab: Arc::new(MaelstromLab::new(plan, launcher, folder, notes)?),
+                shell: None,
+            })
         })
     });
     perform(plan, build, options).await

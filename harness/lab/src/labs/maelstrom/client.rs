@@ -2,8 +2,8 @@
 //! requests here are those of `lin-kv` in Maelstrom's `doc/workloads.md`, and [`super::workloads`]
 //! has the others.
 //!
-//! A request that a node was not there to hear has failed. One that is not answered in time is
-//! unknown; a read that is not answered has failed, since it changes nothing.
+//! A request to a node that is down has failed. One that is not answered in time is unknown, except
+//! for a read, which has failed since it changes nothing.
 
 use std::sync::Arc;
 
@@ -21,12 +21,12 @@ use super::network::MessageRouter;
 use super::workloads::{self, key};
 use crate::lab::error::LabError;
 
-/// Sequential; it never asks twice.
+/// The client of one process. It makes one call at a time, and never repeats a request.
 pub(crate) struct MaelstromClient {
     network: Arc<MessageRouter>,
     name: String,
     inbox: mpsc::UnboundedReceiver<MaelstromMessage>,
-    breaks: mpsc::UnboundedSender<LabError>,
+    fatal_errors: mpsc::UnboundedSender<LabError>,
     options: ClientOptions,
     workload: WorkloadKind,
     /// The number of the last request.
@@ -37,7 +37,7 @@ impl MaelstromClient {
     pub(crate) fn new(
         network: Arc<MessageRouter>,
         process: ProcessId,
-        breaks: mpsc::UnboundedSender<LabError>,
+        fatal_errors: mpsc::UnboundedSender<LabError>,
         options: ClientOptions,
         workload: WorkloadKind,
     ) -> Self {
@@ -47,7 +47,7 @@ impl MaelstromClient {
             network,
             name,
             inbox,
-            breaks,
+            fatal_errors,
             options,
             workload,
             number: 0,
@@ -55,9 +55,10 @@ impl MaelstromClient {
     }
 
     async fn perform(&mut self, node: &NodeName, call: &Call) -> Ending {
-        let request = match self.has_registers() {
-            true => request(call),
-            false => workloads::request(self.workload, call, &self.name).map(body),
+        let request = if self.has_registers() {
+            request(call)
+        } else {
+            workloads::request(self.workload, call, &self.name).map(body)
         };
         let Some(mut body) = request else {
             return Ending::Fail("the protocol has no such operation".into());
@@ -80,7 +81,7 @@ impl MaelstromClient {
         }
     }
 
-    /// The reply to the last request. Others are late, or come twice.
+    /// Waits for the reply to the last request, and skips late and duplicate replies.
     async fn reply(&mut self) -> Option<MaelstromMessage> {
         loop {
             let message = self.inbox.recv().await?;
@@ -94,7 +95,8 @@ impl MaelstromClient {
         matches!(self.workload.model(), Model::Register | Model::CasRegister)
     }
 
-    /// `success` is the type of the reply to a request that succeeded.
+    /// The outcome of a call, given its reply. `success` is the type of a successful reply. An
+    /// invalid reply breaks the run.
     fn ending(&self, call: &Call, success: &str, reply: &MaelstromMessage) -> Ending {
         let ending = match reply.kind() {
             _ if self.has_registers() => ending(call, &reply.body),
@@ -107,12 +109,13 @@ impl MaelstromClient {
         match ending {
             Some(ending) => ending,
             None => {
-                let problem = match reply.kind() == success {
-                    true => format!("a field of this `{success}` is missing or of the wrong type"),
-                    false => format!(
+                let problem = if reply.kind() == success {
+                    format!("a field of this `{success}` is missing or of the wrong type")
+                } else {
+                    format!(
                         "this is not a reply to `{}`",
                         success.trim_end_matches("_ok")
-                    ),
+                    )
                 };
                 let error = LabError::Protocol {
                     node: reply.src.as_str().into(),
@@ -120,15 +123,16 @@ impl MaelstromClient {
                     problem,
                     text: reply.line(),
                 };
-                // The run is over then, and the receiver is gone after its end.
-                let _ = self.breaks.send(error);
+                // This ends the run. The send fails only if the run is over already.
+                let _ = self.fatal_errors.send(error);
                 unknown(call, "no reply that can be understood")
             }
         }
     }
 }
 
-/// The body of a request; `None` if the protocol has none: it knows no comparison with nothing.
+/// The request for a call on a register. `None` if the protocol cannot express the call, such as a
+/// compare-and-set from null.
 fn request(call: &Call) -> Option<Map<String, Json>> {
     let key = call.key.as_ref().map(key);
     let value = call.value.as_ref();
@@ -140,7 +144,8 @@ fn request(call: &Call) -> Option<Map<String, Json>> {
         (Function::Cas, Some(Value::List(pair))) => match &pair[..] {
             [Value::Null, _] => return None,
             [from, to] => {
-                let (from, to) = (from_value(from), from_value(to));
+                let from = from_value(from);
+                let to = from_value(to);
                 json!({ "type": "cas", "key": key, "from": from, "to": to })
             }
             _ => return None,
@@ -206,9 +211,10 @@ fn refusal(call: &Call, body: &Map<String, Json>) -> Ending {
 
 /// The outcome is unknown, but an unanswered read changes nothing.
 fn unknown(call: &Call, error: &str) -> Ending {
-    match only_reads(call) {
-        true => Ending::Fail(error.into()),
-        false => Ending::Info(error.into()),
+    if only_reads(call) {
+        Ending::Fail(error.into())
+    } else {
+        Ending::Info(error.into())
     }
 }
 
@@ -276,7 +282,8 @@ mod tests {
 
     #[test]
     fn that_a_key_is_absent_or_differs_is_an_answer() {
-        let (read, cas) = (call("read", None), call("cas", None));
+        let read = call("read", None);
+        let cas = call("cas", None);
         let error = |call: &Call, code: u64| {
             let reply = json!({ "type": "error", "code": code });
             match said(call, reply).unwrap() {

@@ -1,4 +1,4 @@
-//! The place of a run: the nodes, the network between them, and what is broken at present.
+//! The Maelstrom lab's cluster: its nodes, the network between them, and the active faults.
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -19,7 +19,7 @@ use super::node::MaelstromNode;
 use super::settings::RouterSettings;
 use crate::lab::error::LabError;
 use crate::lab::injection::Prepared;
-use crate::lab::{Lab, Notes};
+use crate::lab::{Lab, RunChannels};
 use crate::link::LinkFaults;
 use crate::os::process::{Launcher, Spawner};
 use crate::recording::folder::Folder;
@@ -33,7 +33,7 @@ pub(crate) struct MaelstromLab {
     pub(super) nodes: BTreeMap<NodeName, MaelstromNode>,
     pub(super) spawner: Spawner,
     pub(super) link_faults: LinkFaults,
-    notes: Notes,
+    notes: RunChannels,
     workload: WorkloadKind,
     traffic_file: PathBuf,
     delivery: JoinHandle<()>,
@@ -45,14 +45,15 @@ impl MaelstromLab {
         plan: &RunSpec,
         launcher: Launcher,
         folder: &Folder,
-        notes: Notes,
+        notes: RunChannels,
     ) -> Result<Self, LabError> {
         let names = plan.node_names();
         let settings = RouterSettings::of(plan).map_err(LabError::Form)?;
         let network = MessageRouter::new(plan.seed, names.clone(), settings);
         let command = plan.program.clone().unwrap_or_default();
         let node = |(place, name): (usize, &NodeName)| {
-            let (network, folder) = (Arc::clone(&network), folder.node(name));
+            let network = Arc::clone(&network);
+            let folder = folder.node(name);
             let node = MaelstromNode::new(
                 place,
                 name.clone(),
@@ -110,11 +111,12 @@ impl Lab for MaelstromLab {
     }
 
     fn client(&self, process: ProcessId, options: &ClientOptions) -> Box<dyn Client> {
-        let (network, breaks) = (Arc::clone(&self.network), self.notes.breaks.clone());
+        let network = Arc::clone(&self.network);
+        let fatal_errors = self.notes.fatal_errors.clone();
         Box::new(MaelstromClient::new(
             network,
             process,
-            breaks,
+            fatal_errors,
             options.clone(),
             self.workload,
         ))
@@ -131,9 +133,12 @@ impl Lab for MaelstromLab {
     fn restart<'a>(&'a self, node: &'a NodeName) -> BoxFuture<'a, Result<(), String>> {
         Box::pin(async {
             let node = self.node(node)?;
-            match node.is_running() {
-                true => Ok(()),
-                false => node.start(&self.spawner).await.map_err(|it| it.to_string()),
+            if node.is_running() {
+                Ok(())
+            } else {
+                node.start(&self.spawner)
+                    .await
+                    .map_err(|error| error.to_string())
             }
         })
     }
@@ -143,7 +148,7 @@ impl Lab for MaelstromLab {
             let traffic = serde_json::to_vec(&self.network.traffic()).expect("it is a number");
             let unwritten = std::fs::write(&self.traffic_file, traffic).err();
             let unwritten =
-                unwritten.map(|it| format!("{} was not written: {it}", MessageCounts::FILE));
+                unwritten.map(|error| format!("{} was not written: {error}", MessageCounts::FILE));
             let stops = self.nodes.values().map(|node| node.stop(STOP_PATIENCE));
             let troubles = join_all(stops).await.into_iter();
             troubles.chain([unwritten]).flatten().collect()

@@ -13,56 +13,65 @@ use crate::lab::verification::{Seen, all, at};
 use crate::link::{Effect, LinkFault, Shape};
 
 /// How often a node is asked whether it is back.
-const LOOK_INTERVAL: Duration = Duration::from_millis(10);
+const POLL_INTERVAL: Duration = Duration::from_millis(10);
 
 pub(super) fn prepare(cluster: Arc<MaelstromLab>, action: &Action) -> Result<Prepared, String> {
     Ok(match action.clone() {
         Action::Cut { .. }
         | Action::Slow { .. }
         | Action::Throttle { .. }
-        | Action::Lossy { .. } => Prepared::lasting(RouterFault(cluster, LinkFault::of(action))),
+        | Action::Lossy { .. } => Prepared::lasting(RouterFault {
+            cluster,
+            fault: LinkFault::of(action),
+        }),
         Action::Reset { links } => Prepared::instant(async move { cluster.reset(&links).await }),
-        Action::Kill { nodes } => Prepared::lasting(StdioKill(cluster, nodes)),
-        Action::Pause { nodes } => Prepared::lasting(StdioPause(cluster, nodes)),
+        Action::Kill { nodes } => Prepared::lasting(StdioKill { cluster, nodes }),
+        Action::Pause { nodes } => Prepared::lasting(StdioPause { cluster, nodes }),
         _ => return Err(UNSUPPORTED.to_owned()),
     })
 }
 
 /// A fault of the simulated links over which the lab routes the nodes' messages.
-struct RouterFault(Arc<MaelstromLab>, Arc<LinkFault>);
+struct RouterFault {
+    cluster: Arc<MaelstromLab>,
+    fault: Arc<LinkFault>,
+}
 
 impl Injection for RouterFault {
     fn inject(&mut self) -> BoxFuture<'_, Seen> {
-        let RouterFault(cluster, fault) = &*self;
+        let RouterFault { cluster, fault } = &*self;
         cluster.set(cluster.link_faults.add(fault));
         match fault.effect.shape {
-            Shape { cut: true, .. } => Box::pin(cluster.see_cut(&fault.links)),
-            shape if shape == Shape::default() => Box::pin(cluster.see_flaws(fault)),
-            _ => Box::pin(cluster.see_slow(fault)),
+            Shape { cut: true, .. } => Box::pin(cluster.verify_cut(&fault.links)),
+            shape if shape == Shape::default() => Box::pin(cluster.verify_flaws(fault)),
+            _ => Box::pin(cluster.verify_delay(fault)),
         }
     }
 
     fn heal(&mut self) -> BoxFuture<'_, Seen> {
-        let RouterFault(cluster, fault) = &*self;
+        let RouterFault { cluster, fault } = &*self;
         cluster.set(cluster.link_faults.remove(fault));
-        Box::pin(cluster.see_passing(fault))
+        Box::pin(cluster.verify_heal(fault))
     }
 }
 
-struct StdioKill(Arc<MaelstromLab>, BTreeSet<NodeName>);
+struct StdioKill {
+    cluster: Arc<MaelstromLab>,
+    nodes: BTreeSet<NodeName>,
+}
 
 impl Injection for StdioKill {
     fn inject(&mut self) -> BoxFuture<'_, Seen> {
-        let cluster = &*self.0;
-        Box::pin(all(&self.1, move |name| async move {
+        let cluster = &*self.cluster;
+        Box::pin(all(&self.nodes, move |name| async move {
             cluster.node(name)?.kill().await.map(drop).map_err(at(name))
         }))
     }
 
     /// Verified when every node has answered `init`.
     fn heal(&mut self) -> BoxFuture<'_, Seen> {
-        let cluster = &*self.0;
-        Box::pin(all(&self.1, move |name| async move {
+        let cluster = &*self.cluster;
+        Box::pin(all(&self.nodes, move |name| async move {
             let node = cluster.node(name)?;
             if !node.is_running() {
                 node.start(&cluster.spawner).await.map_err(at(name))?;
@@ -71,26 +80,29 @@ impl Injection for StdioKill {
                 if !node.is_running() {
                     return Err(format!("{name} ended by itself"));
                 }
-                sleep(LOOK_INTERVAL).await;
+                sleep(POLL_INTERVAL).await;
             }
             Ok(())
         }))
     }
 }
 
-struct StdioPause(Arc<MaelstromLab>, BTreeSet<NodeName>);
+struct StdioPause {
+    cluster: Arc<MaelstromLab>,
+    nodes: BTreeSet<NodeName>,
+}
 
 impl Injection for StdioPause {
     fn inject(&mut self) -> BoxFuture<'_, Seen> {
-        let cluster = &*self.0;
-        Box::pin(all(&self.1, move |name| async move {
+        let cluster = &*self.cluster;
+        Box::pin(all(&self.nodes, move |name| async move {
             cluster.node(name)?.pause().await.map_err(at(name))
         }))
     }
 
     fn heal(&mut self) -> BoxFuture<'_, Seen> {
-        let cluster = &*self.0;
-        Box::pin(all(&self.1, move |name| async move {
+        let cluster = &*self.cluster;
+        Box::pin(all(&self.nodes, move |name| async move {
             cluster.node(name)?.resume().await.map_err(at(name))
         }))
     }

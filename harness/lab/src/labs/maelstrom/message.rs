@@ -25,7 +25,7 @@ impl MaelstromMessage {
         })
     }
 
-    /// As a line, without the end of the line.
+    /// The message as one line of JSON, without a newline.
     pub(crate) fn line(&self) -> String {
         json::text(self)
     }
@@ -35,17 +35,17 @@ impl MaelstromMessage {
         self.body.get("type").and_then(Json::as_str).unwrap_or("")
     }
 
-    /// The number that a reply to it repeats.
+    /// The `msg_id`, which a reply repeats as `in_reply_to`.
     pub(crate) fn number(&self) -> Option<&Json> {
         self.body.get("msg_id")
     }
 
-    /// The number of the message that it replies to.
+    /// The `msg_id` of the request that this message answers.
     pub(crate) fn in_reply_to(&self) -> Option<u64> {
         self.body.get("in_reply_to").and_then(Json::as_u64)
     }
 
-    /// A reply to it, whose body says this.
+    /// Builds the reply to this message, with the given body.
     pub(crate) fn reply(&self, mut body: Map<String, Json>) -> MaelstromMessage {
         if let Some(number) = self.number() {
             body.insert("in_reply_to".to_owned(), number.clone());

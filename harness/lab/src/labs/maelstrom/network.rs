@@ -1,4 +1,4 @@
-//! The way of every message: between nodes through the simulated network, in real time.
+//! Routes every message. Those between nodes pass the simulated network, in real time.
 //!
 //! Where nothing is broken, messages arrive in the order in which they were sent, as they do in
 //! Maelstrom unless `--latency-dist` says otherwise (`constant` is its default, in
@@ -25,7 +25,7 @@ use crate::os::clock::Clock;
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct MessageCounts {
-    /// Those between nodes, and between nodes and services, whether they arrived or not.
+    /// The messages between nodes, and between nodes and services, whether they arrived or not.
     pub between_servers: u64,
 }
 
@@ -35,9 +35,9 @@ impl MessageCounts {
 
     /// The figure that Maelstrom reports as the servers' `msgs-per-op`, in words.
     pub fn per_operation(&self, operations: u64) -> String {
-        let each = self.between_servers as f64 / operations.max(1) as f64;
+        let average = self.between_servers as f64 / operations.max(1) as f64;
         let all = self.between_servers;
-        format!("{each:.2} messages between servers per operation ({all} in all)")
+        format!("{average:.2} messages between servers per operation ({all} in all)")
     }
 }
 
@@ -47,7 +47,7 @@ pub(crate) struct MessageRouter {
     nodes: Vec<NodeName>,
     settings: RouterSettings,
     state: Mutex<RouterState>,
-    /// Something is to arrive earlier than all that was under way.
+    /// Wakes the delivery task, because a new message may be due before all others.
     changed: Notify,
 }
 
@@ -57,18 +57,18 @@ struct RouterState {
     settings: RouterSettings,
     latencies: Chance,
     traffic: MessageCounts,
-    /// By when it arrives, and in which order it was sent.
-    under_way: BTreeMap<(Nanos, u64), Letter>,
-    letters: u64,
-    /// Where the lines for each node go, if it is there.
+    /// The messages in flight, by their arrival time and then by the order of sending.
+    under_way: BTreeMap<(Nanos, u64), MessageInFlight>,
+    sent_count: u64,
+    /// The input of each node, or `None` while the node is down.
     inboxes: Vec<Option<mpsc::UnboundedSender<String>>>,
     clients: BTreeMap<String, mpsc::UnboundedSender<MaelstromMessage>>,
 }
 
 /// A message on its way.
-struct Letter {
+struct MessageInFlight {
     to: Addressee,
-    /// The part of the network that it is in.
+    /// The message's passage over a link, which a fault may end. `None` if it crosses no link.
     passage: Option<Passage>,
 }
 
@@ -97,7 +97,7 @@ impl MessageRouter {
             latencies: Chance::new(seed, "latencies"),
             traffic: MessageCounts::default(),
             under_way: BTreeMap::new(),
-            letters: 0,
+            sent_count: 0,
             inboxes: vec![None; nodes.len()],
             clients: BTreeMap::new(),
         };
@@ -111,20 +111,20 @@ impl MessageRouter {
     }
 
     /// The names of all nodes.
-    pub(crate) fn everyone(&self) -> Vec<&str> {
+    pub(crate) fn node_names(&self) -> Vec<&str> {
         self.nodes.iter().map(NodeName::as_str).collect()
     }
 
     /// The neighbours of each node, if the workload offers them.
     pub(crate) fn topology(&self) -> Option<BTreeMap<&str, Vec<&str>>> {
-        self.settings.topology(&self.everyone())
+        self.settings.topology(&self.node_names())
     }
 
     pub(crate) fn traffic(&self) -> MessageCounts {
         self.state().traffic
     }
 
-    /// Delivers, until it is dropped.
+    /// Delivers each message when it is due, until the future is dropped.
     pub(crate) async fn deliver(self: Arc<Self>) {
         loop {
             let next = self.deliver_due();
@@ -139,10 +139,10 @@ impl MessageRouter {
         }
     }
 
-    /// Takes a message that the node at `from` has written, under whatever name: Maelstrom
-    /// (`src/maelstrom/net.clj`, `validate-msg`) only asks that the sender exists, and its own Raft
-    /// in Python hands a client's request on to the leader as the client's. It takes the way of the
-    /// node that wrote it, so that a cut link is cut for it, too.
+    /// Routes a message that the node with index `from` has written. Its `src` may be another name:
+    /// Maelstrom (`src/maelstrom/net.clj`, `validate-msg`) only requires that the sender exists,
+    /// and its Raft in Python forwards requests under the client's name. The message still takes
+    /// the writing node's link, so a cut applies to it.
     ///
     /// # Errors
     /// If its sender or its receiver is unknown.
@@ -158,14 +158,14 @@ impl MessageRouter {
         if let Some(to) = self.place(&message.dest) {
             let line = message.line();
             let latency = state.count_message();
-            state.send(now, (from, to), (line.len(), latency), || {
+            state.send(now, from, to, line.len(), latency, || {
                 Addressee::Node(to, line.clone())
             });
         } else if NAMES.contains(&message.dest.as_str()) {
-            let arrives = now + state.way_to_services(from) + state.count_message();
+            let arrives = now + state.service_latency(from) + state.count_message();
             state.put(arrives, Addressee::Service(message), None);
         } else {
-            state.tell(message);
+            state.deliver_to_client(message);
             return Ok(());
         }
         drop(state);
@@ -173,7 +173,7 @@ impl MessageRouter {
         Ok(())
     }
 
-    /// Takes a message of a client. Whether the node was there to hear it.
+    /// Hands a client's message to its node. Returns false if the node is down.
     pub(crate) fn call(&self, message: &MaelstromMessage) -> bool {
         let place = self.place(&message.dest);
         let state = self.state();
@@ -181,20 +181,20 @@ impl MessageRouter {
         inbox.is_some_and(|inbox| inbox.send(message.line()).is_ok())
     }
 
-    /// A client begins to listen.
+    /// Registers a client, and returns its inbox.
     pub(crate) fn register(&self, client: &str) -> mpsc::UnboundedReceiver<MaelstromMessage> {
         let (sender, inbox) = mpsc::unbounded_channel();
         self.state().clients.insert(client.to_owned(), sender);
         inbox
     }
 
-    /// A client will not listen any more.
+    /// Removes a client's inbox.
     pub(crate) fn forget(&self, client: &str) {
         self.state().clients.remove(client);
     }
 
-    /// A node is there, and hears; or it is gone, and what arrives for it is lost.
-    pub(crate) fn attend(&self, place: usize, inbox: Option<mpsc::UnboundedSender<String>>) {
+    /// Sets a node's inbox. With `None` the node is down, and its messages are lost.
+    pub(crate) fn set_inbox(&self, place: usize, inbox: Option<mpsc::UnboundedSender<String>>) {
         self.state().inboxes[place] = inbox;
     }
 
@@ -209,26 +209,25 @@ impl MessageRouter {
     pub(crate) fn reset(&self, link: &Link) -> ProbeMessage {
         let (sender, arrivals) = mpsc::unbounded_channel();
         let sent = self.clock.now();
-        if let Some(ends) = self.ends(link) {
-            // Nothing arrives in between.
+        if let Some((from, to)) = self.ends(link) {
+            // The lock keeps the probe from arriving before the reset.
             let mut state = self.state();
-            state.send(sent, ends, (1, Duration::ZERO), || {
+            state.send(sent, from, to, 1, Duration::ZERO, || {
                 Addressee::Probe(sender.clone())
             });
-            state.links.reset(ends.0, ends.1);
+            state.links.reset(from, to);
         }
         ProbeMessage { sent, arrivals }
     }
 
-    /// Sends a probe of so many bytes over a link. What comes out are the times of its arrivals,
-    /// counted from when it was sent.
+    /// Sends a probe of this size over a link. The result reports when its copies arrive.
     pub(crate) fn probe(&self, link: &Link, bytes: usize) -> ProbeMessage {
         let (sender, arrivals) = mpsc::unbounded_channel();
         let sent = self.clock.now();
-        if let Some(ends) = self.ends(link) {
+        if let Some((from, to)) = self.ends(link) {
             let probe = || Addressee::Probe(sender.clone());
             self.state()
-                .send(sent, ends, (bytes, Duration::ZERO), probe);
+                .send(sent, from, to, bytes, Duration::ZERO, probe);
             self.changed.notify_one();
         }
         ProbeMessage { sent, arrivals }
@@ -238,11 +237,12 @@ impl MessageRouter {
         let mut state = self.state();
         let now = self.clock.now();
         while let Some(first) = state.under_way.first_entry() {
-            if first.key().0 > now {
-                return Some(first.key().0);
+            let (arrival, _) = *first.key();
+            if arrival > now {
+                return Some(arrival);
             }
-            let letter = first.remove();
-            state.deliver(letter, now, |name| self.place(name));
+            let in_flight = first.remove();
+            state.deliver(in_flight, now, |name| self.place(name));
         }
         None
     }
@@ -252,15 +252,15 @@ impl MessageRouter {
     }
 
     fn ends(&self, link: &Link) -> Option<(usize, usize)> {
-        let place = |node: &NodeName| self.nodes.iter().position(|it| it == node);
+        let place = |node: &NodeName| self.nodes.iter().position(|name| name == node);
         place(&link.from).zip(place(&link.to))
     }
 
     fn place(&self, name: &str) -> Option<usize> {
-        self.nodes.iter().position(|it| it.as_str() == name)
+        self.nodes.iter().position(|node| node.as_str() == name)
     }
 
-    /// The state stays whole at every step, so a panic elsewhere does not spoil it.
+    /// Locks the state. Poisoning is ignored, because every step leaves the state consistent.
     fn state(&self) -> MutexGuard<'_, RouterState> {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
@@ -277,8 +277,10 @@ impl RouterState {
     fn send(
         &mut self,
         now: Nanos,
-        (from, to): (usize, usize),
-        (bytes, latency): (usize, Duration),
+        from: usize,
+        to: usize,
+        bytes: usize,
+        latency: Duration,
         addressee: impl Fn() -> Addressee,
     ) {
         let (copies, passage) = self.links.send(now, from, to, bytes);
@@ -287,33 +289,38 @@ impl RouterState {
         }
     }
 
-    /// How long a message between a node and the services takes: always as long, see above.
-    fn way_to_services(&self, node: usize) -> Duration {
+    /// The latency between a node and the services. It is constant, so messages keep their order.
+    fn service_latency(&self, node: usize) -> Duration {
         self.links.latency_of_call(node as u64, Nanos::ZERO)
     }
 
     fn put(&mut self, arrives: Nanos, to: Addressee, passage: Option<Passage>) {
-        self.letters += 1;
-        let letter = Letter { to, passage };
-        self.under_way.insert((arrives, self.letters), letter);
+        self.sent_count += 1;
+        let in_flight = MessageInFlight { to, passage };
+        self.under_way.insert((arrives, self.sent_count), in_flight);
     }
 
-    /// Hands a client its message. One that does not listen any more has had its time.
-    fn tell(&self, message: MaelstromMessage) {
+    /// Hands a client its message, or drops it if the client is gone.
+    fn deliver_to_client(&self, message: MaelstromMessage) {
         if let Some(client) = self.clients.get(&message.dest) {
             let _ = client.send(message);
         }
     }
 
-    fn deliver(&mut self, letter: Letter, now: Nanos, place: impl Fn(&str) -> Option<usize>) {
+    fn deliver(
+        &mut self,
+        in_flight: MessageInFlight,
+        now: Nanos,
+        place: impl Fn(&str) -> Option<usize>,
+    ) {
         let is_lost = |passage| !self.links.arrives(passage);
-        if letter.passage.is_some_and(is_lost) {
+        if in_flight.passage.is_some_and(is_lost) {
             return;
         }
-        match letter.to {
+        match in_flight.to {
             Addressee::Node(place, line) => {
                 if let Some(inbox) = &self.inboxes[place] {
-                    // A node that has just died hears nothing any more.
+                    // The message is lost if the node has just died.
                     let _ = inbox.send(line);
                 }
             }
@@ -321,9 +328,9 @@ impl RouterState {
                 let answer = self.services.answer(&message);
                 let Some(to) = place(&answer.dest) else {
                     // A node has passed on what a client asked, and the client is answered.
-                    return self.tell(answer);
+                    return self.deliver_to_client(answer);
                 };
-                let arrives = now + self.way_to_services(to) + self.count_message();
+                let arrives = now + self.service_latency(to) + self.count_message();
                 self.put(arrives, Addressee::Node(to, answer.line()), None);
             }
             Addressee::Probe(arrivals) => {
@@ -341,7 +348,7 @@ pub(crate) struct ProbeMessage {
 }
 
 impl ProbeMessage {
-    /// Waits for its arrival; how long it took, or `None` if it is lost.
+    /// Waits for the probe, and returns how long it took, or `None` if it is lost.
     pub(crate) async fn arrival(&mut self) -> Option<Duration> {
         self.arrivals.recv().await.map(|at| at.since(self.sent))
     }
@@ -352,7 +359,7 @@ impl ProbeMessage {
     }
 }
 
-/// `c1`, `c2`, ..., including a client that no longer listens.
+/// Whether the name is a client's, such as `c1`, even if that client is gone.
 fn is_client(name: &str) -> bool {
     let number = name.strip_prefix('c').unwrap_or("");
     !number.is_empty() && number.bytes().all(|byte| byte.is_ascii_digit())

@@ -1,4 +1,4 @@
-//! One node: a process that hears and says messages on its standard streams.
+//! One node: a process that reads and writes messages on its standard streams.
 
 use std::fs;
 use std::io;
@@ -19,23 +19,23 @@ use tokio::time::timeout;
 
 use super::message::{MaelstromMessage, body};
 use super::network::MessageRouter;
-use crate::lab::Notes;
+use crate::lab::RunChannels;
 use crate::lab::death::watch as watch_over;
 use crate::lab::error::LabError;
 use crate::os::process::{Child, Exit, Pipes, Spawner, Start};
 use crate::run::host::conversation::LINE_MAX;
 
 /// The sender of `init`, as in Maelstrom itself.
-const DIRECTOR: &str = "c0";
-/// The number of that message.
+const INIT_SENDER: &str = "c0";
+/// The `msg_id` of `init`.
 const INIT: u64 = 1;
-/// The number of the message `topology`, which follows it in a broadcast.
+/// The `msg_id` of `topology`, which follows `init` in a broadcast workload.
 const TOPOLOGY: u64 = 2;
-/// How long a node that has not said a word yet hears nothing but `init`: as long as Maelstrom lets
-/// it think about that (`src/maelstrom/db.clj`). One that waits for the others hears them then.
+/// How long other messages are held back from a node that has written nothing since `init`. This is
+/// Maelstrom's timeout for `init` (`src/maelstrom/db.clj`).
 const PATIENCE: Duration = Duration::from_secs(10);
-/// How much of a line that is no message is told.
-const TOLD_MAX: usize = 200;
+/// How many characters of an invalid line an error quotes.
+const QUOTED_CHARS_MAX: usize = 200;
 
 /// A node and, while it runs, its process.
 pub(crate) struct MaelstromNode {
@@ -44,15 +44,15 @@ pub(crate) struct MaelstromNode {
     command: Vec<String>,
     folder: PathBuf,
     network: Arc<MessageRouter>,
-    notes: Notes,
-    present: Mutex<Option<Present>>,
+    notes: RunChannels,
+    present: Mutex<Option<NodeProcess>>,
     is_paused: AtomicBool,
 }
 
 /// A process of a node.
-struct Present {
+struct NodeProcess {
     child: Arc<Child>,
-    /// Whether it has answered `init`.
+    /// Whether the node has answered `init`.
     ready: watch::Receiver<bool>,
     /// The tasks that read and write its streams.
     _streams: JoinSet<()>,
@@ -65,7 +65,7 @@ impl MaelstromNode {
         command: Vec<String>,
         folder: PathBuf,
         network: Arc<MessageRouter>,
-        notes: Notes,
+        notes: RunChannels,
     ) -> Self {
         MaelstromNode {
             name,
@@ -79,7 +79,7 @@ impl MaelstromNode {
         }
     }
 
-    /// Starts the process and says `init` to it.
+    /// Starts the process and sends `init` to it.
     pub(crate) async fn start(&self, spawner: &Spawner) -> io::Result<()> {
         let mut started = spawner.start_asserting(self.command()?).await?;
         let pipes = started.pipes.take();
@@ -89,35 +89,35 @@ impl MaelstromNode {
         let (lines, inbox) = mpsc::unbounded_channel();
         let (is_ready, ready) = watch::channel(false);
         let mut streams = JoinSet::new();
-        let first_words = Arc::new(Notify::new());
-        let mail = Mail {
+        let first_output = Arc::new(Notify::new());
+        let writer = InputWriter {
             init: self.init().line(),
-            first_words: Arc::clone(&first_words),
+            first_output: Arc::clone(&first_output),
             inbox,
         };
-        streams.spawn(mail.write(sender(stdin)?));
+        streams.spawn(writer.write(sender(stdin)?));
         let reader = Reader {
             name: self.name.clone(),
             place: self.place,
             network: Arc::clone(&self.network),
-            breaks: self.notes.breaks.clone(),
+            fatal_errors: self.notes.fatal_errors.clone(),
             ready: is_ready,
-            first_words,
+            first_output,
         };
         streams.spawn(reader.read(receiver(stdout)?));
-        self.network.attend(self.place, Some(lines));
+        self.network.set_inbox(self.place, Some(lines));
         let stderr = self.folder.join("stderr");
         let deaths = self.notes.deaths.clone();
         tokio::spawn(watch_over(
             self.name.clone(),
             Arc::clone(&child),
-            // It has no disk that could be taken from it: it never may.
+            // No fault of this lab allows a node to exit.
             Arc::new(AtomicBool::new(false)),
             stderr,
             deaths,
         ));
         self.is_paused.store(false, Ordering::SeqCst);
-        *self.present() = Some(Present {
+        *self.present() = Some(NodeProcess {
             child,
             ready,
             _streams: streams,
@@ -125,30 +125,30 @@ impl MaelstromNode {
         Ok(())
     }
 
-    /// SIGKILL; returns when it is gone and reaped.
+    /// Kills the node, and waits until it is reaped.
     pub(crate) async fn kill(&self) -> io::Result<Exit> {
         let child = self.child()?;
-        self.network.attend(self.place, None);
+        self.network.set_inbox(self.place, None);
         let exit = child.kill().await?;
         *self.present() = None;
         Ok(exit)
     }
 
-    /// SIGSTOP; returns when it stands still.
+    /// Sends SIGSTOP, and waits until the node is stopped.
     pub(crate) async fn pause(&self) -> io::Result<()> {
         self.child()?.pause().await?;
         self.is_paused.store(true, Ordering::SeqCst);
         Ok(())
     }
 
-    /// SIGCONT; returns when it goes on.
+    /// Sends SIGCONT, and waits until the node runs.
     pub(crate) async fn resume(&self) -> io::Result<()> {
         self.child()?.resume().await?;
         self.is_paused.store(false, Ordering::SeqCst);
         Ok(())
     }
 
-    /// Whether its process is there.
+    /// Whether the node's process is alive.
     pub(crate) fn is_running(&self) -> bool {
         let present = self.present();
         present
@@ -156,13 +156,13 @@ impl MaelstromNode {
             .is_some_and(|present| !present.child.has_ended())
     }
 
-    /// The number of its process, if that is there.
+    /// The id of the node's process, if it is alive.
     pub(crate) fn process(&self) -> Option<u32> {
         let child = self.child().ok().filter(|child| !child.has_ended())?;
         Some(child.pid())
     }
 
-    /// Whether it is there, has answered `init`, and does not stand still.
+    /// Whether the node is alive, has answered `init`, and is not paused.
     pub(crate) fn serves(&self) -> bool {
         let is_ready = self
             .present()
@@ -171,7 +171,7 @@ impl MaelstromNode {
         is_ready && self.is_running() && !self.is_paused.load(Ordering::SeqCst)
     }
 
-    /// Asks it to end, and kills it if it does not. What did not go as it should.
+    /// Sends SIGTERM. If the node outlasts `patience`, kills it and returns a warning.
     pub(crate) async fn stop(&self, patience: Duration) -> Option<String> {
         let present = self.present().take()?;
         let ended = present.child.terminate(patience).await;
@@ -181,7 +181,7 @@ impl MaelstromNode {
             .map(|error| format!("{} had to be killed: {error}", self.name))
     }
 
-    /// Kills and reaps it, without the runtime.
+    /// Kills and reaps the node, without the runtime.
     pub(crate) fn destroy(&self) {
         if let Some(present) = self.present().take() {
             present.child.destroy();
@@ -189,9 +189,10 @@ impl MaelstromNode {
     }
 
     fn init(&self) -> MaelstromMessage {
-        let (name, names) = (self.name.as_str(), self.network.everyone());
+        let name = self.name.as_str();
+        let names = self.network.node_names();
         MaelstromMessage {
-            src: DIRECTOR.to_owned(),
+            src: INIT_SENDER.to_owned(),
             dest: name.to_owned(),
             body: body(json!({
                 "type": "init", "msg_id": INIT, "node_id": name, "node_ids": names
@@ -227,7 +228,7 @@ impl MaelstromNode {
         living.ok_or_else(|| io::Error::other("the node is not running"))
     }
 
-    fn present(&self) -> MutexGuard<'_, Option<Present>> {
+    fn present(&self) -> MutexGuard<'_, Option<NodeProcess>> {
         self.present.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
@@ -245,36 +246,35 @@ fn receiver(stdout: OwnedFd) -> io::Result<pipe::Receiver> {
 }
 
 /// The messages to deliver to a node.
-struct Mail {
+struct InputWriter {
     init: String,
-    /// Told when the node has said something.
-    first_words: Arc<Notify>,
+    /// Notified when the node has written a message.
+    first_output: Arc<Notify>,
     inbox: mpsc::UnboundedReceiver<String>,
 }
 
-impl Mail {
-    /// Hands a node its lines. One that stands still takes none for a while; one that is gone, no
-    /// more.
+impl InputWriter {
+    /// Writes `init` and then the other messages to the node, until its input closes.
     ///
     /// The others do not wait for the last one to start. If their messages came right behind
     /// `init`, a node that handles each in a thread, as Maelstrom's own in Ruby do, would answer
     /// some before it knew its name. Maelstrom keeps them back as well when it starts a node again
     /// (`requeue!` in `src/maelstrom/net.clj`).
     async fn write(mut self, mut stdin: pipe::Sender) {
-        if say(&mut stdin, self.init).await.is_err() {
+        if write_line(&mut stdin, self.init).await.is_err() {
             return;
         }
-        // Whether it has spoken or not, it hears the others now.
-        let _ = timeout(PATIENCE, self.first_words.notified()).await;
+        // After the timeout, even a silent node gets the other messages.
+        let _ = timeout(PATIENCE, self.first_output.notified()).await;
         while let Some(line) = self.inbox.recv().await {
-            if say(&mut stdin, line).await.is_err() {
+            if write_line(&mut stdin, line).await.is_err() {
                 return;
             }
         }
     }
 }
 
-async fn say(stdin: &mut pipe::Sender, mut line: String) -> io::Result<()> {
+async fn write_line(stdin: &mut pipe::Sender, mut line: String) -> io::Result<()> {
     line.push('\n');
     stdin.write_all(line.as_bytes()).await
 }
@@ -284,16 +284,17 @@ struct Reader {
     name: NodeName,
     place: usize,
     network: Arc<MessageRouter>,
-    breaks: mpsc::UnboundedSender<LabError>,
+    fatal_errors: mpsc::UnboundedSender<LabError>,
     ready: watch::Sender<bool>,
-    first_words: Arc<Notify>,
+    first_output: Arc<Notify>,
 }
 
 impl Reader {
     async fn read(self, stdout: pipe::Receiver) {
         let mut stdout = BufReader::new(stdout);
         for number in 1_u64.. {
-            let (mut line, mut limited) = (Vec::new(), (&mut stdout).take(LINE_MAX));
+            let mut line = Vec::new();
+            let mut limited = (&mut stdout).take(LINE_MAX);
             let Ok(1..) = limited.read_until(b'\n', &mut line).await else {
                 return;
             };
@@ -303,40 +304,40 @@ impl Reader {
                 _ if is_endless => Err(format!("a line has at most {} MiB", LINE_MAX >> 20)),
                 "" => Ok(()),
                 line if is_banner(line) => Ok(()),
-                _ => self.hear(&line),
+                _ => self.handle_line(&line),
             };
             if let Err(problem) = heard {
                 let error = LabError::Protocol {
                     node: self.name.clone(),
                     place: format!(" (line {number} of its standard output)"),
                     problem,
-                    text: line.chars().take(TOLD_MAX).collect(),
+                    text: line.chars().take(QUOTED_CHARS_MAX).collect(),
                 };
-                // The run is over then, and the receiver is gone after its end.
-                let _ = self.breaks.send(error);
+                // This ends the run. The send fails only if the run is over already.
+                let _ = self.fatal_errors.send(error);
                 return;
             }
         }
     }
 
-    fn hear(&self, line: &str) -> Result<(), String> {
+    fn handle_line(&self, line: &str) -> Result<(), String> {
         let message = MaelstromMessage::parse(line)?;
-        self.first_words.notify_one();
-        if message.dest == DIRECTOR {
-            return self.hear_of_init(&message);
+        self.first_output.notify_one();
+        if message.dest == INIT_SENDER {
+            return self.handle_setup_reply(&message);
         }
         let sent = self.network.send(self.place, message);
-        sent.map_err(|nobody| nobody.to_string())
+        sent.map_err(|unknown| unknown.to_string())
     }
 
     /// The sender of `init` waits for its reply and ignores everything else, as every client of
     /// Maelstrom does (`recv!` in `src/maelstrom/client.clj`): a node may greet all that it hears
     /// of.
-    fn hear_of_init(&self, message: &MaelstromMessage) -> Result<(), String> {
+    fn handle_setup_reply(&self, message: &MaelstromMessage) -> Result<(), String> {
         match message.kind() {
             "init_ok" if let Some(topology) = self.network.topology() => {
                 self.network.call(&MaelstromMessage {
-                    src: DIRECTOR.to_owned(),
+                    src: INIT_SENDER.to_owned(),
                     dest: self.name.to_string(),
                     body: body(json!({
                         "type": "topology", "msg_id": TOPOLOGY, "topology": topology
@@ -364,22 +365,22 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn a_node_hears_nobody_until_it_has_said_a_word() {
+    async fn a_node_gets_only_init_until_it_has_written_a_message() {
         let (stdin, stdout) = pipe::pipe().unwrap();
         let (lines, inbox) = mpsc::unbounded_channel();
-        let first_words = Arc::new(Notify::new());
-        let mail = Mail {
+        let first_output = Arc::new(Notify::new());
+        let writer = InputWriter {
             init: "init".to_owned(),
-            first_words: Arc::clone(&first_words),
+            first_output: Arc::clone(&first_output),
             inbox,
         };
-        tokio::spawn(mail.write(stdin));
+        tokio::spawn(writer.write(stdin));
         lines.send("early".to_owned()).unwrap();
         let mut hears = BufReader::new(stdout).lines();
         assert_eq!(hears.next_line().await.unwrap().unwrap(), "init");
         let early = timeout(PATIENCE / 100, hears.next_line()).await;
         assert!(early.is_err(), "{early:?}");
-        first_words.notify_one();
+        first_output.notify_one();
         assert_eq!(hears.next_line().await.unwrap().unwrap(), "early");
     }
 }

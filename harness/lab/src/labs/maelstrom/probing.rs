@@ -19,12 +19,12 @@ const WATCH: Duration = Duration::from_millis(40);
 const VOLLEY: usize = 50;
 /// A probe that takes longer is tried again: it may be one of those that are made late.
 const PATIENCE: Duration = Duration::from_secs(2);
-/// A throttled link is given what it passes in so long.
+/// The probe of a throttled link has as many bytes as the link passes in this time.
 const THROTTLED: Duration = Duration::from_millis(100);
 
 impl MaelstromLab {
-    /// Seen in effect when a probe over each link is lost.
-    pub(super) async fn see_cut(&self, links: &BTreeSet<Link>) -> Seen {
+    /// Verified when a probe over each link is lost.
+    pub(super) async fn verify_cut(&self, links: &BTreeSet<Link>) -> Seen {
         let watches = links.iter().map(|link| async move {
             let arrived = timeout(WATCH, self.network.probe(link, 1).arrival()).await;
             matches!(arrived, Ok(Some(_))).then_some(link)
@@ -40,8 +40,8 @@ impl MaelstromLab {
         }
     }
 
-    /// Seen in effect when what is sent takes as long as it must.
-    pub(super) async fn see_slow(&self, fault: &LinkFault) -> Seen {
+    /// Verified when a probe on each open link takes at least the fault's delay.
+    pub(super) async fn verify_delay(&self, fault: &LinkFault) -> Seen {
         let open = self.link_faults.open(fault).into_iter();
         let measures = open.map(|link| self.measure(fault.effect.shape, link));
         let took: Result<Vec<_>, String> = join_all(measures).await.into_iter().collect();
@@ -78,14 +78,17 @@ impl MaelstromLab {
         }
     }
 
-    /// Seen in effect when, of many probes, some are missing and some have come twice, as far as
+    /// Verified when, of many probes, some are missing and some have come twice, as far as
     /// these flaws are among those asked for.
-    pub(super) async fn see_flaws(&self, fault: &LinkFault) -> Seen {
-        let (loses, doubles) = (fault.effect.resent() > 0, fault.effect.flaws.doubled > 0);
+    pub(super) async fn verify_flaws(&self, fault: &LinkFault) -> Seen {
+        let loses = fault.effect.resent() > 0;
+        let doubles = fault.effect.flaws.doubled > 0;
         if !loses && !doubles {
             return Err("the fault neither loses, duplicates nor delays messages".to_owned());
         }
-        let (mut sent, mut missing, mut doubled) = (0, 0, 0);
+        let mut sent = 0;
+        let mut missing = 0;
+        let mut doubled = 0;
         while (loses && missing == 0) || (doubles && doubled == 0) {
             let open = self.link_faults.open(fault);
             if open.is_empty() {
@@ -111,7 +114,7 @@ impl MaelstromLab {
         )))
     }
 
-    /// Loses what is under way. Seen in effect when probes that were under way are lost.
+    /// Loses what is under way. Verified when probes that were under way are lost.
     pub(super) async fn reset(&self, links: &BTreeSet<Link>) -> Seen {
         let reset = |link| (link, self.network.reset(link));
         let probes: Vec<(&Link, ProbeMessage)> = links.iter().map(reset).collect();
@@ -126,9 +129,9 @@ impl MaelstromLab {
         Ok(Some("messages in flight were lost".to_owned()))
     }
 
-    /// Seen when a probe has crossed each link, but for those that another injection cuts, or
-    /// throttles, so that what was sent before has to pass first.
-    pub(super) async fn see_passing(&self, fault: &LinkFault) -> Seen {
+    /// Verifies a heal by a probe across each link. Skips the links that another injection cuts,
+    /// and those that it throttles, where the probe would wait behind a backlog.
+    pub(super) async fn verify_heal(&self, fault: &LinkFault) -> Seen {
         let is_free = |link: &&Link| self.link_faults.on(link).shape.bytes_per_second.is_none();
         let open = self.link_faults.open(fault).into_iter().filter(is_free);
         join_all(open.map(|link| self.crossing(link, 1))).await;

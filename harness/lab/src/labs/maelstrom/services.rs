@@ -14,8 +14,7 @@ use testimony_engine::Chance;
 use super::codes::{MALFORMED, NO_SUCH_KEY, NOT_SUPPORTED, PRECONDITION_FAILED};
 use super::message::{MaelstromMessage, body};
 
-/// In how many states, the present one among them, a request to `seq-kv` may find it: as many as
-/// `sequential` in `service.clj` keeps.
+/// How many of its latest states `seq-kv` may answer from, as in `sequential` in `service.clj`.
 const STATES: u64 = 32;
 
 /// Names that no node or client may have.
@@ -56,7 +55,7 @@ impl Services {
         }
     }
 
-    /// The answer to a message to one of them.
+    /// The answer to a message to one of the services.
     pub(crate) fn answer(&mut self, message: &MaelstromMessage) -> MaelstromMessage {
         let answer = match message.dest.as_str() {
             "lin-kv" => self.lin.answer(&message.body),
@@ -75,14 +74,15 @@ impl Services {
         message.reply(body(answer))
     }
 
-    /// In some state that the client may still see, if the request changes nothing there: a read, a
-    /// comparison that fails, a write of what is there already. Everything else happens now.
+    /// Answers a request to `seq-kv`. A request that changes nothing, such as a read or a failed
+    /// comparison, may see any recent state that is not older than the client's last. Every other
+    /// request applies to the present state.
     fn answer_sequentially(&mut self, message: &MaelstromMessage) -> Json {
         let now = self.seq.changes;
         let seen = self.seen.entry(message.src.clone()).or_default();
         let oldest = (*seen).max((now + 1).saturating_sub(STATES));
         let moment = self.chance.between(oldest, now);
-        let (answer, change) = self.seq.consider(&message.body, moment);
+        let (answer, change) = self.seq.evaluate(&message.body, moment);
         if change.is_none() {
             *seen = moment;
             return answer;
@@ -92,18 +92,24 @@ impl Services {
         answer
     }
 
-    /// A replica catches up now and then, and whenever it makes a change of its own.
+    /// Answers a request to `lww-kv` at a random replica. A replica catches up at random, and
+    /// whenever it makes a change of its own.
     fn answer_at_a_replica(&mut self, request: &Map<String, Json>) -> Json {
         let replica = &mut self.replicas[self.chance.index(2)];
         if self.chance.percent(25) {
             *replica = self.lww.changes;
         }
-        let (answer, change) = self.lww.consider(request, *replica);
+        let (answer, change) = self.lww.evaluate(request, *replica);
         // A write of what a lagging replica holds still wins over the writes that it lacks.
-        let written = request
-            .get("value")
-            .filter(|_| answer["type"] == "write_ok");
-        let rewrite = || Some((request.get("key")?.to_string(), written?.clone()));
+        let rewrite = || {
+            if answer["type"] != "write_ok" {
+                return None;
+            }
+            Some(KeyUpdate {
+                key: request.get("key")?.to_string(),
+                value: request.get("value")?.clone(),
+            })
+        };
         if let Some(change) = change.or_else(rewrite) {
             self.lww.apply(change);
             *replica = self.lww.changes;
@@ -113,32 +119,37 @@ impl Services {
 }
 
 /// A key and the value that it is to have.
-type Change = (String, Json);
+struct KeyUpdate {
+    key: String,
+    value: Json,
+}
 
 impl Store {
     /// Answers a request, and does what it asks for.
     fn answer(&mut self, request: &Map<String, Json>) -> Json {
-        let (answer, change) = self.consider(request, self.changes);
+        let (answer, change) = self.evaluate(request, self.changes);
         if let Some(change) = change {
             self.apply(change);
         }
         answer
     }
 
-    fn apply(&mut self, (key, value): Change) {
+    fn apply(&mut self, change: KeyUpdate) {
+        let KeyUpdate { key, value } = change;
         self.changes += 1;
         let version = (self.changes, value);
         self.versions.entry(key).or_default().push(version);
     }
 
     /// The answer to a request after so many changes, and what it would change then.
-    fn consider(&self, request: &Map<String, Json>, as_of: u64) -> (Json, Option<Change>) {
+    fn evaluate(&self, request: &Map<String, Json>, as_of: u64) -> (Json, Option<KeyUpdate>) {
         let part = |name: &str| request.get(name).cloned();
         let Some(key) = part("key").map(|key| key.to_string()) else {
             return (error(MALFORMED, "the request needs a `key`"), None);
         };
         let actual = self.read(&key, as_of);
-        let put = |value: Json| (actual.as_ref() != Some(&value)).then_some((key, value));
+        let put =
+            |value: Json| (actual.as_ref() != Some(&value)).then_some(KeyUpdate { key, value });
         let kind = request.get("type").and_then(Json::as_str);
         match (kind, part("value"), part("from"), part("to")) {
             (Some("read"), ..) => match actual {
@@ -230,7 +241,8 @@ mod tests {
     #[test]
     fn a_reader_of_seq_kv_may_be_behind_but_never_goes_back() {
         let mut services = Services::new(1);
-        let (mut last, mut behind) = (0, 0);
+        let mut last = 0;
+        let mut behind = 0;
         for value in 1..200 {
             write(&mut services, "seq-kv", value);
             assert_eq!(
@@ -250,7 +262,8 @@ mod tests {
     #[test]
     fn what_changes_nothing_in_seq_kv_may_have_happened_in_the_past() {
         let cas = |from: u64, to: u64| json!({ "type": "cas", "key": "x", "from": from, "to": to });
-        let (mut unseen, mut absent) = (0, 0);
+        let mut unseen = 0;
+        let mut absent = 0;
         for seed in 0..100 {
             let mut services = Services::new(seed);
             write(&mut services, "seq-kv", 1);

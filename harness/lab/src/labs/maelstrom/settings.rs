@@ -39,7 +39,7 @@ enum Topology {
 pub(crate) struct RouterSettings {
     latency: Duration,
     distribution: Distribution,
-    /// None unless the workload offers one.
+    /// The topology that the nodes are told. Only the broadcast workload has one.
     topology: Option<Topology>,
 }
 
@@ -69,7 +69,9 @@ impl RouterSettings {
         if !matches!(first, "n0" | "n1") {
             return Err(refuse(FIRST_NODE, first, "n0 or n1"));
         }
-        let mean = span::parse(latency).ok().filter(|it| *it <= LATENCY_MAX);
+        let mean = span::parse(latency)
+            .ok()
+            .filter(|mean| *mean <= LATENCY_MAX);
         Ok(RouterSettings {
             latency: mean.ok_or_else(|| refuse("latency", latency, "a duration up to 1h"))?,
             distribution: match distribution {
@@ -101,20 +103,24 @@ impl RouterSettings {
         &self,
         names: &[&'a str],
     ) -> Option<BTreeMap<&'a str, Vec<&'a str>>> {
-        let (topology, count) = (self.topology?, names.len());
+        let topology = self.topology?;
+        let count = names.len();
         let width = (1..=count).find(|width| width * width >= count)?;
-        let are_neighbours = |one: usize, other: usize| {
-            let (low, high) = (one.min(other), one.max(other));
+        let are_neighbours = |node: usize, other: usize| {
+            let low = node.min(other);
+            let high = node.max(other);
             low != high
                 && match topology {
-                    Topology::Grid => high - low == width || (high - low == 1 && high % width > 0),
+                    Topology::Grid => {
+                        high - low == width || (high - low == 1 && !high.is_multiple_of(width))
+                    }
                     Topology::Total => true,
                     Topology::Tree(children) => (high - 1) / children == low,
                 }
         };
-        let neighbours = |one: usize| {
-            let others = (0..count).filter(|&other| are_neighbours(one, other));
-            (names[one], others.map(|other| names[other]).collect())
+        let neighbours = |node: usize| {
+            let others = (0..count).filter(|&other| are_neighbours(node, other));
+            (names[node], others.map(|other| names[other]).collect())
         };
         Some((0..count).map(neighbours).collect())
     }
@@ -134,7 +140,7 @@ mod tests {
 
     #[test]
     fn topologies_have_the_neighbours_of_their_shapes() {
-        let all = |topology| ["a", "b", "c", "d", "e"].map(|it| neighbours(topology, it));
+        let all = |topology| ["a", "b", "c", "d", "e"].map(|node| neighbours(topology, node));
         assert_eq!(all(Topology::Grid), ["bd", "ace", "b", "ae", "bd"]);
         assert_eq!(all(Topology::Tree(1)), ["b", "ac", "bd", "ce", "d"]);
         assert_eq!(all(Topology::Tree(2)), ["bc", "ade", "a", "b", "b"]);

@@ -1,4 +1,4 @@
-//! Claims about nodes that talk over their standard streams, and about what passes between them.
+//! Tests Maelstrom nodes, their faults and the routing of their messages.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -12,7 +12,7 @@ use tokio::time::timeout;
 use super::message::{MaelstromMessage, body};
 use super::network::MessageRouter;
 use super::*;
-use crate::lab::{Lab, Notes};
+use crate::lab::{Lab, RunChannels};
 use crate::link::Shape;
 use crate::os::process::Launcher;
 use crate::recording::folder::Folder;
@@ -22,8 +22,7 @@ use crate::testing::{DEADLINE, eventually};
 /// A node that answers `init` and nothing else.
 const QUIET: &str = r#"exec sed -un 's/.*"node_id":"\(n[0-9]*\)".*/{"src":"\1","dest":"c0","body":{"type":"init_ok","in_reply_to":1}}/p'"#;
 
-/// Starts what is asked for at once: the usual launcher of the tests, which is a test itself, says
-/// something on its standard output.
+/// A launcher that only execs the node. The usual one is a test binary, which writes to stdout.
 fn launcher() -> Launcher {
     let script = "shift 4; exec \"$@\"";
     Launcher {
@@ -35,7 +34,7 @@ fn launcher() -> Launcher {
 struct Scene {
     cluster: Arc<MaelstromLab>,
     faults: Injections,
-    breaks: mpsc::UnboundedReceiver<LabError>,
+    fatal_errors: mpsc::UnboundedReceiver<LabError>,
     _folder: tempfile::TempDir,
 }
 
@@ -50,11 +49,12 @@ async fn scene(script: &str) -> Scene {
     let plan = Plan::resolve(draft, &info()).unwrap();
     let files = tempfile::tempdir().unwrap();
     let folder = Folder::create(files.path(), &plan.node_names()).unwrap();
-    let ((deaths, _), (sender, breaks)) = (mpsc::unbounded_channel(), mpsc::unbounded_channel());
-    let notes = Notes {
+    let (deaths, _) = mpsc::unbounded_channel();
+    let (sender, fatal_errors) = mpsc::unbounded_channel();
+    let notes = RunChannels {
         clock: crate::os::clock::Clock::start(),
         deaths,
-        breaks: sender,
+        fatal_errors: sender,
     };
     let cluster =
         Arc::new(MaelstromLab::new(&RunSpec::of(&plan), launcher(), &folder, notes).unwrap());
@@ -62,7 +62,7 @@ async fn scene(script: &str) -> Scene {
     Scene {
         faults: Injections::new(Arc::clone(&cluster) as _, DEADLINE),
         cluster,
-        breaks,
+        fatal_errors,
         _folder: files,
     }
 }
@@ -118,7 +118,7 @@ async fn every_fault_of_links_is_seen_in_effect_and_healed() {
     scene.faults.inject(9, &reset).await.unwrap();
 }
 
-/// Each would put back what the other did, if it still counted while it is healed.
+/// Two concurrent heals must not restore each other's faults.
 #[tokio::test]
 async fn faults_that_are_healed_together_leave_nothing() {
     let scene = quiet().await;
@@ -148,7 +148,8 @@ async fn a_fault_of_links_that_are_cut_cannot_be_seen() {
         links: links.clone(),
     };
     scene.faults.inject(1, &cut).await.unwrap();
-    let (delay, jitter) = (Duration::from_millis(10), Duration::ZERO);
+    let delay = Duration::from_millis(10);
+    let jitter = Duration::ZERO;
     let slow = Action::Slow {
         links: links.clone(),
         delay,
@@ -202,7 +203,7 @@ async fn a_node_that_writes_no_message_is_named_with_its_line() {
         let mut told = String::new();
         // The other nodes say the same under other names.
         while !told.contains(problem) {
-            let error = timeout(DEADLINE, scene.breaks.recv())
+            let error = timeout(DEADLINE, scene.fatal_errors.recv())
                 .await
                 .unwrap()
                 .unwrap();
@@ -215,7 +216,7 @@ async fn a_node_that_writes_no_message_is_named_with_its_line() {
 #[tokio::test]
 async fn a_line_without_an_end_breaks_the_run_before_it_fills_the_memory() {
     let mut scene = scene("read line; exec cat /dev/zero").await;
-    let error = timeout(DEADLINE, scene.breaks.recv()).await.unwrap();
+    let error = timeout(DEADLINE, scene.fatal_errors.recv()).await.unwrap();
     let told = error.unwrap().to_string();
     assert!(told.contains("a line has at most 16 MiB"), "{told}");
 }
@@ -230,8 +231,11 @@ fn a_number_reaches_another_node_with_all_its_digits() {
 #[test]
 fn null_is_the_empty_list_of_a_read_and_a_missing_list_is_no_answer() {
     use testimony_engine::WorkloadKind::{Broadcast, GSet};
-    let (f, key, value) = (testimony_history::Function::Read, None, None);
-    let call = testimony_history::Call { f, key, value };
+    let call = testimony_history::Call {
+        f: testimony_history::Function::Read,
+        key: None,
+        value: None,
+    };
     for (workload, name) in [(Broadcast, "messages"), (GSet, "value")] {
         let answer = |json| super::workloads::answer(workload, &call, &body(json));
         assert!(answer(json!({ name: null })).is_some());
@@ -252,7 +256,7 @@ fn network() -> (Arc<MessageRouter>, mpsc::UnboundedReceiver<String>) {
     let names = vec!["n1".into(), "n2".into()];
     let network = MessageRouter::new(1, names, super::settings::RouterSettings::default());
     let (lines, inbox) = mpsc::unbounded_channel();
-    network.attend(0, Some(lines));
+    network.set_inbox(0, Some(lines));
     tokio::spawn(Arc::clone(&network).deliver());
     (network, inbox)
 }
@@ -282,7 +286,7 @@ async fn a_message_is_for_a_node_a_client_or_a_service() {
 
 /// Maelstrom's own Raft in Python hands a client's request on to the leader as it is.
 #[tokio::test]
-async fn what_is_handed_on_in_a_clients_name_takes_the_way_of_whoever_hands_it_on() {
+async fn a_message_in_a_clients_name_takes_the_link_of_the_forwarding_node() {
     let (network, mut inbox) = network();
     let mut client = network.register("c1");
     network.send(1, message("c1", "n1", 1)).unwrap();
@@ -307,7 +311,7 @@ async fn what_is_handed_on_in_a_clients_name_takes_the_way_of_whoever_hands_it_o
     assert!(network.send(1, message("n7", "n1", 6)).is_err());
 }
 
-/// A program that is right in Maelstrom may carry out twice what comes twice.
+/// A program that is correct under Maelstrom may execute a duplicate message twice.
 #[test]
 fn messages_are_doubled_only_if_that_is_asked_for() {
     let doubled = |nemesis: &str| {
@@ -340,7 +344,7 @@ async fn a_node_that_is_not_there_hears_nothing() {
     assert!(network.call(&message("c1", "n1", 1)));
     assert!(inbox.recv().await.is_some());
     assert!(!network.call(&message("c1", "n2", 1)));
-    network.attend(0, None);
+    network.set_inbox(0, None);
     assert!(!network.call(&message("c1", "n1", 2)));
     assert!(inbox.recv().await.is_none());
 }

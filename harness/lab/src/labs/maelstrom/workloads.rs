@@ -36,7 +36,7 @@ pub(super) fn models() -> Vec<Model> {
     models
 }
 
-/// Keys are numbers there: `k12` is 12.
+/// Converts a key to the number that Maelstrom uses: `k12` becomes 12.
 pub(super) fn key(key: &Value) -> Json {
     let number = match key {
         Value::Str(name) => name.trim_start_matches(['k', 'm']).parse::<u64>().ok(),
@@ -71,7 +71,9 @@ pub(super) fn request(workload: WorkloadKind, call: &Call, client: &str) -> Opti
             json!({ "type": "list_committed_offsets", "keys": [stream(call)] })
         }
         Function::Txn => {
-            let step = |it: &Micro| json!([it.verb.name(), key(&it.key), from_value(&it.value)]);
+            let step = |micro: &Micro| {
+                json!([micro.verb.name(), key(&micro.key), from_value(&micro.value)])
+            };
             let micros = Micro::decode(call.value.as_ref()?)?;
             json!({ "type": "txn", "txn": Json::from_iter(micros.iter().map(step)) })
         }
@@ -88,7 +90,7 @@ pub(super) fn answer(
     call: &Call,
     body: &Map<String, Json>,
 ) -> Option<Answer> {
-    let part = |name: &str, fits: fn(&Json) -> bool| body.get(name).filter(|it| fits(it));
+    let part = |name: &str, fits: fn(&Json) -> bool| body.get(name).filter(|field| fits(field));
     // Go writes an empty slice as null, and Maelstrom's schemas take that for an empty sequence.
     let empty = json!([]);
     let list =
@@ -103,7 +105,9 @@ pub(super) fn answer(
         (Function::Generate, _) => (Some(body.get("id")?), None),
         (Function::Echo, _) => (None, Some(body.get("echo")?.clone())),
         (Function::Send, _) => {
-            let offset = part("offset", |it| it.as_i64().is_some_and(|it| it >= 0))?;
+            let offset = part("offset", |field| {
+                field.as_i64().is_some_and(|offset| offset >= 0)
+            })?;
             (None, Some(offset.clone()))
         }
         (Function::Poll, _) => match of_stream("msgs")? {
@@ -122,17 +126,26 @@ pub(super) fn answer(
 }
 
 fn is_batch(pairs: &Json) -> bool {
-    let is_pair = |it: &Json| it[0].is_i64() && it.as_array().is_some_and(|it| it.len() == 2);
-    pairs.as_array().is_some_and(|it| it.iter().all(is_pair))
+    let is_pair =
+        |pair: &Json| pair[0].is_i64() && pair.as_array().is_some_and(|parts| parts.len() == 2);
+    pairs
+        .as_array()
+        .is_some_and(|pairs| pairs.iter().all(is_pair))
 }
 
 /// The reply repeats every step, and has the answers in its reads.
-fn transaction(call: &Call, told: &[Json]) -> Option<Answer> {
+fn transaction(call: &Call, replied: &[Json]) -> Option<Answer> {
     let asked = Micro::decode(call.value.as_ref()?)?;
-    let is_same =
-        |(asked, told): (&Micro, &Json)| told[0] == asked.verb.name() && told[1] == key(&asked.key);
-    (asked.len() == told.len() && asked.iter().zip(told).all(is_same)).then_some(())?;
-    let reads = asked.iter().zip(told).filter(|it| it.0.verb.reads());
-    let reads: Vec<Value> = reads.map(|it| to_value(&it.1[2])).collect();
+    let is_same = |(asked, replied): (&Micro, &Json)| {
+        replied[0] == asked.verb.name() && replied[1] == key(&asked.key)
+    };
+    if asked.len() != replied.len() || !asked.iter().zip(replied).all(is_same) {
+        return None;
+    }
+    let reads = asked
+        .iter()
+        .zip(replied)
+        .filter(|(micro, _)| micro.verb.reads());
+    let reads: Vec<Value> = reads.map(|(_, step)| to_value(&step[2])).collect();
     steps::answer(call, &reads).ok()
 }

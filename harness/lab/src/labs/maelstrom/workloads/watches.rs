@@ -10,7 +10,8 @@ pub(super) fn request(call: &Call) -> Option<Json> {
     Some(match watches::changes(call) {
         Some(changes) => json!({ "type": "batch", "changes": changes }),
         None => {
-            let (prefix, from) = (call.key.as_ref()?, call.value.as_ref()?);
+            let prefix = call.key.as_ref()?;
+            let from = call.value.as_ref()?;
             json!({ "type": "watch", "prefix": from_value(prefix), "from": from_value(from) })
         }
     })
