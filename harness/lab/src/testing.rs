@@ -23,7 +23,7 @@ use tokio::time::{Instant, interval, sleep, timeout};
 
 use crate::os::process::{EXEC_SUBCOMMAND, Entrance, Launcher};
 
-/// Far longer than anything here takes, on any machine.
+/// A timeout that no test reaches on any machine, unless it hangs.
 pub(crate) const DEADLINE: Duration = Duration::from_secs(30);
 
 /// The test that plays a role when it finds itself called for it. See [`play_role`].
@@ -143,15 +143,15 @@ async fn ping(cluster: &Cluster, node: &NodeName) -> io::Result<()> {
     stream.read_u8().await.map(|_| ())
 }
 
-/// The system.
+/// The fake system, as a target.
 #[derive(Default)]
 pub(crate) struct Fake {
     pub(crate) state: Arc<Mutex<State>>,
     /// The program that its nodes run instead of the fake node.
     pub(crate) program: Option<(&'static str, &'static [&'static str])>,
-    /// It says that it did what it is asked, but does nothing.
+    /// Whether the system confirms admin requests without carrying them out.
     pub(crate) lies: bool,
-    /// It refuses what it is asked.
+    /// Whether the system refuses admin requests.
     pub(crate) refuses: bool,
 }
 
@@ -224,10 +224,9 @@ impl Target for Fake {
         _process: ProcessId,
         options: &ClientOptions,
     ) -> Box<dyn Client> {
-        let (state, cluster) = (Arc::clone(&self.state), cluster.clone());
         Box::new(FakeClient {
-            state,
-            cluster,
+            state: Arc::clone(&self.state),
+            cluster: cluster.clone(),
             timeout: options.timeout,
         })
     }
@@ -243,11 +242,10 @@ impl Target for Fake {
                 .ok()?
                 .ok()?;
             let (role, term) = self.role(node);
-            let (role, term) = (Some(role), Some(term));
             Some(NodeStatus {
                 alive: true,
-                role,
-                term,
+                role: Some(role),
+                term: Some(term),
                 ..NodeStatus::default()
             })
         })
@@ -338,7 +336,7 @@ const INSIDE: &str = "TESTIMONY_TEST_INSIDE";
 /// Whether the test of this name is in namespaces of its own. If not, it is called again there, and
 /// must pass; where this machine does not allow that, it is skipped, and that is said.
 ///
-/// The way of the program itself is not for a process with threads, which a test is.
+/// This uses unshare(1), because the lab's own `enter` needs a process with one thread.
 pub(crate) fn is_inside(test: &str) -> bool {
     if std::env::var_os(INSIDE).is_some() {
         return true;
@@ -379,7 +377,7 @@ pub(crate) fn is_inside(test: &str) -> bool {
     false
 }
 
-/// Waits until something has come about.
+/// Waits until the condition holds, and panics after [`DEADLINE`].
 pub(crate) async fn eventually(reached: impl Fn() -> bool) {
     let deadline = Instant::now() + DEADLINE;
     while !reached() {

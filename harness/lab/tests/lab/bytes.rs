@@ -39,7 +39,8 @@ fn a_plan_gives_these_bytes_everywhere() {
             ..SimOptions::default()
         };
         let run = simulate(&plan, options).expect("it can be simulated");
-        let (history, story) = (fingerprint(&run.history), fingerprint(&run.story));
+        let history = fingerprint(&run.history);
+        let story = fingerprint(&run.story);
         lines.push(format!("{:18} {history:016x} {story:016x}", target.name));
     }
     insta::assert_snapshot!(lines.join("\n"));

@@ -19,7 +19,14 @@ struct Teller {
     answers: BufReader<ChildStdout>,
 }
 
-/// The role that this executable plays when it is called for it.
+struct Reading {
+    /// By how many seconds the program's time of day is ahead of ours.
+    ahead: f64,
+    /// The time since the program's first reading, by its monotonic clock.
+    span: Duration,
+}
+
+/// The test that acts as a [`Teller`] when this executable is started for that.
 const TELLER: &str = "clocks::a_process_tells_the_time_when_asked";
 
 #[test]
@@ -31,7 +38,7 @@ fn a_process_tells_the_time_when_asked() {
     if std::env::var_os("TESTIMONY_TEST_TELLER").is_some() {
         for _ in std::io::stdin().lines() {
             let mono = now().duration_since(started());
-            println!("told {} {}", here(), mono.as_nanos());
+            println!("told {} {}", time_of_day(), mono.as_nanos());
         }
     } else {
         // The other process reads its clock before this one does.
@@ -51,7 +58,7 @@ fn now() -> Instant {
 }
 
 /// The time of day in this process, in nanoseconds since 1970.
-fn here() -> i128 {
+fn time_of_day() -> i128 {
     #[expect(clippy::disallowed_methods, reason = "clocks are what is tested")]
     let now = SystemTime::now();
     i128::try_from(now.duration_since(UNIX_EPOCH).unwrap().as_nanos()).unwrap()
@@ -89,11 +96,11 @@ impl Teller {
 
     /// By how many seconds its clock is ahead of ours.
     fn ahead(&mut self) -> f64 {
-        self.tell().0
+        self.tell().ahead
     }
 
-    /// That, and the span that it has measured with its other clock.
-    fn tell(&mut self) -> (f64, Duration) {
+    /// Asks the program for both of its clocks.
+    fn tell(&mut self) -> Reading {
         self.questions.write_all(b"\n").unwrap();
         loop {
             let mut line = String::new();
@@ -103,9 +110,12 @@ impl Teller {
             );
             let words: Vec<&str> = line.split_whitespace().collect();
             if let [.., "told", time, span] = words[..] {
-                let ahead: i128 = time.parse::<i128>().unwrap() - here();
+                let ahead: i128 = time.parse::<i128>().unwrap() - time_of_day();
                 let span = Duration::from_nanos(span.parse().unwrap());
-                return (ahead as f64 / 1e9, span);
+                return Reading {
+                    ahead: ahead as f64 / 1e9,
+                    span,
+                };
             }
         }
     }
@@ -118,8 +128,8 @@ impl Drop for Teller {
     }
 }
 
-/// Whether this machine has what it takes; it says so if not.
-fn can<T>(done: Result<T, ClockError>) -> Option<T> {
+/// Unwraps the result, or skips the test on a machine that cannot skew clocks.
+fn unless_unsupported<T>(done: Result<T, ClockError>) -> Option<T> {
     match done {
         Err(error @ ClockError::Impossible { .. }) if !cfg!(target_arch = "x86_64") => {
             skip_without("clocks", &error.to_string());
@@ -132,11 +142,11 @@ fn can<T>(done: Result<T, ClockError>) -> Option<T> {
 #[tokio::test]
 async fn a_clock_jumps_both_ways_and_is_set_right() {
     let mut teller = Teller::start();
-    let (before, _) = teller.tell();
+    let before = teller.ahead();
     assert!(before.abs() < 1.0, "{before}");
     for seconds in [-3_600_i64, 3_600] {
         let jump = Skew::from_now(seconds * 1_000, 0);
-        let Some(processes) = can(skew(teller.child.id(), jump).await) else {
+        let Some(processes) = unless_unsupported(skew(teller.child.id(), jump).await) else {
             return;
         };
         assert_eq!(processes, 1);
@@ -153,15 +163,16 @@ async fn a_clock_runs_fast_and_the_monotonic_one_does_not() {
     let mut teller = Teller::start();
     // A hundred times as fast.
     let fast = Skew::from_now(0, 99_000_000);
-    if can(skew(teller.child.id(), fast).await).is_none() {
+    if unless_unsupported(skew(teller.child.id(), fast).await).is_none() {
         return;
     }
-    let (ahead, span) = teller.tell();
+    let Reading { ahead, span } = teller.tell();
     let mut passed = Duration::ZERO;
     let mut gained = 0.0;
     while passed < Duration::from_millis(100) {
         let told = teller.tell();
-        (gained, passed) = (told.0 - ahead, told.1 - span);
+        gained = told.ahead - ahead;
+        passed = told.span - span;
     }
     let rate = gained / passed.as_secs_f64();
     assert!(
@@ -184,7 +195,7 @@ async fn a_process_and_its_children_have_one_clock() {
             .unwrap(),
     );
     let deadline = now() + Duration::from_secs(10);
-    // A program that has just begun has not looked yet for what tells the time.
+    // A program that has just started has not looked up the vDSO's clocks yet.
     let done = loop {
         match skew(family.0.id(), Skew::from_now(1_000, 0)).await {
             Ok(2) => break Ok(2),
@@ -192,7 +203,7 @@ async fn a_process_and_its_children_have_one_clock() {
             _ => tokio::task::yield_now().await,
         }
     };
-    assert!(can(done).is_none_or(|processes| processes == 2));
+    assert!(unless_unsupported(done).is_none_or(|processes| processes == 2));
 }
 
 /// Processes of one group, killed when the test ends.
@@ -231,9 +242,9 @@ fn connect(port: u16) -> TcpStream {
 }
 
 /// Ends a program when a test ends.
-struct Ends(Child);
+struct KillOnDrop(Child);
 
-impl Drop for Ends {
+impl Drop for KillOnDrop {
     fn drop(&mut self) {
         let _ = self.0.kill();
         let _ = self.0.wait();
@@ -256,7 +267,7 @@ async fn redis_tells_another_time() {
         "--save",
         "",
     ]);
-    let redis = Ends(
+    let redis = KillOnDrop(
         redis
             .current_dir(folder.path())
             .stdout(Stdio::null())
@@ -269,10 +280,10 @@ async fn redis_tells_another_time() {
         let mut answer = [0; 64];
         let length = stream.read(&mut answer).unwrap();
         let text = String::from_utf8_lossy(&answer[..length]).into_owned();
-        text.lines().nth(2).unwrap().parse::<i128>().unwrap() - here() / 1_000_000_000
+        text.lines().nth(2).unwrap().parse::<i128>().unwrap() - time_of_day() / 1_000_000_000
     };
     assert!(time().abs() <= 1);
-    if can(skew(redis.0.id(), Skew::from_now(86_400_000, 0)).await).is_none() {
+    if unless_unsupported(skew(redis.0.id(), Skew::from_now(86_400_000, 0)).await).is_none() {
         return;
     }
     let ahead = time();
@@ -286,7 +297,8 @@ async fn etcd_which_asks_no_library_of_c_tells_another_time() {
     if !Path::new("/usr/bin/etcd").exists() {
         return skip_without("etcd", "it is not installed");
     }
-    let (client, peer) = (free_port(), free_port());
+    let client = free_port();
+    let peer = free_port();
     let folder = tempfile::tempdir().unwrap();
     let url = |port| format!("http://127.0.0.1:{port}");
     let mut etcd = command("/usr/bin/etcd");
@@ -305,7 +317,7 @@ async fn etcd_which_asks_no_library_of_c_tells_another_time() {
     etcd.arg(url(peer))
         .stdout(Stdio::null())
         .stderr(Stdio::null());
-    let etcd = Ends(etcd.spawn().unwrap());
+    let etcd = KillOnDrop(etcd.spawn().unwrap());
     let date = || -> String {
         let mut stream = connect(client);
         stream.write_all(b"GET /version HTTP/1.0\r\n\r\n").unwrap();
@@ -320,7 +332,7 @@ async fn etcd_which_asks_no_library_of_c_tells_another_time() {
     let before = date();
     // Far enough for another year to stand there.
     let year = Skew::from_now(400 * 86_400_000, 0);
-    if can(skew(etcd.0.id(), year).await).is_none() {
+    if unless_unsupported(skew(etcd.0.id(), year).await).is_none() {
         return;
     }
     let year = |date: &str| -> u32 { date.split(' ').nth(4).unwrap().parse().unwrap() };

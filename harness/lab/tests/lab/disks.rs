@@ -13,10 +13,10 @@ use testimony_lab::disks::{Obstacle, Saves, SmallDisk, Supervisor, announce_save
 
 use crate::namespace::{entered, free_port, shell};
 
-/// The role that this executable plays when it is called for it.
+/// The test that acts as a node's launcher when this executable is started for that.
 const SAVER: &str = "disks::a_process_announces_its_saves_and_becomes_another";
 const PROGRAM: &str = "TESTIMONY_TEST_PROGRAM";
-/// Far longer than anything here takes, on any machine.
+/// A timeout that no test reaches on any machine, unless it hangs.
 pub(crate) const DEADLINE: Duration = Duration::from_secs(30);
 
 #[test]
@@ -43,7 +43,7 @@ pub(crate) fn now() -> Instant {
     Instant::now()
 }
 
-/// A script whose saves are decided on.
+/// A script whose syncs a supervisor intercepts.
 pub(crate) struct Saver {
     child: Child,
     lines: BufReader<ChildStdout>,
@@ -67,14 +67,14 @@ impl Saver {
         Saver { child, lines }
     }
 
-    /// One that saves again and again, and says each time whether that worked.
-    fn that_goes_on(supervisor: &Supervisor, folder: &Path) -> Saver {
+    /// Starts a script that syncs in a loop, and prints each time whether that worked.
+    fn looping(supervisor: &Supervisor, folder: &Path) -> Saver {
         let save = "dd if=/dev/zero of=file bs=1 count=1 conv=fsync";
         let script = format!("while :; do {save} && echo saved || echo failed; done");
         Saver::start(supervisor, folder, &script)
     }
 
-    /// Waits until it says that.
+    /// Waits until the script prints `word` as a line.
     pub(crate) fn says(&mut self, word: &str) {
         let deadline = now() + DEADLINE;
         let mut line = String::new();
@@ -117,7 +117,7 @@ pub(crate) fn node() -> NodeName {
 fn saves_of_a_program_and_its_children_fail_and_work_again() {
     let folder = tempfile::tempdir().unwrap();
     let supervisor = Supervisor::start().unwrap();
-    let mut saver = Saver::that_goes_on(&supervisor, folder.path());
+    let mut saver = Saver::looping(&supervisor, folder.path());
     saver.says("saved");
     assert!(supervisor.counts(&node()).asked > 0);
     supervisor.decide(&node(), Saves::Fail);
@@ -134,7 +134,7 @@ fn saves_of_a_program_and_its_children_fail_and_work_again() {
 fn saves_take_longer_by_the_delay_and_those_that_wait_go_on_at_the_heal() {
     let folder = tempfile::tempdir().unwrap();
     let supervisor = Supervisor::start().unwrap();
-    let mut saver = Saver::that_goes_on(&supervisor, folder.path());
+    let mut saver = Saver::looping(&supervisor, folder.path());
     saver.says("saved");
     let delay = Duration::from_millis(100);
     supervisor.decide(&node(), Saves::Late(delay));
@@ -192,11 +192,10 @@ fn etcd_ends_when_its_saves_fail_and_starts_when_they_work() {
     let folder = tempfile::tempdir().unwrap();
     let supervisor = Supervisor::start().unwrap();
     supervisor.decide(&node(), Saves::Fail);
-    let (client, peer) = (free_port(), free_port());
-    let (client, peer) = (
-        format!("http://127.0.0.1:{client}"),
-        format!("http://127.0.0.1:{peer}"),
-    );
+    let client = free_port();
+    let peer = free_port();
+    let client = format!("http://127.0.0.1:{client}");
+    let peer = format!("http://127.0.0.1:{peer}");
     let urls = format!(
         "--listen-client-urls {client} --advertise-client-urls {client} \
          --listen-peer-urls {peer} --initial-advertise-peer-urls {peer} \

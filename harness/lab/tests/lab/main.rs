@@ -1,5 +1,5 @@
-//! Faults on programs as they are, each seen from outside: on this machine's kernel, in namespaces
-//! that the test makes where it needs any. And the links, and the bytes of a simulation.
+//! Tests faults on unmodified programs and this machine's kernel, the proxies of links, and whole
+//! simulated runs.
 
 #![expect(clippy::unwrap_used, reason = "whatever fails here fails a test")]
 

@@ -44,7 +44,7 @@ pub(crate) fn entered(test: &str) -> bool {
     false
 }
 
-/// Whether there is what cuts links in a bridge; says so if not.
+/// Whether `nft` is installed. If not, the test is reported as skipped.
 pub(crate) fn has_nft() -> bool {
     #[expect(clippy::disallowed_methods, reason = "a test looks for a program")]
     let found = Command::new("nft").arg("--version").output();

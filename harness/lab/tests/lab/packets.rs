@@ -41,7 +41,7 @@ fn address(node: u8) -> Ipv4Addr {
     Ipv4Addr::new(10, 99, 0, node)
 }
 
-fn forth(switch: &Switch, treatment: Treatment) {
+fn treat_n1_to_n2(switch: &Switch, treatment: Treatment) {
     switch.treat(address(1), address(2), treatment);
 }
 
@@ -49,8 +49,8 @@ fn counts(switch: &Switch) -> Counts {
     switch.counts(address(1), address(2))
 }
 
-/// Long for a datagram that must arrive.
-const PLUGGED_IN: Duration = Duration::from_secs(30);
+/// The timeout for a datagram that must arrive.
+const ARRIVAL_TIMEOUT: Duration = Duration::from_secs(30);
 
 fn socket(node: u8) -> UdpSocket {
     let socket = within(&format!("n{node}"), || {
@@ -67,10 +67,19 @@ fn socket(node: u8) -> UdpSocket {
 /// not quick enough, and drops the others.
 const UNHEARD_MAX: u64 = 100;
 
-/// Sends numbered datagrams from n1 to n2, no faster than they are heard, and hears all that the
-/// switch lets pass. Returns how often each arrived, and in which order.
-fn exchange(switch: &Switch, count: u32) -> (BTreeMap<u32, u32>, Vec<u32>) {
-    let (from, to, before) = (socket(1), socket(2), counts(switch));
+struct Received {
+    /// How often the datagram with each number arrived.
+    times: BTreeMap<u32, u32>,
+    /// The numbers in the order of their arrival.
+    order: Vec<u32>,
+}
+
+/// Sends numbered datagrams from n1 to n2, no faster than n2 reads them, and receives all that the
+/// switch lets pass.
+fn exchange(switch: &Switch, count: u32) -> Received {
+    let from = socket(1);
+    let to = socket(2);
+    let before = counts(switch);
     to.set_nonblocking(true).unwrap();
     let mut order = Vec::new();
     let mut hear_until = |came: u32, unheard: u64| {
@@ -78,7 +87,7 @@ fn exchange(switch: &Switch, count: u32) -> (BTreeMap<u32, u32>, Vec<u32>) {
         loop {
             order.extend(std::iter::from_fn(|| heard(&to)));
             let counts = counts(switch);
-            let missing = audible(counts) - audible(before) - order.len() as u64;
+            let missing = deliverable(counts) - deliverable(before) - order.len() as u64;
             if counts.came - before.came >= u64::from(came) && missing <= unheard {
                 break;
             }
@@ -97,7 +106,7 @@ fn exchange(switch: &Switch, count: u32) -> (BTreeMap<u32, u32>, Vec<u32>) {
     for number in &order {
         *times.entry(*number).or_default() += 1;
     }
-    (times, order)
+    Received { times, order }
 }
 
 /// The number of a datagram that has arrived, if one has.
@@ -110,24 +119,25 @@ fn heard(to: &UdpSocket) -> Option<u32> {
     Some(u32::from_be_bytes(number.try_into().unwrap()))
 }
 
-/// How many datagrams a program hears when the switch has done this.
-fn audible(counts: Counts) -> u64 {
+/// How many datagrams reach the receiver, by the switch's counts.
+fn deliverable(counts: Counts) -> u64 {
     counts.came + counts.doubled - counts.lost - counts.damaged
 }
 
 /// How long a datagram takes from one node to the other and back.
 fn round_trip() -> Duration {
-    let (one, other) = (socket(1), socket(2));
+    let first = socket(1);
+    let other = socket(2);
     // A busy kernel takes a while to see that a cable was plugged in.
-    for socket in [&one, &other] {
-        socket.set_read_timeout(Some(PLUGGED_IN)).unwrap();
+    for socket in [&first, &other] {
+        socket.set_read_timeout(Some(ARRIVAL_TIMEOUT)).unwrap();
     }
     let mut datagram = [0; 8];
     let since = now();
-    one.send_to(&datagram, (address(2), 9_000)).unwrap();
+    first.send_to(&datagram, (address(2), 9_000)).unwrap();
     let (_, from) = other.recv_from(&mut datagram).unwrap();
     other.send_to(&datagram, from).unwrap();
-    one.recv(&mut datagram).unwrap();
+    first.recv(&mut datagram).unwrap();
     since.elapsed()
 }
 
@@ -147,7 +157,8 @@ fn dropped_for_checksums() -> u64 {
     let table = table.unwrap();
     let of = |protocol: &str, field: &str| -> u64 {
         let mut rows = table.lines().filter(|line| line.starts_with(protocol));
-        let (names, values) = (rows.next().unwrap(), rows.next().unwrap());
+        let names = rows.next().unwrap();
+        let values = rows.next().unwrap();
         let place = names.split(' ').position(|name| name == field).unwrap();
         values.split(' ').nth(place).unwrap().parse().unwrap()
     };
@@ -178,8 +189,8 @@ fn an_untouched_link_loses_nothing_and_keeps_the_order() {
         return;
     }
     let switch = lab();
-    forth(&switch, Treatment::default());
-    let (times, order) = exchange(&switch, 500);
+    treat_n1_to_n2(&switch, Treatment::default());
+    let Received { times, order } = exchange(&switch, 500);
     assert!(times.len() == 500 && order.is_sorted());
     transfer(&vec![7; 4 << 20]);
     assert_eq!(switch.failure(), None);
@@ -193,7 +204,7 @@ fn frames_arrive_later_by_the_delay_and_only_in_its_direction() {
     let switch = lab();
     let before = (0..5).map(|_| round_trip()).min().unwrap();
     let delay = Duration::from_millis(40);
-    forth(
+    treat_n1_to_n2(
         &switch,
         Treatment {
             delay,
@@ -201,7 +212,7 @@ fn frames_arrive_later_by_the_delay_and_only_in_its_direction() {
         },
     );
     let during = (0..5).map(|_| round_trip()).min().unwrap();
-    forth(&switch, Treatment::default());
+    treat_n1_to_n2(&switch, Treatment::default());
     let after = (0..5).map(|_| round_trip()).min().unwrap();
     assert!(during >= delay && during < delay * 2);
     assert!(before < delay && after < delay);
@@ -221,26 +232,24 @@ fn datagrams_are_lost_doubled_and_overtaken_as_counted() {
         late: 10,
         lateness,
     };
-    forth(
+    treat_n1_to_n2(
         &switch,
         Treatment {
             flaws,
             ..Treatment::default()
         },
     );
-    let (times, order) = exchange(&switch, 1_000);
-    let (seen, twice) = (
-        times.len(),
-        times.values().filter(|times| **times == 2).count(),
-    );
+    let Received { times, order } = exchange(&switch, 1_000);
+    let seen = times.len();
+    let twice = times.values().filter(|times| **times == 2).count();
     let counts = counts(&switch);
     assert_eq!(1_000 - seen as u64, counts.lost);
     assert_eq!(twice as u64, counts.doubled);
     assert!((150..250).contains(&counts.lost) && (50..110).contains(&counts.doubled));
     assert!(!order.is_sorted());
-    forth(&switch, Treatment::default());
+    treat_n1_to_n2(&switch, Treatment::default());
     assert_eq!(
-        exchange(&switch, 200).0.len(),
+        exchange(&switch, 200).times.len(),
         200,
         "something is lost after the heal"
     );
@@ -252,19 +261,19 @@ fn damaged_frames_are_dropped_by_checksums_and_no_program_sees_them() {
         return;
     }
     let switch = lab();
-    forth(
+    treat_n1_to_n2(
         &switch,
         Treatment {
             damaged: 20,
             ..Treatment::default()
         },
     );
-    let (times, _) = exchange(&switch, 1_000);
+    let Received { times, .. } = exchange(&switch, 1_000);
     let damaged = counts(&switch).damaged;
     let missing = 1_000 - times.len() as u64;
     assert!((150..250).contains(&damaged) && missing == damaged);
     assert!(dropped_for_checksums() > 0 && dropped_for_checksums() <= damaged);
-    forth(
+    treat_n1_to_n2(
         &switch,
         Treatment {
             damaged: 2,
@@ -290,7 +299,7 @@ fn few_bytes_pass_a_throttled_link() {
     let bytes = vec![1; 200_000];
     let free = transfer(&bytes);
     let bytes_per_second = Some(200_000);
-    forth(
+    treat_n1_to_n2(
         &switch,
         Treatment {
             bytes_per_second,
@@ -312,7 +321,7 @@ fn a_cut_in_the_bridge_holds_while_frames_are_delayed() {
     }
     let switch = lab();
     let delay = Duration::from_millis(20);
-    forth(
+    treat_n1_to_n2(
         &switch,
         Treatment {
             delay,
@@ -330,7 +339,8 @@ fn a_cut_in_the_bridge_holds_while_frames_are_delayed() {
          }
 END",
     );
-    let (from, to) = (socket(1), socket(2));
+    let from = socket(1);
+    let to = socket(2);
     to.set_nonblocking(true).unwrap();
     for _ in 0..20 {
         from.send_to(&[0x55; 200], (address(2), 9_000)).unwrap();
@@ -342,6 +352,6 @@ END",
     assert_eq!(heard(&to), None);
     drop((from, to));
     shell("nft flush chain bridge lab lab_forward");
-    assert_eq!(exchange(&switch, 20).0.len(), 20);
+    assert_eq!(exchange(&switch, 20).times.len(), 20);
     assert!(round_trip() >= delay);
 }

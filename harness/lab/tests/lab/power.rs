@@ -114,7 +114,7 @@ fn wait_until(is_so: impl Fn() -> bool) {
     let deadline = now() + DEADLINE;
     while !is_so() {
         assert!(now() < deadline, "the condition never held");
-        std::thread::park_timeout(Duration::from_millis(1));
+        std::thread::sleep(Duration::from_millis(1));
     }
 }
 
@@ -126,16 +126,18 @@ fn on_ext4(python: &str, program: &str) -> Result<String, String> {
         .current_dir(&folder)
         .output()
         .map_err(|error| error.to_string())?;
-    match output.status.success() {
-        true => Ok(listed(&folder.path().join("left"), "").join(" ")),
-        false => Err(String::from_utf8_lossy(&output.stderr).into_owned()),
+    if output.status.success() {
+        Ok(listed(&folder.path().join("left"), "").join(" "))
+    } else {
+        Err(String::from_utf8_lossy(&output.stderr).into_owned())
     }
 }
 
 fn listed(folder: &Path, prefix: &str) -> Vec<String> {
     let mut words = Vec::new();
     for entry in fs::read_dir(folder).unwrap().map(Result::unwrap) {
-        let (path, metadata) = (entry.path(), entry.metadata().unwrap());
+        let path = entry.path();
+        let metadata = entry.metadata().unwrap();
         let name = format!("{prefix}{}", entry.file_name().display());
         if metadata.is_dir() {
             words.push(format!("{name}/"));
@@ -199,7 +201,9 @@ fn a_sync_that_failed_or_still_waits_keeps_nothing() {
     let Some(python) = python() else { return };
     let program = "libc.fsync(put('old', b'new'))";
     assert_eq!(lose(&python, program, Saves::Fail, done), "old=old");
-    let waits = |it: &Supervisor, _: &mut Saver| wait_until(|| it.counts(&node()).delayed > 0);
+    let waits = |supervisor: &Supervisor, _: &mut Saver| {
+        wait_until(|| supervisor.counts(&node()).delayed > 0);
+    };
     assert_eq!(
         lose(&python, program, Saves::Late(DEADLINE), waits),
         "old=old"

@@ -8,13 +8,13 @@ use testimony_engine::{Draft, FaultKind, NemesisDraft, Plan, Recovery};
 use testimony_history::{Event, Process, ReadOptions, read};
 use testimony_lab::sim::{SimOptions, Simulated, simulate};
 
-mod hundreds;
-mod machines;
 #[cfg(feature = "slow-tests")]
 mod majorities;
+mod many_seeds;
 mod protocols;
+mod state_machines;
 mod stories;
-mod strikes;
+mod triggers;
 
 fn plan(seed: u64, change: impl FnOnce(&mut Draft)) -> Plan {
     let mut draft = Draft {
@@ -66,10 +66,11 @@ fn raft_is_linearizable_under_all_faults() {
 #[test]
 fn a_plan_gives_the_same_bytes_again() {
     let plan = plan(7, |draft| draft.time = Some(Duration::from_secs(5)));
-    let (one, other) = (run(&plan), run(&plan));
-    assert!(one.history == other.history && one.injections == other.injections);
-    assert!(one.status == other.status && one.story == other.story);
-    assert_eq!(one.costs, other.costs);
+    let first = run(&plan);
+    let other = run(&plan);
+    assert!(first.history == other.history && first.injections == other.injections);
+    assert!(first.status == other.status && first.story == other.story);
+    assert_eq!(first.costs, other.costs);
 }
 
 /// A story names a request to the cluster, but only if it was carried out.
@@ -134,7 +135,8 @@ mod slow {
                 let answers = events.iter().filter(|event| event.kind != Kind::Invoke);
                 answers.map(|event| event.time).collect()
             };
-            let (before, after) = (answers(&seen), answers(&work(&plan, &run(&listed))));
+            let before = answers(&seen);
+            let after = answers(&work(&plan, &run(&listed)));
             let same = before.intersection(&after).count();
             assert!(
                 same * 100 > before.len() * 95,
@@ -146,7 +148,7 @@ mod slow {
 
     /// While the last victim was down, the others chose a leader that may lead for ever.
     #[test]
-    fn who_waits_for_an_election_provokes_it() {
+    fn a_fault_that_waits_for_an_election_provokes_one() {
         for target in ["raft", "multi-paxos"] {
             for kind in [FaultKind::KillVoter, FaultKind::KillNewLeader] {
                 let plan = protocols::plan_for(target, 1, |draft| {
@@ -154,7 +156,8 @@ mod slow {
                     draft.nemesis = Some(NemesisDraft::only([kind]));
                 });
                 let counts = &run(&plan).summary.injections[&kind];
-                let (planned, verified) = (counts.planned, counts.verified);
+                let planned = counts.planned;
+                let verified = counts.verified;
                 assert!(
                     verified * 10 >= planned * 9,
                     "{target}, {kind}: {verified} of {planned}"

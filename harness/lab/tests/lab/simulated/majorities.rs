@@ -24,7 +24,8 @@ fn run_with_dead(target: &str, nodes: u32, dead: u32) -> (Plan, Simulated) {
         },
     };
     let plan = plan_for(target, u64::from(nodes), |draft| {
-        (draft.nodes, draft.time) = (Some(nodes), Some(TIME));
+        draft.nodes = Some(nodes);
+        draft.time = Some(TIME);
         draft.injections = Some(vec![injection.clone()]);
     });
     let run = run(&plan);
@@ -80,7 +81,7 @@ fn without_its_leader(target: &str, seed: u64) -> Simulated {
 }
 
 #[test]
-fn who_elects_another_leader_can_lose_one_for_good() {
+fn a_protocol_with_elections_survives_the_loss_of_its_leader() {
     for target in ["raft", "multi-paxos"] {
         for seed in 0..4 {
             let run = without_its_leader(target, seed);
@@ -100,7 +101,7 @@ fn a_single_node_is_unavailable_while_it_is_down() {
     }
 }
 
-/// The nodes that have voted may neither commit nor abort: only its log knows.
+/// The nodes that have voted may neither commit nor abort: only the coordinator's log knows.
 #[test]
 fn two_phase_commit_blocks_when_its_coordinator_is_gone() {
     for seed in 0..4 {

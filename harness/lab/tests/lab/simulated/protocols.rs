@@ -52,7 +52,7 @@ fn always(target: &str, change: impl Fn(&mut Draft)) {
     assert!(!found.contains(&false), "{target}: {found:?}");
 }
 
-/// By at least a quarter of the seeds.
+/// Asserts that at least a quarter of the seeds find a violation.
 fn often(target: &str, change: impl Fn(&mut Draft)) {
     let found = violated(target, 4, change);
     let count = found.iter().filter(|violated| **violated).count();
@@ -176,7 +176,8 @@ mod slow {
         never("quorum", usual);
         let contended = |draft: &mut Draft| {
             only(&[FaultKind::SlowLinks, FaultKind::KillAll])(draft);
-            (draft.rate, draft.clients) = (Some(500), Some(20));
+            draft.rate = Some(500);
+            draft.clients = Some(20);
             draft.time = Some(Duration::from_secs(15));
         };
         never("quorum", contended);

@@ -1,10 +1,10 @@
-//! Runs that the documentation tells: they go as it says.
+//! Tests that the runs which the documentation describes go as it says.
 
 use testimony_engine::{Happening, Moment, Nanos};
 
 use super::*;
 
-fn told(run: &Simulated) -> Vec<Moment> {
+fn story_of(run: &Simulated) -> Vec<Moment> {
     let lines = run.story.split(|byte| *byte == b'\n');
     let lines = lines.filter(|line| !line.is_empty());
     lines
@@ -12,8 +12,8 @@ fn told(run: &Simulated) -> Vec<Moment> {
         .collect()
 }
 
-fn time_of(story: &[Moment], is_it: impl Fn(&Happening) -> bool) -> Nanos {
-    let found = story.iter().find(|moment| is_it(&moment.what));
+fn time_of(story: &[Moment], is_wanted: impl Fn(&Happening) -> bool) -> Nanos {
+    let found = story.iter().find(|moment| is_wanted(&moment.what));
     found.expect("it happened").time
 }
 
@@ -32,7 +32,7 @@ fn of_two_leaders_the_old_one_loses_what_it_has_not_committed() {
     let draft = Draft::from_toml(scenario).expect("a scenario");
     let plan =
         Plan::resolve(draft, &testimony_systems::bundled::raft::info()).expect("it is possible");
-    let story = told(&run(&plan));
+    let story = story_of(&run(&plan));
     let other_leads = time_of(
         &story,
         |what| matches!(what, Happening::Leads { node, term } if node != "n1" && *term > 1),

@@ -10,7 +10,7 @@ use testimony_engine::{
 use super::protocols::plan_for;
 use super::*;
 
-/// Those that replicate a log of commands.
+/// The protocols that replicate a log of commands.
 const REPLICATED: [&str; 3] = ["raft", "multi-paxos", "paxos"];
 
 fn with(kind: WorkloadKind) -> impl Fn(&mut Draft) {
@@ -94,7 +94,8 @@ fn members_come_and_go_and_logs_stay_short_if_there_are_snapshots() {
             });
             run.costs.log_max
         };
-        let (replayed, compacted) = (log_max("0"), log_max("50"));
+        let replayed = log_max("0");
+        let compacted = log_max("50");
         // Multi-Paxos takes a snapshot at each change of the members in any case.
         assert!(replayed > 250, "{target}: {replayed}");
         assert!(compacted < replayed, "{target}: {compacted}, {replayed}");
@@ -115,9 +116,16 @@ fn with_a_new_node(target: &str, snapshot_every: &str) -> Simulated {
     })
 }
 
-/// Whether `n5` was given a snapshot, how much it has applied at the end, and the most that any
-/// node has.
-fn caught_up(run: &Simulated) -> (bool, u64, u64) {
+/// How far the new node `n5` has come at the end of a run.
+struct CatchUp {
+    /// Whether it was given a snapshot.
+    snapshot: bool,
+    applied: u64,
+    /// The most entries that any other node has applied.
+    most: u64,
+}
+
+fn caught_up(run: &Simulated) -> CatchUp {
     let story = String::from_utf8_lossy(&run.story);
     let snapshot = |line: &str| line.contains("\"n5\"") && line.contains("takes over a snapshot");
     let last = run.status.trim_ascii_end().rsplit(|byte| *byte == b'\n');
@@ -125,11 +133,11 @@ fn caught_up(run: &Simulated) -> (bool, u64, u64) {
     let last: StatusSample = serde_json::from_slice(last).expect("a sample");
     let applied = |name: &str| last.nodes[&name.into()].applied.unwrap_or(0);
     let most = ["n1", "n2", "n3", "n4"].map(applied).into_iter().max();
-    (
-        story.lines().any(snapshot),
-        applied("n5"),
-        most.unwrap_or(0),
-    )
+    CatchUp {
+        snapshot: story.lines().any(snapshot),
+        applied: applied("n5"),
+        most: most.unwrap_or(0),
+    }
 }
 
 #[test]
@@ -140,7 +148,11 @@ fn a_new_node_replays_the_whole_log_or_begins_with_a_snapshot() {
         ("raft", "50", true),
         ("multi-paxos", "50", true),
     ] {
-        let (snapshot, applied, most) = caught_up(&with_a_new_node(target, every));
+        let CatchUp {
+            snapshot,
+            applied,
+            most,
+        } = caught_up(&with_a_new_node(target, every));
         assert_eq!(snapshot, by_snapshot, "{target}, {every}");
         assert!(
             most > 500 && applied + 20 > most,
@@ -149,7 +161,7 @@ fn a_new_node_replays_the_whole_log_or_begins_with_a_snapshot() {
     }
 }
 
-/// Among other faults, and when chance has it: they come with nothing, and serve at the end.
+/// New nodes start empty, at random times among other faults, and serve at the end.
 #[test]
 fn random_schedules_replace_nodes_by_new_ones() {
     let kinds = [
@@ -180,7 +192,8 @@ fn random_schedules_replace_nodes_by_new_ones() {
 #[test]
 fn what_an_operation_takes_is_counted() {
     let run = is_linearizable("raft", |draft| draft.nemesis = Some(NemesisDraft::only([])));
-    let (median, most) = (run.costs.latency_median, run.costs.latency_p99);
+    let median = run.costs.latency_median;
+    let most = run.costs.latency_p99;
     assert!(median > testimony_engine::Nanos::ZERO && median < most);
 }
 
@@ -215,8 +228,9 @@ fn a_leader_that_prepares_once_halves_the_messages() {
         let run = is_linearizable(target, |draft| draft.nemesis = Some(NemesisDraft::only([])));
         run.costs.all_messages() / run.summary.completed().max(1)
     };
-    let (each, once) = (messages("paxos"), messages("multi-paxos"));
-    assert!(once * 2 <= each, "{once} and {each}");
+    let paxos = messages("paxos");
+    let multi_paxos = messages("multi-paxos");
+    assert!(multi_paxos * 2 <= paxos, "{multi_paxos} and {paxos}");
 }
 
 #[cfg(feature = "slow-tests")]
@@ -246,7 +260,8 @@ mod slow {
                 draft.time = Some(Duration::from_secs(60));
                 draft.settings = [("snapshot-every".to_owned(), "100".to_owned())].into();
             });
-            let (longest, commands) = (run.costs.log_max, run.summary.completed());
+            let longest = run.costs.log_max;
+            let commands = run.summary.completed();
             assert!(longest * 10 < commands, "{target}: {longest}, {commands}");
         }
     }

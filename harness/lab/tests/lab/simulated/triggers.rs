@@ -43,7 +43,11 @@ fn a_trigger_kills_the_node_that_logs_its_line_at_that_moment() {
     assert_eq!(Plan::from_toml(&plan.to_toml()).unwrap(), plan);
     let run = run(&plan);
     let records: Vec<InjectionRecord> = lines(&run.injections);
-    let kills = Vec::from_iter(records.iter().filter(|it| it.kind == FaultKind::KillOne));
+    let kills = Vec::from_iter(
+        records
+            .iter()
+            .filter(|record| record.kind == FaultKind::KillOne),
+    );
     let [kill] = kills[..] else {
         panic!("{kills:?}")
     };
@@ -75,7 +79,8 @@ fn a_run_whose_only_trigger_never_fires_has_tested_nothing() {
 
 #[test]
 fn the_plan_that_lists_the_strikes_and_calls_of_a_run_gives_the_same_history() {
-    let (hunt, mut strikes) = (hunt(None), 0);
+    let hunt = hunt(None);
+    let mut strikes = 0;
     for seed in (0..12).filter(|seed| ![Style::Usual, Style::Staged].contains(&hunt.style(*seed))) {
         let plan = plan_of(&hunt, seed);
         let struck = sim::run(&plan, SimOptions::default()).unwrap();
@@ -87,19 +92,26 @@ fn the_plan_that_lists_the_strikes_and_calls_of_a_run_gives_the_same_history() {
         let again = simulate(&pinned, SimOptions::default()).unwrap();
         let timeline = |run: &Simulated| {
             let records: Vec<InjectionRecord> = lines(&run.injections);
-            let mut times =
-                Vec::from_iter(records.iter().map(|it| (it.requested_at, it.injection)));
+            let mut times = Vec::from_iter(
+                records
+                    .iter()
+                    .map(|record| (record.requested_at, record.injection)),
+            );
             times.sort_unstable();
             times
         };
         assert_eq!(timeline(&again), timeline(&struck.simulated), "{seed}");
         let answers = |run| {
-            let answer = |it: Event| (it.process, it.kind, it.key, it.value);
+            let answer = |event: Event| (event.process, event.kind, event.key, event.value);
             Vec::from_iter(work(&plan, run).into_iter().map(answer))
         };
-        let (listed, aimed) = (answers(&again), answers(&struck.simulated));
+        let listed = answers(&again);
+        let aimed = answers(&struck.simulated);
         assert_eq!(
-            listed.iter().zip(&aimed).find(|it| it.0 != it.1),
+            listed
+                .iter()
+                .zip(&aimed)
+                .find(|(listed, aimed)| listed != aimed),
             None,
             "{seed}"
         );
@@ -149,9 +161,10 @@ fn the_first_run_of_a_hunt_measures_the_election_timeout() {
 fn without_the_audit_no_invariant_is_looked_at() {
     let breach = |audit: bool| {
         let text = format!("bug = 'half-quorum'\nnemesis = 'isolate-leader'\nsim.audit = {audit}");
-        run(&scenario(&text)).breach.map(|it| it.invariant)
+        run(&scenario(&text)).breach.map(|breach| breach.invariant)
     };
-    let (audited, unaudited) = (breach(true), breach(false));
+    let audited = breach(true);
+    let unaudited = breach(false);
     assert!(audited.is_some() && audited != unaudited, "{audited:?}");
 }
 
@@ -186,7 +199,7 @@ fn a_node_stays_away_until_it_has_missed_its_backlog_and_then_gets_a_snapshot() 
             .costs
             .messages
             .iter()
-            .any(|it| it.kind.contains("snapshot"))
+            .any(|message| message.kind.contains("snapshot"))
     );
 }
 
@@ -200,7 +213,7 @@ fn a_replica_that_does_not_catch_up_after_the_run_has_diverged() {
              [script]\ncalls = [{{ at = '1s', client = 0, node = 'n1', f = 'write', key = '1', value = '1' }}]"
         ));
         let run = sim::run(&plan, SimOptions::default()).unwrap();
-        Vec::from_iter(run.findings.into_iter().map(|it| it.cause))
+        Vec::from_iter(run.findings.into_iter().map(|finding| finding.cause))
     };
     assert_eq!(findings("10s"), ["divergence: no convergence"]);
     assert!(findings("5m").is_empty());

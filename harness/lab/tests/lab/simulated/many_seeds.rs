@@ -13,11 +13,12 @@ const TIME: Duration = Duration::from_secs(3);
 /// Operations a second.
 const RATE: u32 = 50;
 
-/// Nothing is found, and each run tested something.
+/// Asserts for many seeds that the protocol has no violation, and that each run tested enough.
 fn stands_its_faults(target: &str) {
     for seed in cluster_seeds(SEEDS) {
         let plan = plan_for(target, seed, |draft| {
-            (draft.time, draft.rate) = (Some(TIME), Some(RATE));
+            draft.time = Some(TIME);
+            draft.rate = Some(RATE);
         });
         let run = simulate(&plan, SimOptions::default()).expect("a simulated protocol");
         assert_eq!(run.breach, None, "{target} {seed}");
