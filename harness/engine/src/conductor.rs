@@ -1,4 +1,4 @@
-//! Carries a plan out: signals in, commands out, nothing in between but state.
+//! The state machine that carries a plan out: it takes signals and returns commands.
 //!
 //! ```text
 //!              Signal (what happened, and when)
@@ -60,7 +60,7 @@ pub struct Conductor {
     plan: Plan,
     nodes: Vec<NodeName>,
     phase: Phase,
-    /// The latest time heard of.
+    /// The time of the latest signal.
     now: Nanos,
     started_at: Nanos,
     /// When the present phase, or the present half of it, is over at the latest.
@@ -80,7 +80,8 @@ pub struct Conductor {
     leader: Option<(NodeName, Option<u64>)>,
     /// When the last heal was over.
     healed_at: Option<Nanos>,
-    /// The nodes that led to a completed update since, or a read where there are none.
+    /// The nodes through which an update has completed since the last heal. A read counts if the
+    /// workload has no updates.
     served: BTreeSet<NodeName>,
     /// When each node got its first update after the last heal, or its first call that failed.
     asked: BTreeMap<NodeName, Nanos>,
@@ -109,7 +110,7 @@ impl Conductor {
         Conductor::of(&RunSpec::of(plan))
     }
 
-    /// The same for a typed plan.
+    /// Like [`new`](Self::new), for a typed plan.
     pub fn of(spec: &RunSpec) -> Self {
         let (plan, monitor) = &monitoring::prepare(spec);
         let keys = spec.keys();
@@ -156,6 +157,7 @@ impl Conductor {
     /// Handles `signal`, and returns the commands for the lab. A time before the last one counts as
     /// the last one. After [`Command::Finish`] nothing is asked for any more.
     pub fn step(&mut self, now: Nanos, signal: Signal) -> Vec<Command> {
+        // The time in which a backlog grows does not count towards the time of faults.
         if self.phase == Phase::Faults && self.injections.backlog().is_some() {
             self.deadline = self.deadline + now.since(self.now);
         }
@@ -172,7 +174,7 @@ impl Conductor {
         }
         self.keep_time();
         self.monitor_signal(&signal);
-        let mut commands = self.hear(signal);
+        let mut commands = self.handle_signal(signal);
         self.advance(&mut commands);
         self.monitor_commands(&commands);
         commands.extend(self.arm());
@@ -186,7 +188,7 @@ impl Conductor {
         }
     }
 
-    /// Where the run stands.
+    /// The present phase of the run.
     pub fn phase(&self) -> Phase {
         self.phase
     }
@@ -250,7 +252,7 @@ impl Conductor {
         summary
     }
 
-    fn hear(&mut self, signal: Signal) -> Vec<Command> {
+    fn handle_signal(&mut self, signal: Signal) -> Vec<Command> {
         match signal {
             Signal::Started => self.start(),
             // A timer may round down; then the wake that came early is the one that was asked for.
@@ -276,7 +278,7 @@ impl Conductor {
             Signal::HealFailed { injection, reason } => {
                 self.injections.heal_failed(injection, &reason, self.now);
             }
-            Signal::Status(status) => self.look_at(status),
+            Signal::Status(status) => self.note_status(status),
             Signal::Observed { .. } => {}
             Signal::Interrupted => return self.interrupted(),
         }
@@ -291,7 +293,7 @@ impl Conductor {
         }
     }
 
-    fn look_at(&mut self, status: ClusterStatus) {
+    fn note_status(&mut self, status: ClusterStatus) {
         let term = |name| status.nodes.get(name).and_then(|node| node.term);
         let leader = status.leader().map(|name| (name.clone(), term(name)));
         if leader.is_some() {
@@ -393,8 +395,8 @@ impl Conductor {
         match self.phase {
             Phase::WarmUp => return self.warm_up(),
             Phase::Faults => return self.end_faults_if_over(),
-            Phase::Healing => self.next_half_of_healing(),
-            Phase::FinalReads => return self.next_half_of_final_reads(),
+            Phase::Healing => self.advance_healing(),
+            Phase::FinalReads => return self.advance_final_reads(),
             Phase::Starting | Phase::Done => {}
         }
         Vec::new()
@@ -406,9 +408,10 @@ impl Conductor {
             return self.heal();
         }
         let is_over = self.is_late() && !self.injections.need_more_time();
-        match is_over || self.injections.run_out_of_time() {
-            true => self.heal(),
-            false => Vec::new(),
+        if is_over || self.injections.run_out_of_time() {
+            self.heal()
+        } else {
+            Vec::new()
         }
     }
 
@@ -416,8 +419,9 @@ impl Conductor {
         self.now >= self.deadline
     }
 
-    /// First the workload's last calls end, so that the reads see all they did; then the reads.
-    fn next_half_of_final_reads(&mut self) -> Vec<Command> {
+    /// Advances the last phase. It waits for the workload's last calls, so that the final reads see
+    /// their effects, and then for those reads.
+    fn advance_final_reads(&mut self) -> Vec<Command> {
         let Some(reads) = &self.final_reads else {
             if !self.processes.any_open() || self.is_late() {
                 self.final_reads = Some(self.plan_final_reads());
@@ -465,7 +469,10 @@ impl Conductor {
         if !self.draws() {
             return;
         }
-        let own_rate = self.injections.backlog().and_then(|(it, _)| it.rate);
+        let own_rate = self
+            .injections
+            .backlog()
+            .and_then(|(backlog, _)| backlog.rate);
         self.pace.set_rate(own_rate.unwrap_or(self.plan.rate));
         while self.pace.due() <= self.now
             && let Some(caller) = self.pick()
@@ -476,7 +483,8 @@ impl Conductor {
         }
     }
 
-    /// After the heal, every other process asks a node that has not served yet.
+    /// Picks the process and the node of the next call. After the last heal, every second call goes
+    /// to a node that has not served yet.
     fn pick(&mut self) -> Option<Caller> {
         if self.phase == Phase::Healing && self.healed_at.is_some() {
             let silent = self.silent();
@@ -491,7 +499,7 @@ impl Conductor {
             let leader = self
                 .status
                 .as_ref()
-                .and_then(|it| it.leader_among(|node| node != away));
+                .and_then(|status| status.leader_among(|node| node != away));
             if let Some(node) = leader.or(self.nodes.iter().find(|node| *node != away)) {
                 return self.processes.pick_for(node);
             }
@@ -527,7 +535,8 @@ impl Conductor {
         }
     }
 
-    /// Announces when to be woken, if the lab does not know yet.
+    /// The [`Command::WakeAt`] for the next deadline, unless the lab will wake the conductor by
+    /// then.
     fn arm(&mut self) -> Option<Command> {
         // Future work runs at its exact time, whatever happens just before, so that a plan with
         // listed calls reproduces the run.
@@ -555,20 +564,22 @@ impl Conductor {
             Phase::Starting | Phase::Done => return None,
             Phase::WarmUp => [work, None],
             Phase::Faults | Phase::Healing => [work, injections],
-            Phase::FinalReads => [self.wake_to_read().filter(|_| idle), None],
+            Phase::FinalReads if idle => [self.wake_to_read(), None],
+            Phase::FinalReads => [None, None],
         };
-        let deadline = match self.phase == Phase::Faults && self.injections.stands() {
-            true => self.now + self.plan.verify_timeout,
-            false => self.wake_at_deadline(),
+        let deadline = if self.phase == Phase::Faults && self.injections.is_stopped() {
+            self.now + self.plan.verify_timeout
+        } else {
+            self.wake_at_deadline()
         };
         due.into_iter().flatten().chain([deadline]).min()
     }
 
     fn wake_to_read(&self) -> Option<Nanos> {
-        self.final_reads
-            .as_ref()
-            .filter(|_| !self.is_late())?
-            .wake()
+        if self.is_late() {
+            return None;
+        }
+        self.final_reads.as_ref()?.wake()
     }
 
     fn wake_at_deadline(&self) -> Nanos {

@@ -63,7 +63,7 @@ pub enum Fault {
         #[serde(with = "span::text")]
         jitter: Duration,
     },
-    /// Lets few bytes pass.
+    /// Limits the bandwidth of the nodes' links.
     Throttle {
         /// The nodes; each link that touches one of them is throttled.
         nodes: Vec<Selector>,
@@ -92,7 +92,7 @@ pub enum Fault {
     },
     /// Removes from the members, for good; the heal adds a new node with an empty disk.
     Replace {
-        /// The node in whose place it is.
+        /// The node that is replaced.
         node: Selector,
     },
     /// Asks the leader to hand over.
@@ -117,12 +117,12 @@ pub enum Fault {
     Skew {
         /// The nodes.
         nodes: Vec<Selector>,
-        /// How far they jump, in milliseconds; back, if negative.
+        /// How far the clocks jump, in milliseconds; back, if negative.
         jump_ms: i64,
-        /// By how many millionths they run fast; slow, if negative.
+        /// By how many millionths the clocks run fast; slow, if negative.
         drift_ppm: i64,
     },
-    /// Lets disks take longer.
+    /// Delays the syncs of the nodes' disks.
     SlowDisk {
         /// The nodes.
         nodes: Vec<Selector>,
@@ -166,21 +166,21 @@ pub enum Fault {
     Starve {
         /// The nodes.
         nodes: Vec<Selector>,
-        /// For how much of it, in percent.
+        /// The percentage of the time for which they run.
         percent: u32,
     },
-    /// Does what the user has a command for; the heal is a command too.
+    /// Injects a fault that the user has declared; the heal runs its `heal`.
     Command {
-        /// The user's name for it.
+        /// The user's name for the fault.
         name: String,
         /// The node.
         node: Selector,
     },
-    /// Waits for a turn of events at one of the nodes, and kills that node then; the heal restarts.
+    /// Kills the first of the nodes that votes or begins to lead; the heal restarts it.
     Ambush {
         /// The nodes.
         nodes: Vec<Selector>,
-        /// The turn.
+        /// The event to wait for.
         turn: Turn,
     },
     /// Kills, and discards what the nodes had not synced; the heal restarts.
@@ -205,7 +205,7 @@ pub enum Fault {
     },
     /// Injects a declared fault that has no heal.
     Once {
-        /// The user's name for it.
+        /// The user's name for the fault.
         name: String,
         /// The node.
         node: Selector,
@@ -217,7 +217,7 @@ pub enum Fault {
     },
 }
 
-/// A turn of events that an ambush waits for.
+/// The event of an election that an ambush waits for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Turn {
@@ -236,7 +236,7 @@ pub struct Flaws {
     pub doubled: u32,
     /// How many in a hundred arrive late, and so behind later ones.
     pub late: u32,
-    /// How late those arrive at most.
+    /// The longest delay of a late message.
     #[serde(with = "span::text")]
     pub lateness: Duration,
 }
@@ -287,7 +287,7 @@ macro_rules! fields {
 }
 
 impl Fault {
-    /// Every selector in it.
+    /// The selectors of all nodes that the fault names.
     pub fn selectors(&self) -> Vec<&Selector> {
         match fields!(self) {
             Fields::Groups(groups) => groups.iter().flatten().collect(),

@@ -20,14 +20,14 @@ pub(super) struct Calls {
     pub(super) probes: bool,
     pub(super) is_shrunk: bool,
     has_final_reads: bool,
-    /// Whether one of them has shown that the cluster serves.
+    /// Whether a listed call has shown that the cluster serves.
     has_served: bool,
     /// The calls still to be made, in time order.
     pending: VecDeque<PlannedCall>,
 }
 
 impl Calls {
-    /// None if the workload draws them.
+    /// The calls that the plan lists. Returns `None` if the workload draws the calls.
     pub(super) fn new(plan: &RunSpec) -> Option<Self> {
         let script = plan.script.as_ref()?;
         let mut pending = script.calls.clone();
@@ -49,12 +49,15 @@ impl Calls {
         now: Nanos,
         is_idle: impl Fn(usize) -> bool,
     ) -> Option<PlannedCall> {
-        let mut due = self.pending.iter().take_while(|c| started + c.at <= now);
+        let mut due = self
+            .pending
+            .iter()
+            .take_while(|call| started + call.at <= now);
         let place = due.position(|call| is_idle(call.client as usize))?;
         self.pending.remove(place)
     }
 
-    /// When the next one is due that is not yet.
+    /// The earliest time after `now` at which a listed call is due.
     pub(super) fn wake(&self, started: Nanos, now: Nanos) -> Option<Nanos> {
         let mut at = self.pending.iter().map(|call| started + call.at);
         at.find(|at| *at > now)
@@ -64,7 +67,8 @@ impl Calls {
         self.pending.is_empty()
     }
 
-    /// An update has completed. One that may have changed nothing leaves a promise untested.
+    /// Notes a completed update. It shows that the cluster serves only if it certainly changed
+    /// something: a refusal, a remove or a dequeue may not have.
     pub(super) fn note_update(&mut self, call: &Call, answer: &Answer) {
         let is_refused = answer.result == Some(false.into());
         let only_takes = matches!(call.f, Function::Remove | Function::Dequeue);
@@ -82,7 +86,7 @@ impl Calls {
         self.probes = true;
     }
 
-    /// When the last one is over at the latest, if none has to wait for another.
+    /// The time by which the last listed call is over, if no call has to wait for another.
     pub(super) fn end(&self, started: Nanos, plan: &Plan) -> Nanos {
         let last = self.pending.back();
         last.map_or(Nanos::ZERO, |call| {
@@ -92,7 +96,8 @@ impl Calls {
 }
 
 impl Conductor {
-    /// A lock cannot be read, and acquiring it would show nothing that the clients have not seen.
+    /// The keys of the final reads. A lock has none: it cannot be read, and acquiring it would show
+    /// nothing that the clients have not seen.
     pub(super) fn keys_to_read(&self) -> &[Value] {
         match (&self.calls, self.plan.model()) {
             (Some(calls), _) if !calls.has_final_reads => &[],

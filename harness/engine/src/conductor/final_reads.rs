@@ -1,7 +1,7 @@
-//! The last look at every key, from several nodes.
+//! Reads every key from several nodes at the end of a run.
 //!
-//! Most keys are read. A queue is emptied, and a log whose elements are read one by one is gone
-//! through: such a look takes as many calls as there are values, and one more that finds the end.
+//! Most keys take one read. A queue is emptied, and some logs are read element by element. That
+//! takes one call for each value, and one more that finds the end.
 
 pub(super) mod readers;
 
@@ -24,7 +24,7 @@ const RETRY_MAX: Duration = Duration::from_millis(800);
 #[derive(Clone, Debug)]
 struct FinalRead {
     key: Value,
-    /// How many values it has shown, or the offset that it has come to.
+    /// How many values this read has returned so far, or the offset that it has reached.
     shown: u64,
     node: usize,
     /// Whether this very node has to answer. Otherwise a retry goes to the next node.
@@ -53,7 +53,8 @@ pub(super) struct FinalReads {
 }
 
 impl FinalReads {
-    /// Every key from `times` nodes, or else from all. Each node gets its share.
+    /// Plans a read of every key from `times` nodes, or from all if that is `None`. The first node
+    /// of each key is drawn at random, which spreads the load.
     pub(super) fn new(
         keys: &[Value],
         nodes: &[NodeName],
@@ -123,9 +124,10 @@ impl FinalReads {
             _ => None,
         };
         let mut ready = self.reads.iter().enumerate().filter_map(ready);
-        let (_, index) = match self.takes_turns {
-            true => ready.min()?,
-            false => ready.next()?,
+        let (_, index) = if self.takes_turns {
+            ready.min()?
+        } else {
+            ready.next()?
         };
         let read = &self.reads[index];
         let call = workload.final_read(&read.key, read.shown);
@@ -153,11 +155,15 @@ impl FinalReads {
         };
         self.calls += 1;
         match workload.reads_on(read.shown, answer) {
-            Some(next) => (read.shown, read.state) = (next, ReadState::Waiting(now)),
+            Some(next) => {
+                read.shown = next;
+                read.state = ReadState::Waiting(now);
+            }
             None => read.state = ReadState::Completed,
         }
     }
 
+    /// Adds a read that the failed node itself must answer, if that node is one of the `readers`.
     fn ask_again(&mut self, failed: FinalRead) {
         let is_asked =
             |read: &FinalRead| read.is_pinned && read.node == failed.node && read.key == failed.key;
@@ -213,14 +219,14 @@ impl FinalReads {
         let is_completed = |read: &FinalRead| read.state == ReadState::Completed;
         let mut reads = self.reads.iter().filter(|read| read.key == *key);
         if !reads.clone().any(is_completed) {
-            return Some(plain(key));
+            return Some(key_name(key));
         }
         let failed = reads.find(|read| read.is_pinned && !is_completed(read))?;
-        Some(format!("{} at {}", plain(key), self.nodes[failed.node]))
+        Some(format!("{} at {}", key_name(key), self.nodes[failed.node]))
     }
 }
 
-fn plain(key: &Value) -> String {
+fn key_name(key: &Value) -> String {
     match key {
         Value::Str(name) => name.to_string(),
         other => other.to_string(),

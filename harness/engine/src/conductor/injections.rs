@@ -28,20 +28,20 @@ const FUTILE: &str = "the first fault of this kind was waited for in vain";
 /// How often the heal of an injection is asked for at most.
 const HEALS_MAX: u32 = 3;
 
-/// One planned injection and how far it is.
+/// One injection and its state.
 #[derive(Clone, Debug)]
 struct Injection {
     planned: PlannedInjection,
-    /// When it is to begin, by the clock of the schedule.
+    /// When the injection is to begin, by the clock of the schedule.
     at: Nanos,
     state: State,
     /// The action, once it has been requested.
     action: Option<Action>,
     verified: bool,
     heals: u32,
-    /// How many of these attempts do not count, since a node was still starting.
+    /// How many attempts to heal it do not count as failed, since a node was still starting.
     excused_heals: u32,
-    /// Present if a trigger made it up, and the plan does not list it.
+    /// Present if the injection is the strike of a trigger, which the plan does not list.
     struck: Option<Struck>,
     backlog: Option<backlog::Growing>,
 }
@@ -64,19 +64,19 @@ impl Injection {
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 enum State {
-    /// It has not begun. It waits longer than planned if it cannot begin.
+    /// The injection has not begun. It waits longer than planned if it cannot begin.
     Waiting,
-    /// It was asked for, and is to be seen in effect by then.
-    Asked(Nanos),
-    /// It is in effect until then.
+    /// The lab was asked for the fault, and has to verify it by this time.
+    Requested(Nanos),
+    /// The fault is in effect until this time.
     Active(Nanos),
-    /// Its heal was asked for, and is to be seen by then.
+    /// The lab was asked for the heal, and has to verify it by this time.
     Healing(Nanos),
-    /// Its heal failed, and may be tried again.
+    /// The injection's heal failed, and may be tried again.
     Unhealed,
-    /// It is in effect for good.
+    /// The fault is in effect, and is never healed.
     Lasting,
-    /// Nothing more happens to it.
+    /// The injection is healed, skipped or given up.
     Over,
 }
 
@@ -86,10 +86,10 @@ pub(super) struct Injections {
     nodes: Vec<NodeName>,
     verify_timeout: Duration,
     start_wait: Duration,
-    /// Those whose time has come and that are not over, and the next one. Every step looks at all
-    /// of these, and a long plan has very many more.
+    /// The injections that are due or under way, and the next one. Every step looks at all of
+    /// these, so the many later ones of a long plan are kept apart.
     list: Vec<Injection>,
-    /// The others, in the order of their beginning; `None` before the time of faults.
+    /// The later injections, in the order of their beginning; `None` before the time of faults.
     upcoming: Option<VecDeque<Injection>>,
     counts: BTreeMap<FaultKind, InjectionCounts>,
     troubles: Vec<InjectionTrouble>,
@@ -144,7 +144,8 @@ impl Injections {
 
     /// The time of faults has begun at `now`.
     pub(super) fn open(&mut self, plan: &Plan, now: Nanos) {
-        let waiting = |it: &PlannedInjection| Injection::waiting(it.clone(), now + it.at);
+        let waiting =
+            |planned: &PlannedInjection| Injection::waiting(planned.clone(), now + planned.at);
         self.strikes.open(now);
         self.upcoming = Some(plan.injections.iter().map(waiting).collect());
         // A plan that was edited by hand may list them in any order.
@@ -152,7 +153,8 @@ impl Injections {
         self.admit(is_sorted.then_some(now));
     }
 
-    /// Lists the injections up to the first that begins after `until`, or else all.
+    /// Moves injections from `upcoming` to `list`, up to the first that begins after `until`. With
+    /// `None`, it moves all.
     fn admit(&mut self, until: Option<Nanos>) {
         let is_ahead = |last: &Injection| until.is_some_and(|until| last.at > until);
         let is_planned = |injection: &&Injection| injection.struck.is_none();
@@ -163,8 +165,8 @@ impl Injections {
         }
     }
 
-    /// The time of faults is over, early if the user `interrupted` it. What has not begun never
-    /// will, and everything else is healed.
+    /// Ends the time of faults, early if the user `interrupted` it. Injections that have not begun
+    /// are skipped, and all others are healed.
     pub(super) fn close(&mut self, plan: &Plan, interrupted: bool, now: Nanos) -> Vec<Command> {
         if self.upcoming.is_none() {
             self.open(plan, now);
@@ -184,11 +186,12 @@ impl Injections {
         self.skip_waiting(Trouble::Skipped, DECIDED);
     }
 
-    /// Gives up all that have not begun, and counts them.
+    /// Skips all planned injections that have not begun, and returns their number. Waiting strikes
+    /// are dropped without being counted.
     fn skip_waiting(&mut self, trouble: Trouble, reason: &str) -> u64 {
         self.admit(None);
         self.list
-            .retain(|it| it.struck.is_none() || it.state != State::Waiting);
+            .retain(|injection| injection.struck.is_none() || injection.state != State::Waiting);
         let mut skipped = 0;
         for index in 0..self.list.len() {
             if self.list[index].state == State::Waiting {
@@ -211,8 +214,10 @@ impl Injections {
         }
         for index in 0..self.list.len() {
             let injection = &self.list[index];
+            if injection.state != State::Waiting {
+                continue;
+            }
             commands.extend(match injection.struck {
-                _ if injection.state != State::Waiting => None,
                 Some(_) if injection.at <= now => self.begin_strike(index, now),
                 None if self.is_due(injection, now) && !self.is_held => {
                     self.begin(index, now, status)
@@ -224,9 +229,9 @@ impl Injections {
         commands
     }
 
-    /// The injection was seen in effect. Whether that was news.
+    /// Notes that the lab has verified an injection. Returns whether that was still awaited.
     pub(super) fn injected(&mut self, id: u64, now: Nanos) -> bool {
-        let Some(index) = self.find(id, |state| matches!(state, State::Asked(_))) else {
+        let Some(index) = self.find(id, |state| matches!(state, State::Requested(_))) else {
             return false;
         };
         let injection = &mut self.list[index];
@@ -239,7 +244,7 @@ impl Injections {
         } else {
             State::Active(now + injection.planned.duration)
         };
-        let counts = self.count(index);
+        let counts = self.counts_of(index);
         counts.verified += 1;
         counts.healed += u64::from(instant);
         self.follow_strike(index, now);
@@ -248,13 +253,13 @@ impl Injections {
 
     /// The injection did not take effect. Parts of it may have: it is healed all the same.
     pub(super) fn inject_failed(&mut self, id: u64, reason: &str, now: Nanos) -> Vec<Command> {
-        match self.find(id, |state| matches!(state, State::Asked(_))) {
+        match self.find(id, |state| matches!(state, State::Requested(_))) {
             Some(index) => self.fail(index, reason, now),
             None => Vec::new(),
         }
     }
 
-    /// The injection was seen to be undone. Whether that was news.
+    /// Notes that the lab has verified a heal. Returns whether that was still awaited.
     pub(super) fn healed(&mut self, id: u64) -> bool {
         let undone = |state: &State| matches!(state, State::Healing(_) | State::Unhealed);
         let Some(index) = self.find(id, undone) else {
@@ -262,7 +267,7 @@ impl Injections {
         };
         self.list[index].state = State::Over;
         if self.list[index].verified {
-            self.count(index).healed += 1;
+            self.counts_of(index).healed += 1;
         }
         true
     }
@@ -274,13 +279,13 @@ impl Injections {
         }
     }
 
-    /// Gives up what is still being healed.
+    /// Gives up every injection that is not over, and counts it as skipped or failed.
     pub(super) fn abandon(&mut self, reason: &str) {
         self.admit(None);
         for index in 0..self.list.len() {
             match self.list[index].state {
                 State::Waiting => self.give_up(index, Trouble::Skipped, reason),
-                State::Asked(_) => {
+                State::Requested(_) => {
                     self.give_up(index, Trouble::Failed, reason);
                     self.give_up(index, Trouble::HealFailed, reason);
                 }
@@ -301,19 +306,22 @@ impl Injections {
 
     /// Whether a node will never be back.
     pub(super) fn is_lost(&self, node: &NodeName) -> bool {
-        let lasting = self.list.iter().filter(|i| i.state == State::Lasting);
+        let lasting = self
+            .list
+            .iter()
+            .filter(|injection| injection.state == State::Lasting);
         let mut actions = lasting.filter_map(|injection| injection.action.as_ref());
         self.refusing.contains(node) || actions.any(|action| action.lives().contains(node))
     }
 
-    /// When something is due next.
+    /// The next time at which an injection begins, ends or times out.
     pub(super) fn wake(&self, now: Nanos) -> Option<Nanos> {
         let due = |injection: &Injection| match injection.state {
             State::Waiting if injection.struck.is_some() => {
                 Some(injection.at).filter(|at| *at > now)
             }
             State::Waiting => self.wake_for(injection, now),
-            State::Asked(until) | State::Active(until) | State::Healing(until) => Some(until),
+            State::Requested(until) | State::Active(until) | State::Healing(until) => Some(until),
             State::Unhealed | State::Lasting | State::Over => None,
         };
         self.list.iter().filter_map(due).min()
@@ -353,7 +361,7 @@ impl Injections {
             return None;
         }
         match self.action(index, status) {
-            Ok(action) => Some(self.ask(index, action, now)),
+            Ok(action) => Some(self.request(index, action, now)),
             Err(obstacle @ Obstacle::Refuses(_)) => {
                 self.give_up(index, Trouble::NodeRefused, &obstacle.to_string());
                 None
@@ -372,16 +380,20 @@ impl Injections {
         let leader = status.and_then(|status| status.foremost_among(|name| !down.contains(name)));
         let action = self.list[index].planned.resolve(&self.nodes, leader)?;
         if matches!(action, Action::Ambush { .. }) && self.has_real_servers() {
-            // It begins at its event; see `spring_ambush`. An election may take its time.
-            return Err(leader.map_or(Unresolved::NoLeader.into(), |_| Obstacle::NoElection));
+            // On real servers an ambush begins only at its event; see `spring_ambush`. Until then
+            // it waits, and longer while no node leads.
+            return Err(match leader {
+                Some(_) => Obstacle::NoElection,
+                None => Unresolved::NoLeader.into(),
+            });
         }
         for (id, kind, other) in self.in_effect() {
             if action.fights(other)
-                || self.declared.fight(&action, other)
+                || self.declared.conflict(&action, other)
                 || takes_turns(self.list[index].planned.kind, kind)
                 || self.strikes_a_second_member(index, id)
             {
-                return Err(Obstacle::Fights { id, kind });
+                return Err(Obstacle::Conflicts { id, kind });
             }
         }
         if let Targets::Nodes(nodes) = action.targets()
@@ -395,9 +407,9 @@ impl Injections {
         }
     }
 
-    fn ask(&mut self, index: usize, action: Action, now: Nanos) -> Command {
+    fn request(&mut self, index: usize, action: Action, now: Nanos) -> Command {
         let injection = &mut self.list[index];
-        injection.state = State::Asked(now + self.verify_timeout + crate::plan::CALL_GRACE);
+        injection.state = State::Requested(now + self.verify_timeout + crate::plan::CALL_GRACE);
         injection.action = Some(action.clone());
         Command::Inject {
             injection: injection.planned.id,
@@ -415,7 +427,7 @@ impl Injections {
 
     fn heal_due(&mut self, index: usize, now: Nanos) -> Vec<Command> {
         match self.list[index].state {
-            State::Asked(until) if until <= now => {
+            State::Requested(until) if until <= now => {
                 let waited = crate::units::span::format(self.verify_timeout);
                 self.fail(
                     index,
@@ -439,9 +451,8 @@ impl Injections {
     /// over.
     fn heal_again(&mut self, index: usize, now: Nanos) -> Vec<Command> {
         let injection = &self.list[index];
-        let may = self.closing || injection.failed_heals() < HEALS_MAX - 1;
-        let again = may && injection.state == State::Unhealed;
-        if again {
+        let may_retry = self.closing || injection.failed_heals() < HEALS_MAX - 1;
+        if may_retry && injection.state == State::Unhealed {
             vec![self.heal(index, now)]
         } else {
             Vec::new()
@@ -459,12 +470,14 @@ impl Injections {
     }
 
     fn fail(&mut self, index: usize, reason: &str, now: Nanos) -> Vec<Command> {
+        // A disk fault that fails alone, before any of its kind has worked, is not tried again.
         // Under another fault, the node may only have had nothing to write.
-        let (kind, is_alone) = (self.list[index].planned.kind, self.in_effect().count() == 1);
+        let kind = self.list[index].planned.kind;
+        let is_alone = self.in_effect().count() == 1;
         if self.has_real_servers()
             && is_alone
             && kind.depends_on_the_server()
-            && self.count(index).verified == 0
+            && self.counts_of(index).verified == 0
         {
             self.futile.insert(kind);
         }
@@ -488,8 +501,9 @@ impl Injections {
     fn give_up(&mut self, index: usize, trouble: Trouble, reason: &str) {
         let injection = &mut self.list[index];
         injection.state = State::Over;
-        let (id, kind) = (injection.planned.id, injection.planned.kind);
-        let counts = self.count(index);
+        let id = injection.planned.id;
+        let kind = injection.planned.kind;
+        let counts = self.counts_of(index);
         match trouble {
             Trouble::Skipped | Trouble::OutOfTime | Trouble::NodeRefused => counts.skipped += 1,
             Trouble::Failed => counts.failed += 1,
@@ -504,7 +518,7 @@ impl Injections {
         });
     }
 
-    fn count(&mut self, index: usize) -> &mut InjectionCounts {
+    fn counts_of(&mut self, index: usize) -> &mut InjectionCounts {
         self.counts
             .entry(self.list[index].planned.kind)
             .or_default()
@@ -522,7 +536,7 @@ enum Obstacle {
     #[error(transparent)]
     Unresolved(#[from] Unresolved),
     #[error("injection {id} ({kind}) was still at work on the same nodes or links")]
-    Fights { id: u64, kind: FaultKind },
+    Conflicts { id: u64, kind: FaultKind },
     #[error("{0} refuses to run on its damaged data")]
     Refuses(NodeName),
     #[error("{0} was down")]
@@ -532,7 +546,7 @@ enum Obstacle {
 }
 
 impl Obstacle {
-    /// Whether waiting is no use.
+    /// Whether the obstacle cannot go away, so that the injection need not wait.
     fn is_final(&self) -> bool {
         *self == Obstacle::Unresolved(Unresolved::Nothing)
     }

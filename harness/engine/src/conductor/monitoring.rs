@@ -18,9 +18,10 @@ const RECOVERY_MAX: Duration = Duration::from_secs(7 * 24 * 3_600);
 
 /// The monitor for a plan, and the plan with enough time for the recovery that it requires.
 pub(super) fn prepare(spec: &RunSpec) -> (Plan, Monitor) {
-    let (keys, mut plan) = (spec.keys(), Plan::clone(spec));
+    let keys = spec.keys();
+    let mut plan = Plan::clone(spec);
     let required = Required {
-        recovery: keys.require_recovery.map(|it| it.min(RECOVERY_MAX)),
+        recovery: keys.require_recovery.map(|limit| limit.min(RECOVERY_MAX)),
         progress: keys.require_progress,
     };
     plan.recovery = plan.recovery.max(required.recovery.unwrap_or_default());
@@ -105,7 +106,8 @@ impl Conductor {
     }
 
     pub(super) fn monitor_call(&mut self, process: ProcessId, open: &OpenCall, ending: &Ending) {
-        // Clients whose reads hang cannot call an update.
+        // A failed call of any kind counts as asking the node, because clients whose reads hang
+        // cannot call an update.
         let is_after_heal = self.healed_at.is_some_and(|heal| open.invoked_at >= heal);
         if is_after_heal && !matches!(ending, Ending::Ok(_)) {
             self.asked
@@ -118,8 +120,9 @@ impl Conductor {
         match ending {
             Ending::Ok(_) => self.monitor.served(self.now, &open.node),
             Ending::Fail(error) | Ending::Info(error) => {
-                let (times, home) = ([open.invoked_at, self.now], self.plan.home(process));
-                self.monitor.refused(times, [&home, &open.node], error);
+                let home = self.plan.home(process);
+                self.monitor
+                    .refused(open.invoked_at, self.now, &home, &open.node, error);
             }
         }
     }

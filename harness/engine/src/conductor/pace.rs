@@ -15,7 +15,7 @@ pub(super) struct Pace {
     burst_max: u32,
     /// When the burst at hand began, or the next one begins.
     due: Nanos,
-    /// How many operations of it have not started yet.
+    /// How many operations of the present burst have not started yet.
     left: u32,
     size: u32,
 }
@@ -52,18 +52,19 @@ impl Pace {
         }
         self.left -= 1;
         if self.left == 0 {
-            self.due = self.late(now) + self.pause();
+            self.due = self.pause_start(now) + self.pause();
         }
     }
 
     /// The time from which the next pause is counted: what was missed is made up for only in part,
     /// so that a stall is not followed by a flood.
-    fn late(&self, now: Nanos) -> Nanos {
+    fn pause_start(&self, now: Nanos) -> Nanos {
         self.due
             .max(now - Duration::from_secs(1) * self.burst_max / self.rate)
     }
 
-    /// 50 to 150 percent of the time that the burst takes at the rate.
+    /// Draws the pause after a burst: 50 to 150 percent of the time that the burst takes at the
+    /// rate.
     fn pause(&mut self) -> Duration {
         let percent = u32::try_from(self.chance.between(50, 150)).expect("a percentage");
         Duration::from_secs(1) * self.size * percent / 100 / self.rate

@@ -11,9 +11,9 @@ use crate::units::nanos::Nanos;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Purpose {
-    /// It is one of the workload's.
+    /// The call belongs to the workload.
     Work,
-    /// It is the final read of that number.
+    /// The call is the final read with this index.
     FinalRead(usize),
 }
 
@@ -41,7 +41,7 @@ pub(super) struct Caller {
 pub(super) struct Processes {
     chance: Chance,
     nodes: Vec<NodeName>,
-    /// The node of its own that each slot has.
+    /// The home node of each slot, which its process usually asks.
     homes: Vec<NodeName>,
     roam: u32,
     current: Vec<ProcessId>,
@@ -76,7 +76,7 @@ impl Processes {
         self.idle.contains(&client)
     }
 
-    /// That client, asking `node`.
+    /// The present process of this client, as a caller of `node`.
     pub(super) fn caller(&self, client: u32, node: &NodeName) -> Caller {
         let slot = usize::try_from(client).expect("a checked number of a client");
         Caller {
@@ -96,12 +96,13 @@ impl Processes {
         self.open.values().any(|call| call.invoked_at <= time)
     }
 
-    /// Any process that is ready, asking its own node or, now and then, any other. A process that
+    /// Draws an idle process. It asks its home node or, now and then, any node. A process that
     /// stays with its node keeps asking a leader that the others have deposed.
     pub(super) fn pick(&mut self) -> Option<Caller> {
         let slot = self.pick_slot()?;
         let own = self.homes[slot].clone();
         let roams = self.chance.percent(self.roam);
+        // Seeded runs depend on this draw, also when the process does not roam.
         let other = self.chance.index(self.nodes.len());
         let node = if roams {
             self.nodes[other].clone()
@@ -115,7 +116,7 @@ impl Processes {
         })
     }
 
-    /// Any process that is ready, asking `node`.
+    /// Draws an idle process, as a caller of `node`.
     pub(super) fn pick_for(&mut self, node: &NodeName) -> Option<Caller> {
         let slot = self.pick_slot()?;
         Some(Caller {

@@ -17,7 +17,7 @@ use crate::units::nanos::Nanos;
 /// queue that delivers its elements again and again is never empty.
 const FINAL_READ_LIMITS: u32 = 10;
 
-/// The state that a simulation has no need for.
+/// The conductor's additional state in a run on real processes.
 #[derive(Clone, Debug)]
 pub(super) struct RealTime {
     limits: Stretch,
@@ -89,10 +89,11 @@ impl Conductor {
     /// refuses completes its call at another, so the node must also answer the lab.
     pub(super) fn is_present(&self, node: &NodeName) -> bool {
         let real_time = self.real_time.as_ref();
-        real_time.is_none_or(|it| it.present.contains(node))
+        real_time.is_none_or(|real_time| real_time.present.contains(node))
     }
 
-    /// One answer after the last heal is enough: on a busy machine many come too late to count.
+    /// Notes the nodes that answer a status request after the last heal. One answer is enough,
+    /// because on a busy machine many come too late to count.
     pub(super) fn note_present(&mut self, status: &ClusterStatus) {
         if let (Some(real_time), Some(_)) = (&mut self.real_time, self.healed_at) {
             let alive = status.nodes.iter().filter(|(_, node)| node.alive);
@@ -115,7 +116,10 @@ impl Conductor {
 
     /// Whether a key may hold something that a client was told of, and that could be lost.
     pub(super) fn must_be_read(&self, key: &Value) -> bool {
-        let answered = self.real_time.as_ref().and_then(|it| it.answered.as_ref());
+        let answered = self
+            .real_time
+            .as_ref()
+            .and_then(|real_time| real_time.answered.as_ref());
         answered.is_none_or(|keys| keys.contains(key))
     }
 

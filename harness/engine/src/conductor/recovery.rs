@@ -34,8 +34,9 @@ impl Conductor {
             .close(&self.plan, self.summary.interrupted, self.now)
     }
 
-    /// First everything is healed, then every node serves.
-    pub(super) fn next_half_of_healing(&mut self) {
+    /// Advances the healing phase. It first waits until all faults are healed, and then until every
+    /// node serves or its time is up.
+    pub(super) fn advance_healing(&mut self) {
         let Some(healed_at) = self.healed_at else {
             if self.is_late() && self.injections.awaits_restart() {
                 self.deadline = self.now + self.healing_time();
@@ -47,7 +48,7 @@ impl Conductor {
                 self.healed_at = Some(self.now);
                 self.monitor.await_recovery(self.now);
                 let calls = self.calls.as_ref();
-                let end = calls.map_or(self.now, |c| c.end(self.started_at, &self.plan));
+                let end = calls.map_or(self.now, |calls| calls.end(self.started_at, &self.plan));
                 self.deadline = self.now.max(end) + self.plan.recovery;
             }
             return;
@@ -57,7 +58,7 @@ impl Conductor {
             Some(calls) if !calls.are_over() && !is_late => return,
             // Probes would only lengthen the story of a finding.
             Some(calls) if calls.is_shrunk && self.monitor.is_decided() => {
-                return self.last_calls(Recovery::NotAsked);
+                return self.end_healing(Recovery::NotAsked);
             }
             Some(calls) if calls.lack_service() => {
                 if is_late || !self.processes.any_open() {
@@ -66,14 +67,14 @@ impl Conductor {
                 }
                 return;
             }
-            Some(calls) if !calls.probes => return self.last_calls(Recovery::NotAsked),
+            Some(calls) if !calls.probes => return self.end_healing(Recovery::NotAsked),
             _ => {}
         }
         let mut silent = self.silent();
         if silent.is_empty() {
             self.monitor.recovered(self.now);
             let after = self.now.since(healed_at);
-            self.last_calls(Recovery::Recovered { after });
+            self.end_healing(Recovery::Recovered { after });
         } else if self.is_late() {
             silent.retain(|name| self.had_time(name));
             if silent.is_empty() && self.may_ask_longer() {
@@ -85,9 +86,10 @@ impl Conductor {
                 return;
             }
             let silent = Vec::from_iter(silent.iter().map(ToString::to_string));
-            self.last_calls(match silent.is_empty() {
-                true => Recovery::NotAsked,
-                false => Recovery::NotRecovered { silent },
+            self.end_healing(if silent.is_empty() {
+                Recovery::NotAsked
+            } else {
+                Recovery::NotRecovered { silent }
             });
         }
     }
@@ -99,7 +101,7 @@ impl Conductor {
         self.real_time.is_some() && is_patient && !self.summary.interrupted
     }
 
-    fn last_calls(&mut self, recovery: Recovery) {
+    fn end_healing(&mut self, recovery: Recovery) {
         self.summary.recovery = recovery;
         self.phase = Phase::FinalReads;
         self.deadline = self.now + self.plan.call_timeout + CALL_GRACE;
@@ -133,7 +135,7 @@ impl Conductor {
         silent
     }
 
-    /// The nodes that are not gone for good.
+    /// The nodes that no fault has taken down permanently.
     pub(super) fn remaining(&self) -> Vec<NodeName> {
         let mut nodes = self.nodes.clone();
         nodes.retain(|name| !self.injections.is_lost(name));

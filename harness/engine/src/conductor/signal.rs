@@ -76,7 +76,7 @@ pub enum Signal {
     InjectFailed {
         /// The number of the injection in the plan.
         injection: u64,
-        /// Why.
+        /// The reason for the failure, in words.
         reason: String,
     },
     /// The injection was seen to be undone.
@@ -88,12 +88,13 @@ pub enum Signal {
     HealFailed {
         /// The number of the injection in the plan.
         injection: u64,
-        /// Why.
+        /// The reason for the failure, in words.
         reason: String,
     },
     /// The nodes' reported status; sent whenever the lab polls, about ten times a second.
     Status(ClusterStatus),
-    /// The user wants it to end: the first time with heal and final reads, the second time at once.
+    /// The user has interrupted the run. The first time it still heals and makes its final reads;
+    /// the second time it ends at once.
     Interrupted,
     /// A node has done something that a trigger may wait for.
     Observed {
@@ -104,14 +105,14 @@ pub enum Signal {
     },
 }
 
-/// Where a run stands.
+/// The phase of a run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub enum Phase {
     /// The cluster does not serve yet.
     Starting,
-    /// The clients work, nothing is broken.
+    /// The clients call, and no fault has begun.
     WarmUp,
-    /// The clients work, the nemesis too.
+    /// The clients call while faults are injected.
     Faults,
     /// Everything is healed, and every node has to serve.
     Healing,
@@ -122,7 +123,7 @@ pub enum Phase {
 }
 
 impl Phase {
-    /// The word for people.
+    /// The name of the phase in the output.
     pub fn name(self) -> &'static str {
         match self {
             Phase::Starting => "starting",

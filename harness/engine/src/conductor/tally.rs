@@ -14,7 +14,7 @@ pub(super) fn blank(plan: &RunSpec) -> RunSummary {
         let weights = workload
             .operations
             .iter()
-            .map(|(name, it)| (name.clone(), it.weight));
+            .map(|(name, operation)| (name.clone(), operation.weight));
         return RunSummary {
             mix: weights.collect(),
             ..RunSummary::default()

@@ -11,9 +11,9 @@ use super::{Conductor, tally};
 const PATIENCE: Duration = Duration::from_secs(10);
 
 impl Conductor {
-    /// The same run, in which no fault begins before an operation was completed: the warm-up goes
-    /// on until then, up to ten seconds, and without one the run ends there. A plan that has no
-    /// warm-up, or lists its calls, means its times as they are and is not touched.
+    /// Makes the faults wait for the first completed operation. The warm-up goes on until then, up
+    /// to ten seconds, and without one the run ends there. A plan that has no warm-up, or lists its
+    /// calls, keeps its times.
     #[must_use]
     pub fn needing_an_answer(mut self) -> Self {
         if !self.plan.warm_up.is_zero() && self.calls.is_none() && !self.has_program {
@@ -42,7 +42,7 @@ impl Conductor {
         Vec::new()
     }
 
-    /// Nothing is broken and nothing is known to be written, so there is no heal and no final read.
+    /// Ends a run in whose warm-up no operation completed. It needs no heal and no final read.
     fn give_up(&mut self) -> Vec<Command> {
         self.summary.worked = self.now.since(self.started_at);
         self.summary.operations_planned = tally::planned(&self.plan, self.summary.worked);

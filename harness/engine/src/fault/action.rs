@@ -18,30 +18,30 @@ use crate::units::span;
 pub enum Action {
     /// Nothing passes on these links. A link stays cut while any unhealed injection cuts it.
     Cut {
-        /// The directions.
+        /// The directed links.
         links: BTreeSet<Link>,
     },
     /// Delays the traffic on links.
     Slow {
-        /// The directions.
+        /// The directed links.
         links: BTreeSet<Link>,
-        /// How much later.
+        /// The delay of each message.
         #[serde(with = "span::text")]
         delay: Duration,
         /// By how much the delay varies, up and down; not above it.
         #[serde(with = "span::text")]
         jitter: Duration,
     },
-    /// Little passes.
+    /// Limits the bandwidth of links.
     Throttle {
-        /// The directions.
+        /// The directed links.
         links: BTreeSet<Link>,
-        /// How much, per direction.
+        /// The bandwidth of each direction.
         bytes_per_second: u64,
     },
     /// Existing connections are dropped once. Instant: it is not healed.
     Reset {
-        /// The directions.
+        /// The directed links.
         links: BTreeSet<Link>,
     },
     /// The nodes' processes are gone (SIGKILL). The heal restarts them.
@@ -77,7 +77,7 @@ pub enum Action {
     },
     /// Single messages are lost, doubled, late.
     Lossy {
-        /// The directions.
+        /// The directed links.
         links: BTreeSet<Link>,
         /// The rates of lost, doubled and late messages.
         #[serde(flatten)]
@@ -87,12 +87,12 @@ pub enum Action {
     Skew {
         /// The nodes.
         nodes: BTreeSet<NodeName>,
-        /// How far they jump, in milliseconds; back, if negative.
+        /// How far the clocks jump, in milliseconds; back, if negative.
         jump_ms: i64,
-        /// By how many millionths they run fast; slow, if negative.
+        /// By how many millionths the clocks run fast; slow, if negative.
         drift_ppm: i64,
     },
-    /// Disks take longer.
+    /// Delays the syncs of the nodes' disks.
     SlowDisk {
         /// The nodes.
         nodes: BTreeSet<NodeName>,
@@ -117,9 +117,9 @@ pub enum Action {
     },
     /// Single messages are damaged; the receiver notices and drops them.
     Corrupt {
-        /// The directions.
+        /// The directed links.
         links: BTreeSet<Link>,
-        /// How many in a hundred.
+        /// The percentage of damaged messages.
         percent: u32,
     },
     /// Disks have no room left. The heal makes room, and restarts the nodes that exited.
@@ -137,17 +137,17 @@ pub enum Action {
     Starve {
         /// The nodes.
         nodes: BTreeSet<NodeName>,
-        /// For how much of it, in percent.
+        /// The percentage of the time for which they run.
         percent: u32,
     },
-    /// A command of the user's is run. The heal is another.
+    /// A fault that the user has declared is injected. The heal runs its `heal`.
     Command {
-        /// The user's name for it.
+        /// The user's name for the fault.
         name: String,
-        /// The node that it is told.
+        /// The node that the fault is applied to.
         node: NodeName,
     },
-    /// The first of the nodes to which this happens is killed then. The heal restarts it.
+    /// The first of the nodes that has the awaited event is killed. The heal restarts it.
     Ambush {
         /// The nodes.
         nodes: BTreeSet<NodeName>,
@@ -181,7 +181,7 @@ pub enum Action {
     },
     /// A declared fault that has no heal is injected. Instant.
     Once {
-        /// The user's name for it.
+        /// The user's name for the fault.
         name: String,
         /// The node.
         node: NodeName,
@@ -204,7 +204,7 @@ pub enum Targets<'a> {
 }
 
 impl Targets<'_> {
-    /// Whether there is none.
+    /// Whether the action affects no link and no node.
     pub fn is_empty(&self) -> bool {
         self.names().is_empty()
     }
@@ -219,7 +219,7 @@ impl Targets<'_> {
 }
 
 impl Action {
-    /// The links or the nodes that it affects.
+    /// The links or the nodes that the action affects.
     pub fn targets(&self) -> Targets<'_> {
         match self {
             Action::Cut { links }
@@ -253,7 +253,7 @@ impl Action {
         }
     }
 
-    /// Whether it is over as soon as it has taken effect: no heal is asked for.
+    /// Whether the action is over as soon as it has taken effect: no heal is asked for.
     pub fn is_instant(&self) -> bool {
         matches!(
             self,
@@ -264,7 +264,8 @@ impl Action {
         )
     }
 
-    /// The nodes that it may take out of service: killed, stopped, or removed from the members.
+    /// The nodes that the action may take out of service: killed, stopped, or removed from the
+    /// members.
     pub fn lives(&self) -> BTreeSet<&NodeName> {
         let keeps_them_running = matches!(
             self,
@@ -279,7 +280,7 @@ impl Action {
         }
     }
 
-    /// Whether it certainly ends all its nodes, and they are started again.
+    /// Whether the action certainly ends all its nodes, and they are started again.
     pub fn restarts(&self) -> bool {
         matches!(
             self,
@@ -293,7 +294,7 @@ impl Action {
         )
     }
 
-    /// The nodes whose stored data it damages. From then on they may refuse to run.
+    /// The nodes whose stored data the action damages. From then on they may refuse to run.
     pub fn damaged(&self) -> BTreeSet<&NodeName> {
         match self {
             Action::Wipe { .. } | Action::Damage { .. } => self.lives(),
@@ -302,7 +303,7 @@ impl Action {
     }
 
     /// Whether the two must not be in effect together, since neither could then be verified or
-    /// healed by itself: they decide over the same node's life, or do the same thing to a link or a
+    /// healed by itself: both take the same node down, or they do the same thing to a link or a
     /// disk.
     pub fn fights(&self, other: &Action) -> bool {
         if !self.lives().is_disjoint(&other.lives()) {
@@ -351,7 +352,12 @@ impl fmt::Display for Action {
             Action::Transfer { .. } => "transfer leadership to",
             Action::Snapshot { .. } => "take a snapshot on",
             Action::Lossy { flaws, .. } => {
-                let (lost, doubled, late) = (flaws.lost, flaws.doubled, flaws.late);
+                let Flaws {
+                    lost,
+                    doubled,
+                    late,
+                    ..
+                } = flaws;
                 let lateness = time(&flaws.lateness);
                 &format!("lose {lost}%, double {doubled}%, delay {late}% by up to {lateness} on")
             }

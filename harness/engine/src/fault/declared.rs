@@ -26,7 +26,7 @@ impl DeclaredFault {
 
 impl DeclaredFaults {
     pub(crate) fn new(test: &OwnTest, external: Option<&External>) -> Self {
-        let external = external.iter().flat_map(|it| &it.faults);
+        let external = external.iter().flat_map(|external| &external.faults);
         let external = external.map(|(name, fault)| (name.clone(), fault.into()));
         DeclaredFaults(external.chain(test.faults.clone()).collect())
     }
@@ -41,7 +41,7 @@ impl DeclaredFaults {
         &'a self,
         action: &'a Action,
     ) -> Option<(&'a str, &'a DeclaredFault, &'a NodeName)> {
-        let of_kind = |kind| self.iter().find(|it| it.1.kind() == kind);
+        let of_kind = |kind| self.iter().find(|(_, fault)| fault.kind() == kind);
         let ((name, fault), node) = match action {
             Action::Command { name, node } | Action::Once { name, node } => {
                 (self.0.get_key_value(name)?, node)
@@ -54,19 +54,24 @@ impl DeclaredFaults {
     }
 
     /// Whether two actions could not be verified apart: they are the same declared fault, or one
-    /// may end a node whose life the other decides too.
-    pub(crate) fn fight(&self, one: &Action, other: &Action) -> bool {
-        if self
-            .of(one)
-            .zip(self.of(other))
-            .is_some_and(|(a, b)| a.0 == b.0)
+    /// may end a node that the other takes down too.
+    pub(crate) fn conflict(&self, first: &Action, second: &Action) -> bool {
+        if let Some((first_name, ..)) = self.of(first)
+            && let Some((second_name, ..)) = self.of(second)
+            && first_name == second_name
         {
             return true;
         }
-        let [a, b] =
-            [one, other].map(|action| self.of(action).filter(|it| it.1.exits).map(|it| it.2));
-        a.is_some_and(|it| a == b || other.lives().contains(it))
-            || b.is_some_and(|it| one.lives().contains(it))
+        let first_exits = self.exiting_node(first);
+        let second_exits = self.exiting_node(second);
+        first_exits.is_some_and(|node| second_exits == Some(node) || second.lives().contains(node))
+            || second_exits.is_some_and(|node| first.lives().contains(node))
+    }
+
+    /// The node of an action whose declared fault has `exits = true`.
+    fn exiting_node<'a>(&'a self, action: &'a Action) -> Option<&'a NodeName> {
+        let (_, fault, node) = self.of(action)?;
+        fault.exits.then_some(node)
     }
 
     pub(crate) fn get(&self, name: &str) -> Option<&DeclaredFault> {
@@ -80,25 +85,29 @@ impl DeclaredFaults {
     /// Whether `lab` injects a kind by one of these faults, or else by itself. A target may offer
     /// every kind, whatever its scenario declares.
     pub(crate) fn can_inject(&self, kind: FaultKind, lab: &str) -> bool {
-        match self.kinds().contains(&kind) {
-            true => kind.is_possible_in(lab),
-            false => kind != FaultKind::Command && LabKind::of(lab).can(kind.needs()),
+        if self.kinds().contains(&kind) {
+            kind.is_possible_in(lab)
+        } else {
+            kind != FaultKind::Command && LabKind::of(lab).can(kind.needs())
         }
     }
 
     /// The faults of the kind `command`, each with the node that it aims at: the `chosen` ones, or
     /// all if none is chosen.
     pub(crate) fn commands(&self, chosen: &[String]) -> Vec<(String, Aim)> {
-        let commands = self.iter().filter(|it| it.1.built_in.is_none());
-        let commands = commands.filter(|it| chosen.is_empty() || chosen.contains(it.0));
-        commands.map(|(name, it)| (name.clone(), it.node)).collect()
+        let commands = self.iter().filter(|(_, fault)| fault.built_in.is_none());
+        let commands = commands.filter(|(name, _)| chosen.is_empty() || chosen.contains(name));
+        commands
+            .map(|(name, fault)| (name.clone(), fault.node))
+            .collect()
     }
 
-    /// One of those faults as a plan states it.
+    /// The declared fault of this name, as a plan states it.
     pub(crate) fn planned(&self, name: String, node: Selector) -> Fault {
-        match self.get(&name).is_some_and(|it| it.heal.is_none()) {
-            true => Fault::Once { name, node },
-            false => Fault::Command { name, node },
+        if self.get(&name).is_some_and(|fault| fault.heal.is_none()) {
+            Fault::Once { name, node }
+        } else {
+            Fault::Command { name, node }
         }
     }
 

@@ -33,7 +33,7 @@ pub(crate) enum Recipe {
 
 /// One drawn injection.
 pub(crate) struct Drawn {
-    /// When it begins, counted from the first injection of its series.
+    /// When the injection begins, counted from the first injection of its series.
     pub(crate) after: Duration,
     pub(crate) duration: Duration,
     pub(crate) fault: Fault,
@@ -68,19 +68,22 @@ impl FaultDraw<'_> {
             Recipe::One(fault) => fault(self),
         };
         let drawn = self.chance.span(self.span).min(self.room);
-        let duration = match fault.is_instant() {
-            true => Duration::ZERO,
-            false => drawn,
+        let duration = if fault.is_instant() {
+            Duration::ZERO
+        } else {
+            drawn
         };
         vec![Drawn::new(Duration::ZERO, duration, fault)]
     }
 
     pub(super) fn flapping(&mut self) -> Vec<Drawn> {
-        let fault = match self.chance.percent(60) {
-            true => self.isolate_leader(),
-            false => isolate(self.any_name(), self.names()),
+        let fault = if self.chance.percent(60) {
+            self.isolate_leader()
+        } else {
+            isolate(self.any_name(), self.names())
         };
-        let (mut steps, mut after) = (Vec::new(), Duration::ZERO);
+        let mut steps = Vec::new();
+        let mut after = Duration::ZERO;
         for _ in 0..self.chance.between(3, 6) {
             let duration = self.chance.span(FLAP);
             if after + duration > self.room {
@@ -102,7 +105,8 @@ impl FaultDraw<'_> {
     }
 
     fn kill_in_turn(&mut self, up: SpanRange) -> Vec<Drawn> {
-        let (mut steps, mut after) = (Vec::new(), Duration::ZERO);
+        let mut steps = Vec::new();
+        let mut after = Duration::ZERO;
         for node in self.shuffled_names() {
             let left = self.room.saturating_sub(after);
             let down = self.chance.span(ROLL_DOWN).min(left);
@@ -120,7 +124,8 @@ impl FaultDraw<'_> {
     }
 
     pub(super) fn kill_new_leaders(&mut self) -> Vec<Drawn> {
-        let (mut steps, mut after) = (Vec::new(), Duration::ZERO);
+        let mut steps = Vec::new();
+        let mut after = Duration::ZERO;
         for _ in 0..self.chance.between(3, 6) {
             if after + PROVOKED * 4 > self.room {
                 break;
@@ -132,11 +137,12 @@ impl FaultDraw<'_> {
         steps
     }
 
-    /// Kills the leader for a moment first. Otherwise there might be no election to wait for.
+    /// Draws an ambush, after a brief kill of the leader that provokes the election to wait for.
     fn ambush(&mut self, turn: Turn, after: Duration) -> [Drawn; 2] {
         let nodes = vec![Selector::Leader];
         let provocation = Drawn::new(after, PROVOKED, Fault::Kill { nodes });
-        let (after, nodes) = (after + PROVOKED * 2, self.names());
+        let after = after + PROVOKED * 2;
+        let nodes = self.names();
         let left = self.room.saturating_sub(after);
         let duration = self.chance.span(self.span).min(left);
         let ambush = Drawn::new(after, duration, Fault::Ambush { nodes, turn });
@@ -147,11 +153,13 @@ impl FaultDraw<'_> {
         isolate(Selector::Leader, self.roles())
     }
 
-    /// Half of the time, the leader is certain to be on the smaller side.
+    /// Splits the cluster in two. Half of the time, the leader is certain to be on the smaller
+    /// side.
     pub(super) fn halves(&mut self) -> Fault {
-        let mut order = match self.chance.percent(50) {
-            true => self.leader_first(),
-            false => self.shuffled_names(),
+        let mut order = if self.chance.percent(50) {
+            self.leader_first()
+        } else {
+            self.shuffled_names()
         };
         let rest = order.split_off(order.len() / 2);
         Fault::Partition {
@@ -175,9 +183,10 @@ impl FaultDraw<'_> {
         if !all_followers {
             others.truncate(1);
         }
-        let (from, to) = match self.chance.percent(50) {
-            true => (leader, others),
-            false => (others, leader),
+        let (from, to) = if self.chance.percent(50) {
+            (leader, others)
+        } else {
+            (others, leader)
         };
         Fault::OneWay { from, to }
     }
@@ -211,7 +220,8 @@ impl FaultDraw<'_> {
     }
 
     pub(super) fn corrupt(&mut self) -> Fault {
-        let (nodes, percent) = (self.some_nodes(), self.between(1, 20));
+        let nodes = self.some_nodes();
+        let percent = self.between(1, 20);
         Fault::Corrupt { nodes, percent }
     }
 
@@ -221,7 +231,8 @@ impl FaultDraw<'_> {
     }
 
     pub(super) fn starve(&mut self) -> Fault {
-        let (nodes, percent) = (vec![self.any_role()], self.between(1, 20));
+        let nodes = vec![self.any_role()];
+        let percent = self.between(1, 20);
         Fault::Starve { nodes, percent }
     }
 
@@ -251,9 +262,10 @@ impl FaultDraw<'_> {
 
     /// A loss of all nodes makes no random draw, so its schedule is that of `kill-all`.
     pub(super) fn power_loss(&mut self, count: u32) -> Fault {
-        let mut nodes = match count < self.nodes {
-            true => self.shuffled_names(),
-            false => self.names(),
+        let mut nodes = if count < self.nodes {
+            self.shuffled_names()
+        } else {
+            self.names()
         };
         nodes.truncate(count as usize);
         Fault::PowerLoss {
@@ -293,6 +305,7 @@ impl FaultDraw<'_> {
 
     /// The largest minority. Half of the time, the leader is certain to be in it.
     pub(super) fn minority(&mut self) -> Vec<Selector> {
+        // Seeded runs depend on this shuffle, also when the order is then replaced.
         let mut order = self.shuffled_names();
         if self.chance.percent(50) {
             order = self.leader_first();
@@ -316,9 +329,10 @@ impl FaultDraw<'_> {
 
     /// The leader or a follower.
     pub(super) fn any_role(&mut self) -> Selector {
-        match self.nodes == 1 || self.chance.percent(40) {
-            true => Selector::Leader,
-            false => self.any_follower(),
+        if self.nodes == 1 || self.chance.percent(40) {
+            Selector::Leader
+        } else {
+            self.any_follower()
         }
     }
 

@@ -17,8 +17,8 @@ pub struct UnknownFaultKind {
 }
 
 impl FaultKind {
-    /// Whether it takes effect only if the server does something, such as a sync. The lab waits
-    /// long for that, and a server that has not done it once may never do it.
+    /// Whether the fault takes effect only if the server does something, such as a sync. The lab
+    /// waits long for that, and a server that has not done it once may never do it.
     pub fn depends_on_the_server(self) -> bool {
         self.needs() == crate::labs::Capability::Disks
     }
@@ -26,7 +26,8 @@ impl FaultKind {
     /// The kinds of the first release. Programs draw their faults from this list, so it never
     /// grows; [`known`](Self::known) does.
     pub const ALL: [FaultKind; 36] = {
-        let (mut all, mut index) = ([FaultKind::Halves; 36], 0);
+        let mut all = [FaultKind::Halves; 36];
+        let mut index = 0;
         while index < all.len() {
             all[index] = TABLE[index].kind;
             index += 1;
@@ -77,47 +78,46 @@ impl FaultKind {
         self.row().nodes_min
     }
 
-    /// The capability that a lab needs to inject it.
+    /// The capability that a lab needs to inject the fault.
     pub fn needs(self) -> Capability {
         self.row().needs
     }
 
-    /// Whether the lab of that name can inject it.
+    /// Whether the lab of that name can inject the fault.
     pub fn is_possible_in(self, lab: &str) -> bool {
-        let (lab, may_be_declared) = (
-            LabKind::of(lab),
-            matches!(self, FaultKind::TransferLeader | FaultKind::SnapshotNow),
-        );
+        let lab = LabKind::of(lab);
+        let may_be_declared = matches!(self, FaultKind::TransferLeader | FaultKind::SnapshotNow);
         lab.can(self.needs()) || (may_be_declared && lab.can(Capability::Commands))
     }
 
-    /// Whether `--nemesis all` has it, provided that the target and the lab support it.
+    /// Whether `--nemesis all` has the fault, provided that the target and the lab support it.
     pub fn is_in_all(self) -> bool {
         !matches!(self.row().group, Group::Named | Group::Unpromised)
     }
 
-    /// Whether a system that tolerates crashes must survive it.
+    /// Whether a system that tolerates crashes must survive the fault.
     pub fn is_in_crash_model(self) -> bool {
         self.row().group != Group::Unpromised
     }
 
-    /// Whether it is one of [`of_power`](Self::of_power).
+    /// Whether the fault is one of [`of_power`](Self::of_power).
     pub fn is_of_power(self) -> bool {
         self.needs() == Capability::Power
     }
 
-    /// Whether it affects the links between nodes.
+    /// Whether the fault affects the links between nodes.
     pub fn is_of_links(self) -> bool {
         use Capability::{CorruptMessages, Links, LoseMessages};
         matches!(self.needs(), Links | LoseMessages | CorruptMessages)
     }
 
-    /// Whether it is a request to the system: for other members, another leader or a snapshot.
+    /// Whether the fault is a request to the system: for other members, another leader or a
+    /// snapshot.
     pub fn asks_an_operator(self) -> bool {
         self.needs() == Capability::Admin || self == FaultKind::ReplaceNode
     }
 
-    /// Whether it is never healed. Its node need not serve at the end of the run.
+    /// Whether the fault is never healed. Its node need not serve at the end of the run.
     pub fn is_for_good(self) -> bool {
         self == FaultKind::LoseLeader
     }

@@ -8,14 +8,15 @@ use super::Flaws;
 use super::action::{Action, Targets};
 use crate::cluster::node::Link;
 
-/// A throttled link passes at most what it may carry in this time at once, and at least this much.
+/// A throttled link passes its bytes in this many pieces a second.
 const THROTTLE_PIECES_PER_SECOND: u64 = 50;
+/// The size of the smallest piece on a throttled link, in bytes.
 const THROTTLE_PIECE_MIN: u64 = 64;
 
 /// How a link blocks, delays or throttles bytes.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Shape {
-    /// Nothing crosses.
+    /// Whether the link passes nothing.
     pub cut: bool,
     /// Each byte arrives at least this much later.
     pub delay: Duration,
@@ -33,8 +34,8 @@ impl Shape {
             delay: self.delay + other.delay,
             jitter: self.jitter + other.jitter,
             bytes_per_second: match (self.bytes_per_second, other.bytes_per_second) {
-                (Some(one), Some(two)) => Some(one.min(two)),
-                (one, two) => one.or(two),
+                (Some(rate), Some(other_rate)) => Some(rate.min(other_rate)),
+                (rate, other_rate) => rate.or(other_rate),
             },
         }
     }
@@ -80,7 +81,7 @@ pub struct LinkFault {
 pub struct LinkFaults(Mutex<Vec<Arc<LinkFault>>>);
 
 impl Effect {
-    /// Both together: delays add up, and of everything else the worse holds.
+    /// Combines two effects on a link: delays add up, and of everything else the worse holds.
     fn with(self, other: Effect) -> Effect {
         Effect {
             shape: self.shape.with(other.shape),
@@ -106,7 +107,8 @@ impl LinkFault {
         let Targets::Links(links) = action.targets() else {
             return Arc::default();
         };
-        let (links, mut effect) = (links.clone(), Effect::default());
+        let links = links.clone();
+        let mut effect = Effect::default();
         match *action {
             Action::Cut { .. } => effect.shape.cut = true,
             // The action's jitter goes up and down, and a link's only up.
@@ -151,11 +153,16 @@ impl LinkFaults {
 
     /// The links of the fault that no fault cuts.
     pub fn open<'a>(&self, fault: &'a LinkFault) -> Vec<&'a Link> {
-        fault.links.iter().filter(|it| !self.is_cut(it)).collect()
+        fault
+            .links
+            .iter()
+            .filter(|link| !self.is_cut(link))
+            .collect()
     }
 
-    /// The caller applies these before it awaits anything. All injections of a run share one task,
-    /// so no other can change the faults in between.
+    /// The combined effect on each link of the fault. The caller applies these before it awaits
+    /// anything. All injections of a run share one task, so no other can change the faults
+    /// meanwhile.
     fn effects(&self, fault: &LinkFault) -> Vec<(Link, Effect)> {
         let links = fault.links.iter();
         links.map(|link| (link.clone(), self.on(link))).collect()

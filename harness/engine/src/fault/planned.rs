@@ -13,14 +13,14 @@ use crate::units::span;
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct PlannedInjection {
-    /// Its number, unique in the plan, from 1. In a scenario all may be absent: then they are
-    /// numbered in order.
+    /// The injection's number, unique in the plan, from 1. In a scenario all may be absent: then
+    /// they are numbered in order.
     #[serde(default)]
     pub id: u64,
-    /// When it begins, counted from the beginning of the time of faults.
+    /// When the injection begins, counted from the beginning of the time of faults.
     #[serde(with = "span::text")]
     pub at: Duration,
-    /// How long it is in effect; 0 for what is over at once.
+    /// How long the injection is in effect; 0 for what is over at once.
     #[serde(with = "span::text", default)]
     pub duration: Duration,
     /// The kind under which the injection is counted.

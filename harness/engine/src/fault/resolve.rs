@@ -7,10 +7,10 @@ use thiserror::Error;
 use super::Selector;
 use crate::cluster::node::{Link, NodeName};
 
-/// Why a fault means nothing now.
+/// Why a fault cannot be resolved to an action at present.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
 pub(crate) enum Unresolved {
-    /// It names nodes by their role, and no node is known to lead.
+    /// The fault names nodes by their role, and no node is known to lead.
     #[error("no leader is known")]
     NoLeader,
     /// Nothing is left to do once the roles are replaced by nodes.
@@ -25,7 +25,7 @@ pub(super) struct Roles<'a> {
 }
 
 impl Roles<'_> {
-    fn one(&self, selector: &Selector) -> Result<NodeName, Unresolved> {
+    fn node_of(&self, selector: &Selector) -> Result<NodeName, Unresolved> {
         let steps = match selector {
             Selector::Node(name) => return Ok(name.clone()),
             Selector::Leader => 0,
@@ -33,17 +33,20 @@ impl Roles<'_> {
         };
         let leader = self.leader.ok_or(Unresolved::NoLeader)?;
         let place = self.all.iter().position(|name| name == leader);
-        let round = self
+        let from_leader = self
             .all
             .iter()
             .cycle()
             .skip(place.ok_or(Unresolved::NoLeader)?);
-        let found = round.take(self.all.len()).nth(steps);
+        let found = from_leader.take(self.all.len()).nth(steps);
         found.cloned().ok_or(Unresolved::Nothing)
     }
 
     pub(super) fn names(&self, selectors: &[&Selector]) -> Result<Vec<NodeName>, Unresolved> {
-        selectors.iter().map(|it| self.one(it)).collect()
+        selectors
+            .iter()
+            .map(|selector| self.node_of(selector))
+            .collect()
     }
 }
 
@@ -76,16 +79,16 @@ pub(super) fn directed(from: &[NodeName], to: &[NodeName]) -> BTreeSet<Link> {
 /// itself included.
 pub(super) fn ring(order: &[NodeName]) -> BTreeSet<Link> {
     let reach = (order.len() / 2).div_ceil(2);
-    let far = |a: usize, b: usize| {
-        let apart = a.abs_diff(b);
+    let far = |from: usize, to: usize| {
+        let apart = from.abs_diff(to);
         apart.min(order.len() - apart) > reach
     };
     let places = 0..order.len();
     places
         .clone()
-        .flat_map(|a| places.clone().map(move |b| (a, b)))
-        .filter(|(a, b)| far(*a, *b))
-        .map(|(a, b)| Link::new(&order[a], &order[b]))
+        .flat_map(|from| places.clone().map(move |to| (from, to)))
+        .filter(|(from, to)| far(*from, *to))
+        .map(|(from, to)| Link::new(&order[from], &order[to]))
         .collect()
 }
 

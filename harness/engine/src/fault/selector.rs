@@ -6,7 +6,7 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 use crate::cluster::node::NodeName;
 
-/// Which node, by what it is when the injection starts.
+/// Selects a node by its name, or by its role when the injection starts.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub enum Selector {
     /// The leader. Written `leader`.

@@ -25,7 +25,8 @@ const NOT_EXECUTED: [i32; 2] = [126, 127];
 const SHUTDOWN: Duration = Duration::from_secs(10);
 
 /// A server that handles one of these signals exits with code 0, and the kernel does not tell its
-/// parent of the signal. Only its own last words do. They can leave a proof open, but no more.
+/// parent of the signal. Only the server's log names it. Such a line can leave a proof open, but
+/// never lets the run pass.
 pub(super) const STOP_SIGNALS: [&str; 2] = ["SIGTERM", "SIGINT"];
 const SIGKILL: i32 = 9;
 
@@ -44,14 +45,14 @@ pub struct Shortage {
 /// How a process ended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Exit {
-    /// Its exit code, if it exited.
+    /// The process's exit code, if it exited.
     pub code: Option<i32>,
-    /// The signal that ended it, if one did.
+    /// The signal that ended the process, if one did.
     pub signal: Option<i32>,
 }
 
 impl Exit {
-    /// Whether a shell says by it that it could not start a program.
+    /// Whether this is the exit code of a shell that could not start its program.
     pub fn is_of_unstarted_program(self) -> bool {
         self.code.is_some_and(|code| NOT_EXECUTED.contains(&code))
     }
@@ -75,7 +76,7 @@ pub(super) struct Ended {
     /// Absent in a simulation, which has no processes.
     pub(super) exit: Option<Exit>,
     pub(super) lines: Vec<String>,
-    /// Why it is no violation, if it is none.
+    /// The reason why the exit is not a violation, if there is one.
     pub(super) excuse: Option<Excuse>,
 }
 
@@ -88,7 +89,7 @@ pub(super) struct Circumstances<'a> {
     /// A fault that was in effect at this time or later can explain the exit.
     pub(super) since: Nanos,
     /// The texts that can explain an exit, and that the node has logged in its last seconds.
-    pub(super) said: &'a [String],
+    pub(super) logged_texts: &'a [String],
     pub(super) shortage: Shortage,
     /// Whether a fault of the scenario says that it ends the node.
     pub(super) is_declared: bool,
@@ -97,7 +98,9 @@ pub(super) struct Circumstances<'a> {
 impl Ended {
     /// Why this exit is no violation, if it is none.
     pub(super) fn excuse_in(&self, run: &Circumstances<'_>) -> Option<Excuse> {
-        let excuse = self.declared_excuse(run).or_else(|| self.doubt(run));
+        let excuse = self
+            .declared_excuse(run)
+            .or_else(|| self.undeclared_excuse(run));
         if excuse.is_none() && !run.rules.crash {
             return Some(Excuse::SwitchedOff);
         }
@@ -109,8 +112,9 @@ impl Ended {
         self.excuse.map(Excuse::blame) == Some(Blame::Declared)
     }
 
-    /// A server may exit cleanly on the signal that interrupts the run at this time.
-    pub(super) fn doubt_near(&mut self, interrupt: Nanos) {
+    /// Excuses a clean exit near the time of the run's `interrupt`, because the same signal may
+    /// have stopped the server.
+    pub(super) fn excuse_if_near(&mut self, interrupt: Nanos) {
         let apart = self.time.since(interrupt).max(interrupt.since(self.time));
         if apart <= SHUTDOWN && self.exit.is_some_and(|exit| exit.code == Some(0)) {
             self.excuse.get_or_insert(Excuse::Interrupted);
@@ -120,7 +124,10 @@ impl Ended {
     fn declared_excuse(&self, run: &Circumstances<'_>) -> Option<Excuse> {
         let expected = &run.rules.expected_exits;
         let is_removal = |action: &Action| removes(action, &self.node);
-        if expected.iter().any(|rule| self.fits(rule, run.said)) {
+        if expected
+            .iter()
+            .any(|rule| self.fits(rule, run.logged_texts))
+        {
             Some(Excuse::ExpectedExit)
         } else if run.is_declared {
             Some(Excuse::ExitingFault)
@@ -138,11 +145,14 @@ impl Ended {
     }
 
     /// Why a correct program may have ended like this, although nothing has declared it.
-    fn doubt(&self, run: &Circumstances<'_>) -> Option<Excuse> {
+    fn undeclared_excuse(&self, run: &Circumstances<'_>) -> Option<Excuse> {
         let exit = self.exit?;
         let signal = exit.signal.or(exit.code.map(|code| code - SIGNAL_BASE));
         let is_clean = self.deliberate_code() == Some(0);
-        let names_a_signal = run.said.iter().any(|text| STOP_SIGNALS.contains(&&**text));
+        let names_a_signal = run
+            .logged_texts
+            .iter()
+            .any(|text| STOP_SIGNALS.contains(&&**text));
         let is_from_outside = signal.is_some_and(|signal| SIGNALS_FROM_OUTSIDE.contains(&signal))
             || exit.is_of_unstarted_program()
             || (is_clean && names_a_signal);
@@ -168,12 +178,15 @@ impl Ended {
         (code < SIGNAL_BASE && !has_panicked).then_some(code)
     }
 
-    fn fits(&self, rule: &ExpectedExit, said: &[String]) -> bool {
+    fn fits(&self, rule: &ExpectedExit, logged_texts: &[String]) -> bool {
         let code = self.exit.and_then(|exit| exit.code);
         let signal = self.exit.and_then(|exit| exit.signal);
         (rule.code.is_none() || rule.code == code)
             && (rule.signal.is_none() || rule.signal == signal)
-            && rule.log.as_ref().is_none_or(|text| said.contains(text))
+            && rule
+                .log
+                .as_ref()
+                .is_none_or(|text| logged_texts.contains(text))
     }
 
     /// Whether the node could not reach its leader or a majority. Its own kill or pause does not
@@ -195,32 +208,43 @@ impl Ended {
 /// One finding for all nodes that ended alike, in the order of the first of them.
 pub(super) fn findings(ended: &[Ended]) -> Vec<Finding> {
     let mut groups: Vec<(String, Vec<&Ended>)> = Vec::new();
-    for one in ended {
-        let cause = one.cause();
-        let mut known = groups.iter_mut();
-        match known.find(|(known, group)| *known == cause && group[0].excuse == one.excuse) {
-            Some((_, group)) => group.push(one),
-            None => groups.push((cause, vec![one])),
+    for node_exit in ended {
+        let cause = node_exit.cause();
+        let alike = groups.iter_mut().find(|(group_cause, group)| {
+            *group_cause == cause && group[0].excuse == node_exit.excuse
+        });
+        match alike {
+            Some((_, group)) => group.push(node_exit),
+            None => groups.push((cause, vec![node_exit])),
         }
     }
-    let finding = |(cause, alike): (String, Vec<&Ended>)| {
-        let nodes = BTreeSet::from_iter(alike.iter().map(|it| it.node.clone()));
-        let nodes = Vec::from_iter(nodes);
-        let text = sentence(&nodes, &alike);
-        let mut finding = Finding::new(FindingKind::Crash, alike[0].time, nodes, text);
-        finding.lines.clone_from(&alike[0].lines);
-        match alike[0].excuse {
-            Some(excuse) => finding.because(&cause).with_excuse(excuse),
-            None => finding.because(&cause),
-        }
-    };
-    groups.into_iter().map(finding).collect()
+    groups
+        .iter()
+        .map(|(cause, alike)| crash_of(cause, alike))
+        .collect()
+}
+
+/// The finding for exits that have the same cause and the same excuse.
+fn crash_of(cause: &str, alike: &[&Ended]) -> Finding {
+    let nodes = BTreeSet::from_iter(alike.iter().map(|ended| ended.node.clone()));
+    let nodes = Vec::from_iter(nodes);
+    let text = sentence(&nodes, alike);
+    let first = alike[0];
+    let mut finding = Finding::new(FindingKind::Crash, first.time, nodes, text).because(cause);
+    finding.lines.clone_from(&first.lines);
+    match first.excuse {
+        Some(excuse) => finding.with_excuse(excuse),
+        None => finding,
+    }
 }
 
 /// One sentence for all nodes that ended alike, from each node's exit and the end of its log.
 pub fn in_sentences<'a>(ended: impl Iterator<Item = (&'a NodeName, Exit, &'a str)>) -> Vec<String> {
-    let one = |(node, exit, log): (&NodeName, Exit, &str)| {
-        let lines = log.lines().map(str::trim_end).filter(|it| !it.is_empty());
+    let to_ended = |(node, exit, log): (&NodeName, Exit, &str)| {
+        let lines = log
+            .lines()
+            .map(str::trim_end)
+            .filter(|line| !line.is_empty());
         Ended {
             time: Nanos::ZERO,
             node: node.clone(),
@@ -229,8 +253,8 @@ pub fn in_sentences<'a>(ended: impl Iterator<Item = (&'a NodeName, Exit, &'a str
             excuse: None,
         }
     };
-    let findings = findings(&Vec::from_iter(ended.map(one)));
-    findings.into_iter().map(|it| it.text).collect()
+    let findings = findings(&Vec::from_iter(ended.map(to_ended)));
+    findings.into_iter().map(|finding| finding.text).collect()
 }
 
 fn sentence(nodes: &[NodeName], alike: &[&Ended]) -> String {
@@ -240,7 +264,8 @@ fn sentence(nodes: &[NodeName], alike: &[&Ended]) -> String {
         "themselves"
     };
     let ended = format!("{} ended by {by}", listed(nodes));
-    let mut reasons = alike.iter().filter_map(|it| reason(&it.lines));
+    let mut reasons = alike.iter().filter_map(|ended| reason(&ended.lines));
+    // Exits with one cause may differ in their numbers, which the sentence then leaves out.
     let reason = match reasons.next() {
         Some(first) if reasons.all(|other| other == first) => Some(first),
         first => first.map(|first| without_numbers(&first)),

@@ -20,13 +20,21 @@ pub(super) struct Faults {
     recent: VecDeque<(Nanos, Action)>,
     /// The nodes that lost synced data. Such a node may refuse to work at any later time.
     pub(super) damaged: BTreeSet<NodeName>,
-    /// The injections that take their nodes for good.
+    /// The injections that are never healed, so that their nodes stay down.
     pub(super) lasting: BTreeSet<u64>,
     /// When a fault last began or ended.
     pub(super) last_change: Option<Nanos>,
     pub(super) declared: DeclaredFaults,
-    /// The latest declared fault that may end each node, and the cause of the exit once it has.
-    exiting: BTreeMap<NodeName, (Action, Option<String>)>,
+    /// For each node, the latest declared fault that may end it.
+    exiting: BTreeMap<NodeName, ExitingFault>,
+}
+
+/// A declared fault with `exits = true`.
+#[derive(Clone, Debug)]
+struct ExitingFault {
+    action: Action,
+    /// The cause of the first exit that the fault has explained.
+    first_cause: Option<String>,
 }
 
 #[derive(Clone, Debug)]
@@ -37,11 +45,26 @@ struct Open {
     healing_since: Option<Nanos>,
 }
 
+/// The measured times of a fault that was healed.
+#[derive(Default)]
+pub(super) struct HealTimes {
+    /// How long the heal took.
+    pub(super) heal: Duration,
+    /// How long the fault held the nodes up.
+    pub(super) fault: Duration,
+}
+
 impl Faults {
     pub(super) fn asked(&mut self, now: Nanos, injection: u64, action: &Action) {
         self.damaged.extend(action.damaged().into_iter().cloned());
-        if let Some((.., node)) = self.declared.of(action).filter(|it| it.1.exits) {
-            self.exiting.insert(node.clone(), (action.clone(), None));
+        if let Some((_, fault, node)) = self.declared.of(action)
+            && fault.exits
+        {
+            let exiting = ExitingFault {
+                action: action.clone(),
+                first_cause: None,
+            };
+            self.exiting.insert(node.clone(), exiting);
         }
         if action.is_instant() {
             return self.remember(now, action.clone());
@@ -69,8 +92,8 @@ impl Faults {
         is_first.then_some(&open.action)
     }
 
-    /// The heal was seen. Returns how long it took, and how long the fault has held the nodes up.
-    pub(super) fn healed(&mut self, now: Nanos, injection: u64) -> Option<[Duration; 2]> {
+    /// Notes that the lab has verified the heal of an injection, and returns the measured times.
+    pub(super) fn healed(&mut self, now: Nanos, injection: u64) -> Option<HealTimes> {
         let open = self.open.remove(&injection)?;
         // A node may wait until its clock is past the time that it has seen.
         let jump = match open.action {
@@ -79,7 +102,10 @@ impl Faults {
         };
         let lasted = now.since(open.asked_at).max(jump);
         self.remember(now, open.action);
-        Some([now.since(open.healing_since?), lasted])
+        Some(HealTimes {
+            heal: now.since(open.healing_since?),
+            fault: lasted,
+        })
     }
 
     /// Whether a fault is in effect that should have been healed.
@@ -88,8 +114,8 @@ impl Faults {
         !self.open.keys().all(is_lasting)
     }
 
-    /// Whether a fault has damaged the node's data, or has taken the node for good.
-    pub(super) fn has_spoilt(&self, node: &NodeName) -> bool {
+    /// Whether a fault has damaged the node's data, or has taken the node down permanently.
+    pub(super) fn is_damaged_or_lost(&self, node: &NodeName) -> bool {
         let mut lasting = self.lasting.iter().filter_map(|id| self.open.get(id));
         self.damaged.contains(node) || lasting.any(|open| open.action.lives().contains(node))
     }
@@ -126,13 +152,17 @@ impl Faults {
         &mut self,
         node: &NodeName,
         cause: &str,
-        said: &[String],
+        logged_texts: &[String],
         since: Nanos,
     ) -> bool {
         let is_armed = self.is_armed(node, since);
-        let is_logged = self.has_exit_log(node, said).unwrap_or(true);
-        let first = self.exiting.get_mut(node).filter(|_| is_armed && is_logged);
-        first.is_some_and(|(_, first)| first.get_or_insert_with(|| cause.to_owned()) == cause)
+        let is_logged = self.has_exit_log(node, logged_texts).unwrap_or(true);
+        if !is_armed || !is_logged {
+            return false;
+        }
+        self.exiting
+            .get_mut(node)
+            .is_some_and(|fault| fault.first_cause.get_or_insert_with(|| cause.to_owned()) == cause)
     }
 
     /// Whether the lines have the `exit_log` of a declared fault that may still end the node.
@@ -144,15 +174,18 @@ impl Faults {
     /// Whether a declared fault could end the node at some time from `since` on. A fault without a
     /// heal stays armed until it has ended its node.
     fn is_armed(&self, node: &NodeName, since: Nanos) -> bool {
-        self.exiting.get(node).is_some_and(|(action, first)| {
-            (action.is_instant() && first.is_none()) || self.since(since).any(|it| it == action)
-        })
+        let Some(fault) = self.exiting.get(node) else {
+            return false;
+        };
+        let awaits_exit = fault.action.is_instant() && fault.first_cause.is_none();
+        awaits_exit || self.since(since).any(|action| *action == fault.action)
     }
 
-    /// `None` if the node has had no such fault, or the fault names no text.
+    /// Whether the lines contain the `exit_log` of the node's latest declared fault that may end
+    /// it. Returns `None` if there is no such fault, or it has no `exit_log`.
     fn has_exit_log(&self, node: &NodeName, lines: &[String]) -> Option<bool> {
-        let (action, _) = self.exiting.get(node)?;
-        let text = self.declared.of(action)?.1.exit_log.as_ref()?;
+        let (_, fault, _) = self.declared.of(&self.exiting.get(node)?.action)?;
+        let text = fault.exit_log.as_ref()?;
         Some(lines.iter().any(|line| line.contains(text)))
     }
 
@@ -187,11 +220,11 @@ impl Faults {
         if !self.open.values().all(is_exact) || !self.damaged.is_empty() {
             return None;
         }
-        // A greedy search may miss a majority, and then accuses nothing.
-        let around = |first: &NodeName| {
+        // The greedy search may miss a majority. That can hide a stall, but never invents one.
+        let group_around = |first: &NodeName| {
             let mut group: Vec<NodeName> = Vec::new();
-            for node in std::iter::once(first).chain(nodes.iter().filter(|it| *it != first)) {
-                let is_reached = |other| reaches(self.in_effect(), node, other);
+            for node in std::iter::once(first).chain(nodes.iter().filter(|node| *node != first)) {
+                let is_reached = |peer| reaches(self.in_effect(), node, peer);
                 if is_reached(node) && group.iter().all(is_reached) {
                     group.push(node.clone());
                 }
@@ -201,22 +234,24 @@ impl Faults {
         };
         nodes
             .iter()
-            .map(around)
-            .find(|it| it.len() * 2 > nodes.len())
+            .map(group_around)
+            .find(|group| group.len() * 2 > nodes.len())
     }
 }
 
 /// Whether both nodes run, and nothing disturbs the links between them.
 pub(super) fn reaches<'a>(
     mut actions: impl Iterator<Item = &'a Action>,
-    one: &NodeName,
-    other: &NodeName,
+    source: &NodeName,
+    peer: &NodeName,
 ) -> bool {
-    let between = [Link::new(one, other), Link::new(other, one)];
+    let between = [Link::new(source, peer), Link::new(peer, source)];
     !actions.any(|action| {
-        let (lives, links) = (action.lives(), links(action));
-        let is_disturbed = links.is_some_and(|it| between.iter().any(|link| it.contains(link)));
-        is_disturbed || lives.contains(one) || lives.contains(other)
+        let lives = action.lives();
+        let links = links(action);
+        let is_disturbed =
+            links.is_some_and(|links| between.iter().any(|link| links.contains(link)));
+        is_disturbed || lives.contains(source) || lives.contains(peer)
     })
 }
 

@@ -12,7 +12,7 @@ use crate::cluster::node::NodeName;
 use crate::cluster::status::{NodeStatus, Role};
 use crate::units::nanos::Nanos;
 
-/// The claims to lead.
+/// Tracks which node has claimed to be the leader of which term.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Leaders {
     /// The claim that each node has made in its latest answers.
@@ -41,12 +41,14 @@ impl Leaders {
         let claim = Claim::of(now, node, status);
         match (self.present.get_mut(node), claim) {
             (Some(known), Some(claim)) if known.term == claim.term => {
-                (known.until, known.is_repeated) = (now, true);
+                known.until = now;
+                known.is_repeated = true;
             }
             (Some(known), Some(claim)) if known.term < claim.term => *known = claim,
             (_, claim) => {
                 self.end_claim(node);
-                self.present.extend(claim.map(|it| (node.clone(), it)));
+                self.present
+                    .extend(claim.map(|claim| (node.clone(), claim)));
             }
         }
     }
@@ -58,9 +60,9 @@ impl Leaders {
         }
     }
 
-    /// The node has stepped down or died.
+    /// Ends the claim of a node that has stepped down or died. The claim counts if it was repeated.
     pub(super) fn end_claim(&mut self, node: &NodeName) {
-        if let Some(claim) = self.present.remove(node).filter(|it| it.is_repeated) {
+        if let Some(claim) = self.present.remove(node).filter(|claim| claim.is_repeated) {
             self.count(&claim);
         }
     }
@@ -76,13 +78,14 @@ impl Leaders {
         self.found.as_ref()
     }
 
+    /// Accepts a claim, and makes the finding if another node has led in the same term.
     fn count(&mut self, claim: &Claim) {
         let known = self.counted.entry(claim.term).or_insert(claim.clone());
         if known.node == claim.node {
             known.until = claim.until;
         } else if self.found.is_none() {
             let mut both = [&*known, claim];
-            both.sort_by_key(|it| it.from);
+            both.sort_by_key(|claim| claim.from);
             let [first, second] = both;
             let text = format!(
                 "{} and {} both led in term {}: {}, and {}.",
@@ -92,7 +95,7 @@ impl Leaders {
                 first.in_words(),
                 second.in_words()
             );
-            let nodes = both.map(|it| it.node.clone()).into();
+            let nodes = both.map(|claim| claim.node.clone()).into();
             self.found = Some(Finding::new(
                 FindingKind::TwoLeaders,
                 second.from,
@@ -104,7 +107,8 @@ impl Leaders {
 }
 
 impl Claim {
-    /// Systems without terms report 0.
+    /// The claim to lead that a status makes, if any. Term 0 makes none, because systems without
+    /// terms report it.
     fn of(now: Nanos, node: &NodeName, status: &NodeStatus) -> Option<Self> {
         let leads = status.alive && status.role == Some(Role::Leader);
         Some(Claim {
@@ -117,9 +121,10 @@ impl Claim {
     }
 
     fn in_words(&self) -> String {
-        match self.from == self.until {
-            true => format!("{} said so at {}", self.node, self.from),
-            false => format!("{} said so from {} to {}", self.node, self.from, self.until),
+        if self.from == self.until {
+            format!("{} said so at {}", self.node, self.from)
+        } else {
+            format!("{} said so from {} to {}", self.node, self.from, self.until)
         }
     }
 }

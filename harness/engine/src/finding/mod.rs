@@ -2,7 +2,7 @@
 //!
 //! A lab tells the [`Monitor`] what a supervisor sees of any server: exits, log lines, status
 //! answers and digests. The monitor turns each symptom into a [`Finding`], and names the
-//! [excuse](crate::proof::Excuse) for it if there is one. The outcome of a run is not its matter.
+//! [excuse](crate::proof::Excuse) for it if there is one. It does not decide the run's outcome.
 
 mod exits;
 mod faults;

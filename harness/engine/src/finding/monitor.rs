@@ -27,8 +27,8 @@ use members::RemovedNodes;
 
 /// How long the lab waits before it restarts a node that exits again and again.
 const RESTART_DELAY: Duration = Duration::from_millis(200);
-/// How many different greetings are kept.
-const GREETINGS_MAX: usize = 1_000;
+/// The monitor keeps at most this many different lines from the nodes' start-up.
+const STARTUP_LINES_MAX: usize = 1_000;
 
 /// The findings of one run. The [`Conductor`](crate::Conductor) tells it of faults and calls, and
 /// the lab tells it of the nodes.
@@ -45,9 +45,9 @@ pub struct Monitor {
     is_led: bool,
     leaders: Leaders,
     tails: BTreeMap<NodeName, Tail>,
-    /// The lines that name a sign of an exit, but that a node logged before it first served. The
-    /// node went on after them, so they explain nothing.
-    greetings: BTreeSet<String>,
+    /// The lines with a text that could explain an exit, but that a node logged before it first
+    /// served. The node kept running after them, so they explain no exit.
+    startup_lines: BTreeSet<String>,
     ended: Vec<Ended>,
     /// The nodes to start again after an explained exit, and when.
     restarts: BTreeMap<NodeName, Nanos>,
@@ -66,11 +66,28 @@ pub struct Monitor {
     recovery: Option<Wait>,
     replicas: Replicas,
     statuses: Option<Replicas>,
-    /// Why the run takes longer than planned, and whether the lab has been told.
-    notice: Option<(String, bool)>,
+    /// The message about the current wait, if that makes the run longer than planned.
+    notice: Option<Notice>,
     /// The findings that no later event changes.
     found: Vec<Finding>,
     end: EndRecord,
+}
+
+/// A message that tells the user why the run takes longer than planned.
+#[derive(Clone, Debug)]
+struct Notice {
+    text: String,
+    /// Whether the lab has already taken the message.
+    is_taken: bool,
+}
+
+impl Notice {
+    fn new(text: String) -> Self {
+        Notice {
+            text,
+            is_taken: false,
+        }
+    }
 }
 
 /// The lab's interface to the monitor.
@@ -82,13 +99,22 @@ impl Monitor {
         all.extend(self.leaders.found().cloned());
         // A panic that ends its node is a crash, or has the excuse of that exit.
         let has_ended = |panic: &Finding| {
-            let is_of =
-                |it: &Ended| panic.nodes[0] == it.node && it.lines.contains(&panic.lines[0]);
+            let is_of = |ended: &Ended| {
+                panic.nodes[0] == ended.node && ended.lines.contains(&panic.lines[0])
+            };
             self.ended.iter().any(is_of)
         };
-        let is_crash = |panic: &Finding| self.found.iter().any(|it| it.lines == panic.lines);
+        let is_crash = |panic: &Finding| {
+            self.found
+                .iter()
+                .any(|finding| finding.lines == panic.lines)
+        };
         let panics = self.panics.all().iter();
-        all.extend(panics.filter(|it| !has_ended(it) && !is_crash(it)).cloned());
+        all.extend(
+            panics
+                .filter(|panic| !has_ended(panic) && !is_crash(panic))
+                .cloned(),
+        );
         all.sort_by_key(|finding| (finding.severity, finding.time));
         all
     }
@@ -107,15 +133,18 @@ impl Monitor {
 
     /// A node has written a line.
     pub fn logged(&mut self, now: Nanos, node: &NodeName, stream: Stream, line: &str) {
-        if let Some(pattern) = self.rules.log.iter().find(|it| it.is_in(line)) {
+        if let Some(pattern) = self.rules.log.iter().find(|pattern| pattern.is_in(line)) {
             let text = format!("{node} logged a line that matches `{pattern}`.");
             let mut finding = Finding::new(FindingKind::Log, now, vec![node.clone()], text);
             finding.lines.push(shortened(line, LINE_MAX));
             self.report(finding.because(&pattern.to_string()));
         }
-        self.note_signs(now, node, line);
+        self.note_exit_texts(now, node, line);
         let tail = self.tails.entry(node.clone()).or_default();
-        let Some(lines) = tail.push(now, stream, line).filter(|it| !is_unfinished(it)) else {
+        let Some(lines) = tail
+            .push(now, stream, line)
+            .filter(|panic| !is_unfinished(panic))
+        else {
             return;
         };
         let since = now - self.patience.aftermath();
@@ -134,7 +163,7 @@ impl Monitor {
         self.exited_with(now, node, exit, Shortage::default())
     }
 
-    /// The same, where the lab has measured the machine.
+    /// Like [`exited`](Self::exited), with the lab's measurement of memory and disk space.
     pub fn exited_with(
         &mut self,
         now: Nanos,
@@ -151,10 +180,10 @@ impl Monitor {
             lines: tail.last_lines(since),
             excuse: None,
         };
-        let said = tail.signs_since(since);
+        let logged_texts = tail.exit_texts_since(since);
         let is_declared = self
             .faults
-            .explains_exit(node, &ended.cause(), &said, since);
+            .explains_exit(node, &ended.cause(), &logged_texts, since);
         ended.excuse = ended.excuse_in(&Circumstances {
             is_declared,
             rules: &self.rules,
@@ -162,17 +191,21 @@ impl Monitor {
             leader: self.leader.as_ref(),
             faults: &self.faults,
             since,
-            said: &said,
+            logged_texts: &logged_texts,
             shortage,
         });
         if let Some(interrupt) = self.interrupted_at {
-            ended.doubt_near(interrupt);
+            ended.excuse_if_near(interrupt);
         }
         let is_expected = ended.is_expected();
         if is_expected && !self.faults.damaged.contains(node) {
             let earlier = self.ended.iter().rfind(|earlier| earlier.node == *node);
             let is_retry = earlier.is_some_and(|earlier| earlier.time >= since);
-            let delay = RESTART_DELAY * u32::from(is_retry);
+            let delay = if is_retry {
+                RESTART_DELAY
+            } else {
+                Duration::ZERO
+            };
             self.restarts.insert(node.clone(), now + delay);
         }
         self.ended.push(ended);
@@ -184,7 +217,7 @@ impl Monitor {
     }
 
     /// Notes which of the texts that can explain an exit a line has.
-    fn note_signs(&mut self, now: Nanos, node: &NodeName, line: &str) {
+    fn note_exit_texts(&mut self, now: Nanos, node: &NodeName, line: &str) {
         let expected = self.rules.expected_exits.iter();
         let expected = expected.filter_map(|exit| exit.log.as_deref());
         let declared = self.faults.declared.iter();
@@ -194,14 +227,14 @@ impl Monitor {
                 continue;
             }
             let shape = without_numbers(&shortened(line, LINE_MAX));
-            if self.is_real && self.greetings.contains(&shape) {
+            if self.is_real && self.startup_lines.contains(&shape) {
                 return;
             }
-            if !self.is_real && self.greetings.len() < GREETINGS_MAX {
-                self.greetings.insert(shape);
+            if !self.is_real && self.startup_lines.len() < STARTUP_LINES_MAX {
+                self.startup_lines.insert(shape);
             }
             let tail = self.tails.entry(node.clone()).or_default();
-            tail.note_sign(now, text);
+            tail.note_exit_text(now, text);
         }
     }
 
@@ -209,13 +242,16 @@ impl Monitor {
     pub fn take_restarts(&mut self, now: Nanos) -> Vec<NodeName> {
         let faults = &self.faults;
         let is_due = |node: &NodeName, at: &mut Nanos| {
-            *at <= now && !faults.in_effect().any(|it| restarted(it).contains(node))
+            *at <= now
+                && !faults
+                    .in_effect()
+                    .any(|action| restarted(action).contains(node))
         };
         let due = self.restarts.extract_if(.., is_due);
         due.map(|(node, _)| node).collect()
     }
 
-    /// A real server whose terms have one leader each has answered a status request anew.
+    /// Takes a new status answer of a real server that promises one leader in each term.
     pub fn answered(&mut self, now: Nanos, node: &NodeName, status: &NodeStatus) {
         // A node that has lost its data may vote twice.
         if self.rules.two_leaders && self.faults.damaged.is_empty() {
@@ -226,11 +262,16 @@ impl Monitor {
     /// How the machine has treated the [awaited nodes](crate::Conductor::awaited_nodes) in the last
     /// `span`.
     pub fn scheduled(&mut self, span: Duration, nodes: &BTreeMap<NodeName, Scheduling>) {
-        let that_were = |how| nodes.iter().filter(move |it| *it.1 == how).map(|it| it.0);
-        if that_were(Scheduling::Starved).next().is_some() {
-            self.patience.lose(span);
+        if nodes
+            .values()
+            .any(|scheduling| *scheduling == Scheduling::Starved)
+        {
+            self.patience.add_starved_time(span);
         }
-        self.service.absent = Some(that_were(Scheduling::Absent).cloned().collect());
+        let absent = nodes
+            .iter()
+            .filter(|(_, scheduling)| **scheduling == Scheduling::Absent);
+        self.service.absent = Some(absent.map(|(node, _)| node.clone()).collect());
     }
 
     /// Compares the states that the nodes have reported at about the same time.
@@ -244,17 +285,21 @@ impl Monitor {
     /// The lab is running at `now`. A long time without this call or a signal counts as starved.
     pub fn tick(&mut self, now: Nanos) {
         if self.is_real {
-            self.patience.hear(now);
+            self.patience.note_report(now);
         }
     }
 
     /// Why the run takes longer than planned, once for each wait.
     pub fn take_notice(&mut self) -> Option<String> {
-        let (notice, is_told) = self.notice.as_mut()?;
-        (!std::mem::replace(is_told, true)).then(|| notice.clone())
+        let notice = self.notice.as_mut()?;
+        if notice.is_taken {
+            return None;
+        }
+        notice.is_taken = true;
+        Some(notice.text.clone())
     }
 
-    /// The lab observes nothing more.
+    /// Ends the observation, so that the claims of the present leaders are judged too.
     pub fn finish(&mut self) {
         self.leaders.finish();
     }
@@ -280,7 +325,7 @@ impl Monitor {
     pub(crate) fn in_real_time(&mut self, first_start: Duration) {
         self.is_real = true;
         self.patience.measure_first_start(first_start);
-        self.tails.values_mut().for_each(Tail::forget_signs);
+        self.tails.values_mut().for_each(Tail::forget_exit_texts);
     }
 
     pub(crate) fn status(&mut self, now: Nanos, status: &ClusterStatus) {
@@ -314,7 +359,7 @@ impl Monitor {
         self.disturb(now);
     }
 
-    /// The injection takes its node for good.
+    /// Notes that the injection is never healed, so that its node stays down.
     pub(crate) fn never_heals(&mut self, injection: u64) {
         self.faults.lasting.insert(injection);
     }
@@ -330,7 +375,7 @@ impl Monitor {
                 .tails
                 .iter_mut()
                 .filter(|(node, _)| nodes.contains(node));
-            paused.for_each(|(_, tail)| tail.postpone_signs(now.since(since)));
+            paused.for_each(|(_, tail)| tail.postpone_exit_texts(now.since(since)));
         }
         let action = self.faults.healing(now, injection);
         for node in action.map(restarted).unwrap_or_default() {
@@ -342,16 +387,18 @@ impl Monitor {
     }
 
     pub(crate) fn healed(&mut self, now: Nanos, injection: u64) {
-        let [took, lasted] = self.faults.healed(now, injection).unwrap_or_default();
-        self.patience.measure(took);
-        self.patience.measure_fault(lasted);
+        let times = self.faults.healed(now, injection).unwrap_or_default();
+        self.patience.measure(times.heal);
+        self.patience.measure_fault(times.fault);
         self.disturb(now);
     }
 
     /// The run was interrupted. A signal to the whole job may have reached the nodes too.
     pub(crate) fn interrupted(&mut self, now: Nanos) {
         self.interrupted_at = Some(now);
-        self.ended.iter_mut().for_each(|it| it.doubt_near(now));
+        self.ended
+            .iter_mut()
+            .for_each(|ended| ended.excuse_if_near(now));
     }
 
     /// A client has called an update. Only clients that draw their calls go on for as long as an
@@ -380,8 +427,14 @@ impl Monitor {
     }
 
     /// An update of a client at `home` through `node` has failed, or its outcome is unknown.
-    pub(crate) fn refused(&mut self, times: [Nanos; 2], nodes: [&NodeName; 2], error: &str) {
-        let ([called, now], [home, node]) = (times, nodes);
+    pub(crate) fn refused(
+        &mut self,
+        called: Nanos,
+        now: Nanos,
+        home: &NodeName,
+        node: &NodeName,
+        error: &str,
+    ) {
         if self.recovery.is_some() {
             self.service.refused(node, error);
         }
@@ -393,7 +446,7 @@ impl Monitor {
         };
         progress.failed(called, home, node);
         if let Some(finding) = progress.judge(now, limit, &self.patience) {
-            let is_milder = |it: &Finding| it.cause == finding.cause && !it.is_violation();
+            let is_milder = |known: &Finding| known.cause == finding.cause && !known.is_violation();
             self.found.retain(|known| !is_milder(known));
             self.report(finding);
         }
@@ -413,7 +466,8 @@ impl Monitor {
         }
     }
 
-    /// Whether the cluster has stopped serving by itself, so that a fault could cure and hide that.
+    /// Whether planned faults have to wait. They do while the cluster has stopped serving under no
+    /// fault, because a fault could cure that stall and hide it.
     pub(crate) fn holds_faults(&self, now: Nanos) -> bool {
         self.long_outage(now).is_some() && !self.is_under_fault()
     }
@@ -429,7 +483,7 @@ impl Monitor {
             return;
         };
         let finding = if self.holds_faults(now) {
-            let finding = outage.judge_calm(now, self.limit(), &self.patience);
+            let finding = outage.judge_without_fault(now, self.limit(), &self.patience);
             let are_all_mute = status.nodes.values().all(|node| !node.alive);
             match self.service.lab_excuse(are_all_mute) {
                 Some(excuse) => finding.map(|finding| finding.with_excuse(excuse)),
@@ -448,17 +502,23 @@ impl Monitor {
         }
     }
 
-    /// Since when that majority has completed no update, while waiting may still show a stall.
+    /// Since when the connected majority has completed no update. Returns `None` once a longer wait
+    /// cannot show a stall.
     pub(crate) fn stalled_since(&self, now: Nanos) -> Option<Nanos> {
         let (progress, limit) = self.progress.as_ref().zip(self.required.progress)?;
-        let is_stall = |it: &Finding| it.kind == FindingKind::Stall && it.is_violation();
+        let is_stall =
+            |finding: &Finding| finding.kind == FindingKind::Stall && finding.is_violation();
         let is_judged = self.found.iter().any(is_stall);
-        progress.since(now, limit).filter(|_| !is_judged)
+        if is_judged {
+            return None;
+        }
+        progress.since(now, limit)
     }
 
     /// The clients only read from now on, so no update can be required.
     pub(crate) fn end_updates(&mut self) {
-        (self.required.progress, self.progress) = (None, None);
+        self.required.progress = None;
+        self.progress = None;
     }
 
     /// Whether the node has ended by itself, and nothing expects that.
@@ -467,9 +527,9 @@ impl Monitor {
         self.ended.iter().any(is_death)
     }
 
-    /// Whether a fault has damaged the node's data, or has taken the node for good.
-    pub(crate) fn has_spoilt(&self, node: &NodeName) -> bool {
-        self.faults.has_spoilt(node)
+    /// Whether a fault has damaged the node's data, or has taken the node down permanently.
+    pub(crate) fn is_damaged_or_lost(&self, node: &NodeName) -> bool {
+        self.faults.is_damaged_or_lost(node)
     }
 
     fn has_any_died(&self) -> bool {
@@ -478,17 +538,18 @@ impl Monitor {
 
     /// The real nodes that have exited after a fault damaged their data. They stay down.
     pub(crate) fn refusing(&self) -> impl Iterator<Item = &NodeName> {
-        let ended = self.ended.iter().filter(|it| it.exit.is_some());
-        let nodes = ended.map(|it| &it.node);
+        let ended = self.ended.iter().filter(|ended| ended.exit.is_some());
+        let nodes = ended.map(|ended| &ended.node);
         nodes.filter(|node| self.faults.damaged.contains(*node))
     }
 
     /// How long a node may take to restart. Only a node that takes longer could be said to stall.
     pub(crate) fn restart_patience(&self) -> Duration {
         let is_judged = self.is_real && self.rules.stall && self.required.recovery.is_none();
-        match is_judged && self.interrupted_at.is_none() && !self.has_crash() {
-            true => self.patience.limit(self.rules.patience),
-            false => Duration::ZERO,
+        if is_judged && self.interrupted_at.is_none() && !self.has_crash() {
+            self.patience.limit(self.rules.patience)
+        } else {
+            Duration::ZERO
         }
     }
 
@@ -499,7 +560,7 @@ impl Monitor {
 
     /// Whether a node has crashed.
     pub(crate) fn has_crash(&self) -> bool {
-        self.ended.iter().any(|it| it.excuse.is_none())
+        self.ended.iter().any(|ended| ended.excuse.is_none())
     }
 
     /// Whether further faults would only hide the cause of a violation.
@@ -530,12 +591,14 @@ impl Monitor {
         self.expect_progress(now);
     }
 
+    /// Restarts the clock of `require_progress`. It runs only for a connected majority, before the
+    /// last heal, and while no node has ended by itself.
     fn expect_progress(&mut self, now: Nanos) {
         let is_whole = self.ended.is_empty() && self.recovery.is_none();
         self.progress = None;
         if self.required.progress.is_some() && is_whole {
             let majority = self.faults.connected_majority(&self.nodes);
-            self.progress = majority.map(|it| Progress::new(it, self.patience.begin(now)));
+            self.progress = majority.map(|nodes| Progress::new(nodes, self.patience.begin(now)));
         }
     }
 }

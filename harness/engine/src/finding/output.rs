@@ -10,7 +10,7 @@ const LINES_MAX: usize = 8;
 /// How many letters of a line are kept, and of a cause. The node's folder has all of them.
 pub(super) const LINE_MAX: usize = 500;
 const CAUSE_MAX: usize = 120;
-/// A reason has room for a long path and the message after it.
+/// The most characters in the reason for an exit: enough for a long path and a message.
 const REASON_MAX: usize = 320;
 
 /// The messages that runtimes and sanitizers print when a program detects a bug in itself. Python's
@@ -31,9 +31,9 @@ const PANICS: [&str; 10] = [
 /// One of a node's two output files.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Stream {
-    /// Its standard output.
+    /// The node's standard output.
     Stdout,
-    /// Its standard error.
+    /// The node's standard error.
     Stderr,
 }
 
@@ -43,9 +43,16 @@ pub(super) struct Tail {
     stdout: VecDeque<String>,
     stderr: VecDeque<String>,
     /// The latest panic with the line after it. A stack trace pushes both out of the last lines.
-    panic: Option<(Nanos, Stream, Vec<String>)>,
-    /// When it last logged each of the texts that can explain an exit.
-    signs: BTreeMap<String, Nanos>,
+    panic: Option<LoggedPanic>,
+    /// When the node last logged each of the texts that can explain an exit.
+    exit_texts: BTreeMap<String, Nanos>,
+}
+
+#[derive(Clone, Debug)]
+struct LoggedPanic {
+    time: Nanos,
+    stream: Stream,
+    lines: Vec<String>,
 }
 
 impl Tail {
@@ -64,45 +71,56 @@ impl Tail {
             lines.pop_front();
         }
         match &mut self.panic {
-            Some((_, of, panic)) if *of == stream && is_unfinished(panic) => panic.push(line),
-            _ if is_panic(&line) => self.panic = Some((now, stream, vec![line])),
+            Some(panic) if panic.stream == stream && is_unfinished(&panic.lines) => {
+                panic.lines.push(line);
+            }
+            _ if is_panic(&line) => {
+                self.panic = Some(LoggedPanic {
+                    time: now,
+                    stream,
+                    lines: vec![line],
+                });
+            }
             _ => return None,
         }
-        self.panic.as_ref().map(|(_, _, panic)| &panic[..])
+        self.panic.as_ref().map(|panic| &panic.lines[..])
     }
 
-    pub(super) fn note_sign(&mut self, now: Nanos, text: &str) {
-        self.signs.insert(text.to_owned(), now);
+    pub(super) fn note_exit_text(&mut self, now: Nanos, text: &str) {
+        self.exit_texts.insert(text.to_owned(), now);
     }
 
     /// The texts that can explain an exit, and that the node has logged at `since` or later.
-    pub(super) fn signs_since(&self, since: Nanos) -> Vec<String> {
-        let recent = self.signs.iter().filter(|(_, time)| **time >= since);
+    pub(super) fn exit_texts_since(&self, since: Nanos) -> Vec<String> {
+        let recent = self.exit_texts.iter().filter(|(_, time)| **time >= since);
         recent.map(|(text, _)| text.clone()).collect()
     }
 
-    pub(super) fn forget_signs(&mut self) {
-        self.signs.clear();
+    pub(super) fn forget_exit_texts(&mut self) {
+        self.exit_texts.clear();
     }
 
-    /// The node was paused for so long, and could not carry out an exit that it had announced.
-    pub(super) fn postpone_signs(&mut self, pause: Duration) {
-        for time in self.signs.values_mut() {
+    /// Dates the logged texts later by the length of a `pause`, in which the node could not carry
+    /// out an exit that it had announced.
+    pub(super) fn postpone_exit_texts(&mut self, pause: Duration) {
+        for time in self.exit_texts.values_mut() {
             *time = *time + pause;
         }
     }
 
-    /// The last lines, standard error last, after a panic that came at `since` or later.
+    /// The last lines of standard output, then those of standard error. A panic from `since` or
+    /// later comes first if it is no longer among them.
     pub(super) fn last_lines(&self, since: Nanos) -> Vec<String> {
         let last = || self.stdout.iter().chain(&self.stderr);
-        let panic = self.panic.iter().filter(|(time, ..)| *time >= since);
-        let panic = panic.flat_map(|(_, _, lines)| lines);
+        let panic = self.panic.iter().filter(|panic| panic.time >= since);
+        let panic = panic.flat_map(|panic| &panic.lines);
         let pushed_out = panic.filter(|line| !last().any(|kept| kept == *line));
         pushed_out.chain(last()).cloned().collect()
     }
 }
 
-/// Rust says where it panicked, and why in the next line.
+/// Whether a panic's message is still to come. Rust prints the location first, and the message in
+/// the next line.
 pub(super) fn is_unfinished(panic: &[String]) -> bool {
     matches!(panic, [place] if place.ends_with(':'))
 }
@@ -115,7 +133,7 @@ pub(super) fn is_panic(line: &str) -> bool {
         || PANICS.iter().any(|words| line.contains(words))
 }
 
-/// Go and Rust begin their stack traces with the reason.
+/// Whether the line begins a panic of Go or Rust. Both print the reason before the stack trace.
 fn is_fatal(line: &str) -> bool {
     line.starts_with("panic: ")
         || line.starts_with("fatal error: ")
@@ -136,8 +154,8 @@ pub(super) fn reason(lines: &[String]) -> Option<String> {
         Some([place, why, ..]) if place.ends_with(':') => format!("{place} {why}"),
         Some([why, ..]) => why.clone(),
         _ => {
-            let telling = lines.iter().rfind(|line| !is_remark(line));
-            telling.or(lines.last())?.trim().to_owned()
+            let last_message = lines.iter().rfind(|line| !is_remark(line));
+            last_message.or(lines.last())?.trim().to_owned()
         }
     };
     Some(shortened(&said, REASON_MAX))
@@ -153,9 +171,10 @@ pub fn without_numbers(text: &str) -> String {
     let mut without = String::new();
     for part in text.split_inclusive(|letter: char| !letter.is_ascii_alphanumeric()) {
         let word = part.trim_end_matches(|letter: char| !letter.is_ascii_alphanumeric());
-        match word.contains(|letter: char| letter.is_ascii_digit()) {
-            true => without.extend(["...", &part[word.len()..]]),
-            false => without.push_str(part),
+        if word.contains(|letter: char| letter.is_ascii_digit()) {
+            without.extend(["...", &part[word.len()..]]);
+        } else {
+            without.push_str(part);
         }
     }
     without
@@ -202,7 +221,8 @@ mod tests {
         let java = "Exception in thread \"main\" Oops: no leader\n\tat Main.main(Main.java:3)";
         let node =
             "/x.js:3\n  throw e\n  ^\n\nError: no leader\n    at x.js:3:9\n\nNode.js v18.1.0";
-        let found = [&go, &rust, ruby, java, node].map(|it| reason(&last_lines(it)).unwrap());
+        let found =
+            [&go, &rust, ruby, java, node].map(|stderr| reason(&last_lines(stderr)).unwrap());
         assert_eq!(
             found,
             [

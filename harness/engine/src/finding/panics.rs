@@ -44,14 +44,14 @@ impl Panics {
             panic.severity = Severity::Warning;
         }
         self.unserved.entry(node.clone()).or_insert(panic.clone());
-        if self.all.len() < PANICS_MAX && self.all.iter().all(|it| it.cause != panic.cause) {
+        if self.all.len() < PANICS_MAX && self.all.iter().all(|known| known.cause != panic.cause) {
             self.all.push(panic);
         }
     }
 
     pub(super) fn status(&mut self, status: &ClusterStatus) {
         if !self.unserved.is_empty() {
-            let mute = status.nodes.iter().filter(|(_, it)| !it.alive);
+            let mute = status.nodes.iter().filter(|(_, answer)| !answer.alive);
             self.mute = mute.map(|(node, _)| node.clone()).collect();
         }
     }
@@ -69,7 +69,7 @@ impl Panics {
     /// The crash of the first of these silent nodes that has not served since a panic.
     pub(super) fn crash_among(&self, silent: &[NodeName]) -> Option<Finding> {
         let panics = silent.iter().filter_map(|node| self.unserved.get(node));
-        panics.min_by_key(|it| it.time)?.as_crash()
+        panics.min_by_key(|panic| panic.time)?.as_crash()
     }
 }
 

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use crate::units::nanos::Nanos;
 
-/// The patience is so many times the longest start, heal or failover of the run.
+/// The time limit for recovery is this many times the longest start, heal or failover of the run.
 const MULTIPLE: u32 = 10;
 /// The least patience, unless the scenario sets another. A run may never have measured a restart,
 /// and servers wait for leases and back off for tens of seconds.
@@ -16,17 +16,17 @@ const MEASURED_MAX: Duration = Duration::from_secs(12);
 const AFTERMATH: Duration = Duration::from_secs(5);
 /// The lab reports ten times a second, so after a longer silence it has not been running.
 const SILENCE_MAX: Duration = Duration::from_millis(400);
-/// On a starved machine a wait ends after twice its limit and so much more.
+/// On a starved machine, a wait ends after twice its limit plus this time.
 const SLACK: Duration = Duration::from_secs(30);
 
 /// How the machine has treated a node since the lab last looked.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Scheduling {
-    /// It ran whenever it had work.
+    /// The node ran whenever it had work.
     Unhindered,
-    /// It waited for a processor or a disk, or something had stopped it.
+    /// The node waited for a processor or a disk, or something had stopped it.
     Starved,
-    /// It has no process.
+    /// The node has no process.
     Absent,
 }
 
@@ -41,7 +41,7 @@ pub(super) struct Patience {
     /// The sum of the times in which the harness or an awaited node was starved.
     lost: Duration,
     /// When the lab last reported anything.
-    heard: Option<Nanos>,
+    last_report: Option<Nanos>,
 }
 
 /// A wait that does not count the time in which the machine is starved.
@@ -64,15 +64,15 @@ impl Patience {
         self.longest_fault = self.longest_fault.max(lasted);
     }
 
-    pub(super) fn lose(&mut self, span: Duration) {
+    pub(super) fn add_starved_time(&mut self, span: Duration) {
         self.lost += span;
     }
 
-    /// The lab has reported something.
-    pub(super) fn hear(&mut self, now: Nanos) {
-        let silence = now.since(self.heard.replace(now).unwrap_or(now));
+    /// Notes a report of the lab. A long gap since the previous one counts as starved time.
+    pub(super) fn note_report(&mut self, now: Nanos) {
+        let silence = now.since(self.last_report.replace(now).unwrap_or(now));
         if silence > SILENCE_MAX {
-            self.lose(silence);
+            self.add_starved_time(silence);
         }
     }
 

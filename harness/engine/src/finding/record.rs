@@ -17,9 +17,9 @@ pub struct Finding {
     pub kind: FindingKind,
     /// The effect on the run's outcome.
     pub severity: Severity,
-    /// When it was first seen.
+    /// When the finding was first seen.
     pub time: Nanos,
-    /// The nodes that it is about.
+    /// The nodes that the finding is about.
     pub nodes: Vec<NodeName>,
     /// The same text for the same bug in every run: it has no numbers and no names of nodes.
     pub cause: String,
@@ -28,7 +28,7 @@ pub struct Finding {
     /// The evidence, such as the last lines of a node's log.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub lines: Vec<String>,
-    /// Why it is no violation. The report of a run adds that to the text.
+    /// Why the finding is no violation. The report of a run adds that to the text.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub excuse: Option<Excuse>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -68,7 +68,7 @@ pub enum Symptom {
     MessageLoop,
     /// The simulator's audit saw an invariant violated.
     Invariant {
-        /// Its name.
+        /// The invariant's name.
         name: String,
         /// The state that contradicts it.
         seen: String,
@@ -139,7 +139,7 @@ pub enum FindingKind {
     Log,
     /// The workload program reported a finding by its exit code.
     Workload,
-    /// The check after the last heal did.
+    /// The check program after the last heal reported a finding by its exit code.
     Check,
 }
 
@@ -156,7 +156,7 @@ pub enum Severity {
 }
 
 impl FindingKind {
-    /// Its name in `findings.jsonl`.
+    /// The kind's name in `findings.jsonl`.
     pub fn name(self) -> &'static str {
         match self {
             FindingKind::Crash => "crash",
@@ -233,7 +233,7 @@ impl Finding {
         Finding::new(FindingKind::Invariant, time, Vec::new(), text).showing(symptom)
     }
 
-    /// These nodes did not serve `within` this time of the last heal.
+    /// The stall of `nodes` that did not serve `within` this time of the last heal.
     pub fn of_silence(time: Nanos, nodes: Vec<NodeName>, within: Duration) -> Self {
         let names = Vec::from_iter(nodes.iter().map(NodeName::as_str)).join(", ");
         let within = span::format(within);
@@ -256,7 +256,7 @@ impl Finding {
         finding
     }
 
-    /// What exactly it shows, if its kind does not say that.
+    /// The exact symptom of the finding, if its kind does not say that.
     pub fn symptom(&self) -> Option<Symptom> {
         self.symptom.clone().or_else(|| Symptom::of_older(self))
     }
@@ -280,23 +280,25 @@ impl Finding {
         self
     }
 
-    /// Whether it makes its run a violation.
+    /// Whether the finding makes its run a violation.
     pub fn is_violation(&self) -> bool {
         self.severity == Severity::Violation
     }
 
     /// The content of `findings.jsonl`.
     pub fn to_lines(findings: &[Finding]) -> Vec<u8> {
-        let line = |it| serde_json::to_string(it).expect("a finding is words and numbers") + "\n";
+        let line = |finding| {
+            serde_json::to_string(finding).expect("a finding is words and numbers") + "\n"
+        };
         String::from_iter(findings.iter().map(line)).into_bytes()
     }
 }
 
-/// `n1`, `n1 and n2`, `n1, n2 and n3`.
+/// Lists nodes for a sentence: `n1`, `n1 and n2`, or `n1, n2 and n3`.
 pub(super) fn listed(nodes: &[NodeName]) -> String {
     match nodes {
         [] => String::new(),
-        [one] => one.to_string(),
+        [node] => node.to_string(),
         [others @ .., last] => {
             let others = Vec::from_iter(others.iter().map(NodeName::as_str));
             format!("{} and {last}", others.join(", "))

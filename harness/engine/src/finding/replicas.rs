@@ -54,19 +54,21 @@ impl ReplicaState {
         }
     }
 
-    /// Whether it can be compared while updates go on.
+    /// Whether the state can be compared while updates go on.
     pub fn has_position(&self) -> bool {
         self.position.is_some()
     }
 
-    /// The same content, for a position that may belong to another state.
+    /// Drops the position, for a server whose reported position may belong to another state.
     #[must_use]
     pub fn without_position(self) -> Self {
-        let (position, parts) = (None, self.parts);
-        ReplicaState { position, parts }
+        ReplicaState {
+            position: None,
+            parts: self.parts,
+        }
     }
 
-    /// The first part in which it differs from `other`.
+    /// The first part in which the state differs from `other`.
     fn difference(&self, node: &NodeName, other: &ReplicaState) -> String {
         let mut parts = self.parts.iter();
         let differing = parts.find(|(key, value)| other.parts.get(*key) != Some(value));
@@ -88,9 +90,9 @@ pub(super) type States = BTreeMap<NodeName, ReplicaState>;
 #[derive(Clone, Debug, Default)]
 pub(super) struct Replicas {
     /// How often, and since when, two nodes have differed at equal positions without agreeing.
-    mismatches: BTreeMap<(NodeName, NodeName), (u32, Wait)>,
-    /// The latest states after the run, since when they are unchanged, and when the first came.
-    latest: Option<(States, Wait, Wait)>,
+    mismatches: BTreeMap<(NodeName, NodeName), Mismatch>,
+    /// The states that were read after the run.
+    final_states: Option<FinalStates>,
     /// How long after the run they were seen to be equal, if any two could be compared.
     pub(super) equal_after: Option<Duration>,
     /// Whether the states are the fields that `findings.agree` lists.
@@ -99,9 +101,24 @@ pub(super) struct Replicas {
     pub(super) is_repeat: bool,
 }
 
-/// How the comparison after a run stands.
+/// Consecutive comparisons in which two nodes differed at equal positions.
+#[derive(Clone, Debug)]
+struct Mismatch {
+    count: u32,
+    since_first: Wait,
+}
+
+/// The latest state of each replica after the run.
+#[derive(Clone, Debug)]
+struct FinalStates {
+    latest: States,
+    since_change: Wait,
+    since_first: Wait,
+}
+
+/// The state of the comparison after a run.
 pub(super) enum Settling {
-    /// It has taken so long, and goes on.
+    /// The comparison has taken this long, and is not over.
     Pending(Duration),
     Equal,
     Failed(Finding),
@@ -113,20 +130,25 @@ impl Replicas {
         &mut self,
         now: Nanos,
         states: &States,
-        it: &Patience,
+        patience: &Patience,
     ) -> Option<Finding> {
-        for (one, other) in at_equal_positions(states) {
-            let pair = (one.clone(), other.clone());
-            if states[one] == states[other] {
+        for (node, other) in at_equal_positions(states) {
+            let pair = (node.clone(), other.clone());
+            if states[node] == states[other] {
                 self.mismatches.remove(&pair);
                 continue;
             }
-            let (count, wait) = self.mismatches.entry(pair).or_insert((0, it.begin(now)));
-            *count += 1;
-            if *count >= MISMATCHES && it.waited(*wait, now) >= MISMATCH_TIME {
-                let mut level = states.clone();
-                level.retain(|_, state| state.position == states[one].position);
-                let finding = differing(now, &level, "at the same applied position");
+            let mismatch = self.mismatches.entry(pair).or_insert(Mismatch {
+                count: 0,
+                since_first: patience.begin(now),
+            });
+            mismatch.count += 1;
+            if mismatch.count >= MISMATCHES
+                && patience.waited(mismatch.since_first, now) >= MISMATCH_TIME
+            {
+                let mut at_same_position = states.clone();
+                at_same_position.retain(|_, state| state.position == states[node].position);
+                let finding = differing(now, &at_same_position, "at the same applied position");
                 return Some(finding.because("at equal positions"));
             }
         }
@@ -134,6 +156,10 @@ impl Replicas {
     }
 
     /// Compares the states of `nodes` once faults and updates have stopped.
+    ///
+    /// Replicas that still change may be catching up. So a difference is a violation only if all
+    /// nodes that promise to converge answer, and no state has changed for `limit`. If the wait
+    /// ends before that, the finding has an excuse.
     pub(super) fn settle(
         &mut self,
         now: Nanos,
@@ -143,38 +169,51 @@ impl Replicas {
         limit: Duration,
     ) -> Settling {
         let begun = patience.begin(now);
-        let (latest, quiet, first) = self.latest.get_or_insert((States::new(), begun, begun));
+        let FinalStates {
+            latest,
+            since_change,
+            since_first,
+        } = self.final_states.get_or_insert(FinalStates {
+            latest: States::new(),
+            since_change: begun,
+            since_first: begun,
+        });
         for (node, state) in states {
             let before = latest.insert(node.clone(), state.clone());
             if before.is_none_or(|before| before.parts != state.parts) {
-                *quiet = begun;
+                *since_change = begun;
             }
         }
-        let is_given_up = now >= first.end(limit);
-        let mute = Vec::from_iter(nodes.keys().filter(|it| !latest.contains_key(*it)).cloned());
+        let is_given_up = now >= since_first.end(limit);
+        let mute = Vec::from_iter(
+            nodes
+                .keys()
+                .filter(|node| !latest.contains_key(*node))
+                .cloned(),
+        );
         if !mute.is_empty() {
             let timeout = if self.is_repeat {
                 limit
             } else {
                 limit.min(ANSWER_TIME)
             };
-            if is_given_up || patience.waited(*first, now) >= timeout {
+            if is_given_up || patience.waited(*since_first, now) >= timeout {
                 return Settling::Failed(unanswered(now, mute, self.are_statuses));
             }
-            return Settling::Pending(now.since(first.since));
+            return Settling::Pending(now.since(since_first.since));
         }
         let mut converging = latest.clone();
         converging.retain(|node, _| nodes.get(node) == Some(&Convergence::Eventually));
         let is_split = groups(&converging).len() > 1;
-        let mut level = at_equal_positions(latest).peekable();
-        let are_compared = converging.len() > 1 || level.peek().is_some();
-        if !is_split && level.all(|(one, other)| latest[one] == latest[other]) {
-            self.equal_after = are_compared.then(|| now.since(first.since));
+        let mut at_same_position = at_equal_positions(latest).peekable();
+        let are_compared = converging.len() > 1 || at_same_position.peek().is_some();
+        if !is_split && at_same_position.all(|(node, other)| latest[node] == latest[other]) {
+            self.equal_after = are_compared.then(|| now.since(since_first.since));
             return Settling::Equal;
         }
         // A node that has stopped answering may have caught up since its last answer.
         let is_current = converging.keys().all(|node| states.contains_key(node));
-        if is_split && is_current && patience.waited(*quiet, now) >= limit {
+        if is_split && is_current && patience.waited(*since_change, now) >= limit {
             let when = format!("{} after the last change", span::format(limit));
             let finding = differing(now, &converging, &when);
             let cause = if self.are_statuses {
@@ -185,18 +224,21 @@ impl Replicas {
             return Settling::Failed(finding.because(cause));
         }
         if !is_given_up {
-            return Settling::Pending(now.since(first.since));
+            return Settling::Pending(now.since(since_first.since));
         }
         let finding = differing(now, latest, "at the end of the run");
         Settling::Failed(finding.with_excuse(Excuse::Restless))
     }
 }
 
+/// Every pair of nodes that report the same position.
 fn at_equal_positions(states: &States) -> impl Iterator<Item = (&NodeName, &NodeName)> {
-    let placed = || states.iter().filter(|(_, state)| state.has_position());
-    placed().flat_map(move |(one, state)| {
-        let level = placed().filter(move |it| one < it.0 && state.position == it.1.position);
-        level.map(move |(other, _)| (one, other))
+    let with_position = || states.iter().filter(|(_, state)| state.has_position());
+    with_position().flat_map(move |(node, state)| {
+        let at_same_position = with_position().filter(move |(other, other_state)| {
+            node < *other && state.position == other_state.position
+        });
+        at_same_position.map(move |(other, _)| (node, other))
     })
 }
 
@@ -217,14 +259,16 @@ fn groups(states: &States) -> Vec<Vec<NodeName>> {
 /// The finding for states of which at least two differ.
 fn differing(now: Nanos, states: &States, when: &str) -> Finding {
     let groups = groups(states);
-    let (most, odd) = (&groups[0], groups[1..].concat());
-    let (one, other) = (&states[&odd[0]], &states[&most[0]]);
+    let most = &groups[0];
+    let odd = groups[1..].concat();
+    let odd_state = &states[&odd[0]];
+    let usual_state = &states[&most[0]];
     let text = format!(
         "{} differed from {} {when}: {}, and {}.",
         listed(&odd),
         listed(most),
-        one.difference(&odd[0], other),
-        other.difference(&most[0], one)
+        odd_state.difference(&odd[0], usual_state),
+        usual_state.difference(&most[0], odd_state)
     );
     Finding::new(FindingKind::Divergence, now, odd, text)
 }

@@ -70,7 +70,7 @@ pub enum PanicRule {
 #[serde(deny_unknown_fields, default)]
 #[non_exhaustive]
 pub struct ExpectedExit {
-    /// Its exit code.
+    /// The node's exit code.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub code: Option<i32>,
     /// The number of the signal that ends the node.

@@ -24,7 +24,7 @@ const ERROR_MAX: usize = 200;
 #[derive(Clone, Debug)]
 pub(crate) struct Silence {
     pub(crate) nodes: Vec<NodeName>,
-    /// Those of them that have not even answered a status request.
+    /// The silent nodes that have not even answered a status request.
     pub(crate) unanswering: Vec<NodeName>,
     /// The plan's `recovery`.
     pub(crate) recovery: Duration,
@@ -66,16 +66,17 @@ impl Service {
     pub(super) fn status(&mut self, status: &ClusterStatus) {
         let nodes = status.nodes.iter();
         self.troubles = nodes
-            .filter_map(|(node, it)| Some((node.clone(), it.trouble.clone()?)))
+            .filter_map(|(node, answer)| Some((node.clone(), answer.trouble.clone()?)))
             .collect();
     }
 
-    /// The leader may change now.
+    /// Forgets which nodes have served under the present leader, because it may change now.
     pub(super) fn disturb(&mut self) {
         self.serving.clear();
     }
 
-    /// Why something else than the system may have silenced a real node.
+    /// The reason why the system may not be to blame for a real node's silence. `all` is the number
+    /// of nodes.
     pub(super) fn excuse_of(
         &self,
         node: &NodeName,
@@ -111,7 +112,8 @@ impl Service {
         }
     }
 
-    /// Why the lab may be the cause of a silence, in which all nodes may be mute.
+    /// The reason why the lab may have caused a silence: a node has no process, or no node of an
+    /// external cluster answers.
     pub(super) fn lab_excuse(&self, are_all_mute: bool) -> Option<Excuse> {
         match &self.absent {
             Some(absent) => (!absent.is_empty()).then_some(Excuse::NoProcess),
@@ -125,18 +127,21 @@ impl Service {
 
     /// Describes how a silent node failed to serve.
     pub(super) fn symptom(&self, node: &NodeName, silence: &Silence) -> String {
-        match (silence.unanswering.contains(node), self.errors.get(node)) {
-            (true, _) => match self.troubles.get(node) {
+        if silence.unanswering.contains(node) {
+            return match self.troubles.get(node) {
                 Some(trouble) => format!("{node} {}", shortened(trouble, ERROR_MAX)),
                 None => format!("{node} answered no status request"),
-            },
-            (false, Some(error)) => format!("the last update through {node} ended with: {error}"),
-            (false, None) => format!("no update through {node} ended"),
+            };
+        }
+        match self.errors.get(node) {
+            Some(error) => format!("the last update through {node} ended with: {error}"),
+            None => format!("no update through {node} ended"),
         }
     }
 }
 
-/// So many updates must have been tried in vain. One may have gone to a leader that was just lost.
+/// A stall needs at least this many failed updates. A single one may have gone to a leader that was
+/// just lost.
 const ATTEMPTS_MIN: u64 = 3;
 
 /// A majority that has been connected, and has completed no update, since some time.
@@ -164,8 +169,8 @@ impl Progress {
         (now < self.wait.end(limit)).then_some(self.wait.since)
     }
 
-    /// An update did not complete. It counts if its client could reach the majority, wherever
-    /// the lab puts clients, and asked it.
+    /// Notes an update that did not complete. It counts only if both its client's `home` and the
+    /// node that it `asked` are in the majority, since a lab may put a client on its home node.
     pub(super) fn failed(&mut self, called: Nanos, home: &NodeName, asked: &NodeName) {
         let is_within = self.majority.contains(home) && self.majority.contains(asked);
         if is_within && called >= self.wait.since {
@@ -175,7 +180,12 @@ impl Progress {
     }
 
     /// The finding, once an update that was called after the limit has failed too.
-    pub(super) fn judge(&self, now: Nanos, limit: Duration, it: &Patience) -> Option<Finding> {
+    pub(super) fn judge(
+        &self,
+        now: Nanos,
+        limit: Duration,
+        patience: &Patience,
+    ) -> Option<Finding> {
         if self.attempts < ATTEMPTS_MIN || self.tried_at < self.wait.since + limit {
             return None;
         }
@@ -188,7 +198,7 @@ impl Progress {
         );
         let finding = Finding::new(FindingKind::Stall, now, self.majority.clone(), text);
         let finding = finding.showing(Symptom::NoProgress);
-        if it.waited(self.wait, self.tried_at) >= limit {
+        if patience.waited(self.wait, self.tried_at) >= limit {
             Some(finding)
         } else {
             Some(finding.with_excuse(Excuse::Starved))

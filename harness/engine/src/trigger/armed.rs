@@ -1,4 +1,4 @@
-//! The triggers of one run: events in, decisions to strike out.
+//! Matches the events of one run against its triggers, and decides on strikes.
 //!
 //! A trigger on `calm` opens an *episode*, mostly with a strike at the leader. The cluster then
 //! does what it rarely does, and the triggers on rare events strike at exactly that, which makes a
@@ -26,17 +26,17 @@ use crate::units::span::SpanRange;
 const FOLLOWER_WEIGHT: u32 = 8;
 /// A deferred strike lets up to so many of the events that it waits for pass.
 const PASSED_MAX: u64 = 2;
-/// A range that begins at zero is drawn from here on, since doublings have no beginning.
+/// The least span that is drawn from a range, since a logarithmic scale cannot begin at zero.
 const SPAN_MIN: Duration = Duration::from_micros(10);
 
-/// A strike of which everything is drawn.
+/// A strike whose fault, nodes and times have all been drawn.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Decision {
     pub(crate) kind: FaultKind,
     pub(crate) fault: Fault,
     pub(crate) after: Duration,
     pub(crate) duration: Duration,
-    /// Whether it ends the earlier strikes that cut, delay or pause.
+    /// Whether the strike ends the earlier strikes that cut, delay or pause.
     pub(crate) moves: bool,
     /// See [`Trigger::chain`].
     pub(crate) chain: bool,
@@ -44,8 +44,22 @@ pub(crate) struct Decision {
     pub(crate) spacing: Spacing,
     /// The node whose connections are reset once the cut is in effect.
     pub(crate) resets: Option<usize>,
-    /// The backlog that ends it, and the node that is to miss that.
-    pub(crate) until: Option<(Backlog, usize)>,
+    /// The backlog that ends the strike.
+    pub(crate) until: Option<BacklogGoal>,
+}
+
+/// The updates that a node has to miss before its strike ends.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct BacklogGoal {
+    pub(crate) backlog: Backlog,
+    pub(crate) node: usize,
+}
+
+/// A message that a node has sent to one or more others.
+#[derive(Clone, Debug, Default)]
+struct Multicast {
+    size: usize,
+    receivers: Vec<usize>,
 }
 
 /// The triggers of a plan, and what they have seen.
@@ -62,10 +76,10 @@ pub(crate) struct ArmedTriggers {
     /// One event of each kind that a strike may wait for, as far as the lab has reported any.
     awaitable: Vec<NodeEvent>,
     /// The last status in which each node told a role.
-    told: Vec<NodeStatus>,
+    last_statuses: Vec<NodeStatus>,
     leader: Option<usize>,
     /// The size of each node's latest message, and the nodes that it went to.
-    latest_sends: Vec<(usize, Vec<usize>)>,
+    latest_sends: Vec<Multicast>,
     pub(crate) calm: Calm,
     pub(crate) earlier: EarlierStrikes,
     declared: DeclaredFaults,
@@ -74,10 +88,11 @@ pub(crate) struct ArmedTriggers {
 #[derive(Clone, Debug)]
 struct Armed {
     trigger: Trigger,
-    /// How many strikes it has left; `None` if there is no limit.
+    /// How many strikes the trigger has left; `None` if there is no limit.
     left: Option<u64>,
     has_fired: bool,
-    /// Whether its `gap` or its `overlap` has made it leave an event to an earlier strike.
+    /// Whether the trigger's `gap` or its `overlap` has made it leave an event to an earlier
+    /// strike.
     has_yielded: bool,
     /// How many calls of each node a trigger on `before` has counted.
     calls: Vec<u64>,
@@ -92,7 +107,7 @@ struct Armed {
 struct Deferred {
     decision: Decision,
     /// An event of the kind that it waits for; `None` for any.
-    like: Option<NodeEvent>,
+    awaited: Option<NodeEvent>,
     to_pass: u64,
     until: Nanos,
 }
@@ -129,9 +144,9 @@ impl ArmedTriggers {
             episodes: has_episodes.then_some(0),
             deferred: vec![None; nodes.len()],
             awaitable: Vec::new(),
-            told: vec![NodeStatus::default(); nodes.len()],
+            last_statuses: vec![NodeStatus::default(); nodes.len()],
             leader: None,
-            latest_sends: vec![(0, Vec::new()); nodes.len()],
+            latest_sends: vec![Multicast::default(); nodes.len()],
             calm: Calm::default(),
             earlier: EarlierStrikes::default(),
             declared: DeclaredFaults::default(),
@@ -158,10 +173,14 @@ impl ArmedTriggers {
         let leader = status.leader();
         self.leader = self.nodes.iter().position(|name| Some(name) == leader);
         let mut changes = Vec::new();
-        for (place, (name, told)) in self.nodes.iter().zip(&mut self.told).enumerate() {
-            if let Some(now) = status.nodes.get(name).filter(|it| it.role.is_some()) {
-                changes.extend(NodeEvent::between(told, now).map(|event| (place, event)));
-                told.clone_from(now);
+        for (place, (name, last)) in self.nodes.iter().zip(&mut self.last_statuses).enumerate() {
+            if let Some(now) = status
+                .nodes
+                .get(name)
+                .filter(|answer| answer.role.is_some())
+            {
+                changes.extend(NodeEvent::between(last, now).map(|event| (place, event)));
+                last.clone_from(now);
             }
         }
         changes
@@ -170,7 +189,7 @@ impl ArmedTriggers {
     /// Counts an event that must not be struck, such as one of the warm-up.
     pub(crate) fn learn(&mut self, now: Nanos, node: usize, event: &NodeEvent) {
         let counts = node < self.nodes.len() && !matches!(event, NodeEvent::Before { .. });
-        if let Some(rarity) = self.rarity.as_mut().filter(|_| counts) {
+        if counts && let Some(rarity) = &mut self.rarity {
             rarity.count(now, node, event, self.episodes);
         }
     }
@@ -208,16 +227,20 @@ impl ArmedTriggers {
                 EventPattern::Calm(_) if self.leader == Some(node) => 100,
                 EventPattern::Calm(_) => FOLLOWER_WEIGHT,
                 _ if armed.episode_end.is_some_and(|end| end < now) => 0,
-                EventPattern::Rare(_) => rare.as_ref().map_or(0, |(_, weight)| *weight),
-                condition => 100 * u32::from(is_met(condition, event)),
+                EventPattern::Rare(_) => rare.as_ref().map_or(0, |rare| rare.weight),
+                condition if is_met(condition, event) => 100,
+                _ => 0,
             };
+            // Both factors are percentages, so their product is in ten-thousandths.
             if weight > 0 && self.chance.below(10_000) < u64::from(weight * trigger.percent) {
                 is_struck = true;
                 decisions.extend(self.fire(index, now, node, event));
             }
         }
-        if let Some((rarity, (signature, _))) = self.rarity.as_mut().zip(rare) {
-            rarity.note(signature, is_struck);
+        if let Some(rarity) = &mut self.rarity
+            && let Some(rare) = rare
+        {
+            rarity.note(rare.signature, is_struck);
         }
         decisions
     }
@@ -269,7 +292,7 @@ impl ArmedTriggers {
             && to < self.nodes.len()
             && to != node
         {
-            let (size, receivers) = &mut self.latest_sends[node];
+            let Multicast { size, receivers } = &mut self.latest_sends[node];
             if std::mem::replace(size, bytes) != bytes || receivers.contains(&to) {
                 receivers.clear();
             }
@@ -290,7 +313,8 @@ impl ArmedTriggers {
         let slot = &mut self.deferred[node];
         slot.take_if(|deferred| deferred.until < now);
         let deferred = slot.as_mut();
-        let deferred = deferred.filter(|it| it.like.as_ref().is_none_or(is_alike))?;
+        let deferred =
+            deferred.filter(|deferred| deferred.awaited.as_ref().is_none_or(is_alike))?;
         if deferred.to_pass > 0 {
             deferred.to_pass -= 1;
             return None;
@@ -319,9 +343,9 @@ impl ArmedTriggers {
             _ => None,
         };
         let decision = self.draw(index, node, receiver);
-        if let Some((_, lagging)) = decision.until {
+        if let Some(goal) = decision.until {
             for armed in group(&mut self.triggers, chain) {
-                armed.lagging = Some(lagging);
+                armed.lagging = Some(goal.node);
             }
         }
         let trigger = &self.triggers[index].trigger;
@@ -330,11 +354,14 @@ impl ArmedTriggers {
         }
         // The receiver's next event shows that the message has arrived.
         let choices = self.awaitable.len() + usize::from(receiver.is_some());
-        let like = self.awaitable.get(self.chance.index(choices)).cloned();
-        let watched = receiver.filter(|_| like.is_none()).unwrap_or(node);
+        let awaited = self.awaitable.get(self.chance.index(choices)).cloned();
+        let watched = match receiver {
+            Some(receiver) if awaited.is_none() => receiver,
+            _ => node,
+        };
         self.deferred[watched] = Some(Deferred {
             decision,
-            like,
+            awaited,
             to_pass: self.chance.log_uniform(1, PASSED_MAX + 1) - 1,
             until: now + trigger.duration.min,
         });
@@ -354,25 +381,34 @@ impl ArmedTriggers {
         }
     }
 
+    /// Draws the strike of a trigger for an event of `node`, which has a `receiver` if it is a
+    /// send. Seeded runs depend on every draw here and on their order, also on those that stay
+    /// unused.
     fn draw(&mut self, index: usize, node: usize, receiver: Option<usize>) -> Decision {
-        let (trigger, chance) = (&self.triggers[index].trigger, &mut self.chance);
+        let trigger = &self.triggers[index].trigger;
+        let chance = &mut self.chance;
         let strike = trigger.strike[chance.index(trigger.strike.len())];
         let hits_receiver = chance.percent(trigger.peer);
-        let victim = receiver.filter(|_| hits_receiver).unwrap_or(node);
+        let victim = match receiver {
+            Some(receiver) if hits_receiver => receiver,
+            _ => node,
+        };
         let count = self.nodes.len();
-        // A backlog needs updates, and some systems never replace their leader.
+        // A strike with a backlog spares the leader: the backlog needs updates, and some systems
+        // never replace their leader.
         let spares_leader = trigger.until.is_some() && self.leader == Some(victim);
         let victim = (victim + usize::from(spares_leader)) % count;
-        let receiver = receiver.filter(|_| !spares_leader);
         let any_other = (victim + 1 + chance.index(count - 1)) % count;
-        let peer = receiver.filter(|_| !hits_receiver && chance.percent(50));
-        let group = [&[node], &self.latest_sends[node].1[..]].concat();
+        let peer = match receiver {
+            Some(receiver) if !spares_leader && !hits_receiver && chance.percent(50) => receiver,
+            _ => any_other,
+        };
+        let group = [&[node], &self.latest_sends[node].receivers[..]].concat();
         // A trigger draws nothing for a key that it lacks, so that stored plans keep their runs.
         let hits_group = trigger.group > 0
             && chance.percent(trigger.group)
             && strike.can_hit(group.len(), count);
         let victims = if hits_group { group } else { vec![victim] };
-        let aim = (&victims[..], peer.unwrap_or(any_other));
         let duration = span(chance, trigger.duration);
         let node_for = |aim| match (aim, self.leader) {
             (Aim::Any, _) => Selector::Node(self.nodes[victim].clone()),
@@ -383,7 +419,7 @@ impl ArmedTriggers {
                 self.nodes[if leader == victim { any_other } else { victim }].clone(),
             ),
         };
-        let fault = match strike.fault(&self.nodes, aim, duration, chance) {
+        let fault = match strike.fault(&self.nodes, &victims, peer, duration, chance) {
             Some(fault) => fault,
             None if strike == Strike::Transfer => Fault::Transfer {
                 to: node_for(Aim::Follower),
@@ -397,14 +433,21 @@ impl ArmedTriggers {
                 self.declared.planned(name, node_for(aim))
             }
         };
-        let duration = duration * u32::from(!fault.is_instant());
+        let duration = if fault.is_instant() {
+            Duration::ZERO
+        } else {
+            duration
+        };
         let is_cut = matches!(fault, Fault::Partition { .. } | Fault::OneWay { .. });
         let resets = is_cut && trigger.resets > 0 && chance.percent(trigger.resets);
         Decision {
             kind: strike.kind(),
             fault,
             resets: resets.then_some(victim),
-            until: trigger.until.map(|backlog| (backlog, victim)),
+            until: trigger.until.map(|backlog| BacklogGoal {
+                backlog,
+                node: victim,
+            }),
             after: span(chance, trigger.after),
             duration,
             moves: chance.percent(trigger.moves),
@@ -416,7 +459,8 @@ impl ArmedTriggers {
 }
 
 impl Armed {
-    /// Whether it has to let an event pass because of the earlier strikes, which it then remembers.
+    /// Whether the trigger must skip an event to keep its distance from earlier strikes. If so, it
+    /// is marked as having yielded.
     fn yields_to(&mut self, earlier: &EarlierStrikes, now: Nanos) -> bool {
         let yields = !earlier.admit(self.trigger.spacing(), now);
         self.has_yielded |= yields;
@@ -442,7 +486,7 @@ fn is_met(condition: &EventPattern, event: &NodeEvent) -> bool {
     }
 }
 
-/// A span of the range, in which each doubling is as likely as any other.
+/// Draws a span from the range, uniformly on a logarithmic scale.
 fn span(chance: &mut Chance, range: SpanRange) -> Duration {
     let micros = |span: Duration| u64::try_from(span.as_micros()).unwrap_or(u64::MAX);
     let drawn = chance.log_uniform(micros(range.min.max(SPAN_MIN)), micros(range.max));

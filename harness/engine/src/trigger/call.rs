@@ -9,9 +9,9 @@ use serde::{Deserialize, Serialize};
 #[serde(rename_all = "kebab-case")]
 #[non_exhaustive]
 pub enum DiskCall {
-    /// `fsync` and its kin.
+    /// `fsync` and related system calls.
     Sync,
-    /// `rename` and its kin.
+    /// `rename` and related system calls.
     Rename,
 }
 
@@ -35,7 +35,7 @@ impl CallPattern {
     /// Whether a call on these files counts towards `nth`.
     pub fn counts(&self, call: DiskCall, files: &[String]) -> bool {
         let is_named = |part: &String| files.iter().any(|file| file.contains(part));
-        self.call.is_none_or(|it| it == call) && self.file.as_ref().is_none_or(is_named)
+        self.call.is_none_or(|wanted| wanted == call) && self.file.as_ref().is_none_or(is_named)
     }
 }
 

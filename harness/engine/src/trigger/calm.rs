@@ -38,7 +38,7 @@ impl Calm {
                 status
                     .nodes
                     .values()
-                    .filter_map(|node| node.applied.filter(|it| *it > 0))
+                    .filter_map(|node| node.applied.filter(|applied| *applied > 0))
             };
             let goal = *self.goal.get_or_insert(positions().max().unwrap_or(0));
             if positions().all(|position| position >= goal) {

@@ -9,34 +9,34 @@ use crate::cluster::status::{NodeStatus, Role};
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum NodeEvent {
-    /// It has synced its disk.
+    /// The node has synced its disk.
     Sync {
         /// About how much it had written; 0 if the lab cannot tell.
         bytes: usize,
     },
-    /// It has sent something to another node.
+    /// The node has sent something to another node.
     Send {
         /// The receiver's place in the plan, from 0.
         to: usize,
-        /// How much.
+        /// The size of the message.
         bytes: usize,
         /// The form of the bytes; `None` in a simulation, whose messages have none.
         form: Option<Form>,
     },
-    /// It has answered a client's call with success.
+    /// The node has answered a client's call with success.
     Answer,
-    /// It has logged this line.
+    /// The node has logged this line.
     Log(String),
-    /// It has taken this role.
+    /// The node has taken this role.
     Role(Role),
-    /// It has entered a new term as a follower, as a node does when it votes.
+    /// The node has entered a new term as a follower, as a node does when it votes.
     Vote,
-    /// It is about to make a call, which the lab holds while the conductor
-    /// [says so](crate::Conductor::holds_call).
+    /// The node is about to make a call, which the lab holds while the conductor [says
+    /// so](crate::Conductor::holds_call).
     Before {
         /// The lab's number for the call.
         id: u64,
-        /// Its kind.
+        /// The call's kind.
         call: DiskCall,
         /// The paths that it names, below the data folder.
         files: Vec<String>,
@@ -44,8 +44,8 @@ pub enum NodeEvent {
 }
 
 impl NodeEvent {
-    /// When a strike at this event of `node` comes. A line of the log may hold a secret, so it is
-    /// not quoted.
+    /// Describes this event of `node` as the time of a strike, as in "after n1 synced". A log line
+    /// may hold a secret, so it is not quoted.
     pub(crate) fn as_moment(&self, node: &NodeName) -> String {
         let done = match self {
             NodeEvent::Sync { .. } => "synced".to_owned(),
@@ -66,7 +66,8 @@ impl NodeEvent {
         format!("after {node} {done}")
     }
 
-    /// The change between two answers of one node to the question for its status.
+    /// The event that two consecutive status answers of a node show, if its role or term has
+    /// changed.
     pub(crate) fn between(before: &NodeStatus, now: &NodeStatus) -> Option<NodeEvent> {
         let role = now.role?;
         let is_new_term = before.term.is_some() && now.term > before.term;

@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::chance::fingerprint;
 
-/// So many words count. The later words of a message are mostly the clients' data.
+/// Only this many words identify a kind of message. Later ones are mostly the clients' data.
 const WORDS_MAX: usize = 12;
 /// A message is text if at most one of so many bytes is not printable.
 const UNPRINTABLE_SHARE: usize = 8;
@@ -37,14 +37,13 @@ impl Form {
         // One piece may hold several messages, and the next header's length may look like a word.
         let first = head
             .split(|byte| !is_printable(byte))
-            .find(|it| !it.is_empty());
+            .find(|text| !text.is_empty());
         let words = words(&String::from_utf8_lossy(first.unwrap_or_default()));
-        match words.is_empty() || unprintable * UNPRINTABLE_SHARE > head.len() {
-            true => Form::of_size(message.len()),
-            false => {
-                let [.., high, low] = fingerprint(&words).to_be_bytes();
-                Form::Words(u16::from_be_bytes([high, low]))
-            }
+        if words.is_empty() || unprintable * UNPRINTABLE_SHARE > head.len() {
+            Form::of_size(message.len())
+        } else {
+            let [.., high, low] = fingerprint(&words).to_be_bytes();
+            Form::Words(u16::from_be_bytes([high, low]))
         }
     }
 
@@ -56,7 +55,7 @@ impl Form {
 
 /// The first words of a text, without those that hold a digit.
 pub(super) fn words(text: &str) -> String {
-    let words = text.split(|c: char| !c.is_alphanumeric());
+    let words = text.split(|letter: char| !letter.is_alphanumeric());
     let words = words.filter(|word| !word.is_empty() && word.chars().all(char::is_alphabetic));
     Vec::from_iter(words.take(WORDS_MAX)).join(" ")
 }

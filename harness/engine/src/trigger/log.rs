@@ -27,7 +27,7 @@ pub struct StrikeLog {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct RareCounts {
-    /// How often it came.
+    /// How often the event occurred while it was rare.
     pub seen: u64,
     /// How often a trigger chose it for a strike.
     pub struck: u64,

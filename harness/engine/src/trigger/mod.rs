@@ -62,11 +62,13 @@ pub struct Trigger {
     #[serde(default, with = "span::text_option")]
     #[serde(skip_serializing_if = "Option::is_none")]
     pub episode: Option<Duration>,
-    /// It does not strike until this long after the heal of the latest strike of any trigger.
+    /// The trigger does not strike until this long after the heal of the latest strike of any
+    /// trigger.
     #[serde(default, with = "span::text_option")]
     #[serde(skip_serializing_if = "Option::is_none")]
     pub gap: Option<Duration>,
-    /// It strikes during another strike only while at most so many of a hundred strikes overlap.
+    /// The trigger strikes during another strike only while at most so many of a hundred strikes
+    /// overlap.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub overlap: Option<u32>,
     /// How many of a hundred strikes at a send hit its receiver, and not its sender.
@@ -94,11 +96,11 @@ pub struct Trigger {
     /// A strike ends once its node has missed so much. Its `duration` is then only a limit.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub until: Option<Backlog>,
-    /// Whether a hunt has added it to the triggers of a scenario. The two groups have their own
-    /// episodes, and a strike of one never ends a strike of the other.
+    /// Whether a hunt has added the trigger to the triggers of a scenario. The two groups have
+    /// their own episodes, and a strike of one never ends a strike of the other.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub chain: bool,
-    /// The events that it waits for.
+    /// The events that the trigger waits for.
     pub on: EventPattern,
 }
 
@@ -108,9 +110,9 @@ pub struct Trigger {
 #[serde(deny_unknown_fields, expecting = "a table with `updates`")]
 #[non_exhaustive]
 pub struct Backlog {
-    /// How many.
+    /// The number of updates to miss.
     pub updates: u64,
-    /// The operations in a second meanwhile, if not the plan's.
+    /// The operations per second while the backlog grows. The default is the plan's rate.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub rate: Option<u32>,
 }
@@ -170,7 +172,7 @@ impl Trigger {
     /// The kinds of faults that its strikes are counted as.
     pub(crate) fn kinds(&self) -> impl Iterator<Item = FaultKind> {
         let reset = (self.resets > 0).then_some(FaultKind::DropConnections);
-        self.strike.iter().map(|it| it.kind()).chain(reset)
+        self.strike.iter().map(|strike| strike.kind()).chain(reset)
     }
 
     fn spacing(&self) -> Spacing {
@@ -182,7 +184,11 @@ impl Trigger {
 
     /// The trigger's problem in a cluster of this size, with a remedy.
     pub(crate) fn problem(&self, nodes: u32) -> Option<String> {
-        if let Some(strike) = self.strike.iter().find(|it| it.kind().nodes_min() > nodes) {
+        if let Some(strike) = self
+            .strike
+            .iter()
+            .find(|strike| strike.kind().nodes_min() > nodes)
+        {
             let needed = strike.kind().nodes_min();
             return Some(format!("`{strike}` needs at least {needed} nodes"));
         }
@@ -197,14 +203,14 @@ impl Trigger {
         ];
         let problem = match &self.on {
             _ if self.strike.is_empty() => "name at least one strike",
-            _ if percentages.iter().any(|it| *it > 100) => "a percentage is 0 to 100",
+            _ if percentages.iter().any(|percent| *percent > 100) => "a percentage is 0 to 100",
             _ if [Some(self.percent), self.times, self.max_down].contains(&Some(0)) => {
                 "it would never strike: `percent`, `times` and `max_down` are at least 1"
             }
             _ if self.duration.min.is_zero() => "give a duration above zero, for example 1s",
             _ if self
                 .until
-                .is_some_and(|it| it.updates == 0 || it.rate == Some(0)) =>
+                .is_some_and(|backlog| backlog.updates == 0 || backlog.rate == Some(0)) =>
             {
                 "the `updates` and the `rate` of `until` are at least 1"
             }
@@ -216,7 +222,7 @@ impl Trigger {
                 "`rare` is the time that the cluster takes to replace a leader, for example 250ms"
             }
             EventPattern::Before(call) if call.nth == Some(0) => "`nth` counts from 1",
-            EventPattern::Before(call) if call.file.iter().any(|it| it.contains("{data}")) => {
+            EventPattern::Before(call) if call.file.iter().any(|file| file.contains("{data}")) => {
                 "`file` is a part of the path below the data folder: leave out `{data}/`"
             }
             EventPattern::Before(_) if self.defer > 0 => {

@@ -1,4 +1,4 @@
-//! Tells the events that a cluster rarely has from those of its daily work.
+//! Tells a cluster's rare events from those of its normal operation.
 //!
 //! Events are counted by a coarse signature. Finer ones, such as pairs of events, mostly tell
 //! accidents of interleaving apart, and then everything is rare.
@@ -20,9 +20,10 @@ const USUAL_FAILOVERS: u128 = 2;
 const WEIGHT_MAX: u32 = 200;
 /// A burst of log lines lasts for one of so many parts of a failover.
 const BURSTS_IN_A_FAILOVER: u32 = 4;
-/// A log with random words would give signatures without end.
+/// The most signatures that are counted. A log with random words has arbitrarily many.
 const SIGNATURES_MAX: usize = 1_000;
-/// A protocol has fewer kinds of messages. If its texts have more forms, their words are random.
+/// With more forms of text than this, messages are told apart by size. No protocol has that many
+/// kinds of messages, so their words must be random.
 const TEXTS_MAX: usize = 100;
 
 /// The features by which events are compared.
@@ -30,11 +31,11 @@ const TEXTS_MAX: usize = 100;
 pub(super) enum Signature {
     Output {
         output: Output,
-        /// The node has not done the like for half a failover.
+        /// Whether the node has had no such output for half a failover.
         follows_silence: bool,
-        /// It breaks its silence towards the peer that it last dealt with.
+        /// Whether this send follows silence, and goes to the peer of the node's last message.
         is_reply: bool,
-        /// It has just done the same.
+        /// Whether the node's previous output was the same.
         repeats: bool,
     },
     /// The words of the line, without those that hold a digit.
@@ -61,6 +62,14 @@ pub(super) enum SizeClass {
     Large,
 }
 
+/// An event that is rare at present.
+#[derive(Debug, PartialEq, Eq)]
+pub(super) struct RareEvent {
+    pub(super) signature: Signature,
+    /// Scales the probability of a strike at this event, in percent.
+    pub(super) weight: u32,
+}
+
 /// The counts of all signatures of one run.
 #[derive(Clone, Debug)]
 pub(super) struct Rarity {
@@ -81,13 +90,19 @@ pub(super) struct Rarity {
 #[derive(Clone, Debug, Default)]
 struct RecentOutput {
     /// Its last output and whether that followed silence, unless it was sent something since.
-    last: Option<(Output, bool)>,
+    last: Option<LastOutput>,
     /// The node that it last sent to, or that last sent to it.
     peer: Option<usize>,
     /// Real servers send keep-alives on every link, so each form has a silence of its own.
     sent_at: BTreeMap<(usize, Option<Form>), Nanos>,
     other_output_at: BTreeMap<Output, Nanos>,
     burst_end: Nanos,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+struct LastOutput {
+    output: Output,
+    follows_silence: bool,
 }
 
 impl Rarity {
@@ -120,7 +135,7 @@ impl Rarity {
         node: usize,
         event: &NodeEvent,
         episodes: Option<u64>,
-    ) -> Option<(Signature, u32)> {
+    ) -> Option<RareEvent> {
         let elapsed = now.since(*self.since.get_or_insert(now));
         let signature = self.signature(now, node, event);
         if !self.counts.contains_key(&signature) && self.counts.len() < SIGNATURES_MAX {
@@ -140,7 +155,10 @@ impl Rarity {
         }
         let expected = self.failover.as_nanos() * USUAL_FAILOVERS * u128::from(*count);
         let weight = u32::try_from(100 * elapsed.as_nanos() / expected.max(1));
-        Some((signature, weight.unwrap_or(u32::MAX).min(WEIGHT_MAX)))
+        Some(RareEvent {
+            signature,
+            weight: weight.unwrap_or(u32::MAX).min(WEIGHT_MAX),
+        })
     }
 
     /// Notes a rare event that the triggers were free to strike.
@@ -152,7 +170,8 @@ impl Rarity {
 
     pub(super) fn coverage(&self) -> BTreeMap<String, RareCounts> {
         let rare = self.rare.iter();
-        rare.map(|(it, counts)| (it.to_string(), *counts)).collect()
+        rare.map(|(signature, counts)| (signature.to_string(), *counts))
+            .collect()
     }
 
     fn signature(&mut self, now: Nanos, node: usize, event: &NodeEvent) -> Signature {
@@ -174,7 +193,8 @@ impl Rarity {
             }
         };
         if let Some(receiver) = to.and_then(|to| self.nodes.get_mut(to)) {
-            (receiver.last, receiver.peer) = (None, Some(node));
+            receiver.last = None;
+            receiver.peer = Some(node);
         }
         let recent = &mut self.nodes[node];
         let before = match to {
@@ -182,15 +202,18 @@ impl Rarity {
             None => recent.other_output_at.insert(output, now),
         };
         let follows_silence = before.is_none_or(|before| now.since(before) > self.failover / 2);
-        // A form tells a reply from a request by itself.
+        // Only simulated messages need this guess: a real reply has a form of its own.
         let is_reply = follows_silence && form.is_none() && to.is_some() && to == recent.peer;
         recent.peer = to.or(recent.peer);
-        let this = (output, follows_silence);
+        let latest = LastOutput {
+            output,
+            follows_silence,
+        };
         Signature::Output {
             output,
             follows_silence,
             is_reply,
-            repeats: recent.last.replace(this) == Some(this),
+            repeats: recent.last.replace(latest) == Some(latest),
         }
     }
 
@@ -203,7 +226,7 @@ impl Rarity {
             return Some(Form::of_size(bytes));
         }
         self.texts
-            .extend(form.filter(|it| matches!(it, Form::Words(_))));
+            .extend(form.filter(|form| matches!(form, Form::Words(_))));
         form
     }
 }
@@ -255,13 +278,19 @@ mod tests {
     use super::*;
 
     fn send(to: usize) -> NodeEvent {
-        let (bytes, form) = (40, None);
-        NodeEvent::Send { to, bytes, form }
+        NodeEvent::Send {
+            to,
+            bytes: 40,
+            form: None,
+        }
     }
 
     fn text(text: &str) -> NodeEvent {
-        let (to, bytes, form) = (1, text.len(), Some(Form::of(text.as_bytes())));
-        NodeEvent::Send { to, bytes, form }
+        NodeEvent::Send {
+            to: 1,
+            bytes: text.len(),
+            form: Some(Form::of(text.as_bytes())),
+        }
     }
 
     #[test]
@@ -281,7 +310,7 @@ mod tests {
         let mut rarity = Rarity::new(Duration::from_millis(250), 3);
         let letters = || 'a'..='z';
         let texts = letters().flat_map(|a| letters().map(move |b| format!("say word{a}{b}")));
-        let counted = texts.map(|it| rarity.count(Nanos::ZERO, 0, &text(&it), Some(0)));
+        let counted = texts.map(|message| rarity.count(Nanos::ZERO, 0, &text(&message), Some(0)));
         assert!(counted.flatten().count() < TEXTS_MAX + 20);
     }
 
@@ -297,20 +326,22 @@ mod tests {
 
     #[test]
     fn a_heartbeat_is_not_rare_and_a_reply_on_a_silent_link_is() {
-        let (mut rarity, now) = (after_heartbeats(), Nanos::from_secs(2));
+        let mut rarity = after_heartbeats();
+        let now = Nanos::from_secs(2);
         assert_eq!(rarity.count(now, 0, &send(1), Some(0)), None);
         rarity.count(now, 2, &send(1), Some(0));
-        let (signature, weight) = rarity.count(now, 1, &send(2), Some(0)).unwrap();
+        let RareEvent { signature, weight } = rarity.count(now, 1, &send(2), Some(0)).unwrap();
         assert_eq!(signature.to_string(), "small reply after silence");
         assert_eq!(weight, WEIGHT_MAX);
     }
 
     #[test]
     fn log_lines_that_differ_in_numbers_only_are_one_kind_of_event() {
-        let (mut rarity, now) = (after_heartbeats(), Nanos::from_secs(2));
+        let mut rarity = after_heartbeats();
+        let now = Nanos::from_secs(2);
         let line = |n| NodeEvent::Log(format!("12:00:0{n} n{n} became leader, term={n}"));
         let mut rare = (0..20).filter_map(|n| rarity.count(now, 0, &line(n), Some(0)));
-        let first = rare.next().unwrap().0;
+        let first = rare.next().unwrap().signature;
         assert_eq!(first.to_string(), "log line \"became leader term\"");
         assert_eq!(rare.count() as u64, PER_EPISODE - 1);
     }
@@ -320,7 +351,8 @@ mod tests {
         let mut rarity = after_heartbeats();
         rarity.expect_bursts();
         let mut is_rare = |millis, node, line: &str| {
-            let (now, line) = (Nanos::from_millis(millis), NodeEvent::Log(line.to_owned()));
+            let now = Nanos::from_millis(millis);
+            let line = NodeEvent::Log(line.to_owned());
             rarity.count(now, node, &line, Some(0)).is_some()
         };
         assert!(is_rare(2_000, 0, "starting") && !is_rare(2_010, 0, "listening"));

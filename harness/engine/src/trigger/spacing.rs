@@ -28,7 +28,7 @@ pub(crate) struct EarlierStrikes {
 }
 
 impl Overlaps {
-    /// Whether their share stays within so many `percent` if one more fault overlaps.
+    /// Whether the share of overlapping faults stays within `percent` if one more overlaps.
     pub(crate) fn have_room_within(self, percent: u32) -> bool {
         (self.overlapping + 1) * 100 <= (self.begun + 1) * u64::from(percent)
     }

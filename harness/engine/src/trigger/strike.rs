@@ -21,19 +21,19 @@ pub enum Strike {
     PowerLossAll,
     /// Stops the node.
     Pause,
-    /// Cuts all its links.
+    /// Cuts all the node's links.
     Isolate,
-    /// Cuts what it sends.
+    /// Cuts what the node sends.
     Mute,
-    /// Cuts what it receives.
+    /// Cuts what the node receives.
     Deafen,
-    /// Cuts both directions between it and one peer.
+    /// Cuts both directions between the node and one peer.
     CutPair,
-    /// Cuts what it sends to one peer.
+    /// Cuts what the node sends to one peer.
     CutOneWay,
     /// Cuts off the largest minority, with the node in it.
     Split,
-    /// Delays its messages until after the strike has ended.
+    /// Delays the node's messages until after the strike has ended.
     Delay,
     /// Injects one of the faults that the scenario declares.
     Command,
@@ -45,41 +45,52 @@ pub enum Strike {
     Remove,
     /// Replaces the node by an empty one.
     Replace,
-    /// Duplicates its messages, and delays some until after the strike has ended.
+    /// Duplicates the node's messages, and delays some until after the strike has ended.
     Duplicate,
     /// Fails the call that is held, or else its next sync, with an input/output error.
     FailCall,
 }
 
-/// Each strike with its name, and the kind that its injections are counted as.
-const STRIKES: [(Strike, &str, FaultKind); 19] = [
-    (Strike::Kill, "kill", FaultKind::KillOne),
-    (Strike::KillAll, "kill-all", FaultKind::KillAll),
-    (Strike::PowerLoss, "power-loss", FaultKind::PowerLossOne),
-    (
+struct StrikeRow {
+    strike: Strike,
+    name: &'static str,
+    /// The kind that the strike's injections are counted as.
+    kind: FaultKind,
+}
+
+const fn row(strike: Strike, name: &'static str, kind: FaultKind) -> StrikeRow {
+    StrikeRow { strike, name, kind }
+}
+
+/// The rows, in the order of the variants of [`Strike`].
+const STRIKES: [StrikeRow; 19] = [
+    row(Strike::Kill, "kill", FaultKind::KillOne),
+    row(Strike::KillAll, "kill-all", FaultKind::KillAll),
+    row(Strike::PowerLoss, "power-loss", FaultKind::PowerLossOne),
+    row(
         Strike::PowerLossAll,
         "power-loss-all",
         FaultKind::PowerLossAll,
     ),
-    (Strike::Pause, "pause", FaultKind::PauseOne),
-    (Strike::Isolate, "isolate", FaultKind::Halves),
-    (Strike::Mute, "mute", FaultKind::OneWay),
-    (Strike::Deafen, "deafen", FaultKind::OneWay),
-    (Strike::CutPair, "cut-pair", FaultKind::Bridge),
-    (Strike::CutOneWay, "cut-one-way", FaultKind::OneWay),
-    (Strike::Split, "split", FaultKind::Halves),
-    (Strike::Delay, "delay", FaultKind::SlowLinks),
-    (Strike::Command, "command", FaultKind::Command),
-    (
+    row(Strike::Pause, "pause", FaultKind::PauseOne),
+    row(Strike::Isolate, "isolate", FaultKind::Halves),
+    row(Strike::Mute, "mute", FaultKind::OneWay),
+    row(Strike::Deafen, "deafen", FaultKind::OneWay),
+    row(Strike::CutPair, "cut-pair", FaultKind::Bridge),
+    row(Strike::CutOneWay, "cut-one-way", FaultKind::OneWay),
+    row(Strike::Split, "split", FaultKind::Halves),
+    row(Strike::Delay, "delay", FaultKind::SlowLinks),
+    row(Strike::Command, "command", FaultKind::Command),
+    row(
         Strike::Transfer,
         "transfer-leader",
         FaultKind::TransferLeader,
     ),
-    (Strike::Snapshot, "snapshot-now", FaultKind::SnapshotNow),
-    (Strike::Remove, "membership", FaultKind::Membership),
-    (Strike::Replace, "replace-node", FaultKind::ReplaceNode),
-    (Strike::Duplicate, "duplicate", FaultKind::LossyLinks),
-    (Strike::FailCall, "fail-call", FaultKind::DiskFailure),
+    row(Strike::Snapshot, "snapshot-now", FaultKind::SnapshotNow),
+    row(Strike::Remove, "membership", FaultKind::Membership),
+    row(Strike::Replace, "replace-node", FaultKind::ReplaceNode),
+    row(Strike::Duplicate, "duplicate", FaultKind::LossyLinks),
+    row(Strike::FailCall, "fail-call", FaultKind::DiskFailure),
 ];
 
 /// A delayed message arrives after up to so many times the duration of its strike.
@@ -91,14 +102,17 @@ impl Strike {
     /// The kind that its injections are counted as. A run can have the strike if it can have this
     /// kind.
     pub fn kind(self) -> FaultKind {
-        STRIKES[self as usize].2
+        STRIKES[self as usize].kind
     }
 
     pub(crate) fn from_name(word: &str) -> Option<Self> {
-        STRIKES.iter().find(|row| row.1 == word).map(|row| row.0)
+        STRIKES
+            .iter()
+            .find(|row| row.name == word)
+            .map(|row| row.strike)
     }
 
-    /// Whether it can hit so many of the `nodes` together. A cut needs another side.
+    /// Whether the strike can hit so many of the `nodes` together. A cut needs another side.
     pub(super) fn can_hit(self, victims: usize, nodes: usize) -> bool {
         match self {
             Strike::Kill | Strike::PowerLoss | Strike::Pause => true,
@@ -107,12 +121,13 @@ impl Strike {
         }
     }
 
-    /// The fault that hits the nodes at the places `victims`. A strike at one link takes that to
-    /// `nodes[peer]`. `None` if the fault depends on the leader or on the scenario.
+    /// The fault that hits the nodes with the indexes `victims`. A strike at a single link cuts the
+    /// link to `nodes[peer]`. Returns `None` if the fault depends on the leader or on the scenario.
     pub(super) fn fault(
         self,
         nodes: &[NodeName],
-        (victims, peer): (&[usize], usize),
+        victims: &[usize],
+        peer: usize,
         duration: Duration,
         chance: &mut Chance,
     ) -> Option<Fault> {
@@ -121,8 +136,8 @@ impl Strike {
         let peer = vec![others[peer].clone()];
         let victim = Vec::from_iter(victims.iter().map(|place| others[*place].clone()));
         others.retain(|node| !victim.contains(node));
-        let partition = |one, other| Fault::Partition {
-            groups: vec![one, other],
+        let partition = |side, other| Fault::Partition {
+            groups: vec![side, other],
         };
         let one_way = |from, to| Fault::OneWay { from, to };
         let power_loss = |nodes| Fault::PowerLoss {
@@ -179,7 +194,7 @@ impl Strike {
 
 impl fmt::Display for Strike {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(STRIKES[*self as usize].1)
+        f.write_str(STRIKES[*self as usize].name)
     }
 }
 
@@ -202,7 +217,7 @@ pub(super) mod words {
     ) -> Result<Vec<Strike>, D::Error> {
         let strike = |word: &str| {
             Strike::from_name(word.trim()).ok_or_else(|| {
-                let names = STRIKES.map(|row| row.1).join(", ");
+                let names = STRIKES.map(|row| row.name).join(", ");
                 D::Error::custom(format!("unknown strike `{word}`; choose from {names}"))
             })
         };
@@ -217,12 +232,12 @@ mod tests {
     #[test]
     fn every_strike_has_its_own_row_and_does_something_in_every_cluster_that_allows_it() {
         let mut chance = Chance::new(1, "test");
-        for (place, (strike, _, kind)) in STRIKES.into_iter().enumerate() {
+        for (place, StrikeRow { strike, kind, .. }) in STRIKES.into_iter().enumerate() {
             assert_eq!(strike as usize, place);
             for count in kind.nodes_min()..=7 {
                 let nodes = Vec::from_iter((1..=count).map(NodeName::numbered));
-                let aim = (&[nodes.len() - 1][..], 0);
-                let fault = strike.fault(&nodes, aim, Duration::from_secs(1), &mut chance);
+                let victims = [nodes.len() - 1];
+                let fault = strike.fault(&nodes, &victims, 0, Duration::from_secs(1), &mut chance);
                 let Some(fault) = fault else {
                     assert!(matches!(strike, Strike::Command | Strike::Transfer));
                     continue;

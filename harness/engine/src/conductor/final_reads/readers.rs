@@ -16,7 +16,8 @@ use crate::conductor::processes::OpenCall;
 use crate::conductor::signal::Phase;
 use crate::units::nanos::Nanos;
 
-/// Fewer reads may all have met the node that owns their key by chance.
+/// The warm-up needs this many reads to show that any node answers. Fewer may all have reached the
+/// owner of their key by chance.
 const READS_MIN: u64 = 10;
 
 /// What became of the workload's reads.
@@ -29,7 +30,8 @@ pub(in crate::conductor) struct PastReads {
 
 #[derive(Clone, Debug, Default)]
 struct WarmUpReads {
-    /// When the first one completed. Those that were invoked earlier may fail for want of a leader.
+    /// When the first read completed. Reads invoked earlier may fail because there is no leader
+    /// yet.
     first_completed: Option<Nanos>,
     completed: u64,
     nodes: BTreeSet<NodeName>,
@@ -77,7 +79,7 @@ impl Conductor {
         }
     }
 
-    /// The same reads, in which each node that serves has to answer what it has failed.
+    /// Adds final reads, so that each serving node has to answer the keys that it failed to read.
     ///
     /// A simulation stays as it is, since its bytes depend on its plan alone. A correct node may
     /// refuse to read what a fault has damaged or taken for good.
@@ -88,7 +90,10 @@ impl Conductor {
         if !past.warm_up.show_that_any_node_reads()
             || self.real_time.is_none()
             || self.monitor.is_decided()
-            || self.nodes.iter().any(|node| self.monitor.has_spoilt(node))
+            || self
+                .nodes
+                .iter()
+                .any(|node| self.monitor.is_damaged_or_lost(node))
         {
             return reads;
         }

@@ -9,13 +9,13 @@ use crate::units::nanos::Nanos;
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Growing {
     goal: Backlog,
-    /// The place of the node that was struck.
+    /// The index of the node that was struck.
     node: usize,
     updates: u64,
 }
 
 impl Growing {
-    pub(super) fn new((goal, node): (Backlog, usize)) -> Self {
+    pub(super) fn new(goal: Backlog, node: usize) -> Self {
         Growing {
             goal,
             node,
@@ -48,7 +48,9 @@ impl Injections {
 
 impl Injection {
     fn growing_backlog(&self) -> Option<Growing> {
-        self.backlog
-            .filter(|_| matches!(self.state, State::Asked(_) | State::Active(_)))
+        match self.state {
+            State::Requested(_) | State::Active(_) => self.backlog,
+            _ => None,
+        }
     }
 }

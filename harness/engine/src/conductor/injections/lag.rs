@@ -24,7 +24,7 @@ pub(super) struct Lag {
     /// The moment of the schedule that has been reached.
     position: Nanos,
     /// Whether the clock stands at a start or an end that is not verified yet.
-    stands: bool,
+    is_stopped: bool,
     /// Since when the clock has stood with no fault under way.
     idle_since: Nanos,
     /// How long an election may take.
@@ -47,7 +47,7 @@ impl Lag {
             behind: Duration::ZERO,
             limit: limits.limit,
             position: Nanos::ZERO,
-            stands: false,
+            is_stopped: false,
             idle_since: Nanos::ZERO,
             recovery: limits.recovery,
             is_leaderless: false,
@@ -61,7 +61,7 @@ impl Injection {
     fn next_step(&self) -> Option<Nanos> {
         match self.state {
             _ if self.struck.is_some() => None,
-            State::Waiting | State::Asked(_) => Some(self.at),
+            State::Waiting | State::Requested(_) => Some(self.at),
             State::Active(_) | State::Healing(_) => Some(self.at + self.planned.duration),
             State::Unhealed | State::Lasting | State::Over => None,
         }
@@ -85,8 +85,8 @@ impl Injections {
         self.lag.as_ref().is_some_and(|lag| lag.is_real)
     }
 
-    /// Moves the schedule's clock towards `now`, and returns by how much more it fell behind. This
-    /// must precede the news of `now`, since the clock stood until then.
+    /// Moves the schedule's clock towards `now`, and returns by how much more it fell behind. Call
+    /// this before handling the signal of `now`, since the clock was stopped until then.
     pub(in crate::conductor) fn keep_time(&mut self, now: Nanos) -> Duration {
         let Some(lag) = &mut self.lag else {
             return Duration::ZERO;
@@ -108,11 +108,11 @@ impl Injections {
         lost
     }
 
-    /// Notes whether the clock stands after all that was done in this step.
+    /// Notes whether the schedule's clock is stopped at the end of this step of the conductor.
     pub(super) fn note_standstill(&mut self) {
         if let Some(lag) = &mut self.lag {
             let mut steps = self.list.iter().filter_map(Injection::next_step);
-            lag.stands = steps.any(|step| step <= lag.position);
+            lag.is_stopped = steps.any(|step| step <= lag.position);
         }
     }
 
@@ -139,13 +139,17 @@ impl Injections {
     }
 
     /// Whether the schedule waits for the lab, so that no planned moment comes nearer.
-    pub(in crate::conductor) fn stands(&self) -> bool {
-        self.lag.as_ref().is_some_and(|lag| lag.stands)
+    pub(in crate::conductor) fn is_stopped(&self) -> bool {
+        self.lag.as_ref().is_some_and(|lag| lag.is_stopped)
     }
 
     /// Whether the time of faults must go on, since a fault has not had its full time yet.
     pub(in crate::conductor) fn need_more_time(&self) -> bool {
-        self.lag.is_some() && self.list.iter().any(|it| it.next_step().is_some())
+        self.lag.is_some()
+            && self
+                .list
+                .iter()
+                .any(|injection| injection.next_step().is_some())
     }
 
     /// Skips every fault that has not begun if the schedule is beyond its limit. Returns whether
@@ -179,12 +183,12 @@ impl Injections {
         injection.at <= lag.position && !self.list.iter().any(ends_first)
     }
 
-    /// When a waiting injection has to be looked at again, unless news comes first.
+    /// When a waiting injection has to be looked at again, unless a signal comes first.
     pub(super) fn wake_for(&self, injection: &Injection, now: Nanos) -> Option<Nanos> {
         match &self.lag {
             None if injection.at > now => Some(injection.at),
             None => Some(injection.at + self.start_wait),
-            Some(lag) if !lag.stands => Some(injection.at + lag.behind),
+            Some(lag) if !lag.is_stopped => Some(injection.at + lag.behind),
             Some(lag) if injection.at > lag.position => None,
             Some(lag) => [self.start_wait, lag.recovery]
                 .map(|wait| lag.idle_since + wait)
@@ -203,9 +207,10 @@ impl Injections {
             return;
         };
         let lacks_leader = *obstacle == Obstacle::Unresolved(Unresolved::NoLeader);
-        let wait = match lacks_leader && !lag.is_leaderless {
-            true => self.start_wait.max(lag.recovery),
-            false => self.start_wait,
+        let wait = if lacks_leader && !lag.is_leaderless {
+            self.start_wait.max(lag.recovery)
+        } else {
+            self.start_wait
         };
         // The end of another fault may remove the obstacle, so the wait begins only then.
         let may_clear =
@@ -221,10 +226,14 @@ impl Injections {
     }
 
     fn why_skipped(&self, obstacle: &Obstacle, waited: Duration) -> (Trouble, String) {
-        let unhealed = self.list.iter().find(|it| it.state == State::Unhealed);
+        let unhealed = self
+            .list
+            .iter()
+            .find(|injection| injection.state == State::Unhealed);
         match (unhealed, obstacle) {
             (Some(Injection { planned, .. }), _) if !obstacle.is_final() => {
-                let (id, name) = (planned.id, planned.name());
+                let id = planned.id;
+                let name = planned.name();
                 let limit = span::format(self.verify_timeout);
                 let reason = format!("injection {id} ({name}) was not healed within {limit}");
                 (Trouble::OutOfTime, reason)

@@ -31,7 +31,8 @@ impl Injections {
 
     /// Whether the heal of a fault still waits for a slow restart.
     pub(in crate::conductor) fn awaits_restart(&self) -> bool {
-        let awaits = |it: &Injection| it.excused_heals > 0 && it.state != State::Over;
+        let awaits =
+            |injection: &Injection| injection.excused_heals > 0 && injection.state != State::Over;
         !self.restart_patience.is_zero() && self.list.iter().any(awaits)
     }
 }

@@ -22,7 +22,7 @@ use crate::units::nanos::Nanos;
 /// The shortest span. A simulated strike comes at least this long after its event, so that a plan
 /// which lists the strike at its time gives the same order.
 const INSTANT: Duration = Duration::from_nanos(1);
-/// A timer in real time cannot wait for less.
+/// The shortest delay that a timer in real time can keep.
 const TIMER_STEP: Duration = Duration::from_millis(1);
 /// An ambush is planned just after the kill that provokes an election. That election may be over
 /// before the killed node is back, so the ambush watches from the kill on.
@@ -54,8 +54,15 @@ pub(super) struct Struck {
     spacing: Spacing,
     resets: Option<usize>,
     ends_early: bool,
-    /// The node and the number of the call that waits for it.
-    held: Option<(usize, u64)>,
+    /// The system call that waits for this strike.
+    held: Option<HeldCall>,
+}
+
+/// A system call of a node that the lab holds back.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+struct HeldCall {
+    node: usize,
+    id: u64,
 }
 
 impl Strikes {
@@ -64,7 +71,12 @@ impl Strikes {
         Strikes {
             triggers: ArmedTriggers::new(triggers, plan.node_names(), plan.seed)
                 .with_faults(plan.declared_faults()),
-            last_id: plan.injections.iter().map(|it| it.id).max().unwrap_or(0),
+            last_id: plan
+                .injections
+                .iter()
+                .map(|planned| planned.id)
+                .max()
+                .unwrap_or(0),
             opened_at: Nanos::ZERO,
             busy_at: Nanos::ZERO,
             over: Vec::new(),
@@ -74,10 +86,11 @@ impl Strikes {
     }
 
     pub(super) fn open(&mut self, now: Nanos) {
-        (self.opened_at, self.busy_at) = (now, now);
+        self.opened_at = now;
+        self.busy_at = now;
     }
 
-    /// The nodes are real servers.
+    /// Tells the triggers that the nodes are real servers, whose events come in bursts.
     pub(super) fn expect_bursts(&mut self) {
         self.triggers.expect_bursts();
     }
@@ -109,7 +122,7 @@ impl Injections {
             return false;
         }
         let held = match event {
-            NodeEvent::Before { id, .. } => Some((node, *id)),
+            NodeEvent::Before { id, .. } => Some(HeldCall { node, id: *id }),
             _ => None,
         };
         // The calls of a restart would use up the triggers, whose strikes could not begin.
@@ -117,7 +130,7 @@ impl Injections {
             && self
                 .nodes
                 .get(node)
-                .is_some_and(|it| self.down().contains(it))
+                .is_some_and(|name| self.down().contains(name))
         {
             return false;
         }
@@ -135,16 +148,18 @@ impl Injections {
         has_decided
     }
 
-    /// Whether a strike still needs the call to wait. A pause or a request needs the node to go on.
+    /// Whether the lab must keep holding a node's system call for a strike. A pause or an admin
+    /// request needs the node to run, so it holds the call only until it is asked for.
     pub(in crate::conductor) fn holds_call(&self, node: usize, id: u64) -> bool {
-        let mut strikes = self
-            .list
-            .iter()
-            .filter(|it| it.struck.is_some_and(|it| it.held == Some((node, id))));
-        strikes.any(|it| match it.state {
+        let mut strikes = self.list.iter().filter(|injection| {
+            injection
+                .struck
+                .is_some_and(|struck| struck.held == Some(HeldCall { node, id }))
+        });
+        strikes.any(|strike| match strike.state {
             State::Waiting => true,
-            State::Asked(_) => matches!(
-                it.planned.fault,
+            State::Requested(_) => matches!(
+                strike.planned.fault,
                 Fault::Kill { .. } | Fault::PowerLoss { .. } | Fault::FailCall { .. }
             ),
             _ => false,
@@ -166,7 +181,8 @@ impl Injections {
     /// On real servers an ambush is a trigger that fires once: it becomes a strike that kills the
     /// node of its event. The simulator sees inside its nodes and carries an ambush out itself.
     fn spring_ambush(&mut self, now: Nanos, node: usize, event: &NodeEvent) {
-        let (Some(position), name) = (self.schedule_position(), &self.nodes[node]) else {
+        let name = &self.nodes[node];
+        let Some(position) = self.schedule_position() else {
             return;
         };
         let victim = Selector::Node(name.clone());
@@ -181,12 +197,13 @@ impl Injections {
             _ => false,
         };
         let is_up = !self.down().contains(name);
-        if let Some(index) = self.list.iter().position(awaits).filter(|_| is_up) {
+        if is_up && let Some(index) = self.list.iter().position(awaits) {
             // It is counted again when it begins.
-            self.count(index).planned -= 1;
+            self.counts_of(index).planned -= 1;
             let ambush = &mut self.list[index];
             let nodes = vec![victim];
-            (ambush.planned.fault, ambush.at) = (Fault::Kill { nodes }, now);
+            ambush.planned.fault = Fault::Kill { nodes };
+            ambush.at = now;
             ambush.struck = Some(Struck::default());
         }
     }
@@ -245,10 +262,10 @@ impl Injections {
                 moving_groups.push(struck.chain);
             }
         }
-        // A restart takes its time, wherever the cut moves.
-        let restarts = |it: &Injection| {
+        // A moving strike does not end a kill or a power loss early.
+        let restarts = |injection: &Injection| {
             matches!(
-                it.planned.fault,
+                injection.planned.fault,
                 Fault::Kill { .. } | Fault::PowerLoss { .. }
             )
         };
@@ -262,16 +279,20 @@ impl Injections {
 
     /// Begins a strike that is due. It waits only for a strike that is being ended.
     pub(super) fn begin_strike(&mut self, index: usize, now: Nanos) -> Option<Command> {
-        // The heal that it would wait for may need the held call.
-        let may_wait = self.list[index].struck.is_none_or(|it| it.held.is_none());
+        // A strike that holds a call must not wait for a heal, which may need that very call.
+        let may_wait = self.list[index]
+            .struck
+            .is_none_or(|struck| struck.held.is_none());
         match self.action(index, None) {
-            Ok(action) if self.spares_enough(index, &action) && self.keeps_apart(index, now) => {
+            Ok(action)
+                if self.respects_max_down(index, &action) && self.respects_spacing(index, now) =>
+            {
                 self.strikes.triggers.earlier.begin();
-                self.count(index).planned += 1;
+                self.counts_of(index).planned += 1;
                 self.list[index].planned.at = now.since(self.strikes.opened_at);
-                return Some(self.ask(index, action, now));
+                return Some(self.request(index, action, now));
             }
-            Err(Obstacle::Fights { id, .. }) if may_wait && self.is_ending(id) => {}
+            Err(Obstacle::Conflicts { id, .. }) if may_wait && self.is_ending(id) => {}
             _ => self.list[index].state = State::Over,
         }
         None
@@ -280,29 +301,32 @@ impl Injections {
     /// Whether an injection and the one with the number `other` both remove a member, and one is a
     /// strike. Systems promise only one such change at a time, and so a schedule draws only one.
     pub(super) fn strikes_a_second_member(&self, index: usize, other: u64) -> bool {
-        let removes = |it: &Injection| {
+        let removes = |injection: &Injection| {
             matches!(
-                it.planned.fault,
+                injection.planned.fault,
                 Fault::Remove { .. } | Fault::Replace { .. }
             )
         };
-        let one = &self.list[index];
-        let is_second = |it: &Injection| {
-            it.planned.id == other && removes(it) && one.struck.or(it.struck).is_some()
+        let candidate = &self.list[index];
+        let is_second = |injection: &Injection| {
+            injection.planned.id == other
+                && removes(injection)
+                && candidate.struck.or(injection.struck).is_some()
         };
-        removes(one) && self.list.iter().any(is_second)
+        removes(candidate) && self.list.iter().any(is_second)
     }
 
     /// Ends the strike that keeps a planned injection from beginning, if it is a strike.
     pub(super) fn make_way(&mut self, obstacle: &Obstacle, now: Nanos) {
-        if let Obstacle::Fights { id, .. } = obstacle
+        if let Obstacle::Conflicts { id, .. } = obstacle
             && let Some(index) = self.find(*id, |_| true)
         {
             self.list[index].end_early(now + INSTANT);
         }
     }
 
-    /// Does what follows once an injection is in effect, if it is a strike.
+    /// Follows up a strike that has taken effect: logs it if it is instant, and schedules the reset
+    /// of connections that it asks for. Does nothing for a planned injection.
     pub(super) fn follow_strike(&mut self, index: usize, now: Nanos) {
         let injection = &self.list[index];
         let Some(struck) = injection.struck else {
@@ -311,7 +335,9 @@ impl Injections {
         if injection.planned.fault.is_instant() {
             self.strikes.over.push(injection.planned.clone());
         }
-        if let Some(node) = struck.resets.filter(|_| !self.closing) {
+        if let Some(node) = struck.resets
+            && !self.closing
+        {
             let nodes = vec![Selector::Node(self.nodes[node].clone())];
             let reset = Decision {
                 kind: FaultKind::DropConnections,
@@ -351,7 +377,8 @@ impl Injections {
     }
 
     fn note_strikes(&mut self, now: Nanos) {
-        let is_under_way = |it: &Injection| it.struck.is_some() && it.state != State::Over;
+        let is_under_way =
+            |injection: &Injection| injection.struck.is_some() && injection.state != State::Over;
         if self.list.iter().any(is_under_way) {
             self.strikes.busy_at = now;
             self.strikes.triggers.calm = Calm::default();
@@ -362,7 +389,7 @@ impl Injections {
         self.strikes.triggers.earlier.note(now, is_one_in_effect);
     }
 
-    fn schedule_strike(&mut self, decision: Decision, held: Option<(usize, u64)>, now: Nanos) {
+    fn schedule_strike(&mut self, decision: Decision, held: Option<HeldCall>, now: Nanos) {
         let after = if self.has_real_servers() && decision.after < TIMER_STEP {
             Duration::ZERO
         } else {
@@ -386,40 +413,54 @@ impl Injections {
         };
         self.list.push(Injection {
             struck: Some(struck),
-            backlog: decision.until.map(Growing::new),
+            backlog: decision
+                .until
+                .map(|until| Growing::new(until.backlog, until.node)),
             ..Injection::waiting(planned, now + after)
         });
     }
 
-    fn spares_enough(&self, index: usize, action: &Action) -> bool {
-        let most = self.list[index].struck.and_then(|it| it.max_down);
+    fn respects_max_down(&self, index: usize, action: &Action) -> bool {
+        let max_down = self.list[index].struck.and_then(|struck| struck.max_down);
         let stopped = action.lives().len();
-        most.is_none_or(|most| stopped == 0 || self.down().len() + stopped <= most as usize)
+        max_down
+            .is_none_or(|max_down| stopped == 0 || self.down().len() + stopped <= max_down as usize)
     }
 
-    /// Its trigger has checked this too, but another strike may have begun since.
-    fn keeps_apart(&self, index: usize, now: Nanos) -> bool {
+    /// Whether a strike keeps its distance from earlier ones. Its trigger has checked this too, but
+    /// another strike may have begun since.
+    fn respects_spacing(&self, index: usize, now: Nanos) -> bool {
         let spacing = self.list[index].struck.unwrap_or_default().spacing;
         self.strikes.triggers.earlier.admit(spacing, now)
     }
 
     fn is_ending(&self, id: u64) -> bool {
         let index = self.find(id, |state| *state != State::Unhealed);
-        index.is_some_and(|index| self.list[index].struck.is_some_and(|it| it.ends_early))
+        index.is_some_and(|index| {
+            self.list[index]
+                .struck
+                .is_some_and(|struck| struck.ends_early)
+        })
     }
 }
 
 impl Injection {
     /// Shortens a strike that has begun, so that it ends as soon as it can.
     pub(super) fn end_early(&mut self, now: Nanos) {
-        let lasts = self.action.as_ref().is_some_and(|it| !it.is_instant());
-        let Some(struck) = self.struck.as_mut().filter(|_| lasts) else {
+        let lasts = self
+            .action
+            .as_ref()
+            .is_some_and(|action| !action.is_instant());
+        if !lasts {
+            return;
+        }
+        let Some(struck) = &mut self.struck else {
             return;
         };
         struck.ends_early = true;
         let duration = &mut self.planned.duration;
         match &mut self.state {
-            State::Asked(_) => *duration = INSTANT,
+            State::Requested(_) => *duration = INSTANT,
             State::Active(until) => {
                 let began = *until - *duration;
                 *duration = now.since(began).clamp(INSTANT, *duration);

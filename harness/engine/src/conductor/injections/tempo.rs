@@ -22,8 +22,13 @@ const STALL_MIN: Duration = Duration::from_millis(500);
 /// A fault that waits is prolonged by this much at a time.
 const STEP: Duration = Duration::from_millis(100);
 
-/// A leader and its term, if the system tells terms.
-type Reign = (NodeName, Option<u64>);
+/// A leader and its term.
+#[derive(Clone, Debug)]
+struct Leadership {
+    node: NodeName,
+    /// `None` if the system reports no terms.
+    term: Option<u64>,
+}
 
 /// A run's measurements of its system's tempo.
 #[derive(Clone, Debug)]
@@ -32,21 +37,21 @@ pub(super) struct Pacing {
     /// How long a fault waits for a new leader.
     patience: Duration,
     /// The leader at the previous step.
-    leader: Option<Reign>,
+    leader: Option<Leadership>,
     first_failover: Option<Duration>,
     /// Whether a fault has waited for a new leader in vain, and none has taken over since.
     keeps_its_leader: bool,
-    courses: BTreeMap<u64, Course>,
+    watches: BTreeMap<u64, FailoverWatch>,
 }
 
-/// The progress of one injection.
+/// Tracks whether one injection has deposed the leader, and when another node took over.
 #[derive(Clone, Debug, Default)]
-struct Course {
+struct FailoverWatch {
     /// The leader when the injection was asked for.
-    leader: Option<Reign>,
-    /// When it would end if it were not prolonged.
+    leader: Option<Leadership>,
+    /// When the fault would end if it were not prolonged.
     planned_end: Option<Nanos>,
-    /// Since when it has kept that leader from a majority that could elect another.
+    /// Since when the fault has kept that leader from a majority that could elect another.
     deposed_since: Option<Nanos>,
     replaced_at: Option<Nanos>,
 }
@@ -60,7 +65,7 @@ impl Injections {
             leader: None,
             first_failover: None,
             keeps_its_leader: false,
-            courses: BTreeMap::new(),
+            watches: BTreeMap::new(),
         });
     }
 
@@ -74,61 +79,65 @@ impl Injections {
         let Some(mut pacing) = self.pacing.take_if(|_| !self.closing) else {
             return;
         };
-        let mut earlier = std::mem::take(&mut pacing.courses);
+        let mut earlier = std::mem::take(&mut pacing.watches);
         for index in 0..self.list.len() {
             let injection = &self.list[index];
-            let is_in_effect = matches!(injection.state, State::Asked(_) | State::Active(_));
+            let is_in_effect = matches!(injection.state, State::Requested(_) | State::Active(_));
             if !is_in_effect || !injection.is_under_way() {
                 continue;
             }
             let id = injection.planned.id;
-            let mut course = earlier.remove(&id).unwrap_or_else(|| Course {
+            let mut watch = earlier.remove(&id).unwrap_or_else(|| FailoverWatch {
                 leader: pacing.leader.clone(),
-                ..Course::default()
+                ..FailoverWatch::default()
             });
-            if let Some(took) = self.watch(injection, &mut course, now, status) {
+            if let Some(took) = self.watch_failover(injection, &mut watch, now, status) {
                 pacing.first_failover.get_or_insert(took);
                 pacing.keeps_its_leader = false;
             }
             if let State::Active(until) = injection.state {
-                let planned_end = *course.planned_end.get_or_insert(until);
+                let planned_end = *watch.planned_end.get_or_insert(until);
                 if until <= now {
-                    let end = self.end_of(injection, &course, planned_end, &mut pacing, now);
+                    let end = self.end_of(injection, &watch, planned_end, &mut pacing, now);
                     self.allow_lag(end.since(until));
                     self.list[index].state = State::Active(end);
                 }
             }
-            pacing.courses.insert(id, course);
+            pacing.watches.insert(id, watch);
         }
         let down = self.down();
-        pacing.leader = status.and_then(|it| reign(it, |node| !down.contains(node)));
+        pacing.leader = status.and_then(|status| leadership(status, |node| !down.contains(node)));
         self.pacing = Some(pacing);
     }
 
     /// Returns how long the failover took if a node has just replaced the leader that the injection
     /// deposed.
-    fn watch(
+    fn watch_failover(
         &self,
         injection: &Injection,
-        course: &mut Course,
+        watch: &mut FailoverWatch,
         now: Nanos,
         status: Option<&ClusterStatus>,
     ) -> Option<Duration> {
-        let (old, old_term) = course
-            .leader
-            .as_ref()
-            .filter(|_| course.replaced_at.is_none())?;
+        if watch.replaced_at.is_some() {
+            return None;
+        }
+        let old = watch.leader.as_ref()?;
         // A leader that is cut off still says that it leads, and so may one from an earlier term.
-        let new = status.and_then(|status| reign(status, |node| node != old));
-        let is_new = new.is_some_and(|(_, term)| term.zip(*old_term).is_none_or(|(a, b)| a > b));
-        if let Some(since) = course.deposed_since.filter(|_| is_new) {
-            course.replaced_at = Some(now);
+        let new = status.and_then(|status| leadership(status, |node| *node != old.node));
+        let is_new = new.is_some_and(|new| match (new.term, old.term) {
+            (Some(new_term), Some(old_term)) => new_term > old_term,
+            _ => true,
+        });
+        if is_new && let Some(since) = watch.deposed_since {
+            watch.replaced_at = Some(now);
             return Some(now.since(since));
         }
+        // This injection alone must depose the leader, and no other fault may prevent an election.
         let all = Vec::from_iter(self.in_effect().map(|(_, _, action)| action));
-        let is_deposed = can_replace(old, &[injection.action.as_ref()?], &self.nodes)
-            && can_replace(old, &all, &self.nodes);
-        course.deposed_since = (is_deposed && !is_new).then(|| course.deposed_since.unwrap_or(now));
+        let is_deposed = can_replace(&old.node, &[injection.action.as_ref()?], &self.nodes)
+            && can_replace(&old.node, &all, &self.nodes);
+        watch.deposed_since = (is_deposed && !is_new).then(|| watch.deposed_since.unwrap_or(now));
         None
     }
 
@@ -136,35 +145,42 @@ impl Injections {
     fn end_of(
         &self,
         injection: &Injection,
-        course: &Course,
+        watch: &FailoverWatch,
         planned_end: Nanos,
         pacing: &mut Pacing,
         now: Nanos,
     ) -> Nanos {
-        let until = |it: &Injection| pacing.tempo.until.get(&it.planned.kind).copied();
+        let until =
+            |injection: &Injection| pacing.tempo.until.get(&injection.planned.kind).copied();
         let is_measured = pacing.tempo.measures(&injection.planned);
-        let failover = pacing.first_failover.filter(|_| is_measured);
-        let end = planned_end + failover.unwrap_or_default().saturating_sub(USUAL_FAILOVER);
+        let end = match pacing.first_failover {
+            Some(failover) if is_measured => planned_end + failover.saturating_sub(USUAL_FAILOVER),
+            _ => planned_end,
+        };
         // A restart may need this very fault to end, so only its first attempt is waited for.
         let is_away = |other: &Injection| {
             let takes_down = other
                 .action
                 .as_ref()
-                .is_some_and(|it| !it.lives().is_empty());
+                .is_some_and(|action| !action.lives().is_empty());
             let waits_too = until(other) == Some(Until::NodeBack);
             takes_down && other.is_under_way() && other.heals <= 1 && !waits_too
         };
         if until(injection) == Some(Until::NodeBack) && self.list.iter().any(is_away) {
             return end.max(now + STEP);
         }
-        let is_stalled = self.stalled_since.is_some_and(|it| it + STALL_MIN <= end);
+        let is_stalled = self
+            .stalled_since
+            .is_some_and(|since| since + STALL_MIN <= end);
         if until(injection) == Some(Until::Progress) && is_stalled {
             return end.max(now + STEP);
         }
         let needs_leader =
             until(injection) == Some(Until::NewLeader) || (is_measured && !pacing.keeps_its_leader);
-        match (course.replaced_at, course.deposed_since) {
-            _ if !needs_leader => end,
+        if !needs_leader {
+            return end;
+        }
+        match (watch.replaced_at, watch.deposed_since) {
             (Some(at), _) => end.max(at + AFTER_FAILOVER.min(injection.planned.duration)),
             (None, Some(since)) if now < since + pacing.patience => end.max(now + STEP),
             (None, since) => {
@@ -175,9 +191,12 @@ impl Injections {
     }
 }
 
-fn reign(status: &ClusterStatus, eligible: impl Fn(&NodeName) -> bool) -> Option<Reign> {
+fn leadership(status: &ClusterStatus, eligible: impl Fn(&NodeName) -> bool) -> Option<Leadership> {
     let leader = status.leader_among(eligible)?;
-    Some((leader.clone(), status.nodes.get(leader)?.term))
+    Some(Leadership {
+        node: leader.clone(),
+        term: status.nodes.get(leader)?.term,
+    })
 }
 
 /// Whether, under these actions, some node reaches a majority that no longer hears the leader.

@@ -16,9 +16,12 @@ fn nodes() -> Vec<NodeName> {
     (1..=3).map(NodeName::numbered).collect()
 }
 
-/// The monitor as the lines without a second describe it, before its nodes serve.
+/// Builds the monitor from the settings of a case, which are its lines without a time.
 fn monitor(lines: &[(&str, &str)]) -> Monitor {
-    let setting = |name| Some(lines.iter().find(|(word, _)| *word == name)?.1);
+    let setting = |name| {
+        let (_, value) = lines.iter().find(|(word, _)| *word == name)?;
+        Some(*value)
+    };
     let required = Required {
         recovery: None,
         progress: setting("progress").map(|seconds| SECOND * seconds.parse().unwrap()),
@@ -29,7 +32,7 @@ fn monitor(lines: &[(&str, &str)]) -> Monitor {
     Monitor::new(nodes(), rules, required).with_faults(DeclaredFaults::new(&test, None))
 }
 
-fn happen(monitor: &mut Monitor, second: u64, event: &str) {
+fn apply_event(monitor: &mut Monitor, second: u64, event: &str) {
     let now = Nanos::from_secs(second);
     let (word, rest) = event.split_once(' ').unwrap_or((event, ""));
     let (number, what) = rest.split_once(' ').unwrap_or((rest, ""));
@@ -64,7 +67,7 @@ fn happen(monitor: &mut Monitor, second: u64, event: &str) {
         }
         "interrupt" => monitor.interrupted(now),
         "updates" => fail_updates(monitor, second, rest),
-        node => happen_to(monitor, now, &NodeName::new(node), rest),
+        node => apply_node_event(monitor, now, &NodeName::new(node), rest),
     }
 }
 
@@ -78,12 +81,12 @@ fn fail_updates(monitor: &mut Monitor, first: u64, words: &str) {
     for now in (first..=last).map(Nanos::from_secs) {
         monitor.scheduled(Duration::ZERO, &BTreeMap::new());
         monitor.called(now, true);
-        monitor.refused([now, now], [&node, &node], "timeout");
+        monitor.refused(now, now, &node, &node, "timeout");
         monitor.status(now, &status);
     }
 }
 
-fn happen_to(monitor: &mut Monitor, now: Nanos, node: &NodeName, event: &str) {
+fn apply_node_event(monitor: &mut Monitor, now: Nanos, node: &NodeName, event: &str) {
     match event.split_once(' ').unwrap() {
         ("logs", "50 lines") => {
             (0..50).for_each(|_| monitor.logged(now, node, Stream::Stderr, "  at a frame"));
@@ -170,7 +173,7 @@ fn every_case_gets_its_findings() {
         let timed = timed.filter_map(|(second, event)| Some((second.parse().ok()?, *event)));
         let (early, late): (Vec<(u64, &str)>, Vec<_>) = timed.partition(|(second, _)| *second == 0);
         for (second, event) in early {
-            happen(&mut monitor, second, event);
+            apply_event(&mut monitor, second, event);
         }
         monitor.in_real_time(SECOND);
         if !lines.contains(&("fresh", "")) {
@@ -179,7 +182,7 @@ fn every_case_gets_its_findings() {
             }
         }
         for (second, event) in late {
-            happen(&mut monitor, second, event);
+            apply_event(&mut monitor, second, event);
         }
         let actual = in_brief(&monitor.findings());
         if Some(&*actual) != expected.lines().next() {

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use super::Monitor;
+use super::{Monitor, Notice};
 use crate::cluster::node::NodeName;
 use crate::finding::record::{Finding, FindingKind, Symptom, listed, rounded};
 use crate::finding::replicas::{Convergence, ReplicaState, Settling};
@@ -12,9 +12,9 @@ use crate::proof::{EndRecord, Excuse, Proof};
 use crate::units::nanos::Nanos;
 use crate::units::span;
 
-/// The lab reports a wait for the replicas that takes longer.
+/// The lab tells the user when it has waited this long for the replicas.
 const NOTICE_AFTER: Duration = Duration::from_secs(5);
-/// The end of a run is starved if it has lost one in so many parts of its time.
+/// The end of a run counts as starved if it has lost more than `1 / STARVED_PARTS` of its time.
 const STARVED_PARTS: u32 = 4;
 
 /// The lab's interface to the end of a run.
@@ -30,7 +30,8 @@ impl Monitor {
         self.members.answered(now, node, is_member);
     }
 
-    /// Returns whether every removed node is confirmed as a member, which is that proof.
+    /// Returns whether every removed node is confirmed as a member again. If so, it records
+    /// [`Proof::Members`].
     pub fn has_all_members(&mut self) -> bool {
         let has_all = self.outsiders().is_empty();
         if has_all {
@@ -39,7 +40,8 @@ impl Monitor {
         has_all
     }
 
-    /// Returns whether it is no use to wait longer for the others.
+    /// Returns whether to stop waiting for removed nodes to be members again. If the time limit is
+    /// the reason, it reports those nodes.
     pub fn give_up_members(&mut self, now: Nanos) -> bool {
         if self.is_decided() || self.faults.has_unhealed() {
             return true;
@@ -66,7 +68,7 @@ impl Monitor {
         mut nodes: BTreeMap<NodeName, Convergence>,
         mut states: BTreeMap<NodeName, ReplicaState>,
     ) -> bool {
-        let left_out = nodes.extract_if(.., |node, _| self.faults.has_spoilt(node));
+        let left_out = nodes.extract_if(.., |node, _| self.faults.is_damaged_or_lost(node));
         self.end.left_out.extend(left_out.map(|(node, _)| node));
         states.retain(|node, _| nodes.contains_key(node));
         self.compare(now, states.clone());
@@ -85,7 +87,7 @@ impl Monitor {
                 if waited >= NOTICE_AFTER {
                     let limit = span::format(limit);
                     let notice = format!("the replicas are not equal yet; they get {limit}");
-                    self.notice.get_or_insert((notice, false));
+                    self.notice.get_or_insert(Notice::new(notice));
                 }
                 return false;
             }
@@ -114,8 +116,8 @@ impl Monitor {
         self.report(finding.because("not compared"));
     }
 
-    /// No operation of the workload program has completed after the last heal. That `was_awaited`
-    /// if the lab could follow the program's operations, and gave them the whole patience.
+    /// Reports that the workload program has completed no operation after the last heal.
+    /// `was_awaited` says that the lab could follow its operations, and waited for the whole limit.
     pub fn workload_stalled(&mut self, now: Nanos, was_awaited: bool) {
         if self.has_any_died() {
             return;
@@ -148,7 +150,7 @@ impl Monitor {
         self.report(finding.with_excuse(excuse));
     }
 
-    /// The lab has carried the step that gives this proof out to its end.
+    /// Records that the lab has completed the step that gives this proof.
     pub fn saw(&mut self, proof: Proof) {
         self.end.seen.insert(proof);
     }
@@ -158,7 +160,8 @@ impl Monitor {
         self.patience.limit(self.rules.patience)
     }
 
-    /// Whether that time is still running, counted from the last heal and without starved time.
+    /// Whether the time limit for recovery is still running. It counts from the last heal, and
+    /// leaves out the time in which the machine was starved.
     pub fn is_patient_after_heal(&self, now: Nanos) -> bool {
         let wait = self.recovery.unwrap_or_default();
         let limit = self.limit_after_heal();
@@ -197,14 +200,16 @@ impl Monitor {
 
     fn outsiders(&self) -> Vec<NodeName> {
         let mut nodes = self.nodes.clone();
-        nodes.retain(|node| self.members.may_be_outside(node) && !self.faults.has_spoilt(node));
+        nodes.retain(|node| {
+            self.members.may_be_outside(node) && !self.faults.is_damaged_or_lost(node)
+        });
         nodes
     }
 }
 
 /// The conductor's interface to the end of a run.
 impl Monitor {
-    /// The last heal is over, or was given up.
+    /// Begins the wait for recovery, once the last heal is over or was given up.
     pub(crate) fn await_recovery(&mut self, now: Nanos) {
         self.recovery = Some(self.patience.begin(now));
         self.progress = None;
@@ -216,7 +221,7 @@ impl Monitor {
         }
     }
 
-    /// Every node serves again.
+    /// Notes that every node serves again, and reports a stall if that took longer than required.
     pub(crate) fn recovered(&mut self, now: Nanos) {
         let wait = self.recovery.unwrap_or_default();
         let after = now.since(wait.since);
@@ -259,6 +264,7 @@ impl Monitor {
             None if silence.is_interrupted || self.is_decided() => return None,
             None => self.limit().max(silence.recovery),
         };
+        // If any silent node has no excuse, the finding is about those nodes alone.
         let mut nodes = silence.nodes.clone();
         let mut excuse = self.excuse_of(&nodes[0], silence);
         if nodes
@@ -296,7 +302,7 @@ impl Monitor {
                 listed(&nodes),
                 span::format(limit)
             );
-            self.notice.get_or_insert((notice, false));
+            self.notice.get_or_insert(Notice::new(notice));
             // The lab's next report may show that a node is gone, or the user may interrupt.
             return Some(left.min(Duration::from_secs(1)));
         }
@@ -311,7 +317,7 @@ impl Monitor {
         None
     }
 
-    /// Why something else than the system may have silenced this node.
+    /// The reason why the system may not be to blame for this node's silence.
     fn excuse_of(&self, node: &NodeName, silence: &Silence) -> Option<Excuse> {
         let all = self.nodes.len();
         // If no node serves, that is why a node could not be added again.

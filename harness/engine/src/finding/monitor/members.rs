@@ -15,12 +15,12 @@ const PAUSE: Duration = Duration::from_secs(1);
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct RemovedNodes {
-    removed: BTreeMap<NodeName, Return>,
+    removed: BTreeMap<NodeName, Readmission>,
     is_asking: bool,
 }
 
 #[derive(Clone, Debug)]
-struct Return {
+struct Readmission {
     /// When to ask again; `None` while a request is under way.
     next_request: Option<Nanos>,
     /// Whether the latest answer said that the node is a member.
@@ -29,18 +29,19 @@ struct Return {
 
 impl RemovedNodes {
     pub(super) fn note_removal(&mut self, node: &NodeName) {
-        let unconfirmed = Return {
+        let unconfirmed = Readmission {
             next_request: Some(Nanos::ZERO),
             is_confirmed: false,
         };
         self.removed.insert(node.clone(), unconfirmed);
     }
 
-    /// From now on there are requests. Returns whether this is news for any node.
+    /// Enables the requests to add removed nodes. Returns whether they were off until now, and
+    /// there is such a node.
     pub(super) fn begin_to_ask(&mut self) -> bool {
-        let is_news = !self.is_asking && !self.removed.is_empty();
+        let begins_now = !self.is_asking && !self.removed.is_empty();
         self.is_asking = true;
-        is_news
+        begins_now
     }
 
     pub(super) fn take_requests(&mut self, now: Nanos) -> Vec<NodeName> {

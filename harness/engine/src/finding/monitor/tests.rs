@@ -36,7 +36,11 @@ fn usual() -> Monitor {
 }
 
 fn severities(monitor: &Monitor) -> Vec<Severity> {
-    monitor.findings().iter().map(|it| it.severity).collect()
+    monitor
+        .findings()
+        .iter()
+        .map(|finding| finding.severity)
+        .collect()
 }
 
 fn isolate(node: u32) -> Action {
@@ -55,8 +59,11 @@ fn exit(monitor: &mut Monitor, time: u64, node: u32, code: i32, log: &str) {
     for line in log.lines() {
         monitor.logged(at(time), &n(node), Stream::Stderr, line);
     }
-    let (code, signal) = ((code >= 0).then_some(code), (code < 0).then_some(-code));
-    monitor.exited(at(time), &n(node), Some(Exit { code, signal }));
+    let exit = Exit {
+        code: (code >= 0).then_some(code),
+        signal: (code < 0).then_some(-code),
+    };
+    monitor.exited(at(time), &n(node), Some(exit));
 }
 
 #[test]
@@ -212,8 +219,11 @@ fn patience_follows_the_slowest_restart_up_to_a_bound_and_skips_starved_time() {
 #[test]
 fn a_simulated_node_that_is_still_removed_stalls_only_with_all_others() {
     for (silent, expected) in [(vec![n(2)], [Broken]), (vec![n(1), n(2)], [Violation])] {
-        let (rules, required) = (FindingRules::default(), Required::default());
-        let mut monitor = Monitor::new(vec![n(1), n(2)], rules, required);
+        let mut monitor = Monitor::new(
+            vec![n(1), n(2)],
+            FindingRules::default(),
+            Required::default(),
+        );
         inject(&mut monitor, &Action::Remove { node: n(2) });
         monitor.await_recovery(at(100));
         let silence = Silence {
@@ -237,7 +247,9 @@ fn silence_that_something_else_explains_is_no_stall() {
         monitor.in_real_time(SECOND);
         monitor
     };
-    let (mut unhealed, mut killed, mut only_leaders_serve) = (usual(), usual(), fresh());
+    let mut unhealed = usual();
+    let mut killed = usual();
+    let mut only_leaders_serve = fresh();
     inject(&mut unhealed, &isolate(2));
     exit(&mut killed, 3, 1, -9, "");
     for node in 1..=3 {
@@ -257,7 +269,8 @@ fn silence_that_something_else_explains_is_no_stall() {
     wait_for_n2(&mut never_started, false, |_| Scheduling::Absent);
     assert_eq!(severities(&never_started), [Broken]);
 
-    let (mut hangs, nodes) = (fresh(), [n(2)].into());
+    let mut hangs = fresh();
+    let nodes = [n(2)].into();
     inject(&mut hangs, &Action::Kill { nodes });
     wait_for_n2(&mut hangs, false, |_| Scheduling::Unhindered);
     assert_eq!(severities(&hangs), [Violation]);
@@ -286,12 +299,15 @@ fn only_a_connected_majority_has_to_make_progress() {
         (isolate(1), 1, &[]),
         (Action::Pause { nodes }, 3, &[]),
     ] {
-        let (recovery, progress) = (None, Some(5 * SECOND));
-        let mut monitor = cluster("", Required { recovery, progress });
+        let required = Required {
+            recovery: None,
+            progress: Some(5 * SECOND),
+        };
+        let mut monitor = cluster("", required);
         inject(&mut monitor, &action);
         for second in 3..9 {
             let node = n(through);
-            monitor.refused([at(second), at(second + 1)], [&node, &node], "timeout");
+            monitor.refused(at(second), at(second + 1), &node, &node, "timeout");
         }
         assert_eq!(severities(&monitor), expected, "{action}");
     }
@@ -299,14 +315,17 @@ fn only_a_connected_majority_has_to_make_progress() {
 
 #[test]
 fn a_fault_that_waits_for_progress_makes_up_for_starved_time() {
-    let (recovery, progress) = (None, Some(5 * SECOND));
-    let mut monitor = cluster("", Required { recovery, progress });
+    let required = Required {
+        recovery: None,
+        progress: Some(5 * SECOND),
+    };
+    let mut monitor = cluster("", required);
     inject(&mut monitor, &isolate(1));
     monitor.scheduled(2 * SECOND, &[(n(2), Scheduling::Starved)].into());
     for (seconds, severity, waits) in [(3..8, Broken, true), (8..10, Violation, false)] {
         let end = at(seconds.end);
         for second in seconds {
-            monitor.refused([at(second), at(second + 1)], [&n(2), &n(2)], "timeout");
+            monitor.refused(at(second), at(second + 1), &n(2), &n(2), "timeout");
         }
         assert_eq!(severities(&monitor), [severity]);
         assert_eq!(monitor.stalled_since(end).is_some(), waits);
@@ -326,8 +345,10 @@ fn states(reported: ReportedStates) -> BTreeMap<NodeName, ReplicaState> {
 
 /// The second at which the comparison ends, and what it finds.
 fn settle(promise: Convergence, reported: impl Fn(u64) -> ReportedStates) -> (u64, Vec<Severity>) {
-    let (mut monitor, nodes) = (usual(), [1, 2, 3].map(|it| (n(it), promise)));
-    let is_over = |it: &u64| monitor.settle(at(*it), nodes.clone().into(), states(reported(*it)));
+    let mut monitor = usual();
+    let nodes = [1, 2, 3].map(|number| (n(number), promise));
+    let is_over =
+        |second: &u64| monitor.settle(at(*second), nodes.clone().into(), states(reported(*second)));
     ((0..10_000).find(is_over).unwrap(), severities(&monitor))
 }
 
@@ -342,13 +363,15 @@ fn replicas_diverge_at_equal_positions_or_once_they_stand_still() {
     let catching_up = |second: u64| [(0, 100), (0, 100), (0, second.min(100))];
     assert_eq!(settle(Eventually, catching_up), (100, vec![]));
     let restless = |second| [(0, second), (0, second), (0, second + 1)];
-    assert_eq!(settle(Eventually, restless).1, [Broken]);
+    let (_, found) = settle(Eventually, restless);
+    assert_eq!(found, [Broken]);
 }
 
 #[test]
 fn replicas_that_lag_or_tear_single_answers_never_diverge() {
     for seed in 0..200 {
-        let (mut monitor, mut chance) = (usual(), Chance::new(seed, "replicas"));
+        let mut monitor = usual();
+        let mut chance = Chance::new(seed, "replicas");
         for second in 1..100 {
             let level = second * 10;
             // Two answers in a row of one node are torn at most, and then all nodes agree.

@@ -38,7 +38,7 @@ struct AssertionState {
     met: bool,
 }
 
-/// Other lines, such as those with guidance or the SDK's version, have no such field.
+/// A line of the SDK's output. Lines with guidance or the SDK's version hold no assertion.
 #[derive(Deserialize)]
 struct SdkLine {
     antithesis_assert: Option<SdkAssertion>,
@@ -88,21 +88,23 @@ impl Assertions {
     /// The name of the file in a run's folder.
     pub const FILE: &'static str = "assertions.json";
 
-    /// Takes in a line of the `program`, which may be a `node`. Returns the failed assertions.
+    /// Reads a line, and returns its failed assertions. `source` has the name of the program that
+    /// wrote the line, and its node if it is one.
     ///
     /// # Errors
     /// Why the line cannot be read, so that it may hide a failure.
     pub fn read(
         &mut self,
         time: Nanos,
-        (program, node): (&str, Option<&NodeName>),
+        source: (&str, Option<&NodeName>),
         line: &str,
     ) -> Result<Vec<Finding>, String> {
+        let (program, node) = source;
         let mut findings = Vec::new();
         // An SDK that writes the newline separately lets two threads share a line. One that
         // truncates the file in a child process leaves zeros before the parent's next line.
         for parsed in Deserializer::from_str(line.trim_start_matches('\0')).into_iter::<SdkLine>() {
-            let parsed = parsed.map_err(|it| shortened(&it.to_string(), EVIDENCE_MAX))?;
+            let parsed = parsed.map_err(|error| shortened(&error.to_string(), EVIDENCE_MAX))?;
             let Some(assertion) = parsed.antithesis_assert else {
                 continue;
             };
@@ -126,15 +128,16 @@ impl Assertions {
             };
             self.all.entry(assertion.message()).or_insert(first).met |= met;
         }
-        match self.all.len() > ASSERTIONS_MAX {
-            true => Err(format!(
+        if self.all.len() > ASSERTIONS_MAX {
+            Err(format!(
                 "a run has at most {ASSERTIONS_MAX} different messages"
-            )),
-            false => Ok(()),
+            ))
+        } else {
+            Ok(())
         }
     }
 
-    /// Adds those of another run.
+    /// Adds the assertions of another run.
     pub fn extend(&mut self, other: &Assertions) {
         for (message, state) in &other.all {
             self.all
@@ -144,7 +147,7 @@ impl Assertions {
         }
     }
 
-    /// Whether no program has written any.
+    /// Whether no program has written an assertion.
     pub fn is_empty(&self) -> bool {
         self.all.is_empty()
     }
@@ -154,16 +157,16 @@ impl Assertions {
         self.hits
     }
 
-    /// How many were met.
+    /// How many assertions were met.
     pub fn met(&self) -> usize {
-        self.all.values().filter(|it| it.met).count()
+        self.all.values().filter(|state| state.met).count()
     }
 
-    /// The message and the place of each that was never met.
+    /// The message and the source location of each assertion that was never met.
     pub fn unmet(&self) -> Vec<String> {
-        let unmet = self.all.iter().filter(|it| !it.1.met);
+        let unmet = self.all.iter().filter(|(_, state)| !state.met);
         unmet
-            .map(|(message, it)| format!("\"{message}\" at {}", it.place))
+            .map(|(message, state)| format!("\"{message}\" at {}", state.place))
             .collect()
     }
 }
@@ -192,13 +195,15 @@ impl SdkAssertion {
         let file = self.location["file"].as_str().unwrap_or("an unknown place");
         let line = self.location["begin_line"]
             .as_u64()
-            .map(|it| format!(":{it}"));
+            .map(|line| format!(":{line}"));
         shortened(file, EVIDENCE_MAX) + &line.unwrap_or_default()
     }
 
-    /// The cause leaves the place out, because a fix or a bisection moves the line.
+    /// The finding for this failed assertion. Its cause omits the source location, which a fix or a
+    /// bisection moves.
     fn finding(&self, time: Nanos, program: &str, node: Option<&NodeName>) -> Finding {
-        let (message, place) = (self.message(), self.place());
+        let message = self.message();
+        let place = self.place();
         let what = match self.assert_type {
             AssertType::Reachability => "reached the unreachable",
             _ => "failed the assertion",
@@ -243,7 +248,10 @@ mod tests {
 
     #[test]
     fn each_of_the_five_assertions_is_judged_when_declared_true_and_false() {
-        let (none, unmet, met, failed) = ([0, 0, 0], [0, 0, 1], [0, 1, 0], [1, 1, 0]);
+        let none = [0, 0, 0];
+        let unmet = [0, 0, 1];
+        let met = [0, 1, 0];
+        let failed = [1, 1, 0];
         for (kind, must_hit, expected) in [
             ("always", true, [unmet, met, failed]),
             ("always", false, [none, met, failed]),

@@ -14,16 +14,16 @@ pub use assertions::{Assertions, is_banner};
 /// How many letters of a line of evidence are shown. The run's folder has all of them.
 const EVIDENCE_MAX: usize = 500;
 
-/// The first words of the last line tell one failure from another, so that shrinking does not swap
-/// them. The rest of that line often lists values.
+/// The cause of a program's finding: its exit, and the first two words of its last line. These tell
+/// failures apart, so that shrinking keeps to one. The rest of the line often lists values.
 fn cause(exit: Exit, last_lines: &[String]) -> String {
     let line = without_numbers(&shortened(
         last_lines.last().map_or("", String::as_str),
         EVIDENCE_MAX,
     ));
     let words = line
-        .split(|it: char| !it.is_alphabetic())
-        .filter(|it| !it.is_empty());
+        .split(|letter: char| !letter.is_alphabetic())
+        .filter(|word| !word.is_empty());
     words
         .take(2)
         .fold(exit.to_string(), |cause, word| cause + " " + word)
@@ -37,10 +37,11 @@ pub fn of_exit(
     exit: Exit,
     last_lines: &[String],
 ) -> Option<Finding> {
-    let (name, codes) = (kind.name(), program.finding_codes());
+    let name = kind.name();
+    let codes = program.finding_codes();
     let mut finding = match exit.code {
         Some(0) => return None,
-        Some(code) if codes.iter().any(|it| i32::from(*it) == code) => {
+        Some(code) if codes.iter().any(|listed| i32::from(*listed) == code) => {
             let text = format!("The {name} program reported a finding with {exit}.");
             Finding::new(kind, time, Vec::new(), text).because(&cause(exit, last_lines))
         }
@@ -59,7 +60,7 @@ pub fn of_exit(
     };
     finding.lines = last_lines
         .iter()
-        .map(|it| shortened(it, EVIDENCE_MAX))
+        .map(|line| shortened(line, EVIDENCE_MAX))
         .collect();
     Some(finding)
 }

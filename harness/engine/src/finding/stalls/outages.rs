@@ -24,7 +24,7 @@ pub(in crate::finding) const FROZEN_FOR: Duration = Duration::from_secs(20);
 pub(in crate::finding) struct Downtime {
     wait: Wait,
     failed_updates: u64,
-    /// When the first new leader took over in it.
+    /// When the first new leader of this outage took over.
     elected_at: Option<Nanos>,
     /// Since when no node of the connected majority has answered a status request.
     mute: Option<Wait>,
@@ -44,8 +44,8 @@ impl Downtime {
         self.failed_updates += 1;
     }
 
-    /// A fault on a leader that has just taken over is a good test too. Elections that go on and on
-    /// are a stall, so only the first counts.
+    /// Notes an election, which restarts the time until faults are held back: a fault on a new
+    /// leader is a good test. Endless elections are a stall, so only the first counts.
     pub(in crate::finding) fn note_election(&mut self, now: Nanos) {
         self.elected_at.get_or_insert(now);
     }
@@ -55,7 +55,7 @@ impl Downtime {
     }
 
     /// The stall of a cluster under no fault, once it has used up its `limit`.
-    pub(in crate::finding) fn judge_calm(
+    pub(in crate::finding) fn judge_without_fault(
         &self,
         now: Nanos,
         limit: Duration,

@@ -115,9 +115,14 @@ fn any_events_give_strikes_within_the_ranges_and_the_same_for_the_same_seed() {
         let mut chance = Chance::new(seed, "events");
         let mut decide = |millis: u64| {
             // A lab may name a node that does not exist.
-            let (node, to, bytes) = (chance.index(4), chance.index(4), chance.index(999));
-            let form = None;
-            let event = NodeEvent::Send { to, bytes, form };
+            let node = chance.index(4);
+            let to = chance.index(4);
+            let bytes = chance.index(999);
+            let event = NodeEvent::Send {
+                to,
+                bytes,
+                form: None,
+            };
             triggers.decide(Nanos::from_millis(50 * millis), node, &event, NOT_CALM)
         };
         Vec::from_iter((0..300).flat_map(&mut decide))
@@ -224,7 +229,7 @@ fn after_a_backlog_only_the_disk_calls_of_the_lagging_node_are_struck() {
             .decide(Nanos::ZERO, *node, &sync, NOT_CALM)
             .is_empty()
     });
-    assert_eq!(Vec::from_iter(struck), [opening[0].until.unwrap().1]);
+    assert_eq!(Vec::from_iter(struck), [opening[0].until.unwrap().node]);
 }
 
 #[test]
