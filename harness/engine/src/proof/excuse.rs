@@ -89,7 +89,7 @@ pub enum Blame {
 }
 
 impl Excuse {
-    /// What it holds responsible.
+    /// The party that this excuse holds responsible for the symptom.
     pub fn blame(self) -> Blame {
         match self {
             Excuse::ExpectedExit
@@ -120,7 +120,7 @@ impl Excuse {
         }
     }
 
-    /// Whether its symptom is a wait in vain, which a starved machine can cause.
+    /// Whether the excused symptom is a wait that timed out, which a starved machine can cause.
     pub fn is_of_a_wait(self) -> bool {
         matches!(
             self,

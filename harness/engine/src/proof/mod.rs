@@ -1,4 +1,4 @@
-//! The words in which a run is decided: the proofs that it owes, and the excuses for a symptom.
+//! The types with which a run is decided: the proofs that it owes, and the excuses for a symptom.
 
 mod excuse;
 
@@ -72,7 +72,7 @@ impl EndRecord {
     /// The name of the file in a run's folder. Runs before 0.1.4 have none.
     pub const FILE: &'static str = "ending.json";
 
-    /// The content of that file.
+    /// The content of `ending.json`.
     pub fn to_json(&self) -> String {
         serde_json::to_string(self).expect("a record is words") + "\n"
     }
