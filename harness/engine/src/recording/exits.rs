@@ -65,10 +65,10 @@ struct ArmedFault {
 
 /// The time from a node's exit to its next answer.
 struct Absence {
-    /// The place of the exit in the list.
+    /// The index of the exit in `ExitWatch::exits`.
     exit: usize,
     /// The first answer that the lab passes on after an exit may be from before it.
-    is_first_look: bool,
+    is_first_poll: bool,
     /// Whether the latest status request went unanswered, or the node has ended again.
     is_silent: bool,
     has_crashed: bool,
@@ -103,7 +103,7 @@ impl ExitWatch {
         absences.any(|absence| self.exits[absence.exit].injection == injection)
     }
 
-    /// Whether that node has crashed when it was restarted.
+    /// Whether the node that the injection ended has crashed when it was restarted.
     pub(super) fn has_crashed(&self, injection: u64) -> bool {
         let mut crashed = self.absent.values().filter(|absence| absence.has_crashed);
         crashed.any(|absence| self.exits[absence.exit].injection == injection)
@@ -117,7 +117,7 @@ impl ExitWatch {
         is_explained: bool,
     ) -> Option<u64> {
         if let Some(absence) = self.absent.get_mut(node) {
-            absence.is_first_look = true;
+            absence.is_first_poll = true;
             absence.is_silent = true;
             absence.has_crashed |= !is_explained;
             return None;
@@ -131,7 +131,7 @@ impl ExitWatch {
         }
         let absence = Absence {
             exit: self.exits.len(),
-            is_first_look: true,
+            is_first_poll: true,
             is_silent: false,
             has_crashed: false,
         };
@@ -146,7 +146,11 @@ impl ExitWatch {
     }
 
     /// Takes the status answers since the last call. Returns the injections whose nodes are back.
-    pub(super) fn look(&mut self, now: Nanos, answers: &[(NodeName, NodeStatus)]) -> Vec<u64> {
+    pub(super) fn note_answers(
+        &mut self,
+        now: Nanos,
+        answers: &[(NodeName, NodeStatus)],
+    ) -> Vec<u64> {
         let mut returned = Vec::new();
         for (node, status) in answers {
             let Some(absence) = self.absent.get_mut(node) else {
@@ -154,7 +158,7 @@ impl ExitWatch {
             };
             if !status.alive {
                 absence.is_silent = true;
-            } else if !absence.is_first_look {
+            } else if !absence.is_first_poll {
                 let exit = &mut self.exits[absence.exit];
                 exit.back_at = Some(now);
                 returned.push(exit.injection);
@@ -162,13 +166,13 @@ impl ExitWatch {
             }
         }
         for absence in self.absent.values_mut() {
-            absence.is_first_look = false;
+            absence.is_first_poll = false;
         }
         returned
     }
 
-    /// The run is over. A node counts as down only if it was seen to be, since the run may have
-    /// ended before the lab's next look.
+    /// Returns the nodes that are still down at the end of the run. A node counts only if it was
+    /// seen to be down, since the run may have ended before the next status request.
     pub(super) fn finish(&mut self) -> Vec<NoReturn> {
         let mut down = Vec::new();
         for (node, absence) in std::mem::take(&mut self.absent) {

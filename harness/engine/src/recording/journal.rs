@@ -19,8 +19,7 @@ use crate::units::nanos::Nanos;
 /// The reason why a lab fails an action that no plan for it should have.
 pub const UNSUPPORTED: &str = "this lab does not support the fault";
 
-/// The effect that a lab has seen of an injection or a heal; on failure, why it is not as it should
-/// be.
+/// The result of verifying an injection or a heal: a remark on its effect, or why it failed.
 pub type Seen = Result<Option<String>, String>;
 
 /// The header of a run's recording.
@@ -66,8 +65,8 @@ impl<W: Write + Send> Journal<W> {
         }
     }
 
-    /// Has it follow the exits that the plan's declared faults cause. Such a fault starts with the
-    /// exit at the latest, and is healed only once its node answers again.
+    /// Makes the journal follow the exits that the plan's declared faults cause. Such a fault
+    /// starts with the exit at the latest, and is healed only once its node answers again.
     #[must_use]
     pub fn following_exits(mut self, plan: &RunSpec) -> Self {
         if plan.virtual_lab().exits || !plan.lab_kind().row().has_interleavings {
@@ -103,7 +102,7 @@ impl<W: Write + Send> Journal<W> {
         self.open.insert(injection, record);
     }
 
-    /// It was seen in effect, or not. One that is over at once ends here.
+    /// Records whether an injection was verified. An instant fault also ends here.
     pub fn injected(&mut self, injection: u64, seen: &Seen) -> io::Result<()> {
         let Some(mut record) = self.open.remove(&injection) else {
             return Ok(());
@@ -124,7 +123,7 @@ impl<W: Write + Send> Journal<W> {
         self.end(record)
     }
 
-    /// Its heal was seen, or not; a failed heal may be tried again.
+    /// Records whether the heal of an injection was verified. A failed heal may be tried again.
     pub fn healed(&mut self, injection: u64, seen: &Seen) -> io::Result<()> {
         let Some(mut record) = self.open.remove(&injection) else {
             return Ok(());
@@ -138,7 +137,8 @@ impl<W: Write + Send> Journal<W> {
         self.end(record)
     }
 
-    /// A node has ended by itself, and the scenario or a fault explains that, or not.
+    /// Records that a node has ended by itself. `is_explained` says whether the scenario or a fault
+    /// allows that.
     pub fn exited(&mut self, now: Nanos, node: &NodeName, is_explained: bool) {
         let Some(injection) = self.watch.exited(now, node, is_explained) else {
             return;
@@ -155,7 +155,7 @@ impl<W: Write + Send> Journal<W> {
 
     /// Takes the nodes' status answers since the last call.
     pub fn answered(&mut self, now: Nanos, answers: &[(NodeName, NodeStatus)]) -> io::Result<()> {
-        for injection in self.watch.look(now, answers) {
+        for injection in self.watch.note_answers(now, answers) {
             if let Some(mut record) = self.held.remove(&injection) {
                 record.ended_at = record.ended_at.map(|time| time.max(now));
                 self.end(record)?;
@@ -179,7 +179,7 @@ impl<W: Write + Send> Journal<W> {
         std::mem::take(&mut self.watch.exits)
     }
 
-    /// The lab is done with an injection.
+    /// Writes the record of a finished injection, or holds it while its node is down or may exit.
     fn end(&mut self, mut record: InjectionRecord) -> io::Result<()> {
         let injection = record.injection;
         // The history's end does not wait for the lab's next look at the node: the conductor
@@ -201,7 +201,7 @@ impl<W: Write + Send> Journal<W> {
         }
     }
 
-    /// The kinds of what is in effect.
+    /// The kinds of the faults that are in effect.
     pub fn active(&self) -> impl Iterator<Item = FaultKind> {
         self.open
             .values()
@@ -209,7 +209,7 @@ impl<W: Write + Send> Journal<W> {
             .map(|record| record.kind)
     }
 
-    /// Writes down what never ended, and gives back what it writes to.
+    /// Writes the records of the injections that never ended, and returns the writer.
     pub fn finish(mut self) -> io::Result<W> {
         self.open.append(&mut self.held);
         for record in std::mem::take(&mut self.open).into_values() {
@@ -218,11 +218,13 @@ impl<W: Write + Send> Journal<W> {
         Ok(self.out)
     }
 
+    /// Writes a nemesis event into the history, and returns its time.
     fn event(&self, record: &InjectionRecord, state: InjectionState) -> Nanos {
         let action = Value::str(&record.action.to_string());
         let targets = record.action.targets().names();
         let objects = Value::list(targets.iter().map(|name| Value::str(name)));
-        let (kind, extra) = (record.kind.name(), [("action", action)]);
+        let kind = record.kind.name();
+        let extra = [("action", action)];
         Nanos(
             self.recorder
                 .nemesis(kind, objects, record.injection, state, &extra)
@@ -253,7 +255,7 @@ fn count_unhealed(summary: &mut RunSummary, kind: FaultKind, absent: &NoReturn) 
     }
 }
 
-/// Adds what was seen to what was noted before.
+/// Appends the lab's remark or error to the record's note.
 fn note(record: &mut InjectionRecord, seen: &Seen) {
     let (Ok(Some(text)) | Err(text)) = seen else {
         return;
@@ -276,7 +278,7 @@ mod tests {
 
     /// A journal in which a fault that may end n1 was asked for at 1 s. The recorder's clock
     /// stands at 2 s.
-    fn torn() -> Journal<Vec<u8>> {
+    fn journal_with_exiting_fault() -> Journal<Vec<u8>> {
         let recorder = Recorder::create(Vec::new(), &Header::default(), || at(2_000).0).unwrap();
         let mut journal = Journal::new(Vec::new(), Arc::new(recorder));
         let test = toml::from_str("faults.tear = { exits = true, inject = 'true' }").unwrap();
@@ -289,7 +291,7 @@ mod tests {
         journal
     }
 
-    fn look(journal: &mut Journal<Vec<u8>>, millis: u64, alive: bool) {
+    fn report_status(journal: &mut Journal<Vec<u8>>, millis: u64, alive: bool) {
         let status = NodeStatus {
             alive,
             ..NodeStatus::default()
@@ -322,12 +324,12 @@ mod tests {
 
     #[test]
     fn a_declared_fault_lasts_from_the_exit_until_the_node_answers() {
-        let mut journal = torn();
+        let mut journal = journal_with_exiting_fault();
         journal.exited(at(1_050), &"n1".into(), true);
         // The first answer was given before the exit.
-        look(&mut journal, 1_100, true);
-        look(&mut journal, 1_200, false);
-        look(&mut journal, 1_900, true);
+        report_status(&mut journal, 1_100, true);
+        report_status(&mut journal, 1_200, false);
+        report_status(&mut journal, 1_900, true);
         journal.injected(1, &Ok(None)).unwrap();
         let recorded = finished(journal);
         assert_eq!(recorded.fault.started_at, Some(at(1_050)));
@@ -338,13 +340,13 @@ mod tests {
     #[test]
     fn a_declared_fault_is_not_healed_if_its_node_cannot_restart() {
         for is_verified_first in [false, true] {
-            let mut journal = torn();
+            let mut journal = journal_with_exiting_fault();
             if is_verified_first {
                 journal.injected(1, &Ok(None)).unwrap();
             }
             journal.exited(at(2_050), &"n1".into(), true);
             journal.exited(at(2_060), &"n1".into(), false);
-            look(&mut journal, 2_100, true);
+            report_status(&mut journal, 2_100, true);
             if !is_verified_first {
                 journal.injected(1, &Ok(None)).unwrap();
             }

@@ -8,7 +8,7 @@ use crate::units::pattern::without_colours;
 const GAP: char = '…';
 /// A kind is made from at most so many bytes of a line.
 const LINE_MAX: usize = 240;
-/// A log with random words would have kinds without end.
+/// The most kinds of lines that are kept. A log with random words has arbitrarily many.
 const KINDS_MAX: usize = 2_000;
 
 /// The different lines of a log, with `…` in place of counts, times, addresses and nodes.
@@ -74,7 +74,8 @@ impl LogKinds {
     }
 }
 
-/// Most languages indent their frames. Go writes a call, and only its place is indented.
+/// Whether the line belongs to a stack trace. Most languages indent their frames. Go writes the
+/// call unindented, and indents only its location.
 fn is_of_stack_trace(line: &str) -> bool {
     const STARTS: [&str; 7] = [
         "\t",

@@ -10,7 +10,7 @@ use crate::units::nanos::Nanos;
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct OutputSizes {
-    /// When they were measured.
+    /// When the sizes were measured.
     pub time: Nanos,
     /// The node.
     pub node: NodeName,

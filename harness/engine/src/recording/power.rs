@@ -16,11 +16,11 @@ pub struct Outage {
     pub injection: u64,
     /// The node.
     pub node: NodeName,
-    /// When its processes were gone.
+    /// When the node's processes were gone.
     pub at: Nanos,
-    /// When it last completed a sync, if it ever did.
+    /// When the node last completed a sync, if it ever did.
     pub last_sync: Option<Nanos>,
-    /// The change to its folder.
+    /// The change to the node's folder.
     pub forgot: Forgotten,
 }
 
@@ -46,7 +46,7 @@ pub struct FailedRestart {
     pub injection: u64,
     /// The node.
     pub node: NodeName,
-    /// How it failed; continues a sentence that begins with the node.
+    /// How the node failed; continues a sentence that begins with the node.
     pub failure: String,
     /// The end of its output.
     pub last_lines: Vec<String>,
@@ -66,7 +66,7 @@ pub struct RuleEffect {
 }
 
 impl RuleEffect {
-    /// The file of a run that has one in each line.
+    /// The file in a run's folder that holds these records, one to a line.
     pub const FILE: &str = "disk-rules.jsonl";
 
     /// The effect of `rule` on `node`.
@@ -87,12 +87,12 @@ impl Outage {
         words
     }
 
-    /// The file of a run that has one in each line.
+    /// The file in a run's folder that holds these records, one to a line.
     pub const FILE: &str = "power.jsonl";
 }
 
 impl FailedRestart {
-    /// The file of a run that has one in each line.
+    /// The file in a run's folder that holds these records, one to a line.
     pub const FILE: &str = "failed-restarts.jsonl";
     /// The copy of the data before the loss, in the node's folder.
     pub const BEFORE: &str = "before-power-loss";

@@ -10,23 +10,23 @@ use crate::units::nanos::Nanos;
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct InjectionRecord {
-    /// Its number in the plan.
+    /// The injection's number in the plan.
     pub injection: u64,
-    /// Its kind.
+    /// The injection's kind.
     pub kind: FaultKind,
     /// The action performed.
     pub action: Action,
     /// When the conductor asked for it.
     pub requested_at: Nanos,
-    /// When it was verified to be in effect.
+    /// When the injection was verified to be in effect.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub started_at: Option<Nanos>,
-    /// When its heal was verified; for an instant fault, when it had taken effect.
+    /// When the injection's heal was verified; for an instant fault, when it had taken effect.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub ended_at: Option<Nanos>,
-    /// Whether it was seen to be in effect.
+    /// Whether the injection was seen to be in effect.
     pub verified: bool,
-    /// Whether its end was seen.
+    /// Whether the injection's end was seen.
     pub healed: bool,
     /// A further remark, such as why the injection failed.
     #[serde(default, skip_serializing_if = "Option::is_none")]

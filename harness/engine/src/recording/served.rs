@@ -13,6 +13,7 @@ const WAIT_MAX: Duration = Duration::from_millis(500);
 /// For how long clients called a cluster, and for how much of that they waited in vain.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Served {
+    /// The times of the first and of the latest event.
     span: Option<(Nanos, Nanos)>,
     /// The first invocation since the last completed call.
     waiting_since: Option<Nanos>,
@@ -20,7 +21,7 @@ pub struct Served {
 }
 
 impl Served {
-    /// That of a recorded run.
+    /// Measures the availability of a recorded run.
     pub fn of(events: &[Event]) -> Self {
         let mut served = Served::default();
         for event in events {
@@ -51,11 +52,13 @@ impl Served {
     /// A call has completed.
     pub fn completed(&mut self, now: Nanos) {
         self.extend_to(now);
-        (self.earlier_outages, self.waiting_since) = (self.outages(), None);
+        self.earlier_outages = self.outages();
+        self.waiting_since = None;
     }
 
     fn extend_to(&mut self, now: Nanos) {
-        self.span.get_or_insert((now, now)).1 = now;
+        let (_, last) = self.span.get_or_insert((now, now));
+        *last = now;
     }
 
     /// The time from the first call to the end of the last.
@@ -64,13 +67,16 @@ impl Served {
             .map_or(Duration::ZERO, |(first, last)| last.since(first))
     }
 
-    /// The part of it in which the cluster did not serve.
+    /// The total time in which the cluster did not serve.
     pub fn outages(&self) -> Duration {
         let waited = self
             .span
             .zip(self.waiting_since)
             .map(|((_, last), since)| last.since(since));
-        self.earlier_outages + waited.filter(|it| *it > WAIT_MAX).unwrap_or_default()
+        self.earlier_outages
+            + waited
+                .filter(|waited| *waited > WAIT_MAX)
+                .unwrap_or_default()
     }
 }
 

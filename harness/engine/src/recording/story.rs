@@ -12,7 +12,7 @@ pub use recorded::of_recording;
 /// One thing that happened.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Moment {
-    /// When.
+    /// The time of the event.
     pub time: Nanos,
     /// The event.
     #[serde(flatten)]
@@ -23,7 +23,7 @@ pub struct Moment {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(tag = "what", rename_all = "kebab-case")]
 pub enum Happening {
-    /// A message reached the end of its way. `time` is when that was.
+    /// A message arrived or was lost at `time`.
     Message {
         /// The sender.
         from: String,
@@ -31,77 +31,77 @@ pub enum Happening {
         to: String,
         /// The kind of message: `append`, `request`.
         kind: String,
-        /// When it was sent.
+        /// When the message was sent.
         sent: Nanos,
-        /// Whether it arrived; else it was lost at `time`.
+        /// Whether the message arrived; else it was lost at `time`.
         arrived: bool,
     },
     /// A node started, with what its disk kept.
     Started {
-        /// Which.
+        /// The node's name.
         node: String,
     },
     /// A node crashed.
     Crashed {
-        /// Which.
+        /// The node's name.
         node: String,
         /// How many records that it was saving cannot be read back.
         #[serde(default)]
         lost: usize,
     },
-    /// A node stands still.
+    /// A node was paused.
     Paused {
-        /// Which.
+        /// The node's name.
         node: String,
     },
-    /// A node goes on.
+    /// A paused node was resumed.
     Resumed {
-        /// Which.
+        /// The node's name.
         node: String,
     },
     /// A node leads.
     Leads {
-        /// Which.
+        /// The node's name.
         node: String,
-        /// From this term on.
+        /// The term in which the node leads.
         term: u64,
     },
     /// A node leads no more.
     StepsDown {
-        /// Which.
+        /// The node's name.
         node: String,
     },
-    /// A node wants to lead.
+    /// A node became a candidate.
     Campaigns {
-        /// Which.
+        /// The node's name.
         node: String,
-        /// In this term.
+        /// The term of the election.
         term: u64,
     },
     /// Anything else that a node tells: a sentence without its subject.
     Says {
-        /// Which.
+        /// The node's name.
         node: String,
         /// The rest of the sentence.
         says: String,
     },
     /// An injection took effect.
     Injected {
-        /// Its number in the plan.
+        /// The injection's number in the plan.
         injection: u64,
         /// The injected action, in words.
         action: String,
     },
     /// An injection was undone.
     Healed {
-        /// Its number in the plan.
+        /// The injection's number in the plan.
         injection: u64,
         /// The action that was undone.
         action: String,
     },
     /// A process called.
     Called {
-        /// Which.
+        /// The process's name.
         process: String,
         /// The node it asked first.
         node: String,
@@ -110,19 +110,19 @@ pub enum Happening {
     },
     /// A process learnt what became of its call.
     Ended {
-        /// Which.
+        /// The process's name.
         process: String,
         /// The call in words.
         call: String,
-        /// How it ended, in words: `ok 3`, `fail: not-leader`, `info: timeout`.
+        /// How the call ended, in words: `ok 3`, `fail: not-leader`, `info: timeout`.
         ending: String,
     },
     /// The run ended, and these nodes had not served again after the last heal.
     Unserved {
-        /// Which.
+        /// The nodes' names.
         nodes: Vec<String>,
     },
-    /// Something that must hold across all nodes does not.
+    /// An invariant across the nodes was violated.
     Broken {
         /// The invariant that must hold.
         invariant: String,
@@ -135,9 +135,9 @@ pub enum Happening {
         from: String,
         /// The receiver.
         to: String,
-        /// When it was sent.
+        /// When the message was sent.
         sent: Nanos,
-        /// The one of the two that has changed.
+        /// The node that has restarted or changed its term: the sender or the receiver.
         node: String,
         /// The term that it has entered; absent if it has restarted.
         term: Option<u64>,
@@ -184,9 +184,12 @@ pub fn call_in_words(call: &Call) -> String {
 pub fn ending_in_words(ending: &Ending) -> String {
     match ending {
         Ending::Ok(answer) => {
-            let swapped = answer.swapped.map(|swapped| match swapped {
-                true => "swapped".to_owned(),
-                false => "no match".to_owned(),
+            let swapped = answer.swapped.map(|swapped| {
+                if swapped {
+                    "swapped".to_owned()
+                } else {
+                    "no match".to_owned()
+                }
             });
             let value = answer.value.as_ref().or(answer.result.as_ref());
             let said = swapped.or(value.map(ToString::to_string));

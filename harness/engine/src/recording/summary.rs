@@ -71,13 +71,14 @@ pub struct RunSummary {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct OperationCounts {
-    /// How many were called.
+    /// How many operations were called.
     pub invoked: u64,
-    /// How many were answered.
+    /// How many operations completed.
     pub completed: u64,
-    /// How many certainly did not happen.
+    /// How many operations certainly did not happen.
     pub failed: u64,
-    /// How many may have happened. Those still open at the end are counted by none of the three.
+    /// How many operations have an unknown outcome. Those still open at the end count only as
+    /// invoked.
     pub unknown: u64,
 }
 
@@ -85,7 +86,7 @@ pub struct OperationCounts {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Misread {
-    /// How many there were.
+    /// The number of such answers.
     pub answers: u64,
     /// The first such answer, and the part that it lacked.
     pub first: String,
@@ -95,17 +96,17 @@ pub struct Misread {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct InjectionCounts {
-    /// How many the plan has.
+    /// How many injections the plan has.
     pub planned: u64,
-    /// How many were seen in effect.
+    /// How many injections were seen in effect.
     pub verified: u64,
-    /// How many of those were seen to be over.
+    /// How many verified injections were verified as healed.
     pub healed: u64,
-    /// How many were never tried.
+    /// How many injections were never tried.
     pub skipped: u64,
-    /// How many were tried and not seen in effect.
+    /// How many injections were tried and not seen in effect.
     pub failed: u64,
-    /// How many were not seen to be undone.
+    /// How many heals could not be verified.
     pub heal_failed: u64,
 }
 
@@ -113,13 +114,13 @@ pub struct InjectionCounts {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct InjectionTrouble {
-    /// Its number in the plan.
+    /// The injection's number in the plan.
     pub injection: u64,
-    /// Its kind.
+    /// The injection's kind.
     pub kind: FaultKind,
     /// The kind of failure.
     pub trouble: Trouble,
-    /// Why.
+    /// The reason for the failure, in words.
     pub reason: String,
 }
 
@@ -127,17 +128,17 @@ pub struct InjectionTrouble {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Trouble {
-    /// It was never tried.
+    /// The injection was never tried.
     Skipped,
-    /// It was not seen in effect.
+    /// The lab could not verify that the fault took effect.
     Failed,
-    /// It was not seen to be undone.
+    /// The lab could not verify the heal.
     HealFailed,
-    /// It was never tried, because earlier faults took too long. It counts as skipped, and the run
-    /// is broken.
+    /// The injection was never tried, because earlier faults took too long. It counts as skipped,
+    /// and the run is broken.
     OutOfTime,
-    /// It was never tried, because its node refuses to run on data that a fault has damaged. It
-    /// counts as skipped, but does not break the run.
+    /// The injection was never tried, because its node refuses to run on data that a fault has
+    /// damaged. It counts as skipped, but does not break the run.
     NodeRefused,
 }
 
@@ -145,18 +146,18 @@ pub enum Trouble {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case", deny_unknown_fields)]
 pub enum Recovery {
-    /// The run ended before.
+    /// The run ended before the wait for recovery was over.
     #[default]
     NotReached,
-    /// Each node, asked first, led to a completed operation, and a real node also answered the lab.
+    /// An operation completed through each node, and each real node also answered the lab.
     Recovered {
         /// How long that took after the last heal.
         #[serde(with = "span::text")]
         after: Duration,
     },
-    /// Some did not in time.
+    /// Some nodes did not serve in time.
     NotRecovered {
-        /// The nodes that led to none.
+        /// The nodes through which no operation completed.
         silent: Vec<String>,
     },
     /// The nodes were not asked: the plan lists its operations and has no probes, or the time was
@@ -170,7 +171,7 @@ pub enum Recovery {
 pub struct FinalReadCounts {
     /// How many keys had been used.
     pub keys: u64,
-    /// How many of them were read, once at least.
+    /// How many keys were read at least once.
     pub keys_read: u64,
     /// How many reads were completed.
     pub completed: u64,
@@ -237,8 +238,8 @@ impl RunSummary {
         shortcoming::of(self, None)
     }
 
-    /// The same for a run of `plan`. If the plan lists its calls, the run is judged by those calls,
-    /// however few they are.
+    /// Like [`shortcomings`](Self::shortcomings), for a run of `plan`. If the plan lists its calls,
+    /// the run is judged by those calls, however few they are.
     pub fn shortcomings_of(&self, plan: &Plan) -> Vec<Shortcoming> {
         shortcoming::of(self, Some(plan))
     }

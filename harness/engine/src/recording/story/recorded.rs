@@ -30,24 +30,30 @@ pub fn of_recording(
 fn calls(events: &[Event]) -> Vec<Moment> {
     let mut open = BTreeMap::new();
     let moment = |event: &Event| {
-        let (Process::Client(number), time) = (&event.process, Nanos(event.time?)) else {
+        let time = Nanos(event.time?);
+        let Process::Client(number) = &event.process else {
             return None;
         };
         let process = ProcessId(*number).to_string();
         let what = match ending(event) {
             Some(ending) => {
                 let (call, asked): (String, _) = open.remove(number)?;
-                let other = event.node.as_ref().filter(|_| event.node != asked);
-                let other = other.map(|node| format!(", from {node}"));
+                let other_node = match &event.node {
+                    Some(node) if event.node != asked => format!(", from {node}"),
+                    _ => String::new(),
+                };
                 Happening::Ended {
                     process,
                     call,
-                    ending: ending_in_words(&ending) + &other.unwrap_or_default(),
+                    ending: ending_in_words(&ending) + &other_node,
                 }
             }
             None => {
-                let (f, key, value) = (event.f.clone(), event.key.clone(), event.value.clone());
-                let call = call_in_words(&Call { f, key, value });
+                let call = call_in_words(&Call {
+                    f: event.f.clone(),
+                    key: event.key.clone(),
+                    value: event.value.clone(),
+                });
                 open.insert(*number, (call.clone(), event.node.clone()));
                 let node = event.node.as_deref().unwrap_or_default().to_owned();
                 Happening::Called {
@@ -85,7 +91,8 @@ fn ending(event: &Event) -> Option<Ending> {
 }
 
 fn faults(record: &InjectionRecord) -> Vec<Moment> {
-    let (injection, action) = (record.injection, record.action.to_string());
+    let injection = record.injection;
+    let action = record.action.to_string();
     let mut begins = vec![Happening::Injected {
         injection,
         action: action.clone(),
@@ -97,24 +104,26 @@ fn faults(record: &InjectionRecord) -> Vec<Moment> {
         &record.action
     {
         for name in nodes {
-            let [one, node] = [(); 2].map(|()| name.to_string());
-            let (begin, end) = match record.action {
-                Action::Kill { .. } | Action::Upgrade { .. } => (
-                    Happening::Crashed { node: one, lost: 0 },
-                    Happening::Started { node },
-                ),
-                _ => (Happening::Paused { node: one }, Happening::Resumed { node }),
-            };
-            begins.push(begin);
-            ends.push(end);
+            let node = name.to_string();
+            if matches!(record.action, Action::Pause { .. }) {
+                begins.push(Happening::Paused { node: node.clone() });
+                ends.push(Happening::Resumed { node });
+            } else {
+                begins.push(Happening::Crashed {
+                    node: node.clone(),
+                    lost: 0,
+                });
+                ends.push(Happening::Started { node });
+            }
         }
     }
-    let dated = |(time, all): (Option<Nanos>, Vec<Happening>)| {
-        all.into_iter()
-            .filter_map(move |what| Some(Moment { time: time?, what }))
-    };
-    let both = [(record.started_at, begins), (record.ended_at, ends)];
-    both.into_iter().flat_map(dated).collect()
+    let mut moments = Vec::new();
+    for (time, happenings) in [(record.started_at, begins), (record.ended_at, ends)] {
+        if let Some(time) = time {
+            moments.extend(happenings.into_iter().map(|what| Moment { time, what }));
+        }
+    }
+    moments
 }
 
 fn roles(samples: &[StatusSample]) -> Vec<Moment> {
@@ -122,14 +131,15 @@ fn roles(samples: &[StatusSample]) -> Vec<Moment> {
     let mut story = Vec::new();
     for sample in samples {
         for (name, status) in sample.nodes.iter().filter(|(_, status)| status.alive) {
-            let before = known
+            let (old_role, old_term) = known
                 .insert(name, (status.role, status.term))
                 .unwrap_or_default();
-            if before == (status.role, status.term) {
+            if old_role == status.role && old_term == status.term {
                 continue;
             }
-            let (node, term) = (name.to_string(), status.term.unwrap_or_default());
-            let what = match (before.0, status.role) {
+            let node = name.to_string();
+            let term = status.term.unwrap_or_default();
+            let what = match (old_role, status.role) {
                 (_, Some(Role::Leader)) => Happening::Leads { node, term },
                 (Some(Role::Leader), _) => Happening::StepsDown { node },
                 (_, Some(Role::Candidate)) => Happening::Campaigns { node, term },

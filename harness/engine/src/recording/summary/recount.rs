@@ -11,8 +11,7 @@ use crate::recording::record::InjectionRecord;
 use crate::units::nanos::Nanos;
 
 impl RunSummary {
-    /// The summary of a run that has none: what was called and what broke, by what was written down
-    /// until then. It did not come to its end.
+    /// Rebuilds the summary of an unfinished run from the calls and faults that it recorded.
     pub fn recounted(plan: &Plan, events: &[Event], injections: &[InjectionRecord]) -> Self {
         let mut summary = RunSummary::default();
         let is_client = |event: &&Event| matches!(event.process, Process::Client(_));
@@ -25,12 +24,16 @@ impl RunSummary {
         for record in injections {
             let counts = summary.injections.entry(record.kind).or_default();
             // A strike counts as planned once its trigger has fired.
-            counts.planned += u64::from(plan.injections.iter().all(|it| it.id != record.injection));
+            counts.planned += u64::from(
+                plan.injections
+                    .iter()
+                    .all(|planned| planned.id != record.injection),
+            );
             counts.verified += u64::from(record.verified);
             counts.healed += u64::from(record.healed);
         }
         let mut due: BTreeSet<u64> = injections.iter().map(|record| record.injection).collect();
-        // One that was in effect when all ended has no record yet: the history tells its start.
+        // A fault that was in effect when the run died has no record, only a start in the history.
         let started: BTreeSet<u64> = events.iter().filter_map(started).collect();
         for planned in &plan.injections {
             if started.contains(&planned.id) && due.insert(planned.id) {
@@ -45,10 +48,10 @@ impl RunSummary {
     pub fn count_recorded(&mut self, events: &[Event], faults: &Range<Nanos>) {
         for event in events
             .iter()
-            .filter(|it| matches!(it.process, Process::Client(_)))
+            .filter(|event| matches!(event.process, Process::Client(_)))
         {
             self.count(event);
-            let is_during = event.time.is_none_or(|it| faults.contains(&Nanos(it)));
+            let is_during = event.time.is_none_or(|time| faults.contains(&Nanos(time)));
             self.completed_during_faults += u64::from(event.kind == Kind::Ok && is_during);
         }
         self.operations_planned = self.invoked();
@@ -66,16 +69,18 @@ impl RunSummary {
     }
 }
 
-/// The injection whose start an event tells.
+/// The number of the injection, if this nemesis event marks the start of one.
 fn started(event: &Event) -> Option<u64> {
     let extra = event.extra.as_deref()?;
-    let says = |name: &str| extra.iter().find(|(key, _)| **key == *name);
-    let (_, Value::Str(state)) = says("state")? else {
+    let field = |name: &str| extra.iter().find(|(key, _)| **key == *name);
+    let (_, Value::Str(state)) = field("state")? else {
         return None;
     };
-    let (_, Value::Int(injection)) = says("injection")? else {
+    let (_, Value::Int(injection)) = field("injection")? else {
         return None;
     };
-    let is_start = **state == *InjectionState::Start.name();
-    u64::try_from(*injection).ok().filter(|_| is_start)
+    if **state != *InjectionState::Start.name() {
+        return None;
+    }
+    u64::try_from(*injection).ok()
 }

@@ -16,7 +16,7 @@ const ENOUGH_PER_SECOND: u64 = 10;
 const COMPLETED_MIN: u64 = 10;
 /// One in so many of the calls that a plan lists or allows for must complete.
 const COMPLETED_ONE_IN: u64 = 10;
-/// A function that should have come so often has to have been completed.
+/// A function of which this many calls were expected must have completed at least once.
 const EXPECTED_MIN: u64 = 20;
 
 /// One reason why a run tested too little. Its text says what is missing and what to do.
@@ -29,7 +29,7 @@ pub enum Shortcoming {
     Interrupted {
         /// How long the clients had worked.
         worked: Duration,
-        /// How much longer they should have.
+        /// How much of the planned time was left.
         left_out: Duration,
         /// How many planned faults had not begun.
         faults: u64,
@@ -43,9 +43,9 @@ pub enum Shortcoming {
     },
     /// Hardly anything was answered.
     FewCompleted {
-        /// How many operations were.
+        /// How many operations completed.
         completed: u64,
-        /// How many should have been, at least.
+        /// The least number that had to complete.
         needed: u64,
     },
     /// A function of the mix was never completed.
@@ -57,43 +57,43 @@ pub enum Shortcoming {
     },
     /// No compare-and-set matched.
     NoCasSwapped {
-        /// How many were answered.
+        /// How many of these calls completed.
         completed: u64,
     },
     /// Nothing was answered in the time of faults.
     NothingDuringFaults,
     /// None of the planned faults took effect.
     NoFaultTookEffect {
-        /// How many were planned.
+        /// How many faults were planned.
         planned: u64,
     },
     /// Fewer than half of the planned faults took effect.
     FewFaultsTookEffect {
-        /// How many were planned and not cut off by an interruption.
+        /// How many faults were planned and not cut off by an interruption.
         planned: u64,
-        /// How many took effect.
+        /// How many faults took effect.
         verified: u64,
     },
     /// Faults were not undone.
     HealFailed {
-        /// How many.
+        /// The number of faults whose heal failed.
         count: u64,
     },
     /// Some nodes did not serve after the last heal.
     NotRecovered {
-        /// Which.
+        /// The names of the nodes that did not serve.
         silent: Vec<String>,
     },
     /// Keys were not read at the end.
     FinalReadsMissing {
         /// How many keys were used.
         keys: u64,
-        /// Which were not read.
+        /// The keys that were not read.
         missing: Vec<String>,
     },
     /// The run ended after its warm-up, in which no operation was completed.
     NothingCompleted {
-        /// How many were called.
+        /// How many operations were called.
         invoked: u64,
         /// How long the clients had worked.
         worked: Duration,
@@ -104,35 +104,40 @@ pub enum Shortcoming {
         shape: String,
         /// How many committed.
         count: u64,
-        /// How many should have, at least.
+        /// The least number that had to commit.
         needed: u64,
     },
     /// Planned faults never began, because earlier ones took too long.
     FaultsOutOfTime {
-        /// How many.
+        /// The number of faults that never began.
         count: u64,
-        /// Why the first of them did not.
+        /// Why the first of these faults never began.
         reason: String,
     },
     /// Hardly any of the calls that the plan lists was answered.
     FewListedCompleted {
         /// How many calls it lists.
         listed: u64,
-        /// How many were answered.
+        /// How many of these calls completed.
         completed: u64,
-        /// How many should have been, at least.
+        /// The least number that had to complete.
         needed: u64,
     },
 }
 
-/// `plan` matters only if it lists its calls, or has a workload of the user's own.
+/// All shortcomings of a run. `plan` matters only if it lists its calls, or has a workload of the
+/// user's own.
 pub(super) fn of(summary: &RunSummary, plan: Option<&Plan>) -> Vec<Shortcoming> {
     let gave_up = summary.finished && !summary.interrupted && !summary.reached_faults;
     if gave_up && summary.completed() == 0 {
         // All else that is missing follows from this, and advice about it would lead astray.
-        let (invoked, worked) = (summary.invoked(), summary.worked);
-        let nothing = Shortcoming::NothingCompleted { invoked, worked };
-        return std::iter::once(nothing).chain(misread(summary)).collect();
+        let nothing_completed = Shortcoming::NothingCompleted {
+            invoked: summary.invoked(),
+            worked: summary.worked,
+        };
+        return std::iter::once(nothing_completed)
+            .chain(misread(summary))
+            .collect();
     }
     let mut found = Vec::new();
     if !summary.finished {
@@ -146,14 +151,18 @@ pub(super) fn of(summary: &RunSummary, plan: Option<&Plan>) -> Vec<Shortcoming> 
         });
     }
     found.extend(misread(summary));
-    found.extend(match plan.and_then(|it| Some((it, it.script.as_ref()?))) {
-        Some((plan, script)) => listed_operations(summary, plan, script),
-        // Assertions may be all that such a run has, so the lab judges whether that is enough.
-        None if plan.is_some_and(|it| summary.mix.is_empty() && !RunSpec::of(it).has_history()) => {
-            Vec::new()
-        }
-        None => operations(summary, plan.is_some_and(|it| it.model() == Model::Own)),
-    });
+    found.extend(
+        match plan.and_then(|plan| Some((plan, plan.script.as_ref()?))) {
+            Some((plan, script)) => listed_operations(summary, plan, script),
+            // Assertions may be all that such a run has, so the lab judges whether that is enough.
+            None if plan
+                .is_some_and(|plan| summary.mix.is_empty() && !RunSpec::of(plan).has_history()) =>
+            {
+                Vec::new()
+            }
+            None => operations(summary, plan.is_some_and(|plan| plan.model() == Model::Own)),
+        },
+    );
     found.extend(faults(summary));
     found.extend(end(summary));
     found
@@ -189,12 +198,8 @@ fn operations(summary: &RunSummary, has_own_model: bool) -> Vec<Shortcoming> {
     let needed = completed_needed(summary);
     if completed < needed {
         found.push(Shortcoming::FewCompleted { completed, needed });
-    } else if let Some((shape, count, needed)) = commits::too_few(summary) {
-        found.push(Shortcoming::FewCommitted {
-            shape,
-            count,
-            needed,
-        });
+    } else if let Some(few_committed) = commits::too_few(summary) {
+        found.push(few_committed);
     }
     found.extend(missing_functions(summary, completed));
     let cas = summary
@@ -217,7 +222,8 @@ fn listed_operations(summary: &RunSummary, plan: &Plan, script: &Script) -> Vec<
     // A crash may need faults alone. A plan with neither calls nor faults tests nothing.
     let least = u64::from(plan.injections.is_empty());
     let share = listed.div_ceil(COMPLETED_ONE_IN).max(least);
-    let (completed, needed) = (summary.completed(), share.min(completed_needed(summary)));
+    let completed = summary.completed();
+    let needed = share.min(completed_needed(summary));
     if completed < needed {
         return vec![Shortcoming::FewListedCompleted {
             listed,
@@ -268,7 +274,7 @@ fn faults(summary: &RunSummary) -> Vec<Shortcoming> {
     let all = summary.all_injections();
     let mut found = Vec::new();
     let troubles = summary.troubles.iter();
-    let late = Vec::from_iter(troubles.filter(|it| it.trouble == Trouble::OutOfTime));
+    let late = Vec::from_iter(troubles.filter(|injection| injection.trouble == Trouble::OutOfTime));
     let count = late.len() as u64;
     if let Some(first) = late.first() {
         let reason = first.reason.clone();
@@ -276,7 +282,7 @@ fn faults(summary: &RunSummary) -> Vec<Shortcoming> {
     }
     let troubles = summary.troubles.iter();
     let refused = troubles
-        .filter(|it| it.trouble == Trouble::NodeRefused)
+        .filter(|injection| injection.trouble == Trouble::NodeRefused)
         .count() as u64;
     let not_due = summary.injections_cut_off.saturating_add(count + refused);
     let tried = all.planned.saturating_sub(not_due);
@@ -325,7 +331,7 @@ impl fmt::Display for Shortcoming {
                 faults,
             } => f.write_str(&interrupted(*worked, *left_out, *faults)),
             Shortcoming::NothingCompleted { invoked, worked } => {
-                f.write_str(&nothing(*invoked, *worked))
+                f.write_str(&nothing_completed(*invoked, *worked))
             }
             Shortcoming::FewCommitted {
                 shape,
@@ -416,9 +422,10 @@ fn not_recovered(silent: &[String]) -> String {
 
 fn unread(keys: u64, missing: &[String]) -> String {
     let verb = if missing.len() == 1 { "was" } else { "were" };
-    let advice = match (missing.len() as u64) < keys {
-        true => "other keys could be read, so check the errors of these reads in history.jsonl",
-        false => "check the nodes' output",
+    let advice = if (missing.len() as u64) < keys {
+        "other keys could be read, so check the errors of these reads in history.jsonl"
+    } else {
+        "check the nodes' output"
     };
     format!(
         "{} of {} {verb} not read at the end ({}), so lost updates could go unnoticed: {advice}. \
@@ -426,7 +433,7 @@ fn unread(keys: u64, missing: &[String]) -> String {
          [workload] makes the run use fewer keys",
         missing.len(),
         counted(keys, "key"),
-        some(missing)
+        first_few(missing)
     )
 }
 
@@ -449,7 +456,7 @@ fn few_committed(shape: &str, committed: u64, needed: u64) -> String {
     )
 }
 
-fn nothing(invoked: u64, worked: Duration) -> String {
+fn nothing_completed(invoked: u64, worked: Duration) -> String {
     format!(
         "none of {} completed in {} without faults, so the run stopped: fix the errors, or \
          increase `warm_up` if the cluster starts slowly",
@@ -458,7 +465,7 @@ fn nothing(invoked: u64, worked: Duration) -> String {
     )
 }
 
-/// `1 fault was`, `2 faults were`.
+/// A count with its verb: `1 fault was`, or `2 faults were`.
 fn were(number: u64, noun: &str) -> String {
     let verb = if number == 1 { "was" } else { "were" };
     format!("{} {verb}", counted(number, noun))
@@ -484,14 +491,14 @@ fn none_was(planned: u64) -> String {
     }
 }
 
-/// To a tenth of a second.
+/// Formats a span, rounded up to a tenth of a second.
 fn rounded(span: Duration) -> String {
     let tenths = u64::try_from(span.as_millis().div_ceil(100)).unwrap_or(u64::MAX);
     span::format(Duration::from_millis(tenths.saturating_mul(100)))
 }
 
 /// The first few words, and how many more there are.
-fn some(words: &[String]) -> String {
+fn first_few(words: &[String]) -> String {
     const SHOWN: usize = 5;
     let shown = words
         .iter()
