@@ -10,10 +10,12 @@ pub(super) fn with_write_back(
     mut drawn: Vec<PlannedInjection>,
 ) -> Vec<PlannedInjection> {
     let mut chance = Chance::new(seed, "write-back");
-    let shares = drawn.iter_mut().filter_map(|it| match &mut it.fault {
-        Fault::PowerLoss { written_back, .. } => Some(written_back),
-        _ => None,
-    });
+    let shares = drawn
+        .iter_mut()
+        .filter_map(|injection| match &mut injection.fault {
+            Fault::PowerLoss { written_back, .. } => Some(written_back),
+            _ => None,
+        });
     for share in shares.skip(1) {
         *share = [0, 0, 0, 10, 50, 90][chance.index(6)];
     }

@@ -18,8 +18,8 @@ const REST_MAX: Duration = Duration::from_millis(200);
 /// The shortest time between the beginnings of two faults.
 const STEP_MIN: Duration = Duration::from_millis(10);
 /// The factor that scales a kind's weight, so that it can be divided a few times.
-const FRESH: u64 = 60;
-/// Of the time of faults, the last so many percent, at most [`TAIL_MAX`], are left alone.
+const WEIGHT_SCALE: u64 = 60;
+/// This percentage at the end of the time of faults, at most [`TAIL_MAX`], has no fault.
 const TAIL_PERCENT: u32 = 10;
 const TAIL_MAX: Duration = Duration::from_millis(500);
 /// How many kinds a swarm keeps at least.
@@ -39,7 +39,7 @@ pub fn schedule(
     schedule_up_to(usize::MAX, seed, params, nodes, time).unwrap_or_default()
 }
 
-/// The same, or `None` as soon as it has more than `most` faults.
+/// Like [`schedule`], but returns `None` as soon as more than `most` faults are drawn.
 pub(crate) fn schedule_up_to(
     most: usize,
     seed: u64,
@@ -105,7 +105,7 @@ impl<'a> Drawing<'a> {
         let options: Vec<(FaultKind, u64)> = self
             .weights
             .iter()
-            .map(|&(kind, w)| (kind, self.weight(kind, w, at, room)))
+            .map(|&(kind, weight)| (kind, self.weight(kind, weight, at, room)))
             .collect();
         self.chance.weighted(&options)
     }
@@ -125,7 +125,7 @@ impl<'a> Drawing<'a> {
         } else {
             0
         };
-        (u64::from(weight) * FRESH / (1 + times)).max(1)
+        (u64::from(weight) * WEIGHT_SCALE / (1 + times)).max(1)
     }
 
     /// The shortest time in which a kind can be drawn. A fault may be cut to a third of its usual
@@ -181,8 +181,8 @@ impl<'a> Drawing<'a> {
     /// When the next fault begins: in the middle of this one, or when all are over and a gap has
     /// passed.
     fn next(&mut self, at: Duration, over: Duration) -> Duration {
-        let others = |&(kind, _): &(FaultKind, u32)| self.is_free(kind, at);
-        if self.weights.iter().any(others) && self.chance.percent(self.params.overlap) {
+        let has_free_lane = |&(kind, _): &(FaultKind, u32)| self.is_free(kind, at);
+        if self.weights.iter().any(has_free_lane) && self.chance.percent(self.params.overlap) {
             let length = over.saturating_sub(at).max(REST_MAX);
             return at
                 + whole_millis(length * u32_of(self.chance.between(10, 80)) / 100).max(STEP_MIN);
@@ -225,18 +225,19 @@ fn weights(seed: u64, params: &NemesisParams, nodes: u32) -> Vec<(FaultKind, u32
     weights
 }
 
+/// Swarm testing: switches some kinds off, and multiplies each other weight by 1 to 4.
 fn swarm(weights: &mut Vec<(FaultKind, u32)>, chance: &mut Chance) {
     let mut order: Vec<usize> = (0..weights.len()).collect();
     chance.shuffle(&mut order);
-    let mut on = weights.len();
+    let mut enabled = weights.len();
     for index in order {
-        if on > SWARM_MIN && chance.percent(SWARM_OFF) {
-            weights[index].1 = 0;
-            on -= 1;
+        let (_, weight) = &mut weights[index];
+        if enabled > SWARM_MIN && chance.percent(SWARM_OFF) {
+            *weight = 0;
+            enabled -= 1;
         }
-        weights[index].1 = weights[index]
-            .1
-            .saturating_mul(u32_of(chance.between(1, 4)));
+        // Seeded runs depend on this draw, also for a kind that is switched off.
+        *weight = weight.saturating_mul(u32_of(chance.between(1, 4)));
     }
     weights.retain(|(_, weight)| *weight > 0);
 }
