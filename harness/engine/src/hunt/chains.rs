@@ -42,9 +42,10 @@ impl Run<'_> {
         }
         let chance = &mut self.chance("hunt chains");
         let allows = |strike: &Strike| self.allows(*strike);
-        let (mut cuts, kills) = (cuts(allows, chance), kills(allows, chance));
+        let mut cuts = cuts(allows, chance);
+        let kills = kills(allows, chance);
         if self.recipe.moment == StrikeAt::Service {
-            cuts.retain(|it| matches!(it, Strike::Isolate | Strike::Pause | Strike::Mute));
+            cuts.retain(|cut| matches!(cut, Strike::Isolate | Strike::Pause | Strike::Mute));
         }
         let requests = self.requests(chance);
         let usual = if cuts.is_empty() || (chance.percent(20) && !kills.is_empty()) {
@@ -63,7 +64,7 @@ impl Run<'_> {
         }
         let mut triggers = vec![opening];
         match self.recipe.moment {
-            StrikeAt::Rare => triggers.extend(self.at_rare_events([kills, cuts, requests], chance)),
+            StrikeAt::Rare => triggers.extend(self.at_rare_events(kills, cuts, requests, chance)),
             StrikeAt::Service => triggers.extend(self.at_service(&cuts, chance)),
             StrikeAt::DiskCall => triggers.extend(self.before_disk_calls(kills, chance)),
             StrikeAt::Never => {}
@@ -76,7 +77,7 @@ impl Run<'_> {
 
     /// The strike that keeps a node away while a backlog grows. A dead node costs no time, but the
     /// syncs of its start would use up the strikes that are meant for its catching up.
-    pub(super) fn absence(&self) -> Option<Strike> {
+    pub(super) fn backlog_strike(&self) -> Option<Strike> {
         let preferred = match self.recipe.moment {
             StrikeAt::DiskCall => [Strike::Isolate, Strike::Pause, Strike::Kill],
             _ => [Strike::Kill, Strike::Isolate, Strike::Pause],
@@ -93,7 +94,8 @@ impl Run<'_> {
         self.hunt.keys.backlog.unwrap_or(USUAL_BACKLOG)
     }
 
-    /// The faults that a scenario declares are what its author cares about, so every run has them.
+    /// Draws the admin requests and declared faults with which the run strikes. The declared faults
+    /// are what the scenario's author cares about, so a run without requests still has them.
     fn requests(&self, chance: &mut Chance) -> Vec<Strike> {
         let repertoire = &self.hunt.repertoire;
         if self.recipe.opening != Opening::Request {
@@ -108,9 +110,10 @@ impl Run<'_> {
     fn trigger(&self, on: EventPattern, strike: Vec<Strike>) -> Trigger {
         let repertoire = &self.hunt.repertoire;
         Trigger {
-            faults: match strike.contains(&Strike::Command) {
-                true => repertoire.commands.clone(),
-                false => Vec::new(),
+            faults: if strike.contains(&Strike::Command) {
+                repertoire.commands.clone()
+            } else {
+                Vec::new()
             },
             duration: self.range(1_000, 4_000),
             max_down: repertoire.max_down(),
@@ -120,25 +123,27 @@ impl Run<'_> {
         }
     }
 
-    /// Real servers do many rare things while they restart, so each kill provokes the next. An
-    /// endless episode would keep them down, and the clients would see nothing that could be wrong.
+    /// Draws the trigger that opens episodes. On real servers an episode has a time limit: they
+    /// have many rare events while they restart, so each kill would provoke the next and keep them
+    /// down.
     fn opening(&self, strike: Vec<Strike>, chance: &mut Chance) -> Trigger {
         let mut span = |min, max, most: Duration| self.span(chance.log_uniform(min, max)).min(most);
-        let (calm, episode) = match self.hunt.is_simulated() {
-            true => (
-                span(100, 1_200, self.time / 8),
-                self.recipe
-                    .catches_up
-                    .then(|| span(1_000, 16_000, self.time)),
-            ),
-            false => (
-                span(1_000, 3_000, self.time / 8),
-                Some(span(4_000, 16_000, self.time / 4)),
-            ),
-        };
-        let awaits = match self.recipe.catches_up {
-            true => Some(Awaited::CatchUp),
-            false => episode.map(|_| Awaited::Update),
+        let calm;
+        let episode;
+        if self.hunt.is_simulated() {
+            calm = span(100, 1_200, self.time / 8);
+            episode = self
+                .recipe
+                .catches_up
+                .then(|| span(1_000, 16_000, self.time));
+        } else {
+            calm = span(1_000, 3_000, self.time / 8);
+            episode = Some(span(4_000, 16_000, self.time / 4));
+        }
+        let awaits = if self.recipe.catches_up {
+            Some(Awaited::CatchUp)
+        } else {
+            episode.map(|_| Awaited::Update)
         };
         Trigger {
             // A brief run may have too few events to let any pass.
@@ -146,7 +151,11 @@ impl Run<'_> {
             // A leader that stays in office has to bring its followers back by itself.
             peer: chance.one_of(&[0, 0, 50, 100]),
             episode,
-            awaits: awaits.filter(|_| self.hunt.load.is_drawn),
+            awaits: if self.hunt.load.is_drawn {
+                awaits
+            } else {
+                None
+            },
             ..self.trigger(EventPattern::Calm(calm), strike)
         }
     }
@@ -161,14 +170,16 @@ impl Run<'_> {
             }),
             ..self.trigger(
                 EventPattern::Calm(self.time / 8),
-                Vec::from_iter(self.absence()),
+                Vec::from_iter(self.backlog_strike()),
             )
         }
     }
 
     fn at_rare_events(
         &self,
-        [kills, cuts, requests]: [Vec<Strike>; 3],
+        kills: Vec<Strike>,
+        cuts: Vec<Strike>,
+        requests: Vec<Strike>,
         chance: &mut Chance,
     ) -> [Trigger; 3] {
         // A brief chain strikes at the first events after the opening, and leaves time for many
@@ -178,15 +189,18 @@ impl Run<'_> {
         } else {
             15
         });
-        let (times, haste) = match is_brief {
-            true => (Some(chance.log_uniform_u32(1, 3)), 2),
-            false => (Some(chance.log_uniform_u32(12, 192)), 1),
-        };
+        let times = Some(if is_brief {
+            chance.log_uniform_u32(1, 3)
+        } else {
+            chance.log_uniform_u32(12, 192)
+        });
+        let percent_factor = if is_brief { 2 } else { 1 };
         let chained = |strike| Trigger {
             times,
             ..self.trigger(EventPattern::Rare(self.hunt.failover()), strike)
         };
-        let (down, cut) = (chance.log_uniform(80, 600), chance.log_uniform(800, 3_000));
+        let down = chance.log_uniform(80, 600);
+        let cut = chance.log_uniform(800, 3_000);
         let restart = Trigger {
             percent: chance
                 .one_of(&[0, 10, 10, 10, 20, 20])
@@ -198,7 +212,7 @@ impl Run<'_> {
             ..chained(kills)
         };
         let moving_cut = Trigger {
-            percent: haste * chance.log_uniform_u32(12, 40),
+            percent: percent_factor * chance.log_uniform_u32(12, 40),
             after: self.range(0, chance.one_of(&[0, 8, 64])),
             duration: self.range(cut, 4 * cut),
             peer: chance.one_of(&[0, 25, 50]),
@@ -221,10 +235,8 @@ impl Run<'_> {
     /// when another one begins to serve. Rare events alone seldom give three such leaders in a row,
     /// because most of their strikes hit candidates and voters, and so prevent the next election.
     fn at_service(&self, cuts: &[Strike], chance: &mut Chance) -> Vec<Trigger> {
-        let (times, resets) = (
-            Some(chance.log_uniform_u32(24, 96)),
-            self.resets(&[50, 100], chance),
-        );
+        let times = Some(chance.log_uniform_u32(24, 96));
+        let resets = self.resets(&[50, 100], chance);
         let moving = |on, percent| Trigger {
             percent,
             duration: self.range(2_000, 4_000),
@@ -239,9 +251,10 @@ impl Run<'_> {
         triggers
     }
 
-    /// Servers sync all the time and seldom rename, so each call has a trigger of its own.
+    /// Draws the triggers on held disk calls. Servers sync all the time and seldom rename, so each
+    /// kind of call has a trigger of its own.
     fn before_disk_calls(&self, mut strikes: Vec<Strike>, chance: &mut Chance) -> [Trigger; 2] {
-        // A kill would forestall what the server does about a failed call, so a run has either.
+        // A kill would hide how the server handles a failed call, so a run has only one of the two.
         if self.allows(Strike::FailCall) && chance.percent(50) {
             strikes = vec![Strike::FailCall];
         }
@@ -264,37 +277,43 @@ impl Run<'_> {
         })
     }
 
+    /// Draws the percentage of cuts that also reset connections. Seeded runs depend on the draw, so
+    /// it is made even if the scenario allows no reset.
     fn resets(&self, percentages: &[u32], chance: &mut Chance) -> u32 {
         chance.one_of(percentages) * u32::from(self.hunt.repertoire.may_reset(self.nodes))
     }
 }
 
-/// Both lists in one, from which either is drawn about as often as the other.
-fn evenly(one: &[Strike], other: &[Strike]) -> Vec<Strike> {
-    [one, &other.repeat((one.len() / other.len().max(1)).max(1))].concat()
+/// Joins two lists of strikes. It repeats a shorter second list, so that both are drawn about
+/// equally often.
+fn evenly(first: &[Strike], second: &[Strike]) -> Vec<Strike> {
+    let copies = (first.len() / second.len().max(1)).max(1);
+    [first, &second.repeat(copies)].concat()
 }
 
 fn cuts(allows: impl Fn(&Strike) -> bool, chance: &mut Chance) -> Vec<Strike> {
     let weighted = CUTS.map(|(strike, weights)| vec![strike; chance.one_of(weights)]);
     let drawn = Vec::from_iter(weighted.concat().into_iter().filter(&allows));
-    match drawn.is_empty() {
-        true => CUTS
-            .map(|(strike, _)| strike)
+    if drawn.is_empty() {
+        CUTS.map(|(strike, _)| strike)
             .into_iter()
             .filter(allows)
-            .collect(),
-        false => drawn,
+            .collect()
+    } else {
+        drawn
     }
 }
 
 fn kills(allows: impl Fn(&Strike) -> bool, chance: &mut Chance) -> Vec<Strike> {
-    let (one, all) = match chance.percent(50) && allows(&Strike::PowerLoss) {
-        true => (Strike::PowerLoss, Strike::PowerLossAll),
-        false => (Strike::Kill, Strike::KillAll),
+    let (one_node, all_nodes) = if chance.percent(50) && allows(&Strike::PowerLoss) {
+        (Strike::PowerLoss, Strike::PowerLossAll)
+    } else {
+        (Strike::Kill, Strike::KillAll)
     };
-    let mut kills = match chance.percent(33) || !allows(&one) {
-        true => vec![one, one, all],
-        false => vec![one],
+    let mut kills = if chance.percent(33) || !allows(&one_node) {
+        vec![one_node, one_node, all_nodes]
+    } else {
+        vec![one_node]
     };
     kills.retain(allows);
     kills

@@ -11,27 +11,27 @@ use crate::plan::Plan;
 use crate::plan::draft::Draft;
 use crate::recording::record::InjectionRecord;
 
-/// How long the last run waits for another leader.
-const PATIENT: Duration = Duration::from_secs(30);
+/// How long the last of the measuring runs waits for another leader.
+const WAIT_MAX: Duration = Duration::from_secs(30);
 /// How often each run deposes the leader, and for how long.
-const ROUNDS: [(u32, Duration); 2] = [(2, Duration::from_secs(2)), (1, PATIENT)];
+const ROUNDS: [(u32, Duration); 2] = [(2, Duration::from_secs(2)), (1, WAIT_MAX)];
 /// The time after each of these faults.
 const GAP: Duration = Duration::from_secs(1);
 /// The status is polled ten times a second, so nothing shorter can be measured.
 const FAILOVER_MIN: Duration = Duration::from_millis(100);
 
-/// The scenario under a light load, and with no other fault than one of these. It is the first of
-/// those that the bounds let last the longest, up to the most patient round.
+/// The runs that measure the failover: the scenario under a light load, with one of the `faults`
+/// that depose the leader. It takes the first of those that the bounds let last the longest.
 pub(super) fn runs(
     scenario: &Draft,
     usual: &Plan,
     bounds: &Bounds,
     faults: &[(FaultKind, Fault)],
 ) -> Vec<Draft> {
-    let patience = |kind: FaultKind| bounds.nearest(kind, PATIENT).min(PATIENT);
+    let allowed_length = |kind: FaultKind| bounds.nearest(kind, WAIT_MAX).min(WAIT_MAX);
     let best = faults
         .iter()
-        .min_by_key(|(kind, _)| Reverse(patience(*kind)));
+        .min_by_key(|(kind, _)| Reverse(allowed_length(*kind)));
     let Some((kind, fault)) = best else {
         return Vec::new();
     };
@@ -40,13 +40,13 @@ pub(super) fn runs(
     let mut longest = Duration::ZERO;
     for (times, wanted) in ROUNDS {
         let duration = bounds.nearest(*kind, wanted);
-        // A round that may not be more patient than the one before would show nothing new.
+        // A round whose fault may not last longer than the previous one would show nothing new.
         if duration <= longest {
             break;
         }
         longest = duration;
         // A second measurement is not worth a long wait.
-        let times = if duration + gap < PATIENT { times } else { 1 };
+        let times = if duration + gap < WAIT_MAX { times } else { 1 };
         let injection = |number| PlannedInjection {
             id: 0,
             at: GAP + (duration + gap) * number,
@@ -72,11 +72,20 @@ pub fn failover_in(injections: &[InjectionRecord], samples: &[StatusSample]) -> 
         nodes: sample.nodes.clone(),
     };
     let failover = |record: &InjectionRecord| {
-        let (start, end) = (record.started_at?, record.ended_at?);
-        let before = samples.iter().rfind(|it| it.time < record.requested_at)?;
+        let start = record.started_at?;
+        let end = record.ended_at?;
+        let before = samples
+            .iter()
+            .rfind(|sample| sample.time < record.requested_at)?;
         let deposed = status(before).leader()?.clone();
-        let mut during = samples.iter().filter(|it| (start..end).contains(&it.time));
-        let led = during.find(|it| status(it).leader_among(|name| *name != deposed).is_some())?;
+        let mut during = samples
+            .iter()
+            .filter(|sample| (start..end).contains(&sample.time));
+        let led = during.find(|sample| {
+            status(sample)
+                .leader_among(|name| *name != deposed)
+                .is_some()
+        })?;
         Some(led.time.since(start))
     };
     let failovers = Vec::from_iter(injections.iter().filter_map(failover));
@@ -86,7 +95,7 @@ pub fn failover_in(injections: &[InjectionRecord], samples: &[StatusSample]) -> 
     Some(Duration::from_millis(millis).max(FAILOVER_MIN))
 }
 
-/// So many thousandths of a failover, in whole milliseconds.
+/// Converts thousandths of the `failover` time to a duration, rounded up to whole milliseconds.
 pub(super) fn scaled(failover: Duration, thousandths: u64) -> Duration {
     let millis = (failover.as_millis() * u128::from(thousandths)).div_ceil(1_000);
     Duration::from_millis(u64::try_from(millis).unwrap_or(u64::MAX))

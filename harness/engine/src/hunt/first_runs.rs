@@ -9,17 +9,18 @@ use crate::workload::WorkloadKind;
 const CALM_TIME: Duration = Duration::from_secs(3);
 
 impl Hunt {
-    /// The runs that measure the time to replace a leader, each more patient than the one before.
+    /// The runs that measure the time to replace a leader, each with a longer fault than the last.
     /// There are none if the scenario gives that time, or allows no fault that deposes a leader.
     pub fn first_runs(&self, seed: u64) -> Vec<Draft> {
-        match self.keys.failover.is_none() && !self.target.leaderless {
-            true => self.deposing_runs(seed),
-            false => Vec::new(),
+        if self.keys.failover.is_none() && !self.target.leaderless {
+            self.deposing_runs(seed)
+        } else {
+            Vec::new()
         }
     }
 
-    /// A brief run of real servers at the full rate and without faults, which some bugs need none
-    /// of. A simulation makes so many runs that their warm-ups do the same.
+    /// A brief run of real servers at the full rate and without faults, since some bugs need no
+    /// fault. A simulation makes so many runs that their warm-ups do the same.
     pub fn first_run_without_faults(&self, seed: u64) -> Option<Draft> {
         let is_open = self.scenario.injections.is_none() && self.scenario.script.is_none();
         if is_open && !self.is_simulated() {
@@ -59,7 +60,10 @@ impl Hunt {
     /// that is too short for the twenty seeds among which they are certain.
     pub fn first_run_of_transactions(&self, seed: u64) -> Option<Draft> {
         let is_due = self.load.may_draw(WorkloadKind::Txn) && !self.usual.lab_kind().is_simulated();
-        let mut draft = self.deposing_runs(seed).into_iter().find(|_| is_due)?;
+        if !is_due {
+            return None;
+        }
+        let mut draft = self.deposing_runs(seed).into_iter().next()?;
         draft.workload.get_or_insert_default().name = Some(WorkloadKind::Txn);
         draft.rate = self.scenario.rate;
         Some(draft)
@@ -72,7 +76,7 @@ impl Hunt {
             nodes: Some(self.few_nodes),
             ..self.scenario.clone()
         };
-        // `new` has read the same keys.
+        // This cannot fail, because `Hunt::new` has already parsed the same keys.
         let _ = scenario.change_keys(|keys| keys.triggers.clear());
         let mut runs = failover::runs(&scenario, &self.usual, &self.bounds, &faults);
         runs.retain_mut(|run| self.keep_simulated_gaps(run).is_ok());

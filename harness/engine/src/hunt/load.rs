@@ -59,7 +59,7 @@ impl Load {
 
     /// Draws no other workload of this model.
     pub(super) fn leave_out(&mut self, model: Model) {
-        self.others.retain(|it| it.model() != model);
+        self.others.retain(|kind| kind.model() != model);
     }
 
     /// Whether the hunt may draw this workload in place of the usual one.
@@ -67,7 +67,7 @@ impl Load {
         self.others.contains(&kind) || (kind == WorkloadKind::Watch && self.may_watch)
     }
 
-    /// These calls if the target takes them, and else its usual operations.
+    /// Returns `calls` if the target has such a workload, and else a mix of its usual operations.
     pub(super) fn nearest(&self, calls: CallMix) -> CallMix {
         match calls {
             CallMix::Watches if self.may_watch => calls,
@@ -80,7 +80,7 @@ impl Load {
         }
     }
 
-    /// Fills the gaps of the draft.
+    /// Draws the rate, the clients and the workload, where the draft does not set them.
     pub(super) fn draw(&self, draft: &mut Draft, recipe: RunRecipe, chance: &mut Chance) {
         match recipe.calls {
             CallMix::Usual => {}
@@ -95,13 +95,16 @@ impl Load {
     }
 
     fn draw_pace(&self, draft: &mut Draft, is_dense: bool, chance: &mut Chance) {
-        let seconds = draft.time.and_then(|it| u32::try_from(it.as_secs()).ok());
+        let seconds = draft
+            .time
+            .and_then(|time| u32::try_from(time.as_secs()).ok());
         let needed = OPERATIONS_MIN / seconds.unwrap_or(u32::MAX).max(1);
         let most = self.usual_rate - self.usual_rate / 5;
         let least = (self.usual_rate / 20).max(RATE_MIN).max(needed).min(most);
-        draft.rate.get_or_insert(match is_dense {
-            true => chance.log_uniform_u32(self.usual_rate, 3 * self.usual_rate),
-            false => chance.log_uniform_u32(least, most),
+        draft.rate.get_or_insert(if is_dense {
+            chance.log_uniform_u32(self.usual_rate, 3 * self.usual_rate)
+        } else {
+            chance.log_uniform_u32(least, most)
         });
         // Calls hang on the far side of a cut, and the near side needs clients too.
         let clients = chance.log_uniform_u32(8, 24);
@@ -131,14 +134,17 @@ impl Load {
             }
         }
         if kind.watch() == Function::Read {
-            let reads = match is_focused {
-                _ if recipe.opening == Opening::Backlog => 10,
-                true => chance.one_of(&[30, 60]),
-                false => chance.one_of(&[30, 60, 80]),
+            let read_percent = if recipe.opening == Opening::Backlog {
+                10
+            } else if is_focused {
+                chance.one_of(&[30, 60])
+            } else {
+                chance.one_of(&[30, 60, 80])
             };
+            // Give reads the weight with which they make up that percentage of all calls.
             let rest = mix.total() - u64::from(mix.read);
-            mix.read =
-                u32::try_from((rest * reads).div_ceil(100 - reads).max(1)).unwrap_or(u32::MAX);
+            mix.read = u32::try_from((rest * read_percent).div_ceil(100 - read_percent).max(1))
+                .unwrap_or(u32::MAX);
         }
         workload.mix.get_or_insert(mix);
     }
@@ -147,7 +153,7 @@ impl Load {
     /// as likely.
     fn kinds(&self, calls: CallMix) -> Vec<WorkloadKind> {
         let weight = |kind: &WorkloadKind| match calls {
-            // It shows more anomalies than all other transactions do.
+            // The `txn` workload shows more anomalies than the other transactional ones.
             CallMix::Transactions if *kind == WorkloadKind::Txn => 3,
             CallMix::Transactions => usize::from(kind.is_transactional()),
             CallMix::Other => usize::from(!kind.is_transactional()),

@@ -1,4 +1,4 @@
-//! Draws the runs of a search that knows no bug.
+//! Draws the varied runs of a hunt, without any knowledge of the bugs that it may find.
 //!
 //! A seed is dealt a `recipe` of a few independent choices, and `run` fills what the scenario
 //! leaves open accordingly. What the scenario says stays as it is: the `repertoire` has only the
@@ -46,9 +46,10 @@ const USUAL_FAILOVER: Duration = Duration::from_millis(250);
 pub struct Hunt {
     scenario: Draft,
     target: TargetInfo,
-    /// The scenario's usual plan, which shows how its gaps are filled.
+    /// The plan that the scenario gives without a hunt, which has the defaults of its keys.
     usual: RunSpec,
-    /// Three, unless the scenario or the target needs another size. Among three, each vote counts.
+    /// The size of a small cluster: three, unless the scenario or the target needs another. Among
+    /// three nodes, each vote counts.
     few_nodes: u32,
     keys: HuntKeys,
     /// The entries of `hunt.known` that are only a pattern.
@@ -92,7 +93,11 @@ impl Hunt {
         }
         choices.append(&mut keys.settings);
         keys.settings = choices;
-        let declared = keys.nodes.iter().copied().min_by_key(|it| it.abs_diff(3));
+        let declared = keys
+            .nodes
+            .iter()
+            .copied()
+            .min_by_key(|nodes| nodes.abs_diff(3));
         // Listed faults that take a minority of the usual nodes could take a majority of fewer.
         let listed_for = scenario.injections.as_ref().map(|_| usual.nodes);
         let given = scenario.nodes.or(declared).or(listed_for);
@@ -213,7 +218,7 @@ impl Hunt {
         Run::new(self, seed).draft()
     }
 
-    /// The sizes to draw from. One that is listed twice is twice as likely.
+    /// The cluster sizes to draw from. One that is listed twice is twice as likely.
     fn sizes(&self) -> Vec<u32> {
         match self.keys.nodes[..] {
             [] => vec![

@@ -11,10 +11,10 @@ use crate::chance::Chance;
 const DECK: u64 = 20;
 /// The lengths of runs repeat after so many seeds. The first deck of each round has short runs.
 pub(super) const ROUND: u64 = 2 * DECK;
-/// So many runs of a deck share all kinds of faults between them.
+/// A tour injects each kind of fault once, and is split over this many runs.
 pub(super) const TOUR_PARTS: usize = 3;
 
-/// What disturbs a cluster that is calm.
+/// The faults with which a run first disturbs a healthy cluster.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Opening {
     /// A strike, mostly a cut of the leader.
@@ -71,8 +71,8 @@ pub(super) enum Length {
 /// The values of a choice, each with its number of cards for real servers and for a simulation.
 type Deck<T> = &'static [(T, [usize; 2])];
 
-/// A simulation makes so many runs that its schedules come upon every kind of fault, and its
-/// warm-ups are runs without faults.
+/// The deck of openings. A simulation needs no tour and no run without faults: its many schedules
+/// cover every kind of fault, and its warm-ups have none.
 const OPENINGS: Deck<Opening> = &[
     (Opening::Cut, [5, 7]),
     (Opening::Request, [2, 5]),
@@ -98,12 +98,13 @@ const CALLS: Deck<CallMix> = &[
     (CallMix::Watches, [3, 1]),
     (CallMix::Other, [1, 1]),
 ];
-/// Real servers cannot afford a higher rate. A simulation pays for it with a short run.
+/// The deck that decides on a high rate of calls. Only a simulation gets one, in a short run.
 const IS_DENSE: Deck<bool> = &[(true, [0, 7]), (false, [20, 13])];
 const CATCHES_UP: Deck<bool> = &[(true, [10, 7]), (false, [10, 13])];
-/// A simulation makes so many stages that enough of them draw a request by chance.
-const ALWAYS_ASKS: Deck<bool> = &[(true, [7, 0]), (false, [13, 20])];
-const LAGS_DEAD: Deck<bool> = &[(true, [14, 0]), (false, [6, 20])];
+/// The deck that puts an admin request into every stage. A simulation needs no such run, because
+/// enough of its many stages draw a request by chance.
+const ALWAYS_REQUESTS: Deck<bool> = &[(true, [7, 0]), (false, [13, 20])];
+const KILLS_LAGGARDS: Deck<bool> = &[(true, [14, 0]), (false, [6, 20])];
 
 /// The choices of one run. It displays as a few words for a list of runs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -123,10 +124,10 @@ pub(super) struct RunRecipe {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Staging {
     /// Whether an operator makes a request during each cut.
-    pub(super) always_asks: bool,
+    pub(super) always_requests: bool,
     /// Whether the followers that lag at a quiet end are dead, and not cut off. They then return
     /// without a higher term, so no election helps them to catch up.
-    pub(super) lags_dead: bool,
+    pub(super) kills_laggards: bool,
 }
 
 impl RunRecipe {
@@ -141,8 +142,8 @@ impl RunRecipe {
                 opening => opening,
             },
             staging: Staging {
-                always_asks: deal(ALWAYS_ASKS, column, seed, "hunt requests"),
-                lags_dead: deal(LAGS_DEAD, column, seed, "hunt lag"),
+                always_requests: deal(ALWAYS_REQUESTS, column, seed, "hunt requests"),
+                kills_laggards: deal(KILLS_LAGGARDS, column, seed, "hunt lag"),
             },
             moment: deal(MOMENTS, column, seed, "hunt moments"),
             calls: deal(CALLS, column, seed, "hunt calls"),
@@ -157,7 +158,7 @@ impl RunRecipe {
         }
     }
 
-    /// The same without the choices that would defeat its opening.
+    /// This recipe, with the choices replaced that would defeat its opening.
     pub(super) fn reconciled(mut self) -> Self {
         match self.opening {
             Opening::Cut | Opening::Request | Opening::Schedule => {}
@@ -170,13 +171,16 @@ impl RunRecipe {
                 }
             }
             Opening::Usual | Opening::Nothing => {
-                (self.moment, self.calls) = (StrikeAt::Never, CallMix::Usual);
+                self.moment = StrikeAt::Never;
+                self.calls = CallMix::Usual;
             }
         }
         self
     }
 }
 
+/// The value of one choice for a seed. All seeds of a deck shuffle it alike, and each takes the
+/// card at its own position.
 fn deal<T: Copy>(deck: Deck<T>, column: usize, seed: u64, name: &str) -> T {
     let mut cards = Vec::from_iter(
         deck.iter()
@@ -216,7 +220,7 @@ mod tests {
             let dealt =
                 Vec::from_iter((DECK..2 * DECK).map(|seed| deal(deck, column, seed, "test")));
             deck.iter().all(|(value, counts)| {
-                dealt.iter().filter(|it| *it == value).count() == counts[column]
+                dealt.iter().filter(|card| *card == value).count() == counts[column]
             })
         })
     }
@@ -224,7 +228,7 @@ mod tests {
     #[test]
     fn the_seeds_of_a_deck_get_each_of_its_cards() {
         assert!(is_dealt_whole(OPENINGS) && is_dealt_whole(MOMENTS));
-        assert!(is_dealt_whole(ALWAYS_ASKS) && is_dealt_whole(LAGS_DEAD));
+        assert!(is_dealt_whole(ALWAYS_REQUESTS) && is_dealt_whole(KILLS_LAGGARDS));
         assert!(is_dealt_whole(CALLS) && is_dealt_whole(CATCHES_UP) && is_dealt_whole(IS_DENSE));
     }
 }

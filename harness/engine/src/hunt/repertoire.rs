@@ -48,12 +48,12 @@ impl Repertoire {
         let offered = target.faults.union(&target.beyond).copied();
         let declared = scenario.declared_faults();
         let supported =
-            BTreeSet::from_iter(offered.filter(|it| declared.can_inject(*it, &usual.lab)));
+            BTreeSet::from_iter(offered.filter(|kind| declared.can_inject(*kind, &usual.lab)));
         let mut chosen = nemesis.kinds.unwrap_or_else(|| target.faults.clone());
         if named.kinds.is_none() && chosen.contains(&FaultKind::KillAll) {
             chosen.insert(FaultKind::PowerLoss);
         }
-        chosen.retain(|it| supported.contains(it) && nemesis.weights.get(it) != Some(&0));
+        chosen.retain(|kind| supported.contains(kind) && nemesis.weights.get(kind) != Some(&0));
         if scenario.injections.is_some() {
             chosen.clear();
         }
@@ -76,14 +76,14 @@ impl Repertoire {
             Strike::Delay | Strike::Duplicate if !self.reorders => false,
             // It is counted as `halves`, but cuts off more nodes than `isolate-leader` does.
             Strike::Split => self.chosen.contains(&kind),
-            _ => !self.licensing(kind).is_empty(),
+            _ => !self.kinds_allowing(kind).is_empty(),
         };
         is_chosen && self.may_record(kind) && kind.nodes_min() <= nodes
     }
 
     /// The chosen kinds that allow a fault which is counted as this kind: the kind itself, or else
     /// those that do as much.
-    pub(super) fn licensing(&self, kind: FaultKind) -> Vec<FaultKind> {
+    pub(super) fn kinds_allowing(&self, kind: FaultKind) -> Vec<FaultKind> {
         if self.chosen.contains(&kind) {
             return vec![kind];
         }
@@ -112,18 +112,18 @@ impl Repertoire {
         )
     }
 
-    /// The strikes that an operator makes.
+    /// The allowed strikes that are admin requests or declared faults.
     pub(super) fn requests(&self, nodes: u32) -> Vec<Strike> {
         use Strike::{Command, Remove, Replace, Snapshot, Transfer};
         let mut strikes = vec![Command, Transfer, Snapshot, Remove, Replace];
-        strikes.retain(|it| self.allows(*it, nodes));
+        strikes.retain(|strike| self.allows(*strike, nodes));
         strikes
     }
 
-    /// Those of them that the scenario declares.
+    /// The [`requests`](Self::requests) that the scenario declares as its own faults.
     pub(super) fn declared_strikes(&self, nodes: u32) -> Vec<Strike> {
         let mut strikes = self.requests(nodes);
-        strikes.retain(|it| self.declared.contains(&it.kind()));
+        strikes.retain(|strike| self.declared.contains(&strike.kind()));
         strikes
     }
 
@@ -133,7 +133,8 @@ impl Repertoire {
         !self.reorders && self.chosen.contains(&kind) && kind.nodes_min() <= nodes
     }
 
-    /// A system that does not claim to survive the death of all nodes loses one at a time.
+    /// The most nodes that strikes may take down at once: one, unless the system claims to survive
+    /// the loss of all.
     pub(super) fn max_down(&self) -> Option<u32> {
         let of_all = [
             FaultKind::KillAll,

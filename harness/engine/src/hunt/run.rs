@@ -26,7 +26,8 @@ pub(super) struct Run<'a> {
 }
 
 impl<'a> Run<'a> {
-    /// A choice for which the scenario leaves no room gives way to the most common one.
+    /// Deals the recipe of a seed. A choice that the scenario rules out is replaced by a common
+    /// one.
     pub(super) fn new(hunt: &'a Hunt, seed: u64) -> Self {
         let recipe = RunRecipe::of(seed, hunt.is_simulated());
         let drawn_time = time(recipe.length, hunt.failover()).max(hunt.bounds.time_needed());
@@ -78,8 +79,9 @@ impl<'a> Run<'a> {
         !self.hunt.may_add_triggers() || (needs_schedule && !self.hunt.bounds.are_open())
     }
 
-    /// Where there are no leaders to depose one after the other, the disk gets those strikes. So it
-    /// does under bounds, because each of them ends the one before.
+    /// The events at which the run strikes. Strikes at answers need leaders to depose, and no
+    /// bounds on the times of faults, because each ends the one before. Otherwise the run strikes
+    /// before disk calls if it can, and else at rare events.
     fn moment(&self) -> StrikeAt {
         let may_depose = self.nodes >= 3
             && self.hunt.bounds.are_open()
@@ -123,14 +125,15 @@ impl<'a> Run<'a> {
                 is_wanted
                     && self.hunt.may_add_triggers()
                     && load.is_drawn
-                    && self.absence().is_some()
+                    && self.backlog_strike().is_some()
             }
             Opening::Nothing => may_list && scenario.nemesis.is_none(),
         }
     }
 
     pub(super) fn draft(&self) -> Result<Draft, PlanError> {
-        let (hunt, recipe) = (self.hunt, self.recipe);
+        let hunt = self.hunt;
+        let recipe = self.recipe;
         let mut draft = Draft {
             seed: Some(self.seed),
             ..hunt.scenario.clone()
@@ -157,7 +160,8 @@ impl<'a> Run<'a> {
                 let needed =
                     (end_of(&tour) + hunt.failover()).max(time(Length::Short, hunt.failover()));
                 draft.time = hunt.scenario.time.or(Some(needed));
-                (draft.nemesis, draft.injections) = (None, Some(tour));
+                draft.nemesis = None;
+                draft.injections = Some(tour);
             }
             _ => {
                 let chains = self.chains();
@@ -190,7 +194,7 @@ impl<'a> Run<'a> {
         let bounds = &self.hunt.bounds;
         // A quiet end needs a restart during a long cut, which bounds would part or shorten.
         let may_be_quiet = has_reads
-            && !self.always_asks()
+            && !self.always_requests()
             && usual.keys().updates_until.is_none()
             && bounds.are_open();
         let mut stages = self.stages(may_be_quiet && self.chance("hunt end").percent(ENDS_QUIETLY));
@@ -212,7 +216,8 @@ impl<'a> Run<'a> {
                 }
             }
         })?;
-        (draft.nemesis, draft.injections) = (None, Some(stages.injections));
+        draft.nemesis = None;
+        draft.injections = Some(stages.injections);
         Ok(())
     }
 
@@ -224,7 +229,7 @@ impl<'a> Run<'a> {
         self.hunt.repertoire.allows(strike, self.nodes)
     }
 
-    /// So many thousandths of a failover.
+    /// Converts thousandths of the failover time to a duration.
     pub(super) fn span(&self, thousandths: u64) -> Duration {
         failover::scaled(self.hunt.failover(), thousandths)
     }
@@ -243,7 +248,7 @@ fn nodes(hunt: &Hunt, opening: Opening, chance: &mut Chance) -> u32 {
     match opening {
         // Some kinds of faults need many nodes.
         Opening::Tour(_) => return largest,
-        // The cuts of stages differ the more, the more nodes there are.
+        // Stages have more kinds of cuts in a larger cluster, so each size is equally likely.
         Opening::Stages | Opening::Backlog => {
             sizes.retain(|nodes| *nodes >= largest.min(3));
             sizes.dedup();
@@ -253,8 +258,8 @@ fn nodes(hunt: &Hunt, opening: Opening, chance: &mut Chance) -> u32 {
     chance.one_of(&sizes)
 }
 
-/// A short run has room for one stage or two episodes. Only in a long one does a node that is
-/// silently wrong often get to lead.
+/// The time of faults for a run of this length. A short run has room for one stage or two episodes.
+/// Only in a long one does a node with a wrong state often become the leader.
 fn time(length: Length, failover: Duration) -> Duration {
     let (failovers, least, most) = match length {
         Length::Short => (12, 6, 60),

@@ -35,18 +35,22 @@ impl Run<'_> {
     /// One fault after the other, of each kind in this part of the repertoire.
     pub(super) fn tour(&self, part: usize) -> Vec<PlannedInjection> {
         let kinds = self.hunt.repertoire.kinds(self.nodes).into_iter();
-        // The faults after these two would meet another cluster than they were drawn for.
-        let kinds = kinds.filter(|it| !it.is_for_good() && *it != FaultKind::RollingUpgrade);
+        // A lost node or an upgrade would change the cluster for all later faults of the tour.
+        let kinds = kinds.filter(|kind| !kind.is_for_good() && *kind != FaultKind::RollingUpgrade);
         let mut kinds = Vec::from_iter(kinds.skip(part).step_by(TOUR_PARTS));
         self.chance("hunt tour").shuffle(&mut kinds);
         let mut tour = Vec::new();
         for kind in kinds {
             let start = end_of(&tour);
-            tour.extend(self.one_fault(kind).into_iter().map(|it| PlannedInjection {
-                id: 0,
-                at: start + it.at,
-                ..it
-            }));
+            tour.extend(
+                self.one_fault(kind)
+                    .into_iter()
+                    .map(|injection| PlannedInjection {
+                        id: 0,
+                        at: start + injection.at,
+                        ..injection
+                    }),
+            );
         }
         let time = self.hunt.scenario.time.unwrap_or(TOUR_MAX);
         self.hunt.bounds.fit_injections(tour, time)
@@ -71,20 +75,21 @@ impl Run<'_> {
             ..self.hunt.scenario.clone()
         };
         let plan = Plan::resolve(draft, &self.hunt.target);
-        let mut injections = plan.map(|it| it.injections).unwrap_or_default();
+        let mut injections = plan.map(|plan| plan.injections).unwrap_or_default();
         if !is_series {
             injections.truncate(1);
         }
         injections
     }
 
-    /// A single node has no elections and no messages to strike at. Its disk alone keeps its
-    /// promises, and only a power loss tests that.
+    /// Whether the run needs planned power losses. A single node has no elections and no messages
+    /// to strike at. Its promises rest on its disk alone, and only a power loss tests that.
     pub(super) fn needs_power_losses(&self) -> bool {
         self.nodes == 1 && self.may_have(FaultKind::PowerLoss)
     }
 
-    /// There are none unless the run needs power losses, and may have both them and strikes.
+    /// The planned faults of a run that relies on strikes: none, or power losses if the run needs
+    /// them and the bounds allow both.
     fn beside_strikes(&self) -> NemesisDraft {
         if !self.needs_power_losses() || !self.hunt.bounds.are_open() {
             return NemesisDraft::only([]);
@@ -97,9 +102,11 @@ impl Run<'_> {
         }
     }
 
-    /// Two to seven kinds at a tempo of their own, as far as the scenario leaves that open.
+    /// Draws a nemesis of two to seven kinds, with the durations and gaps that the scenario leaves
+    /// open.
     fn few_kinds(&self) -> Option<NemesisDraft> {
-        let (repertoire, chance) = (&self.hunt.repertoire, &mut self.chance("hunt schedule"));
+        let repertoire = &self.hunt.repertoire;
+        let chance = &mut self.chance("hunt schedule");
         let mut kinds = repertoire.kinds(self.nodes);
         if kinds.is_empty() {
             return self.hunt.scenario.nemesis.clone();
@@ -119,7 +126,8 @@ impl Run<'_> {
             let middle = chance.log_uniform(min, max);
             self.range(middle / 2, middle * 2)
         };
-        let (duration, gap) = (around(400, 6_000), around(40, 2_000));
+        let duration = around(400, 6_000);
+        let gap = around(40, 2_000);
         let named = self.named_nemesis();
         Some(NemesisDraft {
             kinds: Some(kinds.into_iter().collect()),
@@ -130,10 +138,11 @@ impl Run<'_> {
         })
     }
 
-    /// The same with brief faults, of which most are compactions if the system has those. A watch
-    /// reads the history that they cut short, and each gives it only one edge to get wrong.
+    /// Like [`few_kinds`](Self::few_kinds), but the faults are brief, and mostly compactions if the
+    /// system has those. A watch reads the history that they cut, and each tests only one boundary.
     fn compactions(&self) -> Option<NemesisDraft> {
-        let (mut drawn, named) = (self.few_kinds()?, self.named_nemesis());
+        let mut drawn = self.few_kinds()?;
+        let named = self.named_nemesis();
         drawn.duration = named.duration.or(Some(self.range(500, 3_000)));
         drawn.gap = named.gap.or(Some(self.range(250, 1_000)));
         let compaction = FaultKind::SnapshotNow;
@@ -160,7 +169,7 @@ impl Run<'_> {
 pub(super) fn end_of(injections: &[PlannedInjection]) -> Duration {
     injections
         .iter()
-        .map(|it| it.at + it.duration)
+        .map(|injection| injection.at + injection.duration)
         .max()
         .unwrap_or_default()
 }

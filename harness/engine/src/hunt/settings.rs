@@ -16,19 +16,21 @@ use crate::plan::{PlanError, RunSpec};
 
 /// How many of a hundred seeds draw a setting that has declared choices.
 const SETTING_DRAWN: u32 = 67;
-/// The bytes of a large value, and about the most that all values of a run may have together.
-const VALUE_SIZES: (u32, u32) = (200, 60_000);
+/// The least and the most bytes of a large value.
+const VALUE_SIZE_MIN: u32 = 200;
+const VALUE_SIZE_MAX: u32 = 60_000;
+/// About the most bytes that all values of a run may have together.
 const ALL_VALUES_MAX: u64 = 20_000_000;
 
 /// Where a target promises more or less than its faults say. A hunt draws nothing beyond that.
 #[derive(Clone, Debug, Default)]
 #[non_exhaustive]
 pub struct Promises {
-    /// Whether it keeps its data on every disk that POSIX allows.
+    /// Whether the target keeps its data on every disk that POSIX allows.
     pub survives_posix_disk: bool,
-    /// The settings that may make it rely on its clocks.
+    /// The settings that may make the target rely on its clocks.
     pub settings_that_need_clocks: Vec<String>,
-    /// Whether its locks are leases, which a fault may take from their holders.
+    /// Whether the target's locks are leases, which a fault may take from their holders.
     pub locks_expire: bool,
 }
 
@@ -59,7 +61,7 @@ impl Hunt {
             all.insert("disk".to_owned(), plan.keys().disk.clone().into());
         }
         if self.usual.takes_large_values() {
-            let size = plan.keys().value_size.map(|it| it.to_string());
+            let size = plan.keys().value_size.map(|size| size.to_string());
             all.insert("value_size".to_owned(), size.unwrap_or_default());
         }
         if self.usual.can_spare_children() {
@@ -100,9 +102,10 @@ impl Hunt {
 }
 
 impl Run<'_> {
-    /// The draft must have its faults already.
+    /// Draws the settings of the system and of its lab. The draft must have its faults already.
     pub(super) fn draw_settings(&self, draft: &mut Draft) -> Result<(), PlanError> {
-        let (hunt, chance) = (self.hunt, &mut self.chance("hunt lab"));
+        let hunt = self.hunt;
+        let chance = &mut self.chance("hunt lab");
         hunt.choose_settings(draft, SETTING_DRAWN, self.seed)?;
         let value_size = self.value_size(draft, chance);
         let spares_children = chance.percent(25) && hunt.usual.can_spare_children();
@@ -117,7 +120,8 @@ impl Run<'_> {
         })
     }
 
-    /// A cluster that outlives the run would keep the large values, and so gets none unasked.
+    /// Draws the size of large values, if the run has any. An external cluster would keep them
+    /// after the run, so it gets none.
     fn value_size(&self, draft: &Draft, chance: &mut Chance) -> Option<u32> {
         let usual = &self.hunt.usual;
         let is_possible =
@@ -127,17 +131,20 @@ impl Run<'_> {
         let operations = u64::from(draft.rate?) * self.time.as_secs().max(1);
         let affordable = u32::try_from(ALL_VALUES_MAX / operations).ok()?;
         let size = chance
-            .log_uniform_u32(VALUE_SIZES.0, VALUE_SIZES.1)
+            .log_uniform_u32(VALUE_SIZE_MIN, VALUE_SIZE_MAX)
             .min(affordable);
-        (is_possible && has_writes && size >= VALUE_SIZES.0 && chance.percent(50)).then_some(size)
+        (is_possible && has_writes && size >= VALUE_SIZE_MIN && chance.percent(50)).then_some(size)
     }
 }
 
 fn may_skew_clocks(draft: &Draft) -> bool {
     let skew = FaultKind::ClockSkew;
-    let kinds = draft.nemesis.as_ref().and_then(|it| it.kinds.as_ref());
+    let kinds = draft
+        .nemesis
+        .as_ref()
+        .and_then(|nemesis| nemesis.kinds.as_ref());
     match &draft.injections {
-        Some(listed) => listed.iter().any(|it| it.kind == skew),
+        Some(listed) => listed.iter().any(|injection| injection.kind == skew),
         None => kinds.is_none_or(|kinds| kinds.contains(&skew)),
     }
 }

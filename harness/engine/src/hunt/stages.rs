@@ -13,7 +13,7 @@ use crate::fault::{Fault, PlannedInjection, Selector};
 use crate::trigger::Strike;
 
 /// The time between two steps that are meant to come together.
-const MOMENT: u64 = 200;
+const STEP_GAP: u64 = 200;
 /// The stages of a run leave this much time for the last one.
 const STAGE_MAX: u64 = 12_000;
 
@@ -32,24 +32,24 @@ enum Cut {
     FollowersBehind,
 }
 
-/// Each cut with its weight, and the strike that does as much.
-const CUTS: [(Cut, u64, Strike); 5] = [
-    (Cut::LeaderAlone, 3, Strike::Isolate),
-    (Cut::LeaderWithOneLink, 3, Strike::CutPair),
-    (Cut::LeaderDeaf, 1, Strike::Deafen),
-    (Cut::LeaderInMinority, 1, Strike::Split),
-    (Cut::FollowersBehind, 2, Strike::Split),
+/// Each cut with its weight.
+const CUTS: [(Cut, u64); 5] = [
+    (Cut::LeaderAlone, 3),
+    (Cut::LeaderWithOneLink, 3),
+    (Cut::LeaderDeaf, 1),
+    (Cut::LeaderInMinority, 1),
+    (Cut::FollowersBehind, 2),
 ];
 
 const REQUESTS: [Strike; 2] = [Strike::Transfer, Strike::Remove];
 
 /// A second fault during a cut.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Second {
+enum SecondFault {
     /// Followers are down throughout, so that every vote of the rest counts.
     BareMajority,
     /// The present leader goes down and the cut ends, so that the two sides have to agree alone.
-    Relay,
+    LoseLeaderAndHeal,
     /// The leader or all nodes restart quickly.
     Restart,
     /// An operator asks for something just after the cut has begun, before the cluster has noticed.
@@ -69,14 +69,15 @@ impl Run<'_> {
     /// The stages that fit into the run. There are none if it can have no cut.
     pub(super) fn stages(&self, ends_quietly: bool) -> Stages {
         let chance = &mut self.chance("hunt stages");
-        let (mut stages, mut at) = (Stages::default(), 0);
+        let mut stages = Stages::default();
+        let mut at = 0;
         let fits = |start: u64| self.span(start + STAGE_MAX) <= self.time;
         while self.nodes >= 3 && fits(at) {
             let is_quiet = ends_quietly && !fits(at + STAGE_MAX);
-            let Some(cut) = self.cut(is_quiet, chance) else {
+            let Some(cut) = self.draw_cut(is_quiet, chance) else {
                 break;
             };
-            at = self.stage(&mut stages, (at, cut), is_quiet, chance);
+            at = self.stage(&mut stages, at, cut, is_quiet, chance);
             at += chance.between(500, 2_000);
             if is_quiet {
                 break;
@@ -88,44 +89,46 @@ impl Run<'_> {
         stages
     }
 
-    fn may_ask(&self) -> bool {
-        REQUESTS.iter().any(|it| self.allows(*it))
+    fn may_request(&self) -> bool {
+        REQUESTS.iter().any(|strike| self.allows(*strike))
     }
 
-    pub(super) fn always_asks(&self) -> bool {
-        self.recipe.staging.always_asks && self.may_ask()
+    pub(super) fn always_requests(&self) -> bool {
+        self.recipe.staging.always_requests && self.may_request()
     }
 
-    /// The leader restarts meanwhile, so the system has to survive the death of a majority.
-    fn lags_dead(&self) -> bool {
-        self.recipe.staging.lags_dead
+    /// Whether the followers that lag at a quiet end are killed, and not cut off. The leader
+    /// restarts meanwhile, so the system has to survive the loss of a majority.
+    fn kills_laggards(&self) -> bool {
+        self.recipe.staging.kills_laggards
             && self.allows(Strike::Kill)
             && self.hunt.repertoire.max_down().is_none()
     }
 
-    /// A quiet end tests whether nodes catch up by themselves, so it mostly leaves some behind.
-    fn cut(&self, is_quiet: bool, chance: &mut Chance) -> Option<(Cut, Strike)> {
-        let allowed = CUTS.iter().filter(|(.., strike)| self.allows(*strike));
-        let weighted = allowed.map(|&(cut, weight, strike)| match cut {
-            Cut::FollowersBehind if is_quiet => ((cut, strike), 10 * weight),
-            _ => ((cut, strike), weight),
+    /// Draws the cut of a stage. A stage without updates tests whether nodes catch up by
+    /// themselves, so its cut mostly leaves followers behind.
+    fn draw_cut(&self, is_quiet: bool, chance: &mut Chance) -> Option<Cut> {
+        let allowed = CUTS.iter().filter(|(cut, _)| self.allows(cut.strike()));
+        let weighted = allowed.map(|&(cut, weight)| match cut {
+            Cut::FollowersBehind if is_quiet => (cut, 10 * weight),
+            _ => (cut, weight),
         });
         chance.weighted(&Vec::from_iter(weighted))
     }
 
     /// The second fault of a stage whose majority can do without so many `spare` nodes.
-    fn second(&self, spare: usize, is_quiet: bool, chance: &mut Chance) -> Second {
+    fn second(&self, spare: usize, is_quiet: bool, chance: &mut Chance) -> SecondFault {
         let drawn = chance.weighted(&[
-            (Second::BareMajority, 6 * u64::from(spare > 0)),
-            (Second::Relay, 4),
-            (Second::Restart, 2),
-            (Second::Request, 3 * u64::from(self.may_ask())),
-            (Second::Nothing, 1),
+            (SecondFault::BareMajority, 6 * u64::from(spare > 0)),
+            (SecondFault::LoseLeaderAndHeal, 4),
+            (SecondFault::Restart, 2),
+            (SecondFault::Request, 3 * u64::from(self.may_request())),
+            (SecondFault::Nothing, 1),
         ]);
         match drawn {
-            _ if self.always_asks() => Second::Request,
+            _ if self.always_requests() => SecondFault::Request,
             Some(second) if !is_quiet => second,
-            _ => Second::Restart,
+            _ => SecondFault::Restart,
         }
     }
 
@@ -133,79 +136,86 @@ impl Run<'_> {
     fn stage(
         &self,
         stages: &mut Stages,
-        (start, (cut, strike)): (u64, (Cut, Strike)),
+        start: u64,
+        cut: Cut,
         is_quiet: bool,
         chance: &mut Chance,
     ) -> u64 {
-        let cast = self.cast(chance);
-        let minority = (cast.len() - 1) / 2;
+        let order = self.order(chance);
+        let minority = (order.len() - 1) / 2;
         let spare = match cut {
             Cut::LeaderInMinority | Cut::FollowersBehind => 0,
             _ => minority - 1,
         };
         let second = self.second(spare, is_quiet, chance);
-        let lags_dead = is_quiet && cut == Cut::FollowersBehind && self.lags_dead();
-        let (living, dead) = cast.split_at(cast.len() - minority * usize::from(lags_dead));
+        let kills_laggards = is_quiet && cut == Cut::FollowersBehind && self.kills_laggards();
+        let killed = if kills_laggards { minority } else { 0 };
+        let (living, dead) = order.split_at(order.len() - killed);
         // By then another node leads, if the cut has deposed the leader.
-        let mut turn = start + MOMENT + chance.log_uniform(1_500, 4_000);
+        let mut second_at = start + STEP_GAP + chance.log_uniform(1_500, 4_000);
         if is_quiet {
-            stages.updates_until = Some(self.span(turn));
-            turn += 3_000;
+            stages.updates_until = Some(self.span(second_at));
+            second_at += 3_000;
         }
-        let (cut_end, down) = match second {
-            Second::BareMajority => {
-                let end = turn + 2_000;
-                (
-                    end,
-                    self.down(&cast[cast.len() - spare..], start, end, chance),
-                )
+        let cut_end = second_at
+            + match second {
+                SecondFault::LoseLeaderAndHeal => STEP_GAP,
+                SecondFault::Restart => 3_000,
+                SecondFault::BareMajority | SecondFault::Request | SecondFault::Nothing => 2_000,
+            };
+        let second_step = match second {
+            SecondFault::BareMajority => {
+                self.down(&order[order.len() - spare..], start, cut_end, chance)
             }
-            Second::Relay => {
-                let end = turn + 4_000;
-                (
-                    turn + MOMENT,
-                    self.down(&cast[..minority], turn, end, chance),
-                )
+            SecondFault::LoseLeaderAndHeal => {
+                self.down(&order[..minority], second_at, second_at + 4_000, chance)
             }
-            Second::Restart => (turn + 3_000, self.restart(living, turn, chance)),
-            Second::Request => (
-                turn + 2_000,
-                self.request(&cast, start + 2 * MOMENT, turn + 3_000, chance),
-            ),
-            Second::Nothing => (turn + 2_000, None),
+            SecondFault::Restart => self.restart(living, second_at, chance),
+            SecondFault::Request => {
+                self.request(&order, start + 2 * STEP_GAP, second_at + 3_000, chance)
+            }
+            SecondFault::Nothing => None,
         };
-        let (strike, fault) = match dead.to_vec() {
-            nodes if lags_dead => (Strike::Kill, Fault::Kill { nodes }),
-            _ => (strike, cut.fault(&cast)),
+        let cut_start = start + STEP_GAP;
+        let cut_step = if kills_laggards {
+            let nodes = dead.to_vec();
+            StageFault::new(Strike::Kill, Fault::Kill { nodes }, cut_start, cut_end)
+        } else {
+            StageFault::new(cut.strike(), cut.fault(&order), cut_start, cut_end)
         };
-        let cut = (strike, fault, start + MOMENT, cut_end);
         let mut last = 0;
-        for (strike, fault, from, to) in down.into_iter().chain([cut]) {
-            last = last.max(to);
+        for step in second_step.into_iter().chain([cut_step]) {
+            last = last.max(step.to);
             stages.injections.push(PlannedInjection {
                 id: 0,
-                at: self.span(from),
-                duration: self.span(to) - self.span(from),
-                kind: strike.kind(),
-                fault,
+                at: self.span(step.from),
+                duration: self.span(step.to) - self.span(step.from),
+                kind: step.strike.kind(),
+                fault: step.fault,
             });
         }
         last
     }
 
     /// The leader, or a node in its place, and then the others in a drawn order.
-    fn cast(&self, chance: &mut Chance) -> Vec<Selector> {
-        let mut cast = Vec::from_iter((0..self.nodes).map(|place| match place {
+    fn order(&self, chance: &mut Chance) -> Vec<Selector> {
+        let mut order = Vec::from_iter((0..self.nodes).map(|place| match place {
             _ if self.hunt.target.leaderless => Selector::Node(NodeName::numbered(place + 1)),
             0 => Selector::Leader,
             _ => Selector::Follower(place),
         }));
-        chance.shuffle(&mut cast[usize::from(!self.hunt.target.leaderless)..]);
-        cast
+        chance.shuffle(&mut order[usize::from(!self.hunt.target.leaderless)..]);
+        order
     }
 
     /// Pauses or kills as many of the nodes as the system claims to survive.
-    fn down(&self, nodes: &[Selector], from: u64, to: u64, chance: &mut Chance) -> Option<Step> {
+    fn down(
+        &self,
+        nodes: &[Selector],
+        from: u64,
+        to: u64,
+        chance: &mut Chance,
+    ) -> Option<StageFault> {
         let most = self.hunt.repertoire.max_down().unwrap_or(u32::MAX) as usize;
         let nodes = Vec::from_iter(nodes.iter().take(most).cloned());
         let strike = self.one_of(&[Strike::Pause, Strike::Kill], chance)?;
@@ -213,13 +223,14 @@ impl Run<'_> {
             Strike::Pause => Fault::Pause { nodes },
             _ => Fault::Kill { nodes },
         };
-        Some((strike, fault, from, to))
+        Some(StageFault::new(strike, fault, from, to))
     }
 
-    fn restart(&self, living: &[Selector], at: u64, chance: &mut Chance) -> Option<Step> {
-        let strike = match living.len() == self.nodes as usize {
-            true => self.one_of(&[Strike::Kill, Strike::KillAll], chance)?,
-            false => Strike::Kill,
+    fn restart(&self, living: &[Selector], at: u64, chance: &mut Chance) -> Option<StageFault> {
+        let strike = if living.len() == self.nodes as usize {
+            self.one_of(&[Strike::Kill, Strike::KillAll], chance)?
+        } else {
+            Strike::Kill
         };
         let by_name = |number| Selector::Node(NodeName::numbered(number));
         let nodes = match strike {
@@ -227,45 +238,81 @@ impl Run<'_> {
             _ => (1..=self.nodes).map(by_name).collect(),
         };
         let back = at + chance.log_uniform(80, 600);
-        Some((strike, Fault::Kill { nodes }, at, back))
+        Some(StageFault::new(strike, Fault::Kill { nodes }, at, back))
     }
 
-    /// It is about the last node, which every cut parts from the leader.
-    fn request(&self, cast: &[Selector], from: u64, to: u64, chance: &mut Chance) -> Option<Step> {
-        let (strike, node) = (self.one_of(&REQUESTS, chance)?, cast.last()?.clone());
+    /// Draws an admin request about the last node of `order`, which every cut parts from the
+    /// leader.
+    fn request(
+        &self,
+        order: &[Selector],
+        from: u64,
+        to: u64,
+        chance: &mut Chance,
+    ) -> Option<StageFault> {
+        let strike = self.one_of(&REQUESTS, chance)?;
+        let node = order.last()?.clone();
         Some(match strike {
-            Strike::Transfer => (strike, Fault::Transfer { to: node }, from, from),
-            _ => (strike, Fault::Remove { node }, from, to),
+            Strike::Transfer => StageFault::new(strike, Fault::Transfer { to: node }, from, from),
+            _ => StageFault::new(strike, Fault::Remove { node }, from, to),
         })
     }
 
     fn one_of(&self, strikes: &[Strike], chance: &mut Chance) -> Option<Strike> {
-        let allowed = strikes.iter().filter(|it| self.allows(**it));
-        chance.weighted(&Vec::from_iter(allowed.map(|it| (*it, 1))))
+        let allowed = strikes.iter().filter(|strike| self.allows(**strike));
+        chance.weighted(&Vec::from_iter(allowed.map(|strike| (*strike, 1))))
     }
 }
 
-/// A fault with the strike that does as much, its start and its end.
-type Step = (Strike, Fault, u64, u64);
+/// One fault of a stage. Its times are in thousandths of a failover.
+struct StageFault {
+    /// The strike under whose kind the fault is counted.
+    strike: Strike,
+    fault: Fault,
+    from: u64,
+    to: u64,
+}
+
+impl StageFault {
+    fn new(strike: Strike, fault: Fault, from: u64, to: u64) -> Self {
+        StageFault {
+            strike,
+            fault,
+            from,
+            to,
+        }
+    }
+}
 
 impl Cut {
-    /// The fault for nodes of which the first leads.
-    fn fault(self, cast: &[Selector]) -> Fault {
-        let minority = (cast.len() - 1) / 2;
-        let (one, other) = match self {
-            Cut::LeaderAlone | Cut::LeaderDeaf => cast.split_at(1),
-            Cut::LeaderWithOneLink => (&cast[..1], &cast[2..]),
-            Cut::LeaderInMinority => cast.split_at(minority),
-            Cut::FollowersBehind => cast.split_at(cast.len() - minority),
+    /// The strike that does the same harm. A run can have the cut if it allows this strike.
+    fn strike(self) -> Strike {
+        match self {
+            Cut::LeaderAlone => Strike::Isolate,
+            Cut::LeaderWithOneLink => Strike::CutPair,
+            Cut::LeaderDeaf => Strike::Deafen,
+            Cut::LeaderInMinority | Cut::FollowersBehind => Strike::Split,
+        }
+    }
+
+    /// The fault that makes this cut. The first node of `order` is the leader.
+    fn fault(self, order: &[Selector]) -> Fault {
+        let minority = (order.len() - 1) / 2;
+        let (leader_side, other_side) = match self {
+            Cut::LeaderAlone | Cut::LeaderDeaf => order.split_at(1),
+            Cut::LeaderWithOneLink => (&order[..1], &order[2..]),
+            Cut::LeaderInMinority => order.split_at(minority),
+            Cut::FollowersBehind => order.split_at(order.len() - minority),
         };
-        let (one, other) = (one.to_vec(), other.to_vec());
+        let leader_side = leader_side.to_vec();
+        let other_side = other_side.to_vec();
         match self {
             Cut::LeaderDeaf => Fault::OneWay {
-                from: other,
-                to: one,
+                from: other_side,
+                to: leader_side,
             },
             _ => Fault::Partition {
-                groups: vec![one, other],
+                groups: vec![leader_side, other_side],
             },
         }
     }

@@ -25,9 +25,9 @@ struct Placed {
 /// The injections that are fitted so far.
 #[derive(Default)]
 struct Timeline {
-    /// Those that the next one may have been drawn to overlap, in their order.
+    /// The injections that the next one may overlap as it was drawn, in their order.
     recent: Vec<Placed>,
-    /// When all others are over.
+    /// When the last of the injections that are not in `recent` ends.
     others_end: Duration,
     overlaps: Overlaps,
 }

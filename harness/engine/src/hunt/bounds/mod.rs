@@ -16,7 +16,8 @@ use crate::nemesis::NemesisParams;
 use crate::plan::draft::Draft;
 use crate::units::span::SpanRange;
 
-/// A run whose time is open has room for so many faults, unless it would then exceed the limit.
+/// If the scenario gives no time, a run is lengthened to fit this many faults, but not beyond
+/// `LENGTHENED_MAX`.
 const FAULTS_MIN: u32 = 3;
 const LENGTHENED_MAX: Duration = Duration::from_secs(60);
 
@@ -44,7 +45,10 @@ impl Bounds {
         let named = |kind: FaultKind| own_ranges.get(&kind).copied().or(nemesis.duration);
         let mut durations = BTreeMap::new();
         for kind in FaultKind::known() {
-            let ranges = repertoire.licensing(kind).into_iter().filter_map(named);
+            let ranges = repertoire
+                .kinds_allowing(kind)
+                .into_iter()
+                .filter_map(named);
             if let Some(range) = ranges.min_by_key(|range| range.max) {
                 durations.insert(kind, range);
             }
@@ -89,8 +93,8 @@ impl Bounds {
         cycle.saturating_mul(FAULTS_MIN).min(LENGTHENED_MAX)
     }
 
-    /// A fault that overlaps has no gap before it. A scenario with a gap therefore gets no more of
-    /// those than `testimony run` has by default.
+    /// The highest percentage of planned faults that may overlap. Such a fault has no gap before
+    /// it, so a scenario with a gap gets no more of them than `testimony run` has by default.
     fn planned_overlap(&self) -> u32 {
         match self.overlap {
             Some(percent) => percent,

@@ -82,8 +82,8 @@ fn fit_duration(trigger: &mut Trigger, allowed: SpanRange) {
     }
 }
 
-/// A complete backlog ends its strike, so it has to take the least time of a fault. The clients'
-/// pace varies, but never reaches twice their rate.
+/// Enlarges a backlog so that it takes at least `least` to build, because its strike ends with it.
+/// The clients' pace varies, but never reaches twice their rate.
 fn lengthen(backlog: &mut Backlog, least: Duration) {
     let per_second = 2 * backlog.rate.unwrap_or(0);
     let updates = least.saturating_mul(per_second).as_secs();
