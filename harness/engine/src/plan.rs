@@ -48,7 +48,7 @@ pub(crate) const VERSION: u32 = 1;
 /// The setting of the Maelstrom lab that names the first node: `n1`, or `n0` as in Maelstrom.
 pub const FIRST_NODE: &str = "first-node";
 
-/// The most nodes: beyond it one machine is not the place.
+/// The most nodes in a plan. More would be too many for one machine.
 const NODES_MAX: u32 = 99;
 
 /// How much longer than its timeout a call may take before it is given up.
@@ -68,16 +68,16 @@ pub struct Plan {
     /// The target's mode, if it has modes and one was chosen.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub mode: Option<String>,
-    /// The planted mistake, if any.
+    /// The name of the planted bug, if any.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub bug: Option<String>,
-    /// Where it runs.
+    /// The name of the lab.
     pub lab: String,
     /// How many nodes; they are called `n1`, `n2`, ...
     pub nodes: u32,
     /// How many client processes at a time.
     pub clients: u32,
-    /// Where they are, if the lab has places.
+    /// Whether the clients are outside or beside the nodes, if the lab can tell those apart.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub clients_at: Option<ClientPlace>,
     /// Operations per second over all clients.
@@ -115,12 +115,12 @@ pub struct Plan {
     /// The target's own settings.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub settings: BTreeMap<String, String>,
-    /// Which operations.
+    /// The workload, which chooses the operations.
     pub workload: WorkloadParams,
-    /// Which faults, in the order of their beginning.
+    /// The planned faults, in the order of their beginning.
     #[serde(default)]
     pub injections: Vec<PlannedInjection>,
-    /// Which operations, one by one, in place of those that the workload draws.
+    /// An explicit list of calls, in place of those that the workload draws.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub script: Option<Script>,
     /// A system of the user's own.
@@ -145,12 +145,15 @@ impl Plan {
 
     /// The names of the nodes: `n1`, `n2`, ..., unless [`FIRST_NODE`] says `n0`.
     pub fn node_names(&self) -> Vec<NodeName> {
-        (1..=self.nodes).map(|it| self.node(it)).collect()
+        (1..=self.nodes).map(|number| self.node(number)).collect()
     }
 
     /// The name of the `number`-th node, counted from 1.
     pub(crate) fn node(&self, number: u32) -> NodeName {
-        let is_zero = self.settings.get(FIRST_NODE).is_some_and(|it| it == "n0");
+        let is_zero = self
+            .settings
+            .get(FIRST_NODE)
+            .is_some_and(|name| name == "n0");
         let is_zero = is_zero && self.lab_kind().row().nodes == NodeSource::Stdio;
         NodeName::numbered(number - u32::from(is_zero))
     }
@@ -160,9 +163,21 @@ impl Plan {
         if self.node(1) == NodeName::numbered(1) {
             return;
         }
-        let name = |it| (Selector::Node(NodeName::numbered(it)), self.node(it));
+        let name = |number| {
+            (
+                Selector::Node(NodeName::numbered(number)),
+                self.node(number),
+            )
+        };
         let names = BTreeMap::from_iter((1..=NODES_MAX).map(name));
-        let own = |it: &Selector| Some(names.get(it).cloned().map_or(it.clone(), Selector::Node));
+        let own = |selector: &Selector| {
+            Some(
+                names
+                    .get(selector)
+                    .cloned()
+                    .map_or(selector.clone(), Selector::Node),
+            )
+        };
         for injection in drawn {
             if let Some(fault) = injection.fault.renamed(own) {
                 injection.fault = fault;

@@ -92,7 +92,8 @@ impl RunSpec {
     /// Keeps of `[virtual]` what has a meaning in the plan's lab. A plan for real processes keeps
     /// the variables that its programs need, for a later search in the virtual lab.
     pub(super) fn fit_virtual_lab(mut self, is_new: bool) -> RunSpec {
-        let (lab, inherit) = (self.lab_kind(), self.virtual_lab.inherit.clone());
+        let lab = self.lab_kind();
+        let inherit = self.virtual_lab.inherit.clone();
         if lab.row().has_interleavings {
             let has_exits = self.declared_faults().iter().any(|(_, fault)| fault.exits);
             return self.with_virtual_lab(|settings| {
@@ -102,9 +103,10 @@ impl RunSpec {
         }
         self.virtual_lab = Virtual::default();
         self.plan.settings.remove(VIRTUAL);
-        match lab.is_simulated() || inherit.is_empty() {
-            true => self,
-            false => self.with_virtual_lab(|it| it.inherit = inherit),
+        if lab.is_simulated() || inherit.is_empty() {
+            self
+        } else {
+            self.with_virtual_lab(|settings| settings.inherit = inherit)
         }
     }
 
@@ -117,9 +119,10 @@ impl RunSpec {
     pub fn set_isolation(&mut self, isolation: Option<String>, level: Level) {
         let settings = &mut self.plan.settings;
         settings.remove(ISOLATION);
-        settings.extend(isolation.clone().map(|it| (ISOLATION.to_owned(), it)));
+        settings.extend(isolation.clone().map(|name| (ISOLATION.to_owned(), name)));
         settings.insert(LEVEL.to_owned(), level.to_string());
-        (self.isolation, self.property) = (isolation, Property::Isolation(Some(level)));
+        self.isolation = isolation;
+        self.property = Property::Isolation(Some(level));
     }
 
     /// The `[settings]` of the plan's file: those of the target, and those of the property.
@@ -157,7 +160,7 @@ impl Draft {
         Ok(result)
     }
 
-    /// Its [`ScenarioKeys`], if they can be read.
+    /// The draft's [`ScenarioKeys`], if they can be read.
     pub(super) fn keys(&self) -> Option<ScenarioKeys> {
         read(&self.settings, KEYS).ok()
     }
@@ -180,11 +183,11 @@ impl Draft {
             .settings
             .get(CHOSEN)
             .into_iter()
-            .flat_map(|it| it.split(','));
+            .flat_map(|names| names.split(','));
         names.map(str::to_owned).collect()
     }
 
-    /// Whether it names an isolation or a level, which only transactions have.
+    /// Whether the draft names an isolation or a level, which only transactions have.
     pub(super) fn asks_for_isolation(&self) -> bool {
         self.settings.keys().any(|name| is_setting(name))
     }
@@ -196,7 +199,8 @@ impl Draft {
             of(self).zip(of(over)).is_some_and(|(old, new)| old != new)
         };
         let has_other_isolation = differ(&|draft| draft.settings.get(ISOLATION).cloned());
-        let has_other_target = differ(&|it| Some(it.target.as_ref()?.split(':').next()?.into()));
+        let has_other_target =
+            differ(&|draft| Some(draft.target.as_ref()?.split(':').next()?.into()));
         let has_other_mode = differ(&|draft| match (&draft.target, &draft.mode) {
             (Some(name), Some(mode)) => Some(format!("{name}:{mode}")),
             (name, _) => name.clone(),
@@ -226,7 +230,9 @@ pub(super) fn is_hidden(name: &str, has_system: bool) -> bool {
 fn property(plan: &Plan) -> Result<Property, PlanError> {
     let kind = plan.workload.name;
     let named = plan.settings.keys().find(|name| is_setting(name));
-    if let Some(name) = named.filter(|_| !kind.is_transactional()) {
+    if let Some(name) = named
+        && !kind.is_transactional()
+    {
         return Err(PlanError::Isolation(format!(
             "workload `{kind}` has no transactions: remove `{name}`, or use --workload txn"
         )));
@@ -248,21 +254,26 @@ fn promise(plan: &Plan) -> Result<Option<Promise>, String> {
     let named: Option<Promise> = named.transpose()?;
     let usual = kind.row().promise;
     if let Some(example @ (Promise::Lease(_) | Promise::Semaphore(_))) = usual
-        && named.is_none_or(|it| discriminant(&it) != discriminant(&example))
+        && named.is_none_or(|promise| discriminant(&promise) != discriminant(&example))
     {
         return Err(format!(
             "workload `{kind}` needs to know what the system promises, as in --promise \"{example}\""
         ));
     }
-    let promise = named.or(usual).map(|it| it.or_quiet_for(QUIET_TIME));
-    promise.map(|it| it.fitting(plan.model())).transpose()
+    let promise = named
+        .or(usual)
+        .map(|promise| promise.or_quiet_for(QUIET_TIME));
+    promise
+        .map(|promise| promise.fitting(plan.model()))
+        .transpose()
 }
 
 /// The property of a plan that names none.
 fn strongest(plan: &Plan) -> Property {
-    match plan.workload.name.is_transactional() {
-        true => Property::Isolation(Some(Level::StrictSerializable)),
-        false => Property::Linearizable,
+    if plan.workload.name.is_transactional() {
+        Property::Isolation(Some(Level::StrictSerializable))
+    } else {
+        Property::Linearizable
     }
 }
 
@@ -270,8 +281,9 @@ fn description(
     system: Option<&OwnSystem>,
     settings: &Settings,
 ) -> Result<Option<Description>, PlanError> {
-    let whole =
-        |it: &OwnSystem| Ok(table::<Description>(settings, SYSTEM)?.with_system(it.clone()));
+    let whole = |system: &OwnSystem| {
+        Ok(table::<Description>(settings, SYSTEM)?.with_system(system.clone()))
+    };
     system.map(whole).transpose()
 }
 
@@ -291,19 +303,21 @@ fn put_chosen(chosen: &[String], settings: &mut Settings) {
 }
 
 fn put_keys(keys: &ScenarioKeys, settings: &mut Settings) {
-    match *keys == ScenarioKeys::default() {
-        true => settings.remove(KEYS),
-        false => settings.insert(KEYS.to_owned(), to_toml(keys)),
-    };
+    if *keys == ScenarioKeys::default() {
+        settings.remove(KEYS);
+    } else {
+        settings.insert(KEYS.to_owned(), to_toml(keys));
+    }
 }
 
 /// The table `[name]`, which is the text of the setting of that name.
 fn table<T: DeserializeOwned + Default>(settings: &Settings, name: &str) -> Result<T, PlanError> {
     let mut tables: BTreeMap<String, T> = read(settings, name)?;
-    match tables.remove(name) {
-        _ if !tables.is_empty() => Err(reserved(name)),
-        table => Ok(table.unwrap_or_default()),
+    let table = tables.remove(name);
+    if !tables.is_empty() {
+        return Err(reserved(name));
     }
+    Ok(table.unwrap_or_default())
 }
 
 fn put_table(name: &str, table: &impl Serialize, settings: &mut Settings) {

@@ -24,7 +24,7 @@ pub struct Draft {
     /// The version of the file's format: 1.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub version: Option<u32>,
-    /// The seed of all random choices. There is no default: the edge draws one.
+    /// The seed of all random choices. There is no default: the caller has to draw one.
     #[serde(
         skip_serializing_if = "Option::is_none",
         with = "crate::plan::seed_option"
@@ -36,10 +36,10 @@ pub struct Draft {
     /// The target's mode, if it is not part of `target`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub mode: Option<String>,
-    /// The mistake to plant.
+    /// The name of the bug to plant in the target.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub bug: Option<String>,
-    /// Where it runs.
+    /// The name of the lab.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub lab: Option<String>,
     /// How many nodes.
@@ -85,16 +85,16 @@ pub struct Draft {
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     #[serde(deserialize_with = "crate::units::setting::table")]
     pub settings: BTreeMap<String, String>,
-    /// Which operations.
+    /// The workload, which chooses the operations.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub workload: Option<WorkloadDraft>,
     /// Which faults. In a file a table, or one string as on the command line.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub nemesis: Option<NemesisDraft>,
-    /// The faults one by one. They win over `nemesis`.
+    /// An explicit list of faults. It takes precedence over `nemesis`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub injections: Option<Vec<PlannedInjection>>,
-    /// The operations one by one. They win over `workload`.
+    /// An explicit list of calls. It takes precedence over `workload`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub script: Option<Script>,
     /// A system of the user's own.
@@ -105,7 +105,7 @@ pub struct Draft {
     pub external: Option<External>,
 }
 
-/// A workload with gaps.
+/// The parameters of a workload, each of which may be left to its default.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 #[serde(expecting = "a table: write `workload.name = \"kv\"`, or `name` under `[workload]`")]
@@ -138,7 +138,8 @@ pub struct WorkloadDraft {
     pub mix: Option<Mix>,
 }
 
-/// A nemesis with gaps. In a file it may also be one string, as on the command line.
+/// The parameters of a nemesis, each of which may be left to its default. In a file it may also be
+/// one string, as on the command line.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
 pub struct NemesisDraft {
     /// Only these kinds; absent: all that the target supports; empty: none.
@@ -256,7 +257,7 @@ impl WorkloadDraft {
 }
 
 impl NemesisDraft {
-    /// These kinds only.
+    /// A nemesis that draws only these kinds of faults.
     pub fn only(kinds: impl IntoIterator<Item = FaultKind>) -> Self {
         NemesisDraft {
             kinds: Some(kinds.into_iter().collect()),

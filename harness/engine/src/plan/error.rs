@@ -18,13 +18,13 @@ pub enum PlanError {
     /// Written for another version.
     #[error("the plan's format has version {version}; this program reads version 1")]
     Version {
-        /// Its version.
+        /// The plan's version.
         version: u32,
     },
     /// No seed was given.
     #[error("the plan has no seed: give one with --seed or `seed = 42`")]
     NoSeed,
-    /// It was made for another target.
+    /// The plan was made for another target.
     #[error("the plan is for target `{plan}`, not for `{target}`")]
     OtherTarget {
         /// The plan's target.
@@ -32,7 +32,7 @@ pub enum PlanError {
         /// The target at hand.
         target: String,
     },
-    /// A word that is none of those known.
+    /// The plan names a mode, lab, bug, setting or workload that the target does not have.
     #[error(
         "{target} has no {what} called `{}`; there {}",
         short(word),
@@ -43,22 +43,22 @@ pub enum PlanError {
         target: String,
         /// The kind of name expected: a mode, a lab, a bug, a setting.
         what: &'static str,
-        /// The word.
+        /// The unknown name.
         word: String,
-        /// The words there are.
+        /// The valid names.
         known_words: Vec<String>,
     },
-    /// A size that nothing can be done with.
+    /// A number or a duration is out of range.
     #[error("`{field}` is {value}: {problem}")]
     Size {
         /// The field of the plan.
         field: &'static str,
-        /// Its value.
+        /// The field's value.
         value: String,
         /// The problem and its remedy.
         problem: &'static str,
     },
-    /// The workload has an operation that its kind has not.
+    /// The mix has an operation that the workload lacks.
     #[error("workload `{workload}` has no operation `{function}`: remove it from the mix")]
     Operation {
         /// The workload.
@@ -69,20 +69,20 @@ pub enum PlanError {
     /// A trigger cannot work.
     #[error("trigger {number} is invalid: {problem}")]
     Trigger {
-        /// Its place in the list, from 1.
+        /// The entry's place in the list, from 1.
         number: usize,
-        /// Why not.
+        /// The problem, in words.
         problem: String,
     },
     /// A listed operation cannot be called.
     #[error("call {number} of the script is invalid: {problem}")]
     Call {
-        /// Its place in the list, from 1.
+        /// The entry's place in the list, from 1.
         number: usize,
-        /// Why not.
+        /// The problem, in words.
         problem: String,
     },
-    /// The target's histories cannot be judged that way.
+    /// The target does not support the workload's model.
     #[error(
         "{target} does not support model `{model}`, which workload `{workload}` needs: choose \
          another workload"
@@ -103,7 +103,7 @@ pub enum PlanError {
     Unsupported {
         /// The target.
         target: String,
-        /// Where it runs.
+        /// The plan's lab.
         lab: String,
         /// The kind of fault.
         kind: FaultKind,
@@ -116,13 +116,13 @@ pub enum PlanError {
          place clients outside"
     )]
     NoPlace {
-        /// Where it runs.
+        /// The plan's lab.
         lab: String,
     },
-    /// The sites cannot be apart.
+    /// The lab cannot delay the messages between sites.
     #[error("the {lab} lab has no delays between sites: use --lab sim, or remove `site_delays`")]
     NoDistance {
-        /// Where it runs.
+        /// The plan's lab.
         lab: String,
     },
     /// The cluster is too small for that kind of fault.
@@ -130,9 +130,9 @@ pub enum PlanError {
     TooFewNodes {
         /// The kind of fault.
         kind: FaultKind,
-        /// How many it needs.
+        /// The least number of nodes for this kind of fault.
         needed: u32,
-        /// How many there are.
+        /// The plan's number of nodes.
         nodes: u32,
     },
     /// No fault fits into the time of faults.
@@ -163,9 +163,9 @@ pub enum PlanError {
     /// An injection that cannot be done.
     #[error("injection {id} ({kind}) {problem}")]
     Injection {
-        /// Its number.
+        /// The injection's number.
         id: u64,
-        /// Its kind.
+        /// The injection's kind.
         kind: FaultKind,
         /// The problem and its remedy.
         problem: String,

@@ -1,4 +1,4 @@
-//! From what a user asked for to a plan without gaps.
+//! Resolves a draft to a complete plan.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -26,7 +26,8 @@ impl Plan {
     /// # Errors
     /// If a word is unknown to the target, a size is impossible, or an injection is.
     pub fn resolve(mut draft: Draft, target: &TargetInfo) -> Result<Plan, PlanError> {
-        let (mut target, commands) = (target.clone(), draft.chosen_faults());
+        let mut target = target.clone();
+        let commands = draft.chosen_faults();
         draft.settings.remove(compat::CHOSEN);
         draft.add_own_test(&mut target);
         let target = &target;
@@ -67,12 +68,13 @@ impl Plan {
             injections: Vec::new(),
             script: draft.script,
         };
-        // Every stored plan names its version.
+        // Every stored plan names its version, so a draft without one is new.
         let mut spec = RunSpec::try_from(plan)?.fit_virtual_lab(draft.version.is_none());
         spec.validate()?;
         spec.check_own()?;
         spec.check_own_test(target.leaderless)?;
-        let names_lengths = |it: &NemesisDraft| it.duration.is_some() || !it.durations.is_empty();
+        let names_lengths =
+            |nemesis: &NemesisDraft| nemesis.duration.is_some() || !nemesis.durations.is_empty();
         let has_lengths = draft.injections.is_some() || draft.nemesis.iter().any(names_lengths);
         spec.plan.injections = match draft.injections {
             Some(listed) => numbered(listed),
@@ -94,8 +96,8 @@ impl Plan {
 }
 
 impl RunSpec {
-    /// Draws from the profile, with what the user chose in its place. A kind that a user names must
-    /// be possible; an impossible one of a profile is left out.
+    /// Draws the schedule of faults from the `profile`, overridden by the user's `chosen` nemesis.
+    /// A kind that the user names must be possible; an impossible one of the profile is left out.
     fn draw(
         &self,
         chosen: Option<&NemesisDraft>,
@@ -134,7 +136,9 @@ impl RunSpec {
         for injection in &mut drawn {
             if let Fault::Command { name, node } = &injection.fault {
                 injection.fault = declared.planned(name.clone(), node.clone());
-                injection.duration *= u32::from(!injection.fault.is_instant());
+                if injection.fault.is_instant() {
+                    injection.duration = Duration::ZERO;
+                }
             }
         }
         let speaks_maelstrom = self.lab_kind().row().nodes == NodeSource::Stdio;
@@ -143,8 +147,10 @@ impl RunSpec {
         }
         let nothing_offered = draft.kinds.is_none() && target.faults.is_empty();
         if drawn.is_empty() && !draft.is_none() && !nothing_offered {
-            let (time, nodes) = (span::format(self.time), self.nodes);
-            return Err(PlanError::NoFaultFits { time, nodes });
+            return Err(PlanError::NoFaultFits {
+                time: span::format(self.time),
+                nodes: self.nodes,
+            });
         }
         Ok(drawn)
     }
@@ -157,10 +163,9 @@ impl RunSpec {
     ) -> Result<NemesisParams, PlanError> {
         let kinds = draft.kinds.as_ref().unwrap_or(&target.faults);
         // These are not among a target's usual faults, so a weight alone adds them.
-        let added = draft
-            .weights
-            .keys()
-            .filter(|kind| draft.kinds.is_none() && FaultKind::on_request().any(|it| it == **kind));
+        let added = draft.weights.keys().filter(|kind| {
+            draft.kinds.is_none() && FaultKind::on_request().any(|optional| optional == **kind)
+        });
         let declared = self.declared_faults();
         let possible = kinds
             .iter()
@@ -173,7 +178,7 @@ impl RunSpec {
                 .own_test
                 .faults
                 .values()
-                .filter(|it| it.kind() == *kind);
+                .filter(|fault| fault.kind() == *kind);
             let usual = declared.map(|_| DECLARED_WEIGHT).sum::<u32>().max(*weight);
             *weight = draft.weights.get(kind).copied().unwrap_or(usual);
         }
@@ -256,25 +261,27 @@ fn target_and_mode(
         None => (asked, draft.mode.as_deref()),
     };
     if name != target.name {
-        let (plan, target) = (name.to_owned(), target.name.clone());
-        return Err(PlanError::OtherTarget { plan, target });
+        return Err(PlanError::OtherTarget {
+            plan: name.to_owned(),
+            target: target.name.clone(),
+        });
     }
     if let Some(mode) = mode {
-        known(target, "mode", mode, target.modes.iter().cloned())?;
+        check_known(target, "mode", mode, target.modes.iter().cloned())?;
     }
     Ok((name.to_owned(), mode.map(str::to_owned)))
 }
 
 fn lab(draft: &Draft, target: &TargetInfo) -> Result<String, PlanError> {
     let lab = target.lab_for(draft).unwrap_or(LabKind::Process.name());
-    known(target, "lab", lab, target.labs.iter().cloned())?;
+    check_known(target, "lab", lab, target.labs.iter().cloned())?;
     Ok(lab.to_owned())
 }
 
 /// How many nodes `[external]` or `[compose]` lists.
 fn listed_nodes(draft: &Draft) -> Option<u32> {
     let services = || Some(draft.keys()?.compose?.nodes.len());
-    let running = draft.external.as_ref().map(|it| it.nodes.len());
+    let running = draft.external.as_ref().map(|external| external.nodes.len());
     u32::try_from(running.or_else(services)?).ok()
 }
 
@@ -293,21 +300,18 @@ fn profile(
         let names = target.bugs.iter().map(|bug| bug.name.clone());
         return Err(unknown(target, "bug", name, names));
     };
-    let chosen = draft.nemesis.is_some();
+    if draft.nemesis.is_none() {
+        return Ok(profile.overlay(&bug.profile));
+    }
     let workload = bug.profile.workload.clone();
-    Ok(
-        if chosen && workload.name.is_some_and(WorkloadKind::is_transactional) {
-            // Without transactions such a bug never runs, whatever the faults.
-            RunProfile {
-                workload,
-                ..profile
-            }
-        } else if chosen {
-            profile
-        } else {
-            profile.overlay(&bug.profile)
-        },
-    )
+    if workload.name.is_some_and(WorkloadKind::is_transactional) {
+        // Without transactions such a bug never runs, whatever the faults.
+        return Ok(RunProfile {
+            workload,
+            ..profile
+        });
+    }
+    Ok(profile)
 }
 
 /// Only among nodes with addresses do clients have a place. A system of the user's own may rely on
@@ -319,18 +323,15 @@ fn clients_at(
 ) -> Result<Option<ClientPlace>, PlanError> {
     let lab = lab(draft, target)?;
     let usual = profile.clients_at.unwrap_or_default();
-    let (row, may_have_them) = (
-        LabKind::of(&lab).row(),
-        draft.system.is_none() || draft.clients_at.is_some(),
-    );
-    match (
-        row.has_addresses || row.offers_addresses && may_have_them,
-        draft.clients_at,
-    ) {
-        (true, asked) => Ok(Some(asked.unwrap_or(usual))),
-        (_, Some(ClientPlace::Beside)) => Err(PlanError::NoPlace { lab }),
-        _ => Ok(None),
+    let row = LabKind::of(&lab).row();
+    let may_have_addresses = draft.system.is_none() || draft.clients_at.is_some();
+    if row.has_addresses || (row.offers_addresses && may_have_addresses) {
+        return Ok(Some(draft.clients_at.unwrap_or(usual)));
     }
+    if draft.clients_at == Some(ClientPlace::Beside) {
+        return Err(PlanError::NoPlace { lab });
+    }
+    Ok(None)
 }
 
 fn settings(
@@ -343,7 +344,7 @@ fn settings(
     for (name, value) in profile.settings.iter().chain(&draft.settings) {
         let is_option = takes_options && name.starts_with("option.");
         if !is_option && !compat::is_hidden(name, draft.system.is_some()) {
-            known(target, "setting", name, target.settings.keys().cloned())?;
+            check_known(target, "setting", name, target.settings.keys().cloned())?;
         }
         settings.insert(name.clone(), value.clone());
     }
@@ -372,17 +373,20 @@ fn workload(
             workload: workload.name.name(),
         });
     }
-    let is_taken = |kind: &WorkloadKind| match target.workloads.is_empty() {
-        true => target.models.contains(&kind.model()) && !kind.row().must_be_listed,
-        false => target.workloads.contains(kind),
+    let is_taken = |kind: &WorkloadKind| {
+        if target.workloads.is_empty() {
+            target.models.contains(&kind.model()) && !kind.row().must_be_listed
+        } else {
+            target.workloads.contains(kind)
+        }
     };
     let taken = WorkloadKind::all().filter(is_taken);
     let taken = taken.map(|kind| kind.name().to_owned());
-    known(target, "workload", workload.name.name(), taken)?;
+    check_known(target, "workload", workload.name.name(), taken)?;
     Ok(workload)
 }
 
-/// The first kind whose model the target offers: a map, if it is one.
+/// The default workload: the first whose model the target supports, which is `kv` for a map.
 fn usual(target: &TargetInfo) -> Option<WorkloadKind> {
     let offered = |kind: &WorkloadKind| target.models.contains(&kind.model());
     WorkloadKind::all().find(offered)
@@ -398,7 +402,7 @@ fn numbered(mut listed: Vec<PlannedInjection>) -> Vec<PlannedInjection> {
     listed
 }
 
-fn known(
+fn check_known(
     target: &TargetInfo,
     what: &'static str,
     word: &str,

@@ -13,7 +13,8 @@ use crate::cluster::node::NodeName;
 use crate::units::span;
 use crate::workload::{WorkloadKind, steps};
 
-/// The operations of a run, all of them: there are no others, and no reads at the end.
+/// The complete list of a run's operations. It takes the place of the workload and, as a rule, of
+/// the final reads.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Script {
@@ -31,7 +32,7 @@ pub struct Script {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct PlannedCall {
-    /// When it is called, counted from when the clients begin.
+    /// When the operation is called, counted from when the clients begin.
     #[serde(with = "span::text")]
     pub at: Duration,
     /// The client that calls, from 0. Its processes are numbered as in any run.
@@ -40,10 +41,10 @@ pub struct PlannedCall {
     pub node: NodeName,
     /// The function to call: `read`, `write`.
     pub f: String,
-    /// On which key.
+    /// The key of the operation.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub key: Option<String>,
-    /// The argument, as JSON: TOML has no word for nothing.
+    /// The argument, as JSON: TOML has no null.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub value: Option<String>,
 }
@@ -51,27 +52,27 @@ pub struct PlannedCall {
 impl Script {
     /// The calls of a recording of `plan`, in their order. O(events).
     pub fn of_recording(plan: &Plan, events: &[Event]) -> Self {
-        let calls: Vec<(Duration, u64, &Event)> = moments(events)
-            .zip(events)
-            .filter(|(_, event)| event.kind == Kind::Invoke)
-            .filter_map(|(at, event)| match event.process {
-                Process::Client(number) => Some((at, number, event)),
-                Process::Named(_) => None,
-            })
-            .collect();
-        // The first operation is called when the clients begin.
-        let start = calls.first().map_or(Duration::ZERO, |(at, ..)| *at);
-        let planned = |(at, number, event): &(Duration, u64, &Event)| PlannedCall {
-            at: at.saturating_sub(start),
-            client: u32::try_from(number % u64::from(plan.clients)).unwrap_or(0),
-            node: event.node.as_deref().unwrap_or("n1").into(),
-            f: event.f.name().to_owned(),
-            key: event.key.as_ref().map(plain),
-            value: event.value.as_ref().map(ToString::to_string),
-        };
+        let mut calls = Vec::new();
+        let mut first_call_at = None;
+        for (at, event) in moments(events).zip(events) {
+            if event.kind == Kind::Invoke
+                && let Process::Client(number) = event.process
+            {
+                // The first operation is called when the clients begin.
+                let start = *first_call_at.get_or_insert(at);
+                calls.push(PlannedCall {
+                    at: at.saturating_sub(start),
+                    client: u32::try_from(number % u64::from(plan.clients)).unwrap_or(0),
+                    node: event.node.as_deref().unwrap_or("n1").into(),
+                    f: event.f.name().to_owned(),
+                    key: event.key.as_ref().map(key_name),
+                    value: event.value.as_ref().map(ToString::to_string),
+                });
+            }
+        }
         Script {
             probes: false,
-            calls: calls.iter().map(planned).collect(),
+            calls,
         }
     }
 }
@@ -79,16 +80,19 @@ impl Script {
 /// When each event happened. The events of one moment are recorded one nanosecond apart; here they
 /// are together again, since a call that is due just after the others waits for the next turn.
 fn moments(events: &[Event]) -> impl Iterator<Item = Duration> {
-    let mut last = (0, 0);
+    let mut last_time = 0;
+    let mut moment = 0;
     events.iter().map(move |event| {
-        let time = event.time.unwrap_or(last.0);
-        let moment = if time == last.0 + 1 { last.1 } else { time };
-        last = (time, moment);
+        let time = event.time.unwrap_or(last_time);
+        if time != last_time + 1 {
+            moment = time;
+        }
+        last_time = time;
         Duration::from_nanos(moment)
     })
 }
 
-fn plain(key: &Value) -> String {
+fn key_name(key: &Value) -> String {
     match key {
         Value::Str(key) => key.to_string(),
         other => other.to_string(),
@@ -142,9 +146,9 @@ impl Plan {
     pub(super) fn check_script(&self) -> Result<(), PlanError> {
         let calls = self.script.iter().flat_map(|script| &script.calls);
         for (call, number) in calls.zip(1..) {
-            let problem = self.problem_with(call);
-            let wrong = |problem| PlanError::Call { number, problem };
-            problem.map(wrong).map_or(Ok(()), Err)?;
+            if let Some(problem) = self.problem_with(call) {
+                return Err(PlanError::Call { number, problem });
+            }
         }
         Ok(())
     }

@@ -1,4 +1,4 @@
-//! From a plan that shows something to a small one that shows it too.
+//! Shrinks a plan whose run has a finding to a small plan with the same finding.
 //!
 //! The caller runs each plan and says whether it shows the finding; this module does not know what
 //! the finding is. Injections, and then operations, are left out by delta debugging; then nodes,
@@ -21,45 +21,46 @@ pub use cuts::likely_cuts;
 pub use ddmin::ddmin;
 pub use excerpt::excerpt;
 
-/// Rounds at most; nothing has taken more than four so far.
+/// The most rounds of shrinking. No plan has needed more than four so far.
 const ROUNDS_MAX: u32 = 8;
 /// Gaps that are tried, the shortest first, in milliseconds.
 const GAPS: [u64; 8] = [1, 5, 20, 50, 100, 200, 500, 1_000];
 /// How long after the last injection everything is healed, in milliseconds: what has to wait for a
 /// leader may begin late.
 const ENDS: [u64; 4] = [1, 100, 500, 1_000];
-/// One of so many operations is left, the fewest first.
+/// The strides with which calls are thinned out, the largest first.
 const THINNINGS: [usize; 6] = [64, 32, 16, 8, 4, 2];
 /// At a lower rate, the clients might not get round to every node in the time for recovery.
 const RATE_MIN: u32 = 10;
-/// Few operations.
-const FEW: usize = 16;
-/// So many injections a person can follow.
+/// A plan with at most this many listed calls is cheap to run and to remember.
+const FEW_CALLS: usize = 16;
+/// The most injections that a person can still follow in a shrunk plan.
 pub const FOLLOWED: usize = 6;
-/// So often in a row a choice of injections may show nothing.
+/// The search among random subsets of the injections ends after this many misses in a row.
 const MISSES_MAX: u32 = 2_000;
-/// The setting that is lowered.
-const LOWERED: &str = "snapshot-every";
-/// How often the time that matters is halved at most, from either end.
+/// The target's setting for the number of entries between snapshots, which shrinking lowers.
+const SNAPSHOT_EVERY: &str = "snapshot-every";
+/// The number of bisection steps for trimming each end of a plan.
 const HALVINGS: u32 = 8;
 /// Units that times are rounded to, the longest first, in microseconds.
 const UNITS: [u64; 4] = [100_000, 10_000, 1_000, 100];
 
-/// Carries a plan out, and says whether it shows what was found. The plan that it gives back is the
-/// one that did: the same, but for its seed perhaps. Once it answers `None` always, shrinking ends.
+/// Runs a plan, and returns it if the run has the finding, perhaps with another seed. The second
+/// argument names what was reduced. Shrinking ends once the judge always returns `None`.
 pub type Judge<'a> = dyn FnMut(&Plan, &'static str) -> Option<Plan> + 'a;
 
 /// Makes a plan smaller while it shows what was found.
 pub struct Shrinker<'a> {
     best: Plan,
-    /// The small plans that have shown nothing since `best` was found. Many steps make the same.
+    /// The small plans that have lacked the finding since `best` was found. Different steps often
+    /// make the same plan, which is then not run again.
     refused: Vec<Plan>,
     judge: &'a mut Judge<'a>,
     is_over: &'a dyn Fn() -> bool,
 }
 
 impl<'a> Shrinker<'a> {
-    /// For a plan that shows it, as the judge says.
+    /// A shrinker for a `plan` in which the `judge` has seen the finding.
     pub fn new(plan: Plan, judge: &'a mut Judge<'a>) -> Self {
         Shrinker {
             best: plan,
@@ -79,13 +80,13 @@ impl<'a> Shrinker<'a> {
     /// The smallest plan that was found. `guesses` are lists of operations, by their places in the
     /// script, that may be all that matters; the first that does is taken.
     pub fn shrink(mut self, guesses: &[Vec<usize>]) -> Plan {
-        self.injections();
+        self.drop_injections();
         self.guess(guesses);
         self.until_nothing_changes(|shrinker| {
-            shrinker.until_nothing_changes(Self::fewer);
+            shrinker.until_nothing_changes(Self::reduce_counts);
             if shrinker.best.script.is_some() {
-                shrinker.injections_by_chance();
-                shrinker.shorter();
+                shrinker.drop_injections_with_new_seeds();
+                shrinker.shorten_times();
             }
         });
         self.best
@@ -101,38 +102,41 @@ impl<'a> Shrinker<'a> {
         }
     }
 
-    /// Fewer of everything that can be counted.
-    fn fewer(&mut self) {
-        self.period();
-        self.injections();
-        self.thinner();
-        self.groups_of_operations();
-        self.injections();
-        self.period();
-        self.operations();
-        self.nodes();
-        self.settings();
+    /// One round that reduces the numbers of injections, calls, nodes, clients and keys.
+    fn reduce_counts(&mut self) {
+        self.trim_both_ends();
+        self.drop_injections();
+        self.thin_out_calls();
+        self.drop_groups_of_calls();
+        self.drop_injections();
+        self.trim_both_ends();
+        self.drop_calls();
+        self.drop_nodes();
+        self.lower_snapshot_interval();
         match self.best.script {
             Some(_) => {
-                self.processes();
-                self.keys();
-                self.gaps();
+                self.merge_clients();
+                self.merge_keys();
+                self.shorten_all_gaps();
             }
-            None => self.workload(),
+            None => self.halve_workload(),
         }
     }
 
+    /// Runs a candidate, and makes it the best plan if it has the finding. Returns whether it did.
     fn attempt(&mut self, what: &'static str, plan: &Plan) -> bool {
         let is_known = || *plan == self.best || self.refused.contains(plan);
         if (self.is_over)() || is_known() || !is_valid(plan) {
             return false;
         }
         let Some(found) = (self.judge)(plan, what) else {
-            self.refused
-                .extend(has_few_calls(plan).then(|| plan.clone()));
+            if has_few_calls(plan) {
+                self.refused.push(plan.clone());
+            }
             return false;
         };
-        (self.best, self.refused) = (found, Vec::new());
+        self.best = found;
+        self.refused = Vec::new();
         true
     }
 
@@ -149,30 +153,33 @@ impl<'a> Shrinker<'a> {
         }
     }
 
-    /// Leaves out what is planned after the moment that matters, and what long before it: of a long
-    /// run that goes wrong early, most of the rest is gone with few questions.
-    fn period(&mut self) {
+    /// Bisects for the earliest end, and then for the latest start, that keep the finding. A few
+    /// runs thus remove most of a long plan.
+    fn trim_both_ends(&mut self) {
         let whole = timeline::marks(&self.best).last().copied();
-        let (mut from, mut to) = (Duration::ZERO, whole.unwrap_or_default());
+        let mut from = Duration::ZERO;
+        let mut to = whole.unwrap_or_default();
         for _ in 0..HALVINGS {
             let half = from + (to - from) / 2;
-            match self.attempt("time", &timeline::until(&self.best, half)) {
-                true => to = half,
-                false => from = half,
+            if self.attempt("time", &timeline::until(&self.best, half)) {
+                to = half;
+            } else {
+                from = half;
             }
         }
         from = Duration::ZERO;
         for _ in 0..HALVINGS {
             let half = from + (to - from) / 2;
-            match self.attempt("time", &timeline::since(&self.best, half)) {
-                true => from = half,
-                false => to = half,
+            if self.attempt("time", &timeline::since(&self.best, half)) {
+                from = half;
+            } else {
+                to = half;
             }
         }
     }
 
-    /// One operation of many, all over the time: under the same faults a few may do as well.
-    fn thinner(&mut self) {
+    /// Keeps only every nth call, since under the same faults a few calls may show the finding too.
+    fn thin_out_calls(&mut self) {
         for every in THINNINGS {
             let calls = self.best.script.iter().flat_map(|script| &script.calls);
             let plan = with_calls(&self.best, calls.step_by(every).cloned().collect());
@@ -182,8 +189,8 @@ impl<'a> Shrinker<'a> {
         }
     }
 
-    /// All operations on a key, of a client or of a kind together.
-    fn groups_of_operations(&mut self) {
+    /// Drops whole groups of calls: those on one key, of one client, or of one function.
+    fn drop_groups_of_calls(&mut self) {
         let groups: [fn(&PlannedCall) -> String; 3] = [
             |call| call.key.clone().unwrap_or_default(),
             |call| call.client.to_string(),
@@ -201,7 +208,7 @@ impl<'a> Shrinker<'a> {
         }
     }
 
-    fn operations(&mut self) {
+    fn drop_calls(&mut self) {
         if let Some(script) = self.best.script.clone() {
             ddmin(script.calls, |calls| {
                 let plan = with_calls(&self.best, calls.to_vec());
@@ -210,7 +217,7 @@ impl<'a> Shrinker<'a> {
         }
     }
 
-    fn injections(&mut self) {
+    fn drop_injections(&mut self) {
         ddmin(self.best.injections.clone(), |injections| {
             let plan = Plan {
                 injections: injections.to_vec(),
@@ -220,10 +227,10 @@ impl<'a> Shrinker<'a> {
         });
     }
 
-    /// Many injections are needed only because of how chance has it: without any of them other
-    /// nodes lead at other times. Where few operations are left, so that a try costs little, some
-    /// of the injections are tried with other seeds, until a person can follow what is needed.
-    fn injections_by_chance(&mut self) {
+    /// Tries random subsets of the injections with other seeds, until few enough are left. Many are
+    /// needed only by accident: without any one, other nodes lead at other times. This takes many
+    /// tries, so it waits until the plan has few calls.
+    fn drop_injections_with_new_seeds(&mut self) {
         if !has_few_calls(&self.best) {
             return;
         }
@@ -235,14 +242,15 @@ impl<'a> Shrinker<'a> {
             plan.injections.retain(|_| chance.percent(kept));
             plan.seed = chance.below(u64::from(u32::MAX));
             let fewer = plan.injections.len() < self.best.injections.len();
-            match fewer && self.attempt("injections", &plan) {
-                true => missed = 0,
-                false => missed += 1,
+            if fewer && self.attempt("injections", &plan) {
+                missed = 0;
+            } else {
+                missed += 1;
             }
         }
     }
 
-    fn nodes(&mut self) {
+    fn drop_nodes(&mut self) {
         for number in (1..=self.best.nodes).rev() {
             if let Some(plan) = fewer::without_node(&self.best, number) {
                 self.attempt("nodes", &plan);
@@ -250,22 +258,23 @@ impl<'a> Shrinker<'a> {
         }
     }
 
-    /// A snapshot after each entry takes fewer operations than one after each fifty.
-    fn settings(&mut self) {
-        let Some(usual) = self.best.settings.get(LOWERED) else {
+    /// Makes snapshots more frequent, so that fewer calls are needed to cause one.
+    fn lower_snapshot_interval(&mut self) {
+        let Some(usual) = self.best.settings.get(SNAPSHOT_EVERY) else {
             return;
         };
         let usual = usual.parse().unwrap_or(0);
         for lower in (0..).map(|power| 1_u64 << power).take_while(|n| *n < usual) {
             let mut plan = self.best.clone();
-            plan.settings.insert(LOWERED.to_owned(), lower.to_string());
+            plan.settings
+                .insert(SNAPSHOT_EVERY.to_owned(), lower.to_string());
             if self.attempt("settings", &plan) {
                 break;
             }
         }
     }
 
-    fn processes(&mut self) {
+    fn merge_clients(&mut self) {
         for from in (0..self.best.clients).rev() {
             let others = (0..from).chain([from]);
             for to in others {
@@ -277,7 +286,7 @@ impl<'a> Shrinker<'a> {
         }
     }
 
-    fn keys(&mut self) {
+    fn merge_keys(&mut self) {
         for from in fewer::keys(&self.best) {
             for to in fewer::keys(&self.best) {
                 let plan = fewer::with_key_as(&self.best, &from, &to);
@@ -296,7 +305,7 @@ impl<'a> Shrinker<'a> {
     }
 
     /// Shortens all gaps together.
-    fn gaps(&mut self) {
+    fn shorten_all_gaps(&mut self) {
         for gap in self.gaps_to_try() {
             if self.attempt("time", &timeline::with_gaps(&self.best, gap)) {
                 break;
@@ -305,7 +314,7 @@ impl<'a> Shrinker<'a> {
     }
 
     /// Shortens the gaps one by one, and the end; then rounds all times.
-    fn shorter(&mut self) {
+    fn shorten_times(&mut self) {
         let millis = Duration::from_millis;
         for number in 0..timeline::marks(&self.best).len() {
             for gap in self.gaps_to_try() {
@@ -329,14 +338,18 @@ impl<'a> Shrinker<'a> {
     }
 
     /// Shrinks a plan whose operations are drawn by the workload.
-    fn workload(&mut self) {
-        while self.attempt(
-            "time",
-            &timeline::ending(&self.best, Duration::from_millis(100)),
-        ) || self.halved("time", |plan| {
+    fn halve_workload(&mut self) {
+        let halve_time = |plan: &mut Plan| {
             plan.time /= 2;
-            plan.injections.retain(|i| i.at + i.duration <= plan.time);
-        }) {}
+            plan.injections
+                .retain(|injection| injection.at + injection.duration <= plan.time);
+        };
+        loop {
+            let without_idle_end = timeline::ending(&self.best, Duration::from_millis(100));
+            if !self.attempt("time", &without_idle_end) && !self.halved("time", halve_time) {
+                break;
+            }
+        }
         while self.halved("processes", |plan| plan.clients /= 2) {}
         while self.best.rate / 2 >= RATE_MIN && self.halved("operations", |plan| plan.rate /= 2) {}
         while self.halved("keys", |plan| plan.workload.keys /= 2) {}
@@ -350,12 +363,14 @@ impl<'a> Shrinker<'a> {
 }
 
 fn has_few_calls(plan: &Plan) -> bool {
-    plan.script.as_ref().is_some_and(|it| it.calls.len() <= FEW)
+    plan.script
+        .as_ref()
+        .is_some_and(|script| script.calls.len() <= FEW_CALLS)
 }
 
 fn is_valid(plan: &Plan) -> bool {
     let mut kinds = plan.injections.iter().map(|injection| injection.kind);
-    RunSpec::try_from(plan).is_ok_and(|it| it.validate().is_ok())
+    RunSpec::try_from(plan).is_ok_and(|spec| spec.validate().is_ok())
         && kinds.all(|kind| kind.nodes_min() <= plan.nodes)
 }
 

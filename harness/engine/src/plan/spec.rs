@@ -70,13 +70,13 @@ impl RunSpec {
         &self.virtual_lab
     }
 
-    /// Whether the run has today's ending. Only a virtual plan from before 0.1.4 has not; see
-    /// [`Virtual::ending`].
+    /// Whether the run writes `ending.json` and repeats failed final reads at their node. Only a
+    /// virtual plan from before 0.1.4 does not; see [`Virtual::ending`].
     pub fn has_whole_ending(&self) -> bool {
         self.virtual_lab.ending || !self.lab_kind().row().has_interleavings
     }
 
-    /// The other keys and tables.
+    /// The scenario's keys and tables for which [`Plan`] has no field.
     pub fn keys(&self) -> &ScenarioKeys {
         &self.keys
     }
@@ -89,9 +89,10 @@ impl RunSpec {
     /// The same run with another interleaving, which has not run yet.
     #[must_use]
     pub fn interleaved(&self, interleaving: u64) -> RunSpec {
-        self.with_virtual_lab(|it| {
-            if it.interleaving != interleaving {
-                (it.interleaving, it.ran) = (interleaving, None);
+        self.with_virtual_lab(|settings| {
+            if settings.interleaving != interleaving {
+                settings.interleaving = interleaving;
+                settings.ran = None;
             }
         })
     }

@@ -21,14 +21,17 @@ impl Plan {
 }
 
 impl RunSpec {
-    /// Checks that what a lab or a target needs of the user is there, and that nothing is there
-    /// that would be passed over in silence.
+    /// Checks that the scenario has the tables that its lab and target need, and none that they
+    /// would silently ignore.
     pub(super) fn check_own(&self) -> Result<(), PlanError> {
         let external = self.lab_kind().row().nodes == NodeSource::Running;
         let maelstrom = self.lab_kind().row().nodes == NodeSource::Stdio;
         let containers = self.keys().compose.is_some();
         let own = self.target == "own";
-        let starts = self.system.as_ref().is_some_and(|s| s.start.is_some());
+        let starts = self
+            .system
+            .as_ref()
+            .is_some_and(|system| system.start.is_some());
         let problems = [
             (
                 own && self.system.is_none(),
@@ -67,7 +70,7 @@ impl RunSpec {
         if let Some(problem) = self.compose_problem() {
             return Err(PlanError::Own(problem));
         }
-        let found = problems.into_iter().find(|(is_so, _)| *is_so);
+        let found = problems.into_iter().find(|(applies, _)| *applies);
         if let Some((_, problem)) = found {
             return Err(PlanError::Own(problem.to_owned()));
         }
@@ -76,7 +79,7 @@ impl RunSpec {
         self.check_external_nodes()
     }
 
-    /// That the tables of `[system]` fit each other, the nodes and the workload.
+    /// Checks that the tables of `[system]` fit each other, the nodes and the workload.
     fn check_description(&self) -> Result<(), PlanError> {
         let Some(system) = self.description() else {
             return Ok(());
@@ -84,7 +87,10 @@ impl RunSpec {
         if let Some(problem) = system.problem(&self.node_names(), self.keys().compose.is_some()) {
             return Err(PlanError::Own(problem));
         }
-        let mut endpoints = self.external.iter().flat_map(|it| it.nodes.values());
+        let mut endpoints = self
+            .external
+            .iter()
+            .flat_map(|external| external.nodes.values());
         if system.uses_http() && endpoints.any(|endpoint| endpoint.scheme() == "tcp") {
             let problem = "HTTP requests need http:// or https:// in [external.nodes]";
             return Err(PlanError::Own(problem.to_owned()));
@@ -106,10 +112,10 @@ impl RunSpec {
         }
     }
 
-    /// That every operation which the workload makes is described. Compare-and-set may be absent
-    /// from nothing: what is not asked for is never missed.
+    /// Checks that `[system.http]` describes every operation that the workload calls.
     fn check_requests(&self, requests: &Requests) -> Result<(), PlanError> {
-        let (workload, is_set) = (self.workload.name.name(), self.model() == Model::Set);
+        let workload = self.workload.name.name();
+        let is_set = self.model() == Model::Set;
         for function in self.operations() {
             let Some(request) = requests.get(&function) else {
                 return Err(PlanError::Undescribed { workload, function });

@@ -15,30 +15,31 @@ use crate::workload::WorkloadKind;
 pub struct TargetInfo {
     /// Its name on the command line.
     pub name: String,
-    /// One sentence.
+    /// A description in one sentence.
     pub summary: String,
-    /// Its modes; the run is `name:mode`. Empty if it has none.
+    /// The target's modes; the run is `name:mode`. Empty if it has none.
     pub modes: Vec<String>,
-    /// The labs it runs in.
+    /// The labs the target runs in.
     pub labs: Vec<String>,
     /// Whether none of its nodes ever leads, so that it serves when all of them answer.
     pub leaderless: bool,
     /// The models its histories can be judged as.
     pub models: Vec<Model>,
-    /// The workloads that it takes; empty: all that are judged as one of its models.
+    /// The workloads that the target takes; empty: all that are judged as one of its models.
     pub workloads: Vec<WorkloadKind>,
     /// The kinds of faults that it is put under unless the user asks for others: a system that is
     /// correct has to stand them.
     pub faults: BTreeSet<FaultKind>,
-    /// The kinds that it can be put under on request.
+    /// The further kinds of faults that the target gets only when the user names them.
     pub beyond: BTreeSet<FaultKind>,
     /// The profile of its default run. Absent settings keep their defaults.
     pub profile: RunProfile,
     /// Each mode's changes to that profile. Most change nothing.
     pub mode_profiles: BTreeMap<String, RunProfile>,
-    /// Its own settings with their defaults, for example `snapshot-every`; a plan may set them.
+    /// The target's own settings with their defaults, for example `snapshot-every`; a plan may set
+    /// them.
     pub settings: BTreeMap<String, String>,
-    /// The mistakes that can be planted in it.
+    /// The bugs that can be planted in the target.
     pub bugs: Vec<BugInfo>,
 }
 
@@ -48,12 +49,12 @@ impl TargetInfo {
     pub const ANY_OPTION: &str = "option.NAME";
 }
 
-/// A mistake that can be planted, and the run that shows it.
+/// A bug that can be planted in a target, and the run that shows it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct BugInfo {
     /// Its name on the command line.
     pub name: String,
-    /// One sentence.
+    /// A description in one sentence.
     pub summary: String,
     /// The profile of a run with this bug, unless the user asks for another.
     pub profile: RunProfile,
@@ -63,9 +64,9 @@ pub struct BugInfo {
 /// unchanged.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct RunProfile {
-    /// Which faults, how often, how long.
+    /// Changes to the default nemesis: the kinds of faults, their weights and their durations.
     pub nemesis: NemesisDraft,
-    /// Which operations. What they may answer, and the model, are not changed by it.
+    /// Changes to the default workload.
     pub workload: WorkloadDraft,
     /// How many nodes.
     pub nodes: Option<u32>,
@@ -118,8 +119,12 @@ impl TargetInfo {
             .or(bug.map(|bug| &bug.profile.nemesis));
         let named = nemesis
             .into_iter()
-            .flat_map(|it| it.kinds.iter().flatten().chain(it.weights.keys()));
-        let listed = draft.injections.iter().flatten().map(|it| &it.kind);
+            .flat_map(|nemesis| nemesis.kinds.iter().flatten().chain(nemesis.weights.keys()));
+        let listed = draft
+            .injections
+            .iter()
+            .flatten()
+            .map(|injection| &injection.kind);
         let loss = named.chain(listed).find(|kind| kind.is_of_power());
         let able = loss.and_then(|kind| self.labs.iter().find(|lab| kind.is_possible_in(lab)));
         let lab = draft.lab.as_ref().or(able).or(self.labs.first());

@@ -43,11 +43,11 @@ impl RunSpec {
         let nodes = "a cluster has 1 to 99 nodes";
         let clients = "a run has 1 to 1000 clients";
         let rate = "a run makes 1 to 1000000 operations a second";
-        size("nodes", self.nodes, 1..=NODES_MAX, nodes)?;
-        size("clients", self.clients, 1..=CLIENTS_MAX, clients)?;
+        check_range("nodes", self.nodes, 1..=NODES_MAX, nodes)?;
+        check_range("clients", self.clients, 1..=CLIENTS_MAX, clients)?;
         if let Some(bytes) = self.keys.value_size {
             // A compare-and-set carries two values, and the bundled servers take 128 KiB.
-            size(
+            check_range(
                 "value_size",
                 bytes,
                 32..=60_000,
@@ -65,12 +65,13 @@ impl RunSpec {
         }
         if let Some(length) = self.keys.max_txn_length {
             let steps = "a transaction has 1 to 1000 steps";
-            size("max_txn_length", length, 1..=1_000, steps)?;
+            check_range("max_txn_length", length, 1..=1_000, steps)?;
         }
-        size("rate", self.rate, 1..=RATE_MAX, rate)
+        check_range("rate", self.rate, 1..=RATE_MAX, rate)
     }
 
-    /// A lab that ignored the rules would pass a run that never met them.
+    /// Refuses the key `disk` in a lab without power losses, where a run would pass without testing
+    /// it.
     fn check_disk(&self) -> Result<(), PlanError> {
         if self.keys.disk.is_empty() || FaultKind::PowerLoss.is_possible_in(&self.lab) {
             return Ok(());
@@ -93,7 +94,7 @@ impl RunSpec {
         let progress = self.keys.require_progress;
         let positive = positive
             .into_iter()
-            .chain(progress.map(|it| ("require_progress", it)));
+            .chain(progress.map(|limit| ("require_progress", limit)));
         for (field, value) in positive.clone() {
             if value.is_zero() {
                 return Err(too_short(field));
@@ -104,7 +105,7 @@ impl RunSpec {
                 self.keys
                     .findings
                     .patience
-                    .map(|it| ("findings.patience", it)),
+                    .map(|limit| ("findings.patience", limit)),
             )
             .chain([("warm_up", self.warm_up), ("start_wait", self.start_wait)])
             .chain(self.quiet_time().map(|quiet| ("promise", quiet)))
@@ -128,13 +129,17 @@ impl RunSpec {
         let mut seen = BTreeSet::new();
         for injection in &self.injections {
             if injection.id == 0 || !seen.insert(injection.id) {
-                return Err(wrong(injection, "needs a unique id, 1 or higher"));
+                return Err(invalid_injection(
+                    injection,
+                    "needs a unique id, 1 or higher",
+                ));
             }
         }
         Ok(())
     }
 
-    /// No system survives the loss of a majority's data, so such a plan would accuse a correct one.
+    /// Checks that the plan damages the data of a fixed minority at most. No system survives the
+    /// loss of a majority's data, so such a plan would accuse a correct one.
     fn check_damage(&self) -> Result<(), PlanError> {
         let mut damaged = BTreeSet::new();
         for injection in &self.injections {
@@ -151,7 +156,7 @@ impl RunSpec {
             } else {
                 continue;
             };
-            return Err(wrong(injection, problem));
+            return Err(invalid_injection(injection, problem));
         }
         Ok(())
     }
@@ -160,7 +165,7 @@ impl RunSpec {
         if injection.at.saturating_add(injection.duration) > self.time {
             let time = span::format(self.time);
             let problem = format!("ends after the fault phase ({time}): increase `time`");
-            return Err(wrong(injection, &problem));
+            return Err(invalid_injection(injection, &problem));
         }
         if injection.fault.is_instant() != injection.duration.is_zero() {
             let problem = if injection.fault.is_instant() {
@@ -168,13 +173,13 @@ impl RunSpec {
             } else {
                 "has no duration: give it one"
             };
-            return Err(wrong(injection, problem));
+            return Err(invalid_injection(injection, problem));
         }
         if injection.kind.is_of_power() != matches!(injection.fault, Fault::PowerLoss { .. }) {
             let problem = "is a power loss only in part: name one in both `kind` and `fault`";
-            return Err(wrong(injection, problem));
+            return Err(invalid_injection(injection, problem));
         }
-        check_fault(&injection.fault).map_err(|problem| wrong(injection, problem))?;
+        check_fault(&injection.fault).map_err(|problem| invalid_injection(injection, problem))?;
         self.check_selectors(injection)
     }
 
@@ -186,58 +191,64 @@ impl RunSpec {
                 Selector::Node(name) => self.node_names().contains(name),
             };
             if !known {
-                let (first, last) = (self.node(1), self.node(self.nodes));
+                let first = self.node(1);
+                let last = self.node(self.nodes);
                 let problem = format!("names `{selector}`, but the nodes are {first} to {last}");
-                return Err(wrong(injection, &problem));
+                return Err(invalid_injection(injection, &problem));
             }
         }
         Ok(())
     }
 }
 
-fn check_workload(w: &WorkloadParams) -> Result<(), PlanError> {
+fn check_workload(workload: &WorkloadParams) -> Result<(), PlanError> {
     let keys = "there must be 1 to 10000 keys";
     let lives = "a key must live for at least one operation";
     let percent = "a percentage is 0 to 100";
     let burst = "a burst has 1 to 1000 operations";
     let back = "a key can be read back at most 100 times";
     let last = "each key must be read from 1 to 99 nodes";
-    size("workload.keys", w.keys, 1..=KEYS_MAX, keys)?;
+    check_range("workload.keys", workload.keys, 1..=KEYS_MAX, keys)?;
     let keys = "this workload needs at least 2 keys";
-    size(
+    check_range(
         "workload.keys",
-        w.keys,
-        w.name.row().keys_min..=KEYS_MAX,
+        workload.keys,
+        workload.name.row().keys_min..=KEYS_MAX,
         keys,
     )?;
-    size(
+    check_range(
         "workload.operations_per_key",
-        w.operations_per_key,
+        workload.operations_per_key,
         1..=u32::MAX,
         lives,
     )?;
-    size(
+    check_range(
         "workload.unknowns_per_key",
-        w.unknowns_per_key,
+        workload.unknowns_per_key,
         1..=u32::MAX,
         lives,
     )?;
-    size("workload.roam", w.roam, 0..=100, percent)?;
-    size("workload.offsets", w.offsets, 0..=100, percent)?;
-    size("workload.contention", w.contention, 0..=100, percent)?;
-    size("workload.burst", w.burst, 1..=CLIENTS_MAX, burst)?;
-    size("workload.read_back", w.read_back, 0..=100, back)?;
-    size("workload.final_reads", w.final_reads, 1..=NODES_MAX, last)?;
-    check_mix(w)
+    check_range("workload.roam", workload.roam, 0..=100, percent)?;
+    check_range("workload.offsets", workload.offsets, 0..=100, percent)?;
+    check_range("workload.contention", workload.contention, 0..=100, percent)?;
+    check_range("workload.burst", workload.burst, 1..=CLIENTS_MAX, burst)?;
+    check_range("workload.read_back", workload.read_back, 0..=100, back)?;
+    check_range(
+        "workload.final_reads",
+        workload.final_reads,
+        1..=NODES_MAX,
+        last,
+    )?;
+    check_mix(workload)
 }
 
 fn check_mix(workload: &WorkloadParams) -> Result<(), PlanError> {
-    let able = workload.name.row().weighted;
+    let weighted = workload.name.row().weighted;
     let foreign = workload
         .mix
         .weights()
         .into_iter()
-        .find(|(f, w)| *w > 0 && !able.contains(&f.name()));
+        .find(|(f, weight)| *weight > 0 && !weighted.contains(&f.name()));
     if let Some((function, _)) = foreign {
         let function = function.name().to_owned();
         return Err(PlanError::Operation {
@@ -270,7 +281,7 @@ fn check_mix(workload: &WorkloadParams) -> Result<(), PlanError> {
     };
     match workload.mix.total() - watched {
         // An id or an echo is judged by itself.
-        0 if able.len() == 1 => Ok(()),
+        0 if weighted.len() == 1 => Ok(()),
         0 => refuse(
             format!("only {}", watch.name()),
             "the mix has no update: give an update a weight",
@@ -309,7 +320,9 @@ fn check_fault(fault: &Fault) -> Result<(), &'static str> {
         return Err("names a node twice");
     }
     match fault {
-        Fault::Partition { groups } if groups.iter().filter(|g| !g.is_empty()).count() < 2 => {
+        Fault::Partition { groups }
+            if groups.iter().filter(|group| !group.is_empty()).count() < 2 =>
+        {
             Err("must have at least two groups")
         }
         Fault::OneWay { from, to } if from.is_empty() || to.is_empty() => {
@@ -339,7 +352,7 @@ fn check_fault(fault: &Fault) -> Result<(), &'static str> {
     }
 }
 
-fn size(
+fn check_range(
     field: &'static str,
     value: u32,
     range: RangeInclusive<u32>,
@@ -373,7 +386,7 @@ fn too_long(field: &'static str, value: Duration) -> PlanError {
     }
 }
 
-fn wrong(injection: &PlannedInjection, problem: &str) -> PlanError {
+fn invalid_injection(injection: &PlannedInjection, problem: &str) -> PlanError {
     PlanError::Injection {
         id: injection.id,
         kind: injection.kind,

@@ -79,7 +79,8 @@ pub struct Fingerprint {
 }
 
 impl Fingerprint {
-    /// Only a run that was repeated is.
+    /// Whether the run is known to be repeatable: a second run was the same, and no thread was
+    /// preempted.
     pub fn is_repeatable(&self) -> bool {
         self.repeated == Some(true) && self.preempted.is_empty()
     }

@@ -30,7 +30,8 @@ impl Plan {
     #[inline]
     pub fn to_toml(&self) -> String {
         let spec = RunSpec::of(self).without_secrets();
-        let (mut plan, mut tables) = (spec.plan, Settings::new());
+        let mut plan = spec.plan;
+        let mut tables = Settings::new();
         if let Some(system) = spec.system
             && plan.settings.remove(SYSTEM).is_some()
         {
@@ -53,7 +54,9 @@ impl Plan {
     /// If the text is no TOML, has an unknown key, lacks one, or describes an impossible run.
     #[inline]
     pub fn from_toml(text: &str) -> Result<Self, PlanError> {
-        let plan = read(text, |it: &mut Plan| (&mut it.system, &mut it.settings));
+        let plan = read(text, |plan: &mut Plan| {
+            (&mut plan.system, &mut plan.settings)
+        });
         let plan = plan.map_err(|error| quoting(error, text))?;
         check_version(plan.version)?;
         let spec = RunSpec::try_from(plan)?;
@@ -70,7 +73,9 @@ impl Draft {
     /// the place.
     #[inline]
     pub fn from_toml(text: &str) -> Result<Self, PlanError> {
-        let draft = read(text, |it: &mut Draft| (&mut it.system, &mut it.settings));
+        let draft = read(text, |draft: &mut Draft| {
+            (&mut draft.system, &mut draft.settings)
+        });
         let draft = draft.map_err(|error| quoting(error, text))?;
         check_version(draft.version.unwrap_or(VERSION))?;
         Ok(draft)
@@ -84,7 +89,8 @@ fn check_version(version: u32) -> Result<(), PlanError> {
     }
 }
 
-/// Reads a plan or a draft, and hides in its `fields` what it has no other field for.
+/// Reads a plan or a draft. Keys for which the struct has no field are stored as hidden settings;
+/// `fields` gives access to its `system` and its `settings`.
 fn read<T: DeserializeOwned>(
     text: &str,
     fields: fn(&mut T) -> (&mut Option<OwnSystem>, &mut Settings),
@@ -97,7 +103,8 @@ fn read<T: DeserializeOwned>(
         .get_mut(SYSTEM)
         .map(Description::take_test)
         .unwrap_or_default();
-    description.retain(|_, it| own_test == OwnTest::default() || *it != Description::default());
+    description
+        .retain(|_, system| own_test == OwnTest::default() || *system != Description::default());
     let external = file
         .get_ref()
         .get(EXTERNAL)
@@ -116,7 +123,7 @@ fn read<T: DeserializeOwned>(
     let (system, settings) = fields(&mut value);
     *system = description
         .remove(SYSTEM)
-        .map(|it| put_description(it, settings));
+        .map(|whole| put_description(whole, settings));
     if let Some(table) = virtual_lab.get(VIRTUAL) {
         put_table(VIRTUAL, table, settings);
     }
@@ -130,7 +137,7 @@ fn take<T: DeserializeOwned>(file: &mut Spanned<DeTable<'_>>, names: &[&str]) ->
     let span = file.span();
     let entries = names
         .iter()
-        .filter_map(|it| file.get_mut().remove_entry(*it));
+        .filter_map(|name| file.get_mut().remove_entry(*name));
     T::deserialize(Deserializer::from(Spanned::new(span, entries.collect())))
 }
 
@@ -148,7 +155,7 @@ fn move_promise(file: &mut DeTable<'_>) {
     }
 }
 
-/// Gives the weights that the file's workload has its own names for the names of their fields.
+/// Renames the keys of `workload.mix` from the workload's own names to the fields of `Mix`.
 fn rename_weights(file: &mut DeTable<'_>) -> Option<()> {
     let DeValue::Table(workload) = file.get_mut("workload")?.get_mut() else {
         return None;
@@ -174,7 +181,8 @@ struct ChosenFaults {
     triggers: Vec<Vec<String>>,
 }
 
-/// Gives the declared faults that the nemesis and the triggers name the names of their kinds.
+/// Replaces the names of declared faults, in the nemesis and the triggers, by those of their kinds.
+/// Returns the names that were chosen.
 fn rename_faults(file: &mut DeTable<'_>, declared: &DeclaredFaults) -> ChosenFaults {
     fn rename(
         value: &mut DeValue<'_>,
@@ -209,7 +217,7 @@ fn rename_faults(file: &mut DeTable<'_>, declared: &DeclaredFaults) -> ChosenFau
     chosen
 }
 
-/// Lets the error show its line of `text`, but for what may be a secret there.
+/// Makes the error quote its line of `text`, with stars in place of anything that may be a secret.
 fn quoting(mut error: Error, text: &str) -> Error {
     let at = error.span().map_or(0, |span| span.start);
     let before = text.get(..at).unwrap_or_default();

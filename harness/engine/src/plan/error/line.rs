@@ -1,21 +1,21 @@
-//! Which line of a scenario a mistake is in that was only found when its gaps were filled.
+//! Finds the line of a scenario for an error that arose only when its plan was resolved.
 
 use toml::de::{DeTable, DeValue};
 
 use super::PlanError;
 
 impl PlanError {
-    /// The line of `scenario`, from 1, that this is about. `None` if it is about something that the
-    /// scenario does not say: a word that was typed wins over what stands there.
+    /// The line of `scenario`, from 1, that has caused this error. Returns `None` if the value is
+    /// not in the scenario, as when the command line has overridden it.
     pub fn line_in(&self, scenario: &str) -> Option<usize> {
-        let (key, value) = self.is_about()?;
+        let (key, value) = self.key_and_value()?;
         let table = DeTable::parse(scenario).ok()?;
         let place = find(table.get_ref(), key, value)?;
         Some(scenario[..place].matches('\n').count() + 1)
     }
 
-    /// The key, and what stands there.
-    fn is_about(&self) -> Option<(&str, Option<&str>)> {
+    /// The key that the error is about, and its value if the error names one.
+    fn key_and_value(&self) -> Option<(&str, Option<&str>)> {
         match self {
             PlanError::Size { field, value, .. } => Some((field, Some(value))),
             PlanError::Unknown { what, word, .. } => Some((what, Some(word))),
@@ -25,18 +25,18 @@ impl PlanError {
     }
 }
 
-/// Where a dotted key stands; if it is missing in a table, where that begins.
+/// The byte offset of a dotted key, or that of its table if the key is missing there.
 fn find(table: &DeTable<'_>, key: &str, value: Option<&str>) -> Option<usize> {
     let (first, rest) = key.split_once('.').unwrap_or((key, ""));
     let (name, found) = table.iter().find(|(name, _)| name.get_ref() == first)?;
     let here = name.span().start;
-    let said = match found.get_ref() {
+    let written = match found.get_ref() {
         DeValue::Table(inner) => return find(inner, rest, value).or(Some(here)),
         DeValue::Integer(number) => number.as_str(),
         DeValue::String(text) => text,
         _ => return None,
     };
-    value.is_none_or(|value| value == said).then_some(here)
+    value.is_none_or(|value| value == written).then_some(here)
 }
 
 #[cfg(test)]

@@ -21,12 +21,13 @@ pub fn likely_cuts(plan: &Plan) -> Vec<(&'static str, Plan)> {
     let sizes = || {
         (0..usize::BITS)
             .map(|power| 1 << power)
-            .take_while(|it| *it < count)
+            .take_while(|size| *size < count)
     };
+    // Keep only the last faults: none, then one, two, four, and so on.
     let mut cuts = Vec::from_iter(
         [0].into_iter()
             .chain(sizes())
-            .map(|size| only(&|it| it + size >= count)),
+            .map(|size| only(&|index| index + size >= count)),
     );
     cuts.push(("time", with_only(spec, &|_| true)));
     let has_clients = spec.workload_program().is_none();
@@ -37,31 +38,31 @@ pub fn likely_cuts(plan: &Plan) -> Vec<(&'static str, Plan)> {
     }
     // Without a half, then without a quarter, and so on. Early faults go first.
     for size in Vec::from_iter(sizes()).into_iter().rev() {
-        cuts.extend((0..count.div_ceil(size)).map(|part| only(&|it| it / size != part)));
+        cuts.extend((0..count.div_ceil(size)).map(|part| only(&|index| index / size != part)));
     }
     let without_node = |plan: Plan| fewer::without_node(&plan, plan.nodes);
     let two_fewer = without_node(plan.clone()).and_then(without_node);
-    cuts.extend(two_fewer.map(|it| ("nodes", it)));
+    cuts.extend(two_fewer.map(|smaller| ("nodes", smaller)));
     if plan.script.is_none() {
-        let clients = plan.clients / 2;
-        cuts.extend(has_clients.then(|| {
-            (
-                "processes",
-                Plan {
-                    clients,
-                    ..plan.clone()
-                },
-            )
-        }));
-        let idle = plan.injections.iter().map(|it| it.at + it.duration).max();
+        if has_clients {
+            let mut fewer_clients = plan.clone();
+            fewer_clients.clients /= 2;
+            cuts.push(("processes", fewer_clients));
+        }
+        // Halve the time after the last fault.
+        let idle = plan
+            .injections
+            .iter()
+            .map(|injection| injection.at + injection.duration)
+            .max();
         let end = plan.warm_up + (plan.time + idle.unwrap_or_default()) / 2;
-        cuts.extend(
-            (end + PAUSE_MIN < plan.warm_up + plan.time).then(|| ("time", plan.until(end))),
-        );
+        if end + PAUSE_MIN < plan.warm_up + plan.time {
+            cuts.push(("time", plan.until(end)));
+        }
     }
     let mut distinct: Vec<(&str, Plan)> = Vec::new();
     for (what, cut) in cuts {
-        if cut != *plan && is_valid(&cut) && distinct.iter().all(|it| it.1 != cut) {
+        if cut != *plan && is_valid(&cut) && distinct.iter().all(|(_, known)| *known != cut) {
             distinct.push((what, cut));
         }
     }
@@ -75,12 +76,15 @@ fn with_only(spec: &RunSpec, is_kept: &dyn Fn(usize) -> bool) -> Plan {
     all.sort_by_key(|injection| injection.at);
     let longest = pauses(&all, plan.time).into_iter().skip(1).max();
     let longest = longest.unwrap_or_default().max(PAUSE_MIN);
-    let kept = all.into_iter().enumerate().filter(|it| is_kept(it.0));
+    let kept = all
+        .into_iter()
+        .enumerate()
+        .filter(|(index, _)| is_kept(*index));
     let mut cut = Plan {
-        injections: kept.map(|it| it.1).collect(),
+        injections: kept.map(|(_, injection)| injection).collect(),
         ..plan.clone()
     };
-    // Listed calls and a quiet end have their times too.
+    // Listed calls and `updates_until` have fixed times, so the injections must not move.
     if plan.script.is_some() || spec.keys().updates_until.is_some() {
         return cut;
     }
@@ -98,7 +102,9 @@ fn with_only(spec: &RunSpec, is_kept: &dyn Fn(usize) -> bool) -> Plan {
 
 /// How long no fault is in effect before each injection, and before the end.
 fn pauses(injections: &[PlannedInjection], end: Duration) -> Vec<Duration> {
-    let spans = injections.iter().map(|it| (it.at, it.duration));
+    let spans = injections
+        .iter()
+        .map(|injection| (injection.at, injection.duration));
     let spans = spans.chain([(end, Duration::ZERO)]);
     let pauses = spans.scan(Duration::ZERO, |healed, (at, duration)| {
         let pause = at.saturating_sub(*healed);

@@ -1,4 +1,4 @@
-//! Delta debugging over a list: what of it is needed for something to stay true.
+//! Delta debugging: finds a minimal sublist for which a predicate stays true.
 
 /// A sublist of `items` for which `holds` is true and from which no single item can be left out.
 /// `holds` is true of the whole list. First halves are left out, then quarters, down to single

@@ -6,7 +6,7 @@
 
 use std::time::Duration;
 
-use super::{LOWERED, is_valid};
+use super::{SNAPSHOT_EVERY, is_valid};
 use crate::chance::Chance;
 use crate::plan::Plan;
 
@@ -19,19 +19,24 @@ pub fn excerpt(plan: &Plan, length: Duration, chance: &mut Chance) -> Option<Pla
     let millis = |span: Duration| u64::try_from(span.as_millis()).unwrap_or(u64::MAX);
     let length = chance.log_uniform(millis(SHORTEST), millis(length.max(SHORTEST)));
     let from = chance.below(millis(plan.time).saturating_sub(length) + 1);
-    let (from, length) = (Duration::from_millis(from), Duration::from_millis(length));
+    let from = Duration::from_millis(from);
+    let length = Duration::from_millis(length);
     let mut part = plan.clone();
     part.seed = chance.below(u64::from(u32::MAX));
     part.warm_up = plan.warm_up.min(SHORTEST);
     // A brief run has too few entries for the snapshots of the long one.
-    let usual = plan.settings.get(LOWERED).and_then(|it| it.parse().ok());
-    if let Some(usual) = usual.filter(|it| *it > 1 && chance.percent(25)) {
+    let usual = plan
+        .settings
+        .get(SNAPSHOT_EVERY)
+        .and_then(|text| text.parse().ok());
+    if let Some(usual) = usual.filter(|usual| *usual > 1 && chance.percent(25)) {
         let lower = chance.log_uniform(1, usual);
-        part.settings.insert(LOWERED.to_owned(), lower.to_string());
+        part.settings
+            .insert(SNAPSHOT_EVERY.to_owned(), lower.to_string());
     }
-    part.injections.retain(|it| it.at >= from);
+    part.injections.retain(|injection| injection.at >= from);
     for injection in &mut part.injections {
         injection.at -= from;
     }
-    Some(part.until(part.warm_up + length)).filter(|it| it.script.is_none() && is_valid(it))
+    Some(part.until(part.warm_up + length)).filter(|part| part.script.is_none() && is_valid(part))
 }

@@ -32,8 +32,11 @@ pub(super) fn without_node(plan: &Plan, number: u32) -> Option<Plan> {
     let mut fewer = plan.clone();
     fewer.nodes = nodes;
     fewer.injections.retain_mut(|injection| {
-        let kept = injection.fault.renamed(selector);
-        kept.map(|fault| injection.fault = fault).is_some()
+        let Some(fault) = injection.fault.renamed(selector) else {
+            return false;
+        };
+        injection.fault = fault;
+        true
     });
     for call in calls(&mut fewer) {
         let neighbour = plan.node(number.min(nodes));
@@ -42,8 +45,8 @@ pub(super) fn without_node(plan: &Plan, number: u32) -> Option<Plan> {
     Some(fewer)
 }
 
-/// The plan in which client `from` has nothing to do and `to` does it, and clients with nothing to
-/// do are gone.
+/// The plan in which client `to` makes the calls of client `from`. Clients without calls are
+/// removed, and the others renumbered.
 pub(super) fn with_client_as(plan: &Plan, from: u32, to: u32) -> Plan {
     let mut fewer = plan.clone();
     for call in calls(&mut fewer).filter(|call| call.client == from) {
@@ -58,7 +61,7 @@ pub(super) fn with_client_as(plan: &Plan, from: u32, to: u32) -> Plan {
     fewer
 }
 
-/// The plan whose operations on one key are on another.
+/// The plan in which the calls on the key `from` use the key `to`.
 pub(super) fn with_key_as(plan: &Plan, from: &str, to: &str) -> Plan {
     let mut fewer = plan.clone();
     for call in calls(&mut fewer).filter(|call| call.key.as_deref() == Some(from)) {

@@ -144,7 +144,7 @@ fn a_node_less_renames_those_behind_it() {
     let named: Vec<String> = fewer
         .injections
         .iter()
-        .flat_map(|i| i.fault.selectors())
+        .flat_map(|injection| injection.fault.selectors())
         .map(ToString::to_string)
         .collect();
     assert_eq!(named, ["n4"]);
@@ -154,10 +154,14 @@ fn a_node_less_renames_those_behind_it() {
 #[test]
 fn the_first_likely_cuts_keep_the_last_faults_and_begin_with_them_at_once() {
     let mut plan = plan();
-    (plan.script, plan.time) = (None, Duration::from_secs(8));
+    plan.script = None;
+    plan.time = Duration::from_secs(8);
     let cuts = likely_cuts(&plan);
     let outline = |(_, cut): &(&str, Plan)| {
-        let times = cut.injections.iter().map(|it| (it.id, it.at.as_millis()));
+        let times = cut
+            .injections
+            .iter()
+            .map(|injection| (injection.id, injection.at.as_millis()));
         (Vec::from_iter(times), cut.time.as_millis())
     };
     let first = Vec::from_iter(cuts.iter().take(3).map(outline));
@@ -174,13 +178,15 @@ fn the_first_likely_cuts_keep_the_last_faults_and_begin_with_them_at_once() {
 
 #[test]
 fn likely_cuts_reach_any_two_faults_and_then_end() {
-    let has = |plan: &Plan, id| plan.injections.iter().any(|it| it.id == id);
-    for (one, other) in (1..8).flat_map(|one| (one + 1..8).map(move |other| (one, other))) {
+    let has = |plan: &Plan, id| plan.injections.iter().any(|injection| injection.id == id);
+    for (first_id, second_id) in
+        (1..8).flat_map(|first_id| (first_id + 1..8).map(move |second_id| (first_id, second_id)))
+    {
         let mut plan = Plan {
             script: None,
             ..plan()
         };
-        let shows = |(_, cut): &(&str, Plan)| has(cut, one) && has(cut, other);
+        let shows = |(_, cut): &(&str, Plan)| has(cut, first_id) && has(cut, second_id);
         for _ in 0..50 {
             let Some((_, cut)) = likely_cuts(&plan).into_iter().find(shows) else {
                 break;
@@ -198,9 +204,10 @@ fn an_excerpt_is_brief_and_has_the_injections_of_one_stretch() {
         script: None,
         ..plan()
     };
-    let (mut chance, length) = (Chance::new(1, "test"), Duration::from_secs(3));
+    let mut chance = Chance::new(1, "test");
+    let length = Duration::from_secs(3);
     let parts = Vec::from_iter((0..200).filter_map(|_| excerpt(&whole, length, &mut chance)));
-    assert!(parts.len() == 200 && parts.iter().any(|it| it.injections.len() > 1));
+    assert!(parts.len() == 200 && parts.iter().any(|part| part.injections.len() > 1));
     for part in parts {
         assert!(part.time <= length && part.seed != whole.seed);
         for pair in part.injections.windows(2) {

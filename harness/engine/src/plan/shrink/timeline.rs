@@ -11,7 +11,10 @@ use crate::plan::Plan;
 pub(super) fn marks(plan: &Plan) -> Vec<Duration> {
     let calls = plan.script.iter().flat_map(|script| &script.calls);
     let begins = plan.injections.iter().map(|injection| injection.at);
-    let ends = plan.injections.iter().map(|i| i.at + i.duration);
+    let ends = plan
+        .injections
+        .iter()
+        .map(|injection| injection.at + injection.duration);
     let mut marks: Vec<Duration> = calls
         .map(|call| call.at)
         .chain(begins)
@@ -22,8 +25,8 @@ pub(super) fn marks(plan: &Plan) -> Vec<Duration> {
     marks
 }
 
-/// The plan with the gap before the `number`-th mark, counted from 0, of that length at most; all
-/// that comes later moves.
+/// Shortens the gap before the `number`-th of the [`marks`], counted from 0, to at most `gap`.
+/// Everything later moves up.
 pub(super) fn with_gap(plan: &Plan, number: usize, gap: Duration) -> Plan {
     let marks = marks(plan);
     let Some(mark) = marks.get(number).copied() else {
@@ -34,13 +37,13 @@ pub(super) fn with_gap(plan: &Plan, number: usize, gap: Duration) -> Plan {
     moved_by(plan, |at| if at >= mark { at - moved } else { at })
 }
 
-/// The plan with every gap of that length at most.
+/// Shortens every gap between the [`marks`] to at most `gap`.
 pub(super) fn with_gaps(plan: &Plan, gap: Duration) -> Plan {
     let numbers = 0..marks(plan).len();
     numbers.fold(plan.clone(), |plan, number| with_gap(&plan, number, gap))
 }
 
-/// The plan with all times rounded to that unit, injections that last no shorter than it.
+/// Rounds all times to `unit`. An injection that had a duration keeps at least one unit.
 pub(super) fn rounded(plan: &Plan, unit: Duration) -> Plan {
     let unit = unit.as_nanos().max(1);
     let round = |at: Duration| {
@@ -86,7 +89,10 @@ pub(super) fn ending(plan: &Plan, after: Duration) -> Plan {
 }
 
 fn end_of_injections(plan: &Plan) -> Duration {
-    let ends = plan.injections.iter().map(|i| i.at + i.duration);
+    let ends = plan
+        .injections
+        .iter()
+        .map(|injection| injection.at + injection.duration);
     ends.max().unwrap_or_default()
 }
 

@@ -29,9 +29,11 @@ impl RunSpec {
         )
     }
 
-    /// The user's own workload or check would meet values that the history does not have.
+    /// Whether the workload writes values that can be padded. The user's own workload or check
+    /// rules that out, because it would see values that the history does not have.
     pub(super) fn writes_plain_values(&self) -> bool {
-        let (mix, own) = (&self.workload.mix, &self.keys.own_test);
+        let mix = &self.workload.mix;
+        let own = &self.keys.own_test;
         matches!(
             self.model(),
             Model::Kv | Model::Register | Model::CasRegister

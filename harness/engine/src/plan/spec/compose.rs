@@ -47,7 +47,7 @@ impl Compose {
     fn problem(&self, nodes: u32) -> Option<String> {
         let listed = counted(self.nodes.len() as u64, "node");
         let mut places = self.nodes.iter().enumerate();
-        let twice = places.find(|(at, it)| self.nodes[..*at].contains(it));
+        let twice = places.find(|(at, service)| self.nodes[..*at].contains(service));
         Some(if let Some((_, service)) = twice {
             format!("[compose] lists the service `{service}` twice")
         } else if u32::try_from(self.nodes.len()) != Ok(nodes) {
@@ -86,10 +86,10 @@ impl RunSpec {
 
 /// A setting of `[system]` that the compose file decides, or that containers cannot support.
 fn ignored_in_containers(system: &Description) -> Option<String> {
-    let changes_start = |it: &Variation| it.templates().next().is_some();
+    let changes_start = |variation: &Variation| variation.templates().next().is_some();
     let setup = system.setup.clone().unwrap_or_default();
     let upgrade = system.upgrade.as_ref();
-    let image = upgrade.and_then(|it| it.image.as_ref());
+    let image = upgrade.and_then(|upgrade| upgrade.image.as_ref());
     let problem = if system.start.is_some() || system.first.is_some() || system.unprivileged {
         "the compose file says how nodes start: remove `start`, `first` and `unprivileged` from \
          [system]"
@@ -100,11 +100,11 @@ fn ignored_in_containers(system: &Description) -> Option<String> {
          from [system]"
     } else if system.roles.values().any(changes_start) {
         "in the compose lab, a role has only `nodes` and `clients`"
-    } else if upgrade.is_some_and(|it| changes_start(it) || it.image.is_none()) {
+    } else if upgrade.is_some_and(|upgrade| changes_start(upgrade) || upgrade.image.is_none()) {
         "in the compose lab, [system.upgrade] has only `image`"
-    } else if system.roles.values().any(|it| it.image.is_some()) {
+    } else if system.roles.values().any(|role| role.image.is_some()) {
         "`image` belongs in [system.upgrade]"
-    } else if image.is_some_and(|it| it.words().next().is_some()) {
+    } else if image.is_some_and(|image| image.words().next().is_some()) {
         "`image` takes no placeholder but {var.NAME}"
     } else {
         let commands = [&setup.bootstrap, &setup.join, &setup.command];
@@ -136,9 +136,11 @@ fn one_or_more<'de, D: Deserializer<'de>, T: DeserializeOwned>(
 ) -> Result<Vec<T>, D::Error> {
     let list = match serde_json::Value::deserialize(from)? {
         list @ serde_json::Value::Array(_) => list,
-        one => vec![one].into(),
+        single => vec![single].into(),
     };
-    let list = Vec::deserialize(list).ok().filter(|it| !it.is_empty());
+    let list = Vec::deserialize(list)
+        .ok()
+        .filter(|values| !values.is_empty());
     list.ok_or_else(|| D::Error::custom(advice))
 }
 

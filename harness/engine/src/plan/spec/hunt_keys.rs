@@ -103,7 +103,7 @@ impl TryFrom<Vec<String>> for Values {
     type Error = String;
 
     fn try_from(values: Vec<String>) -> Result<Self, String> {
-        let is_backwards = |text: &&String| range(text).is_some_and(|(min, max, _)| max < min);
+        let is_backwards = |text: &&String| range(text).is_some_and(|range| range.max < range.min);
         match values.iter().find(is_backwards) {
             Some(text) => Err(format!("`{text}` ends before it begins")),
             None if values.is_empty() => Err("list at least one value".to_owned()),
@@ -120,7 +120,7 @@ impl Values {
     /// Whether the value is one of them, or lies in one of their ranges.
     pub(super) fn contains(&self, value: &str) -> bool {
         self.texts().iter().any(|text| {
-            let Some((min, max, unit)) = range(text) else {
+            let Some(ValueRange { min, max, unit }) = range(text) else {
                 return text == value;
             };
             let number = value.strip_suffix(unit).map(str::parse::<u64>);
@@ -131,15 +131,30 @@ impl Values {
     /// One of the values. Within a range, each doubling is as likely as any other.
     pub(crate) fn draw(&self, chance: &mut Chance) -> String {
         let text = &self.0[chance.index(self.0.len())];
-        let draw = |(min, max, unit)| format!("{}{unit}", chance.log_uniform(min, max));
-        range(text).map_or_else(|| text.clone(), draw)
+        match range(text) {
+            Some(ValueRange { min, max, unit }) => {
+                format!("{}{unit}", chance.log_uniform(min, max))
+            }
+            None => text.clone(),
+        }
     }
 }
 
-fn range(text: &str) -> Option<(u64, u64, &str)> {
+/// A range such as `60..400ms`, with both ends included.
+struct ValueRange<'a> {
+    min: u64,
+    max: u64,
+    unit: &'a str,
+}
+
+fn range(text: &str) -> Option<ValueRange<'_>> {
     let (min, rest) = text.split_once("..")?;
     let (max, unit) = rest.split_at(rest.trim_end_matches(char::is_alphabetic).len());
-    Some((min.parse().ok()?, max.parse().ok()?, unit))
+    Some(ValueRange {
+        min: min.parse().ok()?,
+        max: max.parse().ok()?,
+        unit,
+    })
 }
 
 #[cfg(test)]
@@ -154,7 +169,8 @@ mod tests {
 
     #[test]
     fn every_text_and_every_number_of_a_range_is_drawn_and_nothing_else() {
-        let (values, mut chance) = (values(&["0..2ms", "../x"]).unwrap(), Chance::new(1, "test"));
+        let values = values(&["0..2ms", "../x"]).unwrap();
+        let mut chance = Chance::new(1, "test");
         let drawn = BTreeSet::from_iter((0..200).map(|_| values.draw(&mut chance)));
         assert_eq!(Vec::from_iter(drawn), ["../x", "0ms", "1ms", "2ms"]);
     }

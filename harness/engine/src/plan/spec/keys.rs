@@ -19,7 +19,7 @@ use crate::scenario::own_test::OwnTest;
 use crate::trigger::Trigger;
 use crate::units::span;
 
-/// A name is a part of headlines.
+/// The most characters in a system's name, which has to fit into a report's headline.
 const NAME_MAX: usize = 80;
 
 /// The top-level keys and tables that were added after the first release.
@@ -33,7 +33,8 @@ pub struct ScenarioKeys {
     /// The variables that are stored by name alone.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub(super) secrets: Vec<VariableName>,
-    /// It may hold the values of secrets, so it is read through [`RunSpec`](crate::RunSpec).
+    /// The table `[variables]`. It may hold the values of secrets, so it is read through
+    /// [`RunSpec`](crate::RunSpec).
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub(super) variables: BTreeMap<VariableName, VariableValue>,
     /// Every node has to serve so soon after the last heal.
@@ -155,22 +156,24 @@ fn is_default<T: Default + PartialEq>(value: &T) -> bool {
 fn name<'de, D: Deserializer<'de>>(from: D) -> Result<Option<String>, D::Error> {
     let name = String::deserialize(from)?;
     let is_line = !name.trim().is_empty() && !name.contains(char::is_control);
-    match is_line && name.chars().count() <= NAME_MAX {
-        true => Ok(Some(name)),
-        false => Err(D::Error::custom(format!(
+    if is_line && name.chars().count() <= NAME_MAX {
+        Ok(Some(name))
+    } else {
+        Err(D::Error::custom(format!(
             "a name is one line of 1 to {NAME_MAX} characters"
-        ))),
+        )))
     }
 }
 
 impl<'de> Deserialize<'de> for VariableName {
     fn deserialize<D: Deserializer<'de>>(from: D) -> Result<Self, D::Error> {
         let name = String::deserialize(from)?;
-        match name.is_empty() || name.contains(|it: char| it == '=' || it.is_control()) {
-            true => Err(D::Error::custom(
+        if name.is_empty() || name.contains(|letter: char| letter == '=' || letter.is_control()) {
+            Err(D::Error::custom(
                 "the name of a variable is not empty, and has no `=` and no control character",
-            )),
-            false => Ok(VariableName(name)),
+            ))
+        } else {
+            Ok(VariableName(name))
         }
     }
 }

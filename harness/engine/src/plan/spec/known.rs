@@ -32,7 +32,7 @@ struct KnownTable {
 }
 
 impl KnownFinding {
-    /// Whether it is about a violation with this text and this signature.
+    /// Whether the entry is about a violation with this text and this signature.
     pub fn names(&self, text: &str, signature: &str) -> bool {
         let pattern = self.table.finding.as_ref();
         let own_signature = self.table.signature.as_ref();
@@ -58,12 +58,12 @@ impl KnownFinding {
         self.table.issue.as_deref()
     }
 
-    /// The settings that it requires.
+    /// The settings that the entry requires.
     pub fn setting_names(&self) -> impl Iterator<Item = &String> {
         self.table.settings.keys()
     }
 
-    /// Its pattern, if it has nothing else.
+    /// The entry's pattern, if it has nothing else.
     pub(crate) fn bare_pattern(&self) -> Option<&LinePattern> {
         let pattern = self.table.finding.as_ref()?;
         (*self == KnownFinding::of_pattern(pattern.clone())).then_some(pattern)

@@ -33,11 +33,9 @@ impl Draft {
             .values_mut()
             .chain([&mut target.profile])
         {
-            profile
-                .nemesis
-                .kinds
-                .iter_mut()
-                .for_each(|it| it.extend(&kinds));
+            if let Some(chosen) = &mut profile.nemesis.kinds {
+                chosen.extend(&kinds);
+            }
         }
         if let Some(workload) = &test.workload {
             let drawn = self.workload.get_or_insert_default();
@@ -45,7 +43,8 @@ impl Draft {
                 .name
                 .get_or_insert(workload.kind().unwrap_or_default());
             drawn.mix.get_or_insert(kind.default_mix());
-            (target.models, target.workloads) = (vec![kind.model()], vec![kind]);
+            target.models = vec![kind.model()];
+            target.workloads = vec![kind];
         }
     }
 }
@@ -62,12 +61,13 @@ impl RunSpec {
             .own_test
             .workload
             .as_ref()
-            .filter(|it| it.operations.is_empty())
+            .filter(|workload| workload.operations.is_empty())
     }
 
     /// Whether the run records operations. A workload program need not.
     pub fn has_history(&self) -> bool {
-        self.workload_program().is_none_or(|it| it.kind().is_some())
+        self.workload_program()
+            .is_none_or(|workload| workload.kind().is_some())
     }
 
     /// The command of the user's own model, if the scenario names one.
@@ -127,7 +127,8 @@ impl RunSpec {
     }
 
     pub(crate) fn declared_operations(&self) -> Option<&BTreeMap<String, DeclaredOperation>> {
-        Some(&self.keys.own_test.workload.as_ref()?.operations).filter(|it| !it.is_empty())
+        Some(&self.keys.own_test.workload.as_ref()?.operations)
+            .filter(|operations| !operations.is_empty())
     }
 
     /// Checks that the injections and triggers name only declared faults.
@@ -153,8 +154,11 @@ impl RunSpec {
             });
         }
         for (number, trigger) in (1..).zip(&self.keys.triggers) {
-            let is_unknown =
-                |name: &&String| declared.get(name).is_none_or(|it| it.built_in.is_some());
+            let is_unknown = |name: &&String| {
+                declared
+                    .get(name)
+                    .is_none_or(|fault| fault.built_in.is_some())
+            };
             if let Some(name) = trigger.faults.iter().find(is_unknown) {
                 let problem = format!("there is no [system.faults.{name}] without `as`");
                 return Err(PlanError::Trigger { number, problem });
@@ -173,20 +177,21 @@ impl RunSpec {
                 &problem,
             ))
         });
-        let workload = test.workload.as_ref().and_then(|it| {
-            it.problem()
-                .or(self.workload_problem(it).map(str::to_owned))
+        let workload = test.workload.as_ref().and_then(|workload| {
+            workload
+                .problem()
+                .or(self.workload_problem(workload).map(str::to_owned))
         });
-        let check = test.check.as_ref().and_then(|it| {
-            it.problem().or(self
-                .lab_kind()
-                .is_simulated()
-                .then_some("the simulator runs no programs"))
+        let check = test.check.as_ref().and_then(|check| {
+            let is_simulated = self.lab_kind().is_simulated();
+            let in_lab = is_simulated.then_some("the simulator runs no programs");
+            check.problem().or(in_lab)
         });
+        let findings = self.findings_problem();
         let problem = fault
-            .or(workload.map(|it| at("system.workload", &it)))
-            .or(check.map(|it| at("system.check", it)))
-            .or(self.findings_problem().map(|it| at("findings", it)));
+            .or(workload.map(|problem| at("system.workload", &problem)))
+            .or(check.map(|problem| at("system.check", problem)))
+            .or(findings.map(|problem| at("findings", problem)));
         problem.map(PlanError::Own).map_or(Ok(()), Err)
     }
 
@@ -197,25 +202,29 @@ impl RunSpec {
         is_leaderless: bool,
     ) -> Option<String> {
         let nodes = self.lab_kind().row().nodes;
-        let words = Vec::from_iter(fault.steps().flat_map(|it| it.1.words()));
+        let words = Vec::from_iter(fault.steps().flat_map(|(_, step)| step.words()));
         let is_word = name
             .chars()
-            .all(|it| it.is_alphanumeric() || "-_".contains(it));
+            .all(|letter| letter.is_alphanumeric() || "-_".contains(letter));
         let is_taken = NemesisDraft::from_words(name).is_ok() || Strike::from_name(name).is_some();
         let needs_leader = fault.node != Aim::Any
             || fault.kind() == FaultKind::TransferLeader
-            || words.iter().any(|it| it.starts_with("leader-"));
+            || words.iter().any(|word| word.starts_with("leader-"));
         let alike = self
             .keys
             .own_test
             .faults
             .values()
-            .filter(|it| it.built_in.is_some() && it.built_in == fault.built_in);
+            .filter(|other| other.built_in.is_some() && other.built_in == fault.built_in);
         let problem = if !is_word || !(1..=NAME_MAX).contains(&name.len()) {
             "a name has 1 to 60 letters, digits, hyphens and underscores"
-        } else if is_taken && fault.built_in.is_none_or(|_| fault.kind().name() != name) {
+        } else if is_taken && (fault.built_in.is_none() || fault.kind().name() != name) {
             "a built-in fault has this name: choose another, or supply that fault with `as`"
-        } else if self.external.iter().any(|it| it.faults.contains_key(name)) {
+        } else if self
+            .external
+            .iter()
+            .any(|external| external.faults.contains_key(name))
+        {
             "[external.faults] has a fault of this name too: remove one"
         } else if alike.count() > 1 {
             "another fault has the same `as`: remove one"
@@ -225,7 +234,7 @@ impl RunSpec {
             "requests are for a system of your own: give a command, such as curl with {url}"
         } else if fault.exits && nodes == NodeSource::Running {
             "this lab sees no exits and restarts no node: use `verify` and `heal`, not `exits`"
-        } else if let Some(word) = words.iter().find(|it| !self.has_word(it)) {
+        } else if let Some(word) = words.iter().find(|word| !self.has_placeholder(word)) {
             return Some(format!(
                 "{{{word}}} has no value for {} in the {} lab",
                 self.system_name(),
@@ -238,7 +247,7 @@ impl RunSpec {
     }
 
     /// Whether a placeholder of a fault has a value in this plan's lab.
-    fn has_word(&self, word: &str) -> bool {
+    fn has_placeholder(&self, word: &str) -> bool {
         use NodeSource::{Containers, Simulated, Started, Stdio};
         let nodes = self.lab_kind().row().nodes;
         nodes == Simulated
@@ -255,21 +264,26 @@ impl RunSpec {
     }
 
     fn workload_problem(&self, workload: &OwnWorkload) -> Option<&'static str> {
-        let (keys, nodes) = (&self.keys, self.lab_kind().row().nodes);
+        let keys = &self.keys;
+        let nodes = self.lab_kind().row().nodes;
         let needs_calls = self.script.is_some()
             || keys.require_progress.is_some()
             || keys.require_recovery.is_some();
         let reads_keys = self
             .description()
-            .and_then(|it| it.replica.as_ref())
-            .is_some_and(|it| it.read.is_some());
+            .and_then(|system| system.replica.as_ref())
+            .is_some_and(|replica| replica.read.is_some());
         let is_program = workload.operations.is_empty();
         Some(
             if matches!(nodes, NodeSource::Simulated | NodeSource::Stdio) {
                 "the nodes of this lab have no addresses that a program could call"
             } else if workload.kind().unwrap_or_default().model() != self.model() {
                 "it replaces the bundled workloads: leave out --workload and `workload.name`"
-            } else if !is_program && self.description().is_none_or(|it| it.client.is_none()) {
+            } else if !is_program
+                && self
+                    .description()
+                    .is_none_or(|system| system.client.is_none())
+            {
                 "`operations` need a client program: add [system.client]"
             } else if is_program && (needs_calls || reads_keys) {
                 "the run does not see a program's calls as they happen: remove [script], \
@@ -286,10 +300,10 @@ impl RunSpec {
 
     fn findings_problem(&self) -> Option<&'static str> {
         let rules = &self.keys.findings;
-        let has_status = self
-            .description()
-            .is_some_and(|it| it.leader.is_some() || it.ready.is_some() || it.client.is_some());
-        Some(if rules.agree.iter().any(|it| !it.starts_with('/')) {
+        let has_status = self.description().is_some_and(|system| {
+            system.leader.is_some() || system.ready.is_some() || system.client.is_some()
+        });
+        let problem = if rules.agree.iter().any(|pointer| !pointer.starts_with('/')) {
             r#"`agree` lists JSON pointers into a node's status, such as "/members""#
         } else if !rules.agree.is_empty() && !has_status {
             "`agree` needs a status: describe [system.leader], [system.ready] or [system.client]"
@@ -298,7 +312,8 @@ impl RunSpec {
             "`require_assertions` needs `assertions = true` and a lab that runs programs"
         } else {
             return None;
-        })
+        };
+        Some(problem)
     }
 }
 

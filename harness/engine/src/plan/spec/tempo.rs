@@ -65,7 +65,12 @@ impl RunSpec {
             ..Tempo::default()
         };
         let is_led = self.description().is_some_and(Description::is_led);
-        if is_led && self.injections.iter().any(|it| tempo.measures(it)) {
+        if is_led
+            && self
+                .injections
+                .iter()
+                .any(|injection| tempo.measures(injection))
+        {
             self.change_keys(|keys| keys.tempo = keys.tempo.take().or(Some(tempo)));
         }
     }
@@ -82,13 +87,14 @@ impl RunSpec {
 
     /// Refuses an `updates_until` that would leave the clients nothing to call.
     pub(in crate::plan) fn check_updates_until(&self) -> Result<(), PlanError> {
-        match self.keys.updates_until.is_none() || self.can_only_read() {
-            true => Ok(()),
-            false => Err(PlanError::Own(
+        if self.keys.updates_until.is_none() || self.can_only_read() {
+            Ok(())
+        } else {
+            Err(PlanError::Own(
                 "`updates_until` needs a drawn workload with the operation `read`: remove it, or \
                  choose a workload such as `kv`"
                     .to_owned(),
-            )),
+            ))
         }
     }
 
@@ -98,12 +104,13 @@ impl RunSpec {
             .keys
             .tempo
             .as_ref()
-            .filter(|it| **it != Tempo::default())
+            .filter(|tempo| **tempo != Tempo::default())
         else {
             return Ok(());
         };
-        let needs_leader = tempo.measured || tempo.until.values().any(|it| *it == Until::NewLeader);
-        let needs_progress = tempo.until.values().any(|it| *it == Until::Progress);
+        let needs_leader =
+            tempo.measured || tempo.until.values().any(|until| *until == Until::NewLeader);
+        let needs_progress = tempo.until.values().any(|until| *until == Until::Progress);
         let problem = if self.lab_kind().is_simulated() {
             "a simulation keeps the times of its plan: remove [tempo], or use another lab"
         } else if needs_leader && is_leaderless {

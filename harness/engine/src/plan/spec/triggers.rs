@@ -18,7 +18,11 @@ impl RunSpec {
     /// How long the longest injection or strike lasts.
     pub fn longest_fault(&self) -> Duration {
         let planned = self.injections.iter().map(|injection| injection.duration);
-        let strikes = self.keys.triggers.iter().map(|it| it.duration.max);
+        let strikes = self
+            .keys
+            .triggers
+            .iter()
+            .map(|trigger| trigger.duration.max);
         planned.chain(strikes).max().unwrap_or_default()
     }
 
@@ -34,7 +38,7 @@ impl RunSpec {
             spec.plan.time += log
                 .injections
                 .iter()
-                .map(|it| it.duration)
+                .map(|strike| strike.duration)
                 .max()
                 .unwrap_or_default();
         }
@@ -46,8 +50,8 @@ impl RunSpec {
         // An ambush that has struck is in the log under its own number.
         spec.plan
             .injections
-            .retain(|it| log.injections.iter().all(|strike| strike.id != it.id));
-        let strikes = log.injections.iter().filter(|it| it.at < time);
+            .retain(|planned| log.injections.iter().all(|strike| strike.id != planned.id));
+        let strikes = log.injections.iter().filter(|strike| strike.at < time);
         spec.plan.injections.extend(strikes.map(within_time));
         spec.plan.injections.sort_by_key(|injection| injection.at);
         spec

@@ -9,11 +9,14 @@ use crate::{Draft, NodeSource, WorkloadKind};
 impl RunSpec {
     /// A sentence about each key of this plan's `draft` that has no effect in its lab.
     pub fn keys_of_other_labs(&self, draft: &Draft) -> Vec<String> {
-        let (lab, keys, usual) = (self.lab_kind(), &self.keys, ScenarioKeys::default());
+        let lab = self.lab_kind();
+        let keys = &self.keys;
+        let usual = ScenarioKeys::default();
         let has_programs = !lab.is_simulated() && lab.row().nodes != NodeSource::Running;
-        let (found, usual_found) = (&keys.findings, &usual.findings);
+        let found = &keys.findings;
+        let usual_found = &usual.findings;
         let is_virtual = lab.row().has_interleavings;
-        let is_unprivileged = self.description().is_some_and(|it| it.unprivileged);
+        let is_unprivileged = self.description().is_some_and(|system| system.unprivileged);
         let unused = [
             ("system.unprivileged", !has_programs && is_unprivileged),
             (
@@ -52,7 +55,8 @@ impl RunSpec {
 
     /// A sentence about each key that has no effect with this plan's workload.
     pub fn keys_of_other_workloads(&self) -> Vec<String> {
-        let (workload, name) = (&self.workload, self.workload.name);
+        let workload = &self.workload;
+        let name = self.workload.name;
         let is_limited = self.keys.max_txn_length.is_some();
         let unused = [
             ("max_txn_length", is_limited && !name.is_transactional()),
@@ -70,6 +74,6 @@ impl RunSpec {
 }
 
 fn sentences(keys: &[(&str, bool)], place: &str) -> Vec<String> {
-    let unused = keys.iter().filter(|it| it.1);
+    let unused = keys.iter().filter(|(_, is_unused)| *is_unused);
     Vec::from_iter(unused.map(|(key, _)| format!("{key} has no effect {place}")))
 }

@@ -22,10 +22,11 @@ impl Draft {
     /// # Errors
     /// If the draft's settings hold a table that cannot be read.
     pub fn take_variables(&mut self, environment: Environment<'_>) -> Result<(), PlanError> {
-        let (system, external) = (self.description(), self.external.clone());
+        let system = self.description();
+        let external = self.external.clone();
         self.change_keys(|keys| {
             for name in keys.declared(system.as_ref(), external.as_ref()) {
-                if let Some(value) = environment(&name).filter(|it| !it.is_empty()) {
+                if let Some(value) = environment(&name).filter(|value| !value.is_empty()) {
                     keys.set(&name, &value);
                 }
             }
@@ -36,7 +37,8 @@ impl Draft {
 impl RunSpec {
     /// The `[variables]` that are no secrets, with the values of this run.
     pub fn variables(&self) -> BTreeMap<String, String> {
-        let (mut variables, secrets) = (self.keys.values(), self.secret_names());
+        let mut variables = self.keys.values();
+        let secrets = self.secret_names();
         variables.retain(|name, _| !secrets.contains(name));
         variables
     }
@@ -71,7 +73,8 @@ impl RunSpec {
     /// If one has no value; the error names all that have none.
     pub fn secrets(&self, environment: Environment<'_>) -> Result<Secrets, PlanError> {
         let held = self.keys.values();
-        let (mut values, mut missing) = (BTreeMap::new(), Vec::new());
+        let mut values = BTreeMap::new();
+        let mut missing = Vec::new();
         for name in self.secret_names() {
             let sources = [
                 held.get(&name).cloned(),
@@ -79,14 +82,19 @@ impl RunSpec {
                 // Earlier versions recorded a secret that the virtual lab inherited.
                 self.virtual_lab.environment.get(&name).cloned(),
             ];
-            match sources.into_iter().flatten().find(|it| !it.is_empty()) {
+            match sources
+                .into_iter()
+                .flatten()
+                .find(|value| !value.is_empty())
+            {
                 Some(value) => drop(values.insert(name, value)),
                 None => missing.push(name),
             }
         }
-        match missing.is_empty() {
-            true => Ok(Secrets::new(values)),
-            false => Err(PlanError::MissingSecrets { names: missing }),
+        if missing.is_empty() {
+            Ok(Secrets::new(values))
+        } else {
+            Err(PlanError::MissingSecrets { names: missing })
         }
     }
 
@@ -100,7 +108,7 @@ impl RunSpec {
     /// Makes a secret of a variable, and holds its value in memory.
     pub fn add_secret(&mut self, name: &str, value: &str) {
         self.change_keys(|keys| {
-            if !keys.secrets.iter().any(|it| it.0 == name) {
+            if !keys.secrets.iter().any(|secret| secret.0 == name) {
                 keys.secrets.push(VariableName(name.to_owned()));
             }
             keys.set(name, value);
@@ -111,7 +119,12 @@ impl RunSpec {
     /// node that has it: `N1_PASSWORD`.
     pub fn name_passwords(&mut self) {
         let mut names = BTreeMap::new();
-        for (node, endpoint) in self.plan.external.iter_mut().flat_map(|it| &mut it.nodes) {
+        for (node, endpoint) in self
+            .plan
+            .external
+            .iter_mut()
+            .flat_map(|external| &mut external.nodes)
+        {
             if let Some(password) = endpoint.literal_password() {
                 let name = format!("{}_PASSWORD", node.as_str().to_uppercase());
                 endpoint.name_password(names.entry(password).or_insert(name));
@@ -128,12 +141,15 @@ impl RunSpec {
         self.name_passwords();
         let names = self.secret_names();
         if !names.is_empty() {
-            self.change_keys(|keys| keys.variables.retain(|it, _| !names.contains(&it.0)));
+            self.change_keys(|keys| keys.variables.retain(|name, _| !names.contains(&name.0)));
         }
         let mut inherited = self.virtual_lab.environment.keys();
-        match inherited.any(|name| names.contains(name)) {
-            true => self.with_virtual_lab(|it| it.environment.retain(|it, _| !names.contains(it))),
-            false => self,
+        if inherited.any(|name| names.contains(name)) {
+            self.with_virtual_lab(|settings| {
+                settings.environment.retain(|name, _| !names.contains(name));
+            })
+        } else {
+            self
         }
     }
 
@@ -141,9 +157,11 @@ impl RunSpec {
     pub(in crate::plan) fn check_variables(&self) -> Result<(), PlanError> {
         let mut texts = Vec::from_iter(self.description().map(Description::to_toml));
         for (_, fault) in self.declared_faults().iter() {
-            texts.extend(fault.steps().map(|it| it.1.to_string()));
+            texts.extend(fault.steps().map(|(_, step)| step.to_string()));
         }
-        let workload = self.workload_program().and_then(|it| it.program());
+        let workload = self
+            .workload_program()
+            .and_then(|workload| workload.program());
         for program in workload.iter().chain(&self.keys.own_test.check) {
             texts.extend_from_slice(program.words());
         }
@@ -155,12 +173,13 @@ impl RunSpec {
         let declared = self
             .keys
             .declared(self.description(), self.external.as_ref());
-        match declared.contains(name) {
-            true => Ok(()),
-            false => Err(PlanError::UndeclaredVariable {
+        if declared.contains(name) {
+            Ok(())
+        } else {
+            Err(PlanError::UndeclaredVariable {
                 name: name.to_owned(),
                 known_words: declared.into_iter().collect(),
-            }),
+            })
         }
     }
 }
@@ -182,9 +201,9 @@ impl ScenarioKeys {
         external: Option<&External>,
     ) -> BTreeSet<String> {
         let headers = system.into_iter().flat_map(Description::header_values);
-        let addresses = external.iter().flat_map(|it| it.nodes.values());
-        let texts = headers.chain(addresses.map(|it| it.url()));
-        let listed = self.secrets.iter().map(|it| it.0.as_str());
+        let addresses = external.iter().flat_map(|external| external.nodes.values());
+        let texts = headers.chain(addresses.map(|endpoint| endpoint.url()));
+        let listed = self.secrets.iter().map(|secret| secret.0.as_str());
         let names = texts.flat_map(secrets::names_in).chain(listed);
         names.map(str::to_owned).collect()
     }
