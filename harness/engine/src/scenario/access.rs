@@ -51,7 +51,7 @@ impl ClientProgram {
 
     /// The command with these values in place of its `{var.NAME}`. It has no other placeholders.
     pub fn command_with(&self, variables: &BTreeMap<String, String>) -> Vec<String> {
-        let words = self.command.iter().map(|it| Template::of_variables(it));
+        let words = self.command.iter().map(|word| Template::of_variables(word));
         let words: Vec<Template<InCommand>> = words.collect();
         Template::filled_command(&words, variables, |_| String::new())
     }
@@ -60,7 +60,11 @@ impl ClientProgram {
 /// These headers may hold any brace, but `{var.NAME}` would be sent as it stands.
 fn headers<'de, D: Deserializer<'de>>(from: D) -> Result<BTreeMap<String, String>, D::Error> {
     let headers = BTreeMap::<String, String>::deserialize(from)?;
-    match headers.values().flat_map(|it| variables_in(it)).next() {
+    match headers
+        .values()
+        .flat_map(|value| variables_in(value))
+        .next()
+    {
         Some(name) => Err(D::Error::custom(format!(
             "a header takes a variable as ${{{name}}}, which makes it a secret"
         ))),
@@ -73,10 +77,11 @@ pub(super) fn command<'de, D: Deserializer<'de>>(from: D) -> Result<Vec<String>,
         serde_json::Value::String(line) => vec!["sh".into(), "-c".into(), line],
         other => Vec::deserialize(other).unwrap_or_default(),
     };
-    match words.is_empty() {
-        true => Err(D::Error::custom(
+    if words.is_empty() {
+        Err(D::Error::custom(
             "write the command as \"python3 client.py\" or [\"python3\", \"client.py\"]",
-        )),
-        false => Ok(words),
+        ))
+    } else {
+        Ok(words)
     }
 }

@@ -16,17 +16,17 @@ use super::template::{InAnswer, Vocabulary};
 /// The meaning of an answer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Meaning {
-    /// It was done.
+    /// The operation took effect.
     Ok,
     /// The comparison did not match.
     NoMatch,
     /// There is no such key.
     Absent,
-    /// It was certainly not done, and never will be.
+    /// The operation was certainly not done, and never will be.
     Failed,
-    /// As failed, and another node may do it.
+    /// The operation failed, and another node may accept it.
     Elsewhere,
-    /// As failed, and the answer's `Location` names the node to ask.
+    /// The operation failed, and the answer's `Location` names the node to ask.
     Redirect,
     /// The outcome is unknown.
     Unknown,
@@ -36,17 +36,17 @@ pub enum Meaning {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
 #[serde(transparent)]
 pub struct Answers {
-    /// Any of them.
+    /// The conditions, of which an answer has to meet one.
     pub any: Vec<Condition>,
 }
 
-/// Which answer is meant.
+/// A condition on an HTTP response.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Condition {
-    /// Its status.
+    /// The required HTTP status.
     pub status: u16,
-    /// A place in it: a JSON pointer, which may have the placeholders of the request.
+    /// A JSON pointer into the body, which may have the placeholders of the request.
     #[serde(
         default,
         skip_serializing_if = "Option::is_none",
@@ -56,21 +56,21 @@ pub struct Condition {
     /// The value required at that place.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub is: Option<Json>,
-    /// That nothing stands there, or null.
+    /// Whether the value at that pointer has to be absent or null.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub missing: bool,
-    /// The whole body, but for space around it.
+    /// The required body, ignoring the white space around it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub body: Option<String>,
 }
 
-/// Where in an answer something stands.
+/// The part of an HTTP response that holds a value.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Place {
     /// At a JSON pointer, which may have the placeholders of the request. Written as it is, such as
     /// `/value` or `/{key}`.
     Pointer(String),
-    /// The whole body is it. Written `body`.
+    /// The whole body is the value. Written `body`.
     Body,
 }
 
@@ -91,7 +91,7 @@ impl Heard {
         shortened(self.body.trim())
     }
 
-    /// An answer.
+    /// A response with this status and body. The body is parsed if it is JSON.
     pub fn new(status: u16, body: String) -> Self {
         let json = crate::units::json::parse(&body).ok();
         Heard { status, body, json }
@@ -123,32 +123,32 @@ impl Place {
         }
     }
 
-    /// This place in the answer to one request.
-    pub(super) fn filled(&self, told: &dyn Fn(&str) -> String) -> Place {
+    /// This place, with the values of one request for the placeholders in its pointer.
+    pub(super) fn filled(&self, placeholder_value: &dyn Fn(&str) -> String) -> Place {
         match self {
-            Place::Pointer(pointer) => Place::Pointer(filled(pointer, told)),
+            Place::Pointer(pointer) => Place::Pointer(filled(pointer, placeholder_value)),
             Place::Body => Place::Body,
         }
     }
 
     /// The message for an answer that has nothing at this place.
     pub fn missing_in(&self, heard: &Heard) -> String {
-        self.said_of(heard, Misreading::Nothing.code())
+        self.error_message(heard, Misreading::Nothing.code())
     }
 
     /// The message for an answer that has an object around the value at this place. The object
     /// would pass for a value that was never written, and a correct system would be accused.
     pub fn too_much_in(&self, heard: &Heard) -> String {
-        self.said_of(heard, Misreading::TooMuch.code())
+        self.error_message(heard, Misreading::TooMuch.code())
     }
 
     /// The message for an answer whose value at this place has the wrong shape.
     pub fn unlike_in(&self, heard: &Heard, shape: &str) -> String {
         let code = Misreading::OtherShape.code();
-        self.said_of(heard, &format!("{code}{shape} at "))
+        self.error_message(heard, &format!("{code}{shape} at "))
     }
 
-    fn said_of(&self, heard: &Heard, what: &str) -> String {
+    fn error_message(&self, heard: &Heard, what: &str) -> String {
         let place = match self {
             Place::Pointer(pointer) => pointer,
             Place::Body => "body",
@@ -187,7 +187,7 @@ pub fn is_misread(error: &str) -> bool {
     all.iter().any(|kind| error.starts_with(kind.code()))
 }
 
-/// As much of an answer as it takes to know it again.
+/// The first 80 characters of a body, for an error message.
 fn shortened(body: &str) -> String {
     const SHOWN: usize = 80;
     match body.char_indices().nth(SHOWN) {
@@ -196,17 +196,22 @@ fn shortened(body: &str) -> String {
     }
 }
 
-/// A pointer with what a request said in place of its placeholders, as RFC 6901 escapes it. One
-/// that no scenario could have is left as it is.
-fn filled(pointer: &str, told: &dyn Fn(&str) -> String) -> String {
-    let escaped = |word: &str, _quoted: bool| told(word).replace('~', "~0").replace('/', "~1");
+/// Fills the placeholders of a JSON pointer, and escapes their values as RFC 6901 says. A pointer
+/// that is no valid template stays as it is.
+fn filled(pointer: &str, placeholder_value: &dyn Fn(&str) -> String) -> String {
+    let escaped = |word: &str, _quoted: bool| {
+        placeholder_value(word)
+            .replace('~', "~0")
+            .replace('/', "~1")
+    };
     Template::<InAnswer>::parse(pointer)
         .map_or_else(|_| pointer.to_owned(), |pointer| pointer.filled(escaped))
 }
 
 /// The placeholders in a pointer.
 pub(super) fn words_in(pointer: &str) -> Vec<&'static str> {
-    Template::<InAnswer>::parse(pointer).map_or_else(|_| Vec::new(), |it| it.words().collect())
+    Template::<InAnswer>::parse(pointer)
+        .map_or_else(|_| Vec::new(), |template| template.words().collect())
 }
 
 impl Answers {
@@ -217,21 +222,24 @@ impl Answers {
             .filter_map(|condition| condition.at.as_deref())
     }
 
-    /// These answers to one request.
-    pub(super) fn filled(&self, told: &dyn Fn(&str) -> String) -> Answers {
-        let one = |condition: &Condition| Condition {
-            at: condition.at.as_deref().map(|at| filled(at, told)),
+    /// These conditions, with the values of one request for the placeholders in their pointers.
+    pub(super) fn filled(&self, placeholder_value: &dyn Fn(&str) -> String) -> Answers {
+        let fill_condition = |condition: &Condition| Condition {
+            at: condition
+                .at
+                .as_deref()
+                .map(|at| filled(at, placeholder_value)),
             ..condition.clone()
         };
         Answers {
-            any: self.any.iter().map(one).collect(),
+            any: self.any.iter().map(fill_condition).collect(),
         }
     }
 }
 
 impl Condition {
-    /// Whether it looks at more than the status.
-    fn is_particular(&self) -> bool {
+    /// Whether the condition looks at more than the status.
+    fn checks_content(&self) -> bool {
         self.at.is_some() || self.body.is_some()
     }
 
@@ -246,7 +254,8 @@ impl Condition {
     }
 
     fn problem(&self) -> Option<String> {
-        let (at, body) = (self.at.is_some(), self.body.is_some());
+        let at = self.at.is_some();
+        let body = self.body.is_some();
         match (at, self.is.is_some(), self.missing) {
             _ if !(100..1000).contains(&self.status) => {
                 Some(format!("{} is not an HTTP status", self.status))
@@ -264,8 +273,10 @@ impl Condition {
 /// than the status wins over a bare status. If two such conditions disagree, the outcome is
 /// unknown.
 pub(super) fn meaning(table: &[(Meaning, &Answers)], heard: &Heard) -> Meaning {
-    let found = |particular: bool| {
-        let holds = |c: &&Condition| c.is_particular() == particular && c.holds(heard);
+    let found = |with_content: bool| {
+        let holds = |condition: &&Condition| {
+            condition.checks_content() == with_content && condition.holds(heard)
+        };
         let rows = table.iter();
         let mut meanings: Vec<Meaning> = rows
             .filter(|(_, answers)| answers.any.iter().any(|condition| holds(&condition)))
@@ -288,7 +299,10 @@ pub(super) fn meaning(table: &[(Meaning, &Answers)], heard: &Heard) -> Meaning {
 pub(super) fn ambiguous(table: &[(Meaning, &Answers)]) -> Option<u16> {
     let mut known: BTreeMap<u16, Meaning> = BTreeMap::new();
     for (meaning, answers) in table {
-        let bare = answers.any.iter().filter(|c| !c.is_particular());
+        let bare = answers
+            .any
+            .iter()
+            .filter(|condition| !condition.checks_content());
         for status in bare.map(|condition| condition.status) {
             if known
                 .insert(status, *meaning)

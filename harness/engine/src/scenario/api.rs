@@ -84,16 +84,16 @@ pub struct Operation {
     /// As `failed`; the node that `Location` names is asked.
     #[serde(default, skip_serializing_if = "is_empty")]
     pub redirect: Answers,
-    /// The answers that leave it open, as every answer does that is not listed.
+    /// The answers that leave the outcome unknown, as every answer does that is not listed.
     #[serde(default, skip_serializing_if = "is_empty")]
     pub unknown: Answers,
 }
 
 /// The required and the optional parts of one operation.
 struct Rules {
-    /// Placeholders, all of which its request carries.
+    /// The placeholders that the request must have.
     carries: &'static [&'static str],
-    /// The element of a set, or the owner of a lock.
+    /// Whether the request may have `{value}`, for the element of a set or the owner of a lock.
     may_carry_value: bool,
     needs_value: bool,
     may_have_value: bool,
@@ -143,7 +143,7 @@ impl Api {
             .collect()
     }
 
-    /// How a function is asked for.
+    /// The HTTP request for a function, if the scenario describes one.
     pub fn operation(&self, f: &Function) -> Option<&Operation> {
         let operation = match f {
             Function::Read => &self.read,
@@ -175,21 +175,21 @@ impl Operation {
         meaning(&self.table(), heard)
     }
 
-    /// This operation for one request: with what that said, by the words of the placeholders, in
-    /// the pointers into its answer.
+    /// This operation, with the values of one request for the placeholders in its JSON pointers.
     #[must_use]
-    pub fn asked_with(&self, told: &dyn Fn(&str) -> String) -> Operation {
-        let place = |place: &Option<Place>| place.as_ref().map(|place| place.filled(told));
+    pub fn asked_with(&self, placeholder_value: &dyn Fn(&str) -> String) -> Operation {
+        let place =
+            |place: &Option<Place>| place.as_ref().map(|place| place.filled(placeholder_value));
         Operation {
             value: place(&self.value),
             actual: place(&self.actual),
-            ok: self.ok.filled(told),
-            no_match: self.no_match.filled(told),
-            absent: self.absent.filled(told),
-            failed: self.failed.filled(told),
-            elsewhere: self.elsewhere.filled(told),
-            redirect: self.redirect.filled(told),
-            unknown: self.unknown.filled(told),
+            ok: self.ok.filled(placeholder_value),
+            no_match: self.no_match.filled(placeholder_value),
+            absent: self.absent.filled(placeholder_value),
+            failed: self.failed.filled(placeholder_value),
+            elsewhere: self.elsewhere.filled(placeholder_value),
+            redirect: self.redirect.filled(placeholder_value),
+            unknown: self.unknown.filled(placeholder_value),
             ..self.clone()
         }
     }
@@ -238,13 +238,13 @@ impl Operation {
     /// A body that begins like JSON must be JSON once its placeholders are filled, unless a header
     /// gives another type.
     fn problem_of_body(&self) -> Option<String> {
-        let is_else = self
+        let has_other_type = self
             .content_type()
-            .is_some_and(|said| !said.contains("json"));
+            .is_some_and(|media_type| !media_type.contains("json"));
         let body = self
             .body
             .as_ref()
-            .filter(|body| body.is_json() && !is_else)?;
+            .filter(|body| body.is_json() && !has_other_type)?;
         let sample = body.filled(|word, quoted| match word {
             "key" if !quoted => "\"k\"".to_owned(),
             _ => "1".to_owned(),
@@ -263,8 +263,11 @@ impl Operation {
         let mut words = self.path.words().chain(body).chain(answers);
         let is_optional = |word: &str| rules.may_carry_value && word == "value";
         let foreign = words.find(|word| !rules.carries.contains(word) && !is_optional(word));
-        let no_method =
-            self.method.is_empty() || !self.method.chars().all(|c| c.is_ascii_uppercase());
+        let no_method = self.method.is_empty()
+            || !self
+                .method
+                .chars()
+                .all(|letter| letter.is_ascii_uppercase());
         match (missing, foreign) {
             (Some(word), _) => Some(format!("neither path nor body has {{{word}}}")),
             (_, Some(word)) => Some(format!("{{{word}}} does not apply to this operation")),

@@ -78,7 +78,8 @@ impl Description {
 
     /// Whether Testimony itself sends HTTP requests.
     pub fn uses_http(&self) -> bool {
-        self.shows_status_over_http() || self.replica.as_ref().is_some_and(|it| !it.client)
+        self.shows_status_over_http()
+            || self.replica.as_ref().is_some_and(|replica| !replica.client)
     }
 
     /// Whether the scenario asks for a node's status over HTTP, or has no client program to ask.
@@ -88,8 +89,8 @@ impl Description {
 
     /// The values of all headers, in which `${NAME}` stands for a secret.
     pub fn header_values(&self) -> impl Iterator<Item = &str> {
-        let shared = self.connection.iter().map(|it| &it.headers);
-        let local = self.replica.iter().flat_map(|it| &it.read);
+        let shared = self.connection.iter().map(|connection| &connection.headers);
+        let local = self.replica.iter().flat_map(|replica| &replica.read);
         let requests = self.http.iter().map(|(_, request)| request).chain(local);
         let headers = shared.chain(requests.map(|request| &request.headers));
         headers.flat_map(BTreeMap::values).map(String::as_str)
@@ -99,35 +100,45 @@ impl Description {
     /// node is started with; namespaces also carry those that it learns.
     pub fn is_connected_in(&self, lab: &str) -> bool {
         let lab = LabKind::of(lab).row();
-        self.starts_with(&["peers", "members"])
+        self.start_uses_any(&["peers", "members"])
             || (lab.has_addresses && self.learns_addresses())
             || lab.nodes == NodeSource::Containers
     }
 
     /// Whether its nodes may hear of each other after their start.
     pub fn learns_addresses(&self) -> bool {
-        self.setup.is_some() || self.starts_with(&["first-ip"])
+        self.setup.is_some() || self.start_uses_any(&["first-ip"])
     }
 
-    /// Whether it uses an `image` or `{service}`, which only containers have.
+    /// Whether the description uses an `image` or `{service}`, which only containers have.
     pub(crate) fn names_containers(&self) -> bool {
         let mut variations = self.roles.values().chain(&self.first).chain(&self.upgrade);
         let setup = self.setup.iter();
-        let setup = setup.flat_map(|it| [&it.prepare, &it.bootstrap, &it.join, &it.command]);
+        let setup = setup.flat_map(|setup| {
+            [
+                &setup.prepare,
+                &setup.bootstrap,
+                &setup.join,
+                &setup.command,
+            ]
+        });
         let members = self.members.iter();
-        let members = members.flat_map(|it| [&it.leave, &it.join, &it.verify]);
-        variations.any(|it| it.image.is_some())
-            || setup.flatten().chain(members).any(|it| it.has("service"))
+        let members = members.flat_map(|members| [&members.leave, &members.join, &members.verify]);
+        variations.any(|variation| variation.image.is_some())
+            || setup
+                .flatten()
+                .chain(members)
+                .any(|command| command.has("service"))
     }
 
-    fn starts_with(&self, words: &[&str]) -> bool {
+    fn start_uses_any(&self, words: &[&str]) -> bool {
         let variations = self.roles.values().chain(&self.first);
         let usual = self.start.iter().flat_map(Start::templates);
         let mut texts = usual.chain(variations.flat_map(Variation::templates));
         texts.any(|text| words.iter().any(|word| text.has(word)))
     }
 
-    /// Its keys and tables, as text.
+    /// The description's keys and tables, as text.
     pub(crate) fn to_toml(&self) -> String {
         toml::to_string(self).expect("a description is tables, words and numbers")
     }
@@ -151,9 +162,11 @@ impl Description {
         }
     }
 
-    /// Puts that part back.
+    /// Puts back the part that [`take_system`](Self::take_system) has taken out.
     pub(crate) fn with_system(mut self, system: OwnSystem) -> Self {
-        (self.start, self.ready, self.leader) = (system.start, system.ready, system.leader);
+        self.start = system.start;
+        self.ready = system.ready;
+        self.leader = system.leader;
         self.http.insert_api(system.http);
         self
     }
@@ -161,15 +174,20 @@ impl Description {
     /// The first table that contradicts another, or that a run would silently ignore.
     pub(crate) fn problem(&self, nodes: &[NodeName], has_containers: bool) -> Option<String> {
         let mut variations = self.first.iter().chain(&self.upgrade);
-        let prepares = self.setup.as_ref().is_some_and(|it| it.prepare.is_some());
+        let prepares = self
+            .setup
+            .as_ref()
+            .is_some_and(|setup| setup.prepare.is_some());
         let varies = variations.clone().count() + self.roles.len() > 0;
-        let rests = self.roles.values().filter(|role| role.nodes.is_empty());
+        let roles_without_nodes = self.roles.values().filter(|role| role.nodes.is_empty());
         let replica = self.replica.as_ref();
         let problem = if self.client.is_some() && !self.http.is_empty() {
             "[system.client] and [system.http] both say how to call the system: remove one"
         } else if self.connection.is_some() && !self.uses_http() {
             "[system.connection] is for HTTP requests; a client program connects by itself"
-        } else if let Some(problem) = replica.and_then(|it| it.problem(self.client.is_some())) {
+        } else if let Some(problem) =
+            replica.and_then(|replica| replica.problem(self.client.is_some()))
+        {
             problem
         } else if self.start.is_none()
             && !has_containers
@@ -178,11 +196,13 @@ impl Description {
             "`first`, `roles`, `upgrade`, `members` and `setup.prepare` need [system.start]"
         } else if self.start.is_none() && !self.survives.is_empty() {
             "`survives` needs [system.start]: Testimony damages only nodes that it starts"
-        } else if variations.any(|it| !it.nodes.is_empty() || it.clients.is_some()) {
+        } else if variations
+            .any(|variation| !variation.nodes.is_empty() || variation.clients.is_some())
+        {
             "`nodes` and `clients` belong in [system.roles.NAME], not in `first` or `upgrade`"
         } else if self.upgrade == Some(Variation::default()) {
             "[system.upgrade] changes nothing: give `program`, `command`, `args` or `env`"
-        } else if rests.count() > 1 {
+        } else if roles_without_nodes.count() > 1 {
             "only one role may leave out `nodes` to take the remaining nodes"
         } else if !nodes.iter().any(|node| self.serves_clients(node)) {
             "every node has a role with `clients = false`, so there is nothing to call"
@@ -206,8 +226,10 @@ impl Description {
                 unlisted.remove(place);
             }
         }
-        let without = nodes.iter().find(|node| self.role(node).is_none());
-        let without = without.filter(|_| self.starts_with(&["role"]))?;
+        let without = nodes.iter().find(|node| self.role(node).is_none())?;
+        if !self.start_uses_any(&["role"]) {
+            return None;
+        }
         Some(format!(
             "the scenario uses {{role}}, but [system.roles] gives {without} none"
         ))

@@ -34,14 +34,14 @@ pub struct Endpoint {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct UserFault {
-    /// Breaks something; a command that fails broke nothing.
+    /// The command that injects the fault. If it fails, the fault does not count.
     pub inject: Template<InCommand>,
-    /// Mends it.
+    /// The command that heals the fault.
     pub heal: Template<InCommand>,
-    /// Succeeds while it is in effect, and fails when it is not. Without its consent a fault did
-    /// not take effect.
+    /// The command that succeeds exactly while the fault is in effect. A fault counts only after it
+    /// has succeeded.
     pub verify: Template<InCommand>,
-    /// Succeeds when it is undone. By default it is when `verify` fails.
+    /// The command that succeeds once the fault is healed. Without it, `verify` has to fail.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub verify_heal: Option<Template<InCommand>>,
     /// Which node it is done to.
@@ -58,12 +58,12 @@ pub enum Aim {
     Any,
     /// The leader.
     Leader,
-    /// One that does not lead.
+    /// A node that does not lead.
     Follower,
 }
 
 impl Endpoint {
-    /// Without a slash at its end.
+    /// The node's URL, without a trailing slash.
     pub fn url(&self) -> &str {
         &self.url
     }
@@ -120,7 +120,8 @@ impl Endpoint {
 
     /// The host and the port.
     fn authority(&self) -> &str {
-        self.credentials_and_authority().1
+        let (_, authority) = self.credentials_and_authority();
+        authority
     }
 
     /// RFC 3986, 3.2: `user:password@` may stand before the host.
@@ -140,14 +141,15 @@ impl Endpoint {
             ("http" | "https", _) | ("tcp", Some(_))
         );
         if !is_known || endpoint.host().is_empty() || wrong_port {
-            return Err(match text.contains('@') {
-                true => "this is not a node address: write it as \
+            return Err(if text.contains('@') {
+                "this is not a node address: write it as \
                          \"http://user:${PASSWORD}@host:port\", or with https"
-                    .to_owned(),
-                false => format!(
+                    .to_owned()
+            } else {
+                format!(
                     "`{text}` is not a node address: write it as \"http://host:port\", or with \
                      https or tcp"
-                ),
+                )
             });
         }
         if endpoint.authority().contains("${") {
@@ -161,7 +163,10 @@ fn percent_decoded(text: &str) -> String {
     let mut parts = text.split('%');
     let mut bytes = Vec::from(parts.next().unwrap_or_default());
     for part in parts {
-        match part.get(..2).and_then(|it| u8::from_str_radix(it, 16).ok()) {
+        match part
+            .get(..2)
+            .and_then(|hex| u8::from_str_radix(hex, 16).ok())
+        {
             Some(byte) => bytes.extend([byte].into_iter().chain(part.bytes().skip(2))),
             None => bytes.extend(format!("%{part}").bytes()),
         }
@@ -182,7 +187,7 @@ impl<'de> Deserialize<'de> for Endpoint {
     }
 }
 
-/// The names are those that every plan gives its nodes.
+/// Reads `[external.nodes]`, whose names have to be `n1`, `n2` and so on, as in every plan.
 fn nodes<'de, D: Deserializer<'de>>(from: D) -> Result<BTreeMap<NodeName, Endpoint>, D::Error> {
     let nodes: BTreeMap<NodeName, Endpoint> = BTreeMap::deserialize(from)?;
     let mut expected = (1u32..).map(NodeName::numbered).take(nodes.len());

@@ -14,15 +14,15 @@ use crate::units::span;
 #[serde(deny_unknown_fields, default)]
 #[non_exhaustive]
 pub struct Setup {
-    /// For each node, before its first start.
+    /// Runs for each node, before its first start.
     pub prepare: Option<Template<InSetup>>,
-    /// For the first node, once all are started.
+    /// Runs for the first node, once all nodes are started.
     pub bootstrap: Option<Template<InSetup>>,
-    /// For each other node, in turn.
+    /// Runs for each node but the first, one after the other.
     pub join: Option<Template<InSetup>>,
-    /// Once the cluster serves.
+    /// Runs once, when the cluster serves.
     pub command: Option<Template<InSetup>>,
-    /// How long each of the last three may take, and the cluster to serve.
+    /// The time limit for each of `bootstrap`, `join` and `command`, and for the cluster to serve.
     #[serde(with = "span::text_option")]
     pub timeout: Option<Duration>,
 }
@@ -39,7 +39,7 @@ pub struct Variation {
     pub program: Option<Template<InStart>>,
     /// Replaces the image of a container.
     pub image: Option<Template<InStart>>,
-    /// Follow the command.
+    /// Further arguments, which are appended to the command.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub args: Vec<Template<InStart>>,
     /// Further variables.
@@ -59,7 +59,7 @@ pub struct Variation {
 pub struct Members {
     /// Removes the node.
     pub leave: Template<InSetup>,
-    /// Adds it again.
+    /// Adds the node to the members again.
     pub join: Template<InSetup>,
     /// Succeeds while the node is a member.
     pub verify: Template<InSetup>,

@@ -47,7 +47,8 @@ impl ReplicaLookup {
     /// Why this table would compare nothing, or could be read in two ways.
     pub(super) fn problem(&self, has_client_program: bool) -> Option<&'static str> {
         let ways = [self.client, self.digest.is_some(), self.read.is_some()];
-        let has_positions = self.client || self.digest.iter().any(|it| it.applied.is_some());
+        let has_positions =
+            self.client || self.digest.iter().any(|digest| digest.applied.is_some());
         if ways.iter().filter(|way| **way).count() != 1 {
             Some("[system.replica] needs exactly one of `digest`, `read` and `client = true`")
         } else if self.client && !has_client_program {

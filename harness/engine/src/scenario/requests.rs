@@ -51,7 +51,7 @@ impl Requests {
         self.0.iter().map(|(name, request)| (*name, request))
     }
 
-    /// Whether there is none.
+    /// Whether the scenario describes no request.
     pub fn is_empty(&self) -> bool {
         self.0.is_empty()
     }

@@ -12,7 +12,7 @@ use std::fmt;
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD_NO_PAD;
 
-/// A shorter value occurs by chance in any log, so it is not looked for.
+/// The least length of a secret that is redacted. A shorter one occurs by chance in any log.
 pub const LENGTH_MIN: usize = 4;
 /// A word of a value, such as the token of `Bearer TOKEN`, is looked for from this length on.
 const PART_LENGTH_MIN: usize = 8;
@@ -51,7 +51,7 @@ impl Secrets {
         });
         let patterns: Vec<Pattern> = patterns.collect();
         let mut first_bytes = vec![false; if patterns.is_empty() { 0 } else { 256 }];
-        for spelling in patterns.iter().flat_map(|it| &it.characters[0]) {
+        for spelling in patterns.iter().flat_map(|pattern| &pattern.characters[0]) {
             first_bytes[usize::from(spelling.as_bytes()[0])] = true;
         }
         Secrets {
@@ -78,9 +78,10 @@ impl Secrets {
         }
         let mut redacted = Vec::with_capacity(text.len());
         self.redact_stream(text.as_bytes(), true, &mut redacted);
-        match redacted == text.as_bytes() {
-            true => Cow::Borrowed(text),
-            false => Cow::Owned(String::from_utf8_lossy(&redacted).into_owned()),
+        if redacted == text.as_bytes() {
+            Cow::Borrowed(text)
+        } else {
+            Cow::Owned(String::from_utf8_lossy(&redacted).into_owned())
         }
     }
 
@@ -100,6 +101,7 @@ impl Secrets {
             let matches = self.patterns.iter().filter_map(|pattern| {
                 Some((pattern.find(&piece[at..], is_last)?, &pattern.replacement))
             });
+            // The longest match wins, and one that needs more input may become the longest.
             match matches.max() {
                 Some((Match::NeedsMore, _)) => return at,
                 Some((Match::Length(length), replacement)) => {
@@ -143,6 +145,8 @@ impl fmt::Debug for Secrets {
 impl Pattern {
     /// The longest match at the start of `input`.
     fn find(&self, input: &[u8], is_last: bool) -> Option<Match> {
+        // A character has spellings of several lengths, so keep every offset at which the
+        // characters so far can end.
         let mut ends = vec![0];
         for spellings in &self.characters {
             let mut next = Vec::new();
@@ -158,7 +162,9 @@ impl Pattern {
             }
             next.sort_unstable();
             next.dedup();
-            next.first()?;
+            if next.is_empty() {
+                return None;
+            }
             ends = next;
         }
         ends.pop().map(Match::Length)
@@ -168,10 +174,10 @@ impl Pattern {
 /// The names of all `${NAME}` in a text.
 pub(crate) fn names_in(text: &str) -> impl Iterator<Item = &str> {
     let parts = text.split("${").skip(1);
-    parts.filter_map(|part| Some(part.split_once('}')?.0))
+    parts.filter_map(|part| part.split_once('}').map(|(name, _)| name))
 }
 
-/// The texts that give a value away.
+/// The texts that would reveal a secret: its value, its long words, and its forms in base64.
 fn forms(value: &str) -> Vec<String> {
     if value.chars().count() < LENGTH_MIN {
         return Vec::new();
@@ -219,15 +225,18 @@ fn spellings(character: char) -> Vec<String> {
         in_json,
     ]);
     all.extend([format!("&#{code};"), format!("&#x{code:x};")]);
-    all.extend(named.iter().map(|it| (*it).to_owned()));
+    all.extend(named.iter().map(|escape| (*escape).to_owned()));
     all
 }
 
 /// The text as a part of a URL.
 pub fn percent_encoded(text: &str) -> String {
-    let byte = |byte: u8| match byte.is_ascii_alphanumeric() || b"-._~".contains(&byte) {
-        true => char::from(byte).to_string(),
-        false => format!("%{byte:02X}"),
+    let byte = |byte: u8| {
+        if byte.is_ascii_alphanumeric() || b"-._~".contains(&byte) {
+            char::from(byte).to_string()
+        } else {
+            format!("%{byte:02X}")
+        }
     };
     text.bytes().map(byte).collect()
 }
@@ -291,7 +300,9 @@ mod tests {
             text in "[ab-]{0,200}",
             size in 1..9_usize,
         ) {
-            let (secrets, mut waiting, mut out) = (secret(&value), Vec::new(), Vec::new());
+            let secrets = secret(&value);
+            let mut waiting = Vec::new();
+            let mut out = Vec::new();
             for piece in text.as_bytes().chunks(size) {
                 waiting.extend(piece);
                 let taken = secrets.redact_stream(&waiting, false, &mut out);

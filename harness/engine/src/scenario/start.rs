@@ -30,17 +30,17 @@ pub struct Start {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct File {
-    /// Where it lies.
+    /// The file's path.
     pub path: Template<InStart>,
     /// The file's content.
     pub text: Template<InStart>,
 }
 
-/// How other nodes are told to a node.
+/// The format of the lists `{peers}` and `{members}`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct PeerFormat {
-    /// Each of them.
+    /// The template for one node's entry.
     pub each: Template<InPeer>,
     /// The text between two entries.
     pub separator: String,
@@ -82,9 +82,10 @@ pub struct LeaderLookup {
 
 impl Default for PeerFormat {
     fn default() -> Self {
-        let each = Template::parse("{node}={ip}:{port}").expect("words of the vocabulary");
-        let separator = ",".to_owned();
-        PeerFormat { each, separator }
+        PeerFormat {
+            each: Template::parse("{node}={ip}:{port}").expect("words of the vocabulary"),
+            separator: ",".to_owned(),
+        }
     }
 }
 
@@ -113,10 +114,12 @@ fn command<'de, D: Deserializer<'de>>(from: D) -> Result<Vec<Template<InStart>>,
 
 pub(super) fn path<'de, D: Deserializer<'de>>(from: D) -> Result<String, D::Error> {
     let path = String::deserialize(from)?;
-    let problem = match path.contains(['{', '}']) {
-        true => format!("{path:?} takes no placeholders: remove the braces"),
-        false if path.starts_with('/') => return Ok(path),
-        false => format!("a path begins with a slash: write \"/{path}\""),
+    let problem = if path.contains(['{', '}']) {
+        format!("{path:?} takes no placeholders: remove the braces")
+    } else if path.starts_with('/') {
+        return Ok(path);
+    } else {
+        format!("a path begins with a slash: write \"/{path}\"")
     };
     Err(serde::de::Error::custom(problem))
 }

@@ -16,52 +16,55 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer};
 /// How the placeholder of a variable begins.
 pub const VARIABLE: &str = "var.";
 
-/// The placeholders that have a meaning somewhere.
+/// The placeholders that one part of a scenario allows.
 pub trait Vocabulary {
-    /// Where that is, for an error.
+    /// The name of that part of the scenario, for error messages.
     const PLACE: &'static str;
-    /// The words.
+    /// The names of the allowed placeholders.
     const WORDS: &'static [&'static str];
     /// Whether `{var.NAME}` may stand there.
     const HAS_VARIABLES: bool = false;
 }
 
-/// In what starts a node.
+/// The placeholders of the command, the environment and the files that start a node.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum InStart {}
 
-/// In a shell command that sets a cluster up or changes its members.
+/// The placeholders of a shell command that sets a cluster up or changes its members.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum InSetup {}
 
-/// In how one peer is written.
+/// The placeholders of one entry of `{peers}` or `{members}`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum InPeer {}
 
-/// In a request.
+/// The placeholders of an operation's HTTP request.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum InCall {}
 
-/// In a command that breaks something or mends it.
+/// The placeholders of a command that injects, verifies or heals a fault.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum InCommand {}
 
-/// In a header of a request, where nothing is put in.
+/// The placeholders of a request's header: there are none.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum InHeader {}
 
-/// In a JSON pointer into the answer to a request.
+/// The placeholders of a JSON pointer into the answer to a request.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum InAnswer {}
 
-/// In a JSON pointer into what a node says of itself, where nothing is put in.
+/// The placeholders of a JSON pointer into a node's status: there are none.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum InStatus {}
 
 impl Vocabulary for InStart {
     const HAS_VARIABLES: bool = true;
     const PLACE: &'static str = "a node's start command";
-    const WORDS: &'static [&'static str] = InSetup::WORDS.split_at(InSetup::WORDS.len() - 3).0;
+    const WORDS: &'static [&'static str] = {
+        let (shared, _only_in_setup) = InSetup::WORDS.split_at(InSetup::WORDS.len() - 3);
+        shared
+    };
 }
 
 impl Vocabulary for InSetup {
@@ -145,7 +148,7 @@ enum Part {
     Text(String),
     Slot {
         word: &'static str,
-        /// Whether it stands within double quotes.
+        /// Whether the placeholder stands within double quotes.
         quoted: bool,
     },
     Variable {
@@ -180,13 +183,13 @@ impl<V: Vocabulary> Template<V> {
                     &from_brace[word.len() + 2..]
                 }
                 None => {
-                    meant::<V>(from_brace)?;
+                    refuse_misspelt::<V>(from_brace)?;
                     parts.text("{");
                     &from_brace[1..]
                 }
             };
         }
-        unopened::<V>(source)?;
+        refuse_unopened::<V>(source)?;
         parts.text(rest);
         Ok(Template {
             source: source.to_owned(),
@@ -221,17 +224,18 @@ impl<V: Vocabulary> Template<V> {
 
     /// Whether the placeholder stands in it.
     pub fn has(&self, word: &str) -> bool {
-        let is_it = |part: &Part| matches!(part, Part::Slot { word: found, .. } if *found == word);
-        self.parts.iter().any(is_it)
+        let is_word =
+            |part: &Part| matches!(part, Part::Slot { word: found, .. } if *found == word);
+        self.parts.iter().any(is_word)
     }
 
-    /// Whether it is JSON, by how it begins.
+    /// Whether the template is JSON, by how it begins.
     pub fn is_json(&self) -> bool {
         let begins = |text: &str| text.trim_start().starts_with(['{', '[', '"']);
         matches!(self.parts.first(), Some(Part::Text(text)) if begins(text))
     }
 
-    /// The placeholders in it.
+    /// The placeholders in the template.
     pub fn words(&self) -> impl Iterator<Item = &'static str> + '_ {
         self.parts.iter().filter_map(|part| match part {
             Part::Slot { word, .. } => Some(*word),
@@ -260,7 +264,8 @@ impl<V: Vocabulary> Template<V> {
         self.filled(|word, _| value(word, variables, &fill))
     }
 
-    /// The same for a shell script: each value is quoted for its place, so that it stays text.
+    /// Fills the placeholders of a shell script. Each value is quoted, so that the shell reads it
+    /// as text.
     pub fn filled_script(
         &self,
         variables: &BTreeMap<String, String>,
@@ -281,7 +286,7 @@ impl<V: Vocabulary> Template<V> {
         script
     }
 
-    /// The same for a program and its arguments, of which the one after `sh -c` is a script.
+    /// Fills the placeholders of a program and its arguments. The one after `sh -c` is a script.
     pub fn filled_command(
         words: &[Self],
         variables: &BTreeMap<String, String>,
@@ -289,15 +294,16 @@ impl<V: Vocabulary> Template<V> {
     ) -> Vec<String> {
         let mut command = Vec::new();
         for word in words {
-            command.push(match shell::is_script(&command) {
-                true => word.filled_script(variables, &fill),
-                false => word.filled_text(variables, &fill),
+            command.push(if shell::is_script(&command) {
+                word.filled_script(variables, &fill)
+            } else {
+                word.filled_text(variables, &fill)
             });
         }
         command
     }
 
-    /// The same text in a place that has all of its placeholders.
+    /// Converts the template to a vocabulary that includes all placeholders of its own.
     pub(super) fn widened<W>(&self) -> Template<W> {
         Template {
             source: self.source.clone(),
@@ -306,7 +312,7 @@ impl<V: Vocabulary> Template<V> {
         }
     }
 
-    /// As it was written.
+    /// The template's text, as it was written.
     pub fn source(&self) -> &str {
         &self.source
     }
@@ -342,12 +348,15 @@ impl Parts {
     }
 
     fn variable(&mut self, word: &str) {
-        let (word, quoted) = (word.to_owned(), self.quoted);
-        self.list.push(Part::Variable { word, quoted });
+        self.list.push(Part::Variable {
+            word: word.to_owned(),
+            quoted: self.quoted,
+        });
     }
 }
 
-/// A plan is refused if it lacks a variable that it uses.
+/// The value of a variable or another placeholder. No variable is missing, because a plan that uses
+/// an undeclared one is refused.
 fn value(
     word: &str,
     variables: &BTreeMap<String, String>,
@@ -372,7 +381,7 @@ pub(crate) fn variables_in(text: &str) -> Vec<String> {
 /// The `var.NAME` in the braces that the text begins with.
 fn variable(text: &str) -> Option<&str> {
     let name = text.strip_prefix('{')?.strip_prefix(VARIABLE)?;
-    let length = name.find(|it: char| !it.is_alphanumeric() && !"_-.".contains(it))?;
+    let length = name.find(|letter: char| !letter.is_alphanumeric() && !"_-.".contains(letter))?;
     (length > 0 && name[length..].starts_with('}')).then(|| &text[1..=VARIABLE.len() + length])
 }
 
@@ -400,22 +409,23 @@ const COMMON: [&str; 2] = ["id", "role"];
 
 /// Refuses `{ node }`, `{Node}` and `{node`. `{ node serve.js; }` of a shell is no mistake, nor is
 /// a key of YAML.
-fn meant<V: Vocabulary>(text: &str) -> Result<(), String> {
+fn refuse_misspelt<V: Vocabulary>(text: &str) -> Result<(), String> {
     let inside = text[1..].trim_start();
     let end = inside.find(|letter: char| !letter.is_ascii_alphabetic() && !"-_".contains(letter));
     let (word, rest) = inside.split_at(end.unwrap_or(inside.len()));
     let plain = word.to_ascii_lowercase().replace('_', "-");
     let is_over = rest.is_empty() || rest.starts_with('"') || rest.trim_start().starts_with('}');
-    match V::WORDS.contains(&plain.as_str()) && !COMMON.contains(&plain.as_str()) && is_over {
-        true => Err(format!(
+    if V::WORDS.contains(&plain.as_str()) && !COMMON.contains(&plain.as_str()) && is_over {
+        Err(format!(
             "`{{` before `{word}`: write {{{plain}}}, or {{{{ for a brace"
-        )),
-        false => Ok(()),
+        ))
+    } else {
+        Ok(())
     }
 }
 
 /// Refuses `node}` where no brace has been opened.
-fn unopened<V: Vocabulary>(source: &str) -> Result<(), String> {
+fn refuse_unopened<V: Vocabulary>(source: &str) -> Result<(), String> {
     let before = source.split_once('}').map_or("", |(before, _)| before);
     let ends = |word: &&&str| !before.contains('{') && before.ends_with(**word);
     match V::WORDS
@@ -433,9 +443,10 @@ fn known<V: Vocabulary>(word: &str) -> Result<&'static str, String> {
     found.copied().ok_or_else(|| {
         let mut words: Vec<String> = V::WORDS.iter().map(|word| format!("{{{word}}}")).collect();
         words.extend(V::HAS_VARIABLES.then(|| "and {var.NAME} for [variables]".to_owned()));
-        let there_are = match words.is_empty() {
-            true => "it takes no placeholders".to_owned(),
-            false => format!("there are {}", words.join(", ")),
+        let there_are = if words.is_empty() {
+            "it takes no placeholders".to_owned()
+        } else {
+            format!("there are {}", words.join(", "))
         };
         format!(
             "{{{word}}} is not a placeholder of {}; {there_are}",

@@ -5,7 +5,7 @@ use std::fmt::Write as _;
 use super::*;
 use crate::plan::draft::Draft;
 
-/// A scenario that says all there is to say.
+/// A valid scenario with a start command, status requests and three operations.
 const WHOLE: &str = r#"
 [system.start]
 command = ["./server", "--id={node}", "--listen={ip}:{port}", "--peers={peers}", "{data}"]
@@ -51,7 +51,7 @@ fn a_system_is_read_as_it_is_written() {
     assert_eq!(Draft::from_toml(&again).unwrap(), draft, "{again}");
 }
 
-/// Each is the whole scenario with one thing replaced.
+/// Pairs of a text in [`WHOLE`] and the mistake that replaces it.
 const MISTAKES: [(&str, &str); 25] = [
     ("path = \"/health\"", "pathh = \"/health\""),
     ("[system.http.write]", "[system.http.wriet]"),

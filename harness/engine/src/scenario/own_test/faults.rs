@@ -9,7 +9,7 @@ use serde::{Deserialize, Deserializer, Serialize};
 use crate::scenario::external::{Aim, UserFault};
 use crate::scenario::template::{InCommand, Template, Vocabulary};
 
-/// In a step of a declared fault.
+/// The placeholders of a step of a declared fault.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum InFault {}
 
@@ -49,7 +49,7 @@ pub struct DeclaredFault {
     pub built_in: Option<BuiltIn>,
     #[serde(default)]
     pub(crate) node: Aim,
-    /// Whether it may end its node, which the lab then restarts.
+    /// Whether the fault may end its node, which the lab then restarts.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub exits: bool,
     /// A text in the last lines of that exit. Any other exit is a crash.
@@ -90,13 +90,13 @@ pub enum FaultStep {
 #[serde(deny_unknown_fields)]
 #[non_exhaustive]
 pub struct FaultRequest {
-    /// GET by default.
+    /// The HTTP method, GET by default.
     pub method: Option<String>,
     /// The path and the query.
     pub path: Template<InFault>,
     /// The body, which is sent as JSON if it looks like JSON.
     pub body: Option<Template<InFault>>,
-    /// Whether it goes to the leader, and not to the fault's node.
+    /// Whether the request goes to the leader, and not to the fault's node.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub to_leader: bool,
     /// The status of a success. By default any from 200 to 299 is.
@@ -106,7 +106,7 @@ pub struct FaultRequest {
 }
 
 impl DeclaredFault {
-    /// Its steps with their keys.
+    /// The fault's steps with their keys.
     pub fn steps(&self) -> impl Iterator<Item = (&'static str, &FaultStep)> {
         let others = [
             ("verify", &self.verify),
@@ -128,28 +128,36 @@ impl DeclaredFault {
 
     /// The first of its keys that contradicts another.
     pub(crate) fn problem(&self) -> Option<&'static str> {
-        let is_method =
-            |it: &String| !it.is_empty() && it.bytes().all(|it| it.is_ascii_uppercase());
-        Some(
-            if self.built_in.is_some() && (self.heal.is_some() || self.node != Aim::Any) {
-                "a fault with `as` is over at once, and the nemesis chooses its node: remove `heal` \
+        let is_method = |method: &String| {
+            !method.is_empty() && method.bytes().all(|byte| byte.is_ascii_uppercase())
+        };
+        let problem = if self.built_in.is_some() && (self.heal.is_some() || self.node != Aim::Any) {
+            "a fault with `as` is over at once, and the nemesis chooses its node: remove `heal` \
              and `node`"
-            } else if self.heal.is_some() && self.verify.is_none() && !self.exits {
-                "add `verify`, which succeeds while the fault is in effect, or `exits = true`"
-            } else if self.heal.is_none() && self.verify_heal.is_some() {
-                "`verify_heal` needs `heal`"
-            } else if self.exit_log.is_some() && !self.exits {
-                "`exit_log` needs `exits = true`"
-            } else if self.exits && matches!(&self.inject, FaultStep::Request(it) if it.to_leader) {
-                r#"`exits` is about the fault's node: write `node = "leader"` in place of `to_leader`"#
-            } else if self.requests().any(|it| !it.path.source().starts_with('/')) {
-                "a `path` begins with a slash"
-            } else if self.requests().any(|it| !it.method.iter().all(is_method)) {
-                "a `method` is a word in capitals, such as POST"
-            } else {
-                return None;
-            },
-        )
+        } else if self.heal.is_some() && self.verify.is_none() && !self.exits {
+            "add `verify`, which succeeds while the fault is in effect, or `exits = true`"
+        } else if self.heal.is_none() && self.verify_heal.is_some() {
+            "`verify_heal` needs `heal`"
+        } else if self.exit_log.is_some() && !self.exits {
+            "`exit_log` needs `exits = true`"
+        } else if self.exits
+            && matches!(&self.inject, FaultStep::Request(request) if request.to_leader)
+        {
+            r#"`exits` is about the fault's node: write `node = "leader"` in place of `to_leader`"#
+        } else if self
+            .requests()
+            .any(|request| !request.path.source().starts_with('/'))
+        {
+            "a `path` begins with a slash"
+        } else if self
+            .requests()
+            .any(|request| !request.method.iter().all(is_method))
+        {
+            "a `method` is a word in capitals, such as POST"
+        } else {
+            return None;
+        };
+        Some(problem)
     }
 }
 
@@ -175,11 +183,15 @@ impl FaultStep {
     pub fn words(&self) -> Vec<&'static str> {
         match self {
             FaultStep::Command(command) => command.words().collect(),
-            FaultStep::Request(it) => {
-                let texts = it.body.iter().chain(&it.contains).chain([&it.path]);
+            FaultStep::Request(request) => {
+                let texts = request
+                    .body
+                    .iter()
+                    .chain(&request.contains)
+                    .chain([&request.path]);
                 texts
                     .flat_map(Template::words)
-                    .chain(it.to_leader.then_some("leader-node"))
+                    .chain(request.to_leader.then_some("leader-node"))
                     .collect()
             }
         }
@@ -190,10 +202,19 @@ impl fmt::Display for FaultStep {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             FaultStep::Command(command) => command.fmt(f),
-            FaultStep::Request(it) => {
-                write!(f, "{} {}", it.method.as_deref().unwrap_or("GET"), it.path)?;
-                it.body.iter().try_for_each(|body| write!(f, " {body}"))?;
-                it.contains
+            FaultStep::Request(request) => {
+                write!(
+                    f,
+                    "{} {}",
+                    request.method.as_deref().unwrap_or("GET"),
+                    request.path
+                )?;
+                request
+                    .body
+                    .iter()
+                    .try_for_each(|body| write!(f, " {body}"))?;
+                request
+                    .contains
                     .iter()
                     .try_for_each(|text| write!(f, ", which answers {text}"))
             }
@@ -201,7 +222,7 @@ impl fmt::Display for FaultStep {
     }
 }
 
-/// A derived reader would only say that the value is neither of the two, and not why.
+/// Reads a command or a request. A derived implementation would not say why a value is neither.
 impl<'de> Deserialize<'de> for FaultStep {
     fn deserialize<D: Deserializer<'de>>(from: D) -> Result<Self, D::Error> {
         from.deserialize_any(CommandOrRequest)
@@ -218,11 +239,12 @@ impl<'de> Visitor<'de> for CommandOrRequest {
     }
 
     fn visit_str<E: Error>(self, text: &str) -> Result<FaultStep, E> {
-        match text.trim().is_empty() {
-            true => Err(E::custom("the command is empty")),
-            false => Template::parse(text)
+        if text.trim().is_empty() {
+            Err(E::custom("the command is empty"))
+        } else {
+            Template::parse(text)
                 .map(FaultStep::Command)
-                .map_err(E::custom),
+                .map_err(E::custom)
         }
     }
 

@@ -57,7 +57,7 @@ impl TestProgram {
         ClientProgram::new(self.command.clone()).command_with(variables)
     }
 
-    /// How long it may run after the last heal.
+    /// How long the program may run after the last heal.
     pub fn timeout(&self) -> Duration {
         self.timeout.unwrap_or(USUAL_TIMEOUT)
     }
@@ -71,13 +71,17 @@ impl TestProgram {
     }
 
     pub(crate) fn problem(&self) -> Option<&'static str> {
-        if self.command.last().is_some_and(|it| it.trim().is_empty()) {
+        if self
+            .command
+            .last()
+            .is_some_and(|word| word.trim().is_empty())
+        {
             return Some("`command` is empty, or ends with an empty word");
         }
         if self
             .finding_codes()
             .iter()
-            .any(|it| [0, 126, 127].contains(it))
+            .any(|code| [0, 126, 127].contains(code))
         {
             return Some(
                 "0 means success, and 126 and 127 that a program is missing: remove them from \
@@ -116,7 +120,7 @@ impl OwnWorkload {
             || self.completed.is_some()
             || self.timeout.is_some()
             || self.finding_codes.is_some();
-        let is_bundled = self.kind().is_some_and(|it| it != WorkloadKind::Own);
+        let is_bundled = self.kind().is_some_and(|kind| kind != WorkloadKind::Own);
         let problem = match self.program() {
             Some(_) if !self.operations.is_empty() => "give `command` or `operations`, not both",
             _ if self.model.is_some() && !is_bundled => {
@@ -133,8 +137,11 @@ impl OwnWorkload {
                 "`repeat`, `completed`, `timeout` and `finding_codes` need a `command`"
             }
             None => {
-                return self.operations.iter().find_map(|(name, it)| {
-                    Some(format!("the operation `{name}` {}", it.problem(name)?))
+                return self.operations.iter().find_map(|(name, operation)| {
+                    Some(format!(
+                        "the operation `{name}` {}",
+                        operation.problem(name)?
+                    ))
                 });
             }
         };

@@ -26,16 +26,18 @@ impl Secrets {
         }
     }
 
-    /// A secret such as `1234` also occurs in a workload's own values, such as `p3.1234,p1.7,`. To
-    /// change one would accuse a correct system. They are numbers, each after at most one letter.
+    /// Redacts a text in an answer, unless it looks like the workload's own values: numbers, each
+    /// after at most one letter. A secret such as `1234` also occurs in `p3.1234,p1.7,`, and
+    /// changing that would accuse a correct system.
     fn redact_value(&self, text: &Arc<str>) -> Arc<str> {
         let is_number = |word: &str| {
             let digits = word.strip_prefix(char::is_lowercase).unwrap_or(word);
-            digits.bytes().all(|it| it.is_ascii_digit())
+            digits.bytes().all(|byte| byte.is_ascii_digit())
         };
-        match text.split([',', '.']).all(is_number) {
-            true => Arc::clone(text),
-            false => self.redact(text).into(),
+        if text.split([',', '.']).all(is_number) {
+            Arc::clone(text)
+        } else {
+            self.redact(text).into()
         }
     }
 }
@@ -43,7 +45,11 @@ impl Secrets {
 fn with_texts(value: &Value, change: &dyn Fn(&Arc<str>) -> Arc<str>) -> Value {
     match value {
         Value::Str(text) => Value::Str(change(text)),
-        Value::List(list) => Value::List(list.iter().map(|it| with_texts(it, change)).collect()),
+        Value::List(list) => Value::List(
+            list.iter()
+                .map(|element| with_texts(element, change))
+                .collect(),
+        ),
         Value::Map(map) => {
             let entry = |(key, value): &(_, _)| (change(key), with_texts(value, change));
             Value::Map(map.iter().map(entry).collect())

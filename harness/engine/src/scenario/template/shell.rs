@@ -7,14 +7,14 @@
 use std::ops::ControlFlow::{self, Break, Continue};
 
 const SHELLS: [&str; 6] = ["sh", "ash", "bash", "dash", "ksh", "zsh"];
-/// These pass the argument of their `-c` to a shell.
+/// The programs that pass the argument of their `-c` to a shell.
 const WRAPPERS: [&str; 3] = ["flock", "runuser", "su"];
 /// The options that take an argument, from ssh(1).
 const SSH_OPTIONS: &str = "BDEFIJLOPQRSWbceilmopw";
 
 /// Quotes `value` so that the shell reads it as text at the end of `script`.
 pub(super) fn quote(script: &str, value: &str) -> String {
-    let is_plain = |it: char| it.is_alphanumeric() || "/._-:,@+".contains(it);
+    let is_plain = |letter: char| letter.is_alphanumeric() || "/._-:,@+".contains(letter);
     if !value.is_empty() && value.chars().all(is_plain) {
         return value.to_owned();
     }
@@ -29,13 +29,15 @@ pub(super) fn quote(script: &str, value: &str) -> String {
 pub(super) fn is_script(words: &[String]) -> bool {
     let starts = |(at, word): (usize, &String)| {
         let options = &words[at + 1..];
-        let has_c = |it: &String| it.starts_with('-') && !it.starts_with("--") && it.contains('c');
+        let has_c = |option: &String| {
+            option.starts_with('-') && !option.starts_with("--") && option.contains('c')
+        };
         // `-o` takes the name of an option, such as `pipefail`.
         let mut pairs = words[at..].windows(2);
-        let only_options = pairs.all(|it| it[1].starts_with('-') || it[0].ends_with('o'));
+        let only_options = pairs.all(|pair| pair[1].starts_with('-') || pair[0].ends_with('o'));
         match name(word) {
             name if SHELLS.contains(&name) => only_options && options.iter().any(has_c),
-            name => WRAPPERS.contains(&name) && options.last().is_some_and(|it| it == "-c"),
+            name => WRAPPERS.contains(&name) && options.last().is_some_and(|option| option == "-c"),
         }
     };
     words.iter().enumerate().any(starts)
@@ -67,7 +69,8 @@ struct HereDocument {
 impl Reader<'_> {
     /// Reads commands; those `in_parentheses` up to the closing one.
     fn commands(&mut self, in_parentheses: bool) -> ControlFlow<String> {
-        let (mut command, mut documents) = (SimpleCommand::default(), Vec::new());
+        let mut command = SimpleCommand::default();
+        let mut documents = Vec::new();
         // A pattern of `case` ends with a parenthesis that closes nothing.
         let mut open_cases = 0;
         while let Some(character) = self.next() {
@@ -81,8 +84,11 @@ impl Reader<'_> {
             }
             match character {
                 '\\' => match self.next() {
-                    Some(escaped) => command.word.extend(Some(escaped).filter(|it| *it != '\n')),
-                    // A line break uses the backslash up, which would disarm the quote.
+                    Some(escaped) => command
+                        .word
+                        .extend(Some(escaped).filter(|escaped| *escaped != '\n')),
+                    // A trailing backslash would escape the opening quote, so a newline consumes
+                    // it.
                     None => return Break(format!("\n{}", command.quote(self.value))),
                 },
                 '\'' => {
@@ -133,7 +139,7 @@ impl Reader<'_> {
         Break(escaped(&command.for_next_reader(self.value), "\\`$\""))
     }
 
-    /// After a `$` within double quotes or a here-document.
+    /// Reads what follows a `$` within double quotes or a here-document.
     fn expansion(&mut self) -> ControlFlow<String> {
         if self.eat("((") {
             self.arithmetic()
@@ -157,7 +163,7 @@ impl Reader<'_> {
         while let Some(character) = self.next() {
             match character {
                 '`' => return Continue(()),
-                '\\' if self.rest.starts_with(|it| special.contains(it)) => {
+                '\\' if self.rest.starts_with(|letter| special.contains(letter)) => {
                     script.extend(self.next());
                 }
                 _ => script.push(character),
@@ -166,18 +172,18 @@ impl Reader<'_> {
         Break(escaped(&quote(&script, self.value), special))
     }
 
-    /// After `<<`.
+    /// Reads the delimiter of a here-document, after its `<<`.
     fn delimiter(&mut self, command: &SimpleCommand) -> HereDocument {
         self.eat("-");
         let rest = self.rest.trim_start_matches([' ', '\t']);
-        let end = rest.find(|it| " \t\n;&|()<>".contains(it));
+        let end = rest.find(|letter| " \t\n;&|()<>".contains(letter));
         let (word, rest) = rest.split_at(end.unwrap_or(rest.len()));
         self.rest = rest;
         let delimiter = word.replace(['\'', '"', '\\'], "");
-        let last = command.words.iter().rfind(|it| !it.starts_with('-'));
+        let last = command.words.iter().rfind(|word| !word.starts_with('-'));
         HereDocument {
             is_quoted: delimiter != word,
-            is_script: last.is_some_and(|it| SHELLS.contains(&name(it))),
+            is_script: last.is_some_and(|word| SHELLS.contains(&name(word))),
             delimiter,
         }
     }
@@ -189,9 +195,10 @@ impl Reader<'_> {
                 return Continue(());
             }
         }
-        let value = match document.is_script {
-            true => quote(body, self.value),
-            false => self.value.to_owned(),
+        let value = if document.is_script {
+            quote(body, self.value)
+        } else {
+            self.value.to_owned()
         };
         if document.is_quoted {
             return Break(value);
@@ -261,7 +268,7 @@ impl SimpleCommand {
             return Some(rest);
         }
         while let Some(option) = rest.first()?.strip_prefix('-') {
-            let argument = option.find(|it| SSH_OPTIONS.contains(it));
+            let argument = option.find(|letter| SSH_OPTIONS.contains(letter));
             let takes_next = argument.is_some_and(|at| at + 1 == option.len());
             rest = rest.get(1 + usize::from(takes_next)..)?;
         }
@@ -270,7 +277,13 @@ impl SimpleCommand {
 }
 
 fn escaped(text: &str, special: &str) -> String {
-    let escape = |it: char| special.contains(it).then_some('\\').into_iter().chain([it]);
+    let escape = |letter: char| {
+        special
+            .contains(letter)
+            .then_some('\\')
+            .into_iter()
+            .chain([letter])
+    };
     text.chars().flat_map(escape).collect()
 }
 
@@ -281,7 +294,8 @@ mod tests {
     /// The tests of `testimony-systems` run the other places through a real shell.
     #[test]
     fn only_the_remote_command_of_ssh_is_quoted_twice() {
-        let (once, twice) = ("'a b'", r"''\''a b'\'''");
+        let once = "'a b'";
+        let twice = r"''\''a b'\'''";
         assert_eq!(quote("ssh -q -i ", "a b"), once);
         assert_eq!(quote("ssh -p 22 ", "a b"), once);
         assert_eq!(quote("ssh -p22 -o X=y host rm ", "a b"), twice);
