@@ -74,7 +74,8 @@ impl Workload {
         self.0.next(process, now)
     }
 
-    /// Takes a listed call for one of its own. Returns `false` if `process` may not make it now.
+    /// Accounts for a listed call as if the workload had drawn it. Returns `false` if `process` may
+    /// not make it now.
     pub(crate) fn adopt(&mut self, process: ProcessId, call: &Call) -> bool {
         self.0.adopt(process, call)
     }

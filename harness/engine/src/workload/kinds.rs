@@ -55,7 +55,18 @@ pub(crate) struct WorkloadRow {
     pub(super) generator: fn(u64, &WorkloadParams) -> Box<dyn Generator>,
 }
 
-/// A row states only what differs from this one.
+impl WorkloadRow {
+    /// The workload's own name for the weight in this field of [`Mix`], if it has one.
+    fn own_name_of(&self, field: &str) -> Option<&'static str> {
+        let (name, _) = self
+            .weight_names
+            .iter()
+            .find(|(_, stored)| *stored == field)?;
+        Some(name)
+    }
+}
+
+/// The defaults of a workload's row. Each row of the table states only what differs.
 const USUAL: WorkloadRow = WorkloadRow {
     name: "",
     weighted: &[],
@@ -180,12 +191,12 @@ workloads! {
         defaults: |usual| WorkloadParams { unknowns_per_key: 1, ..usual },
         generator: |seed, params| Box::new(Locks::new(seed, params, 0)),
     }
-    /// Offices: the elected process acquires one, and releases it when it resigns some time later.
+    /// Leader election: the elected process acquires a lock, and releases it when it resigns.
     Election = "election" [acquire: 50, release: 50] {
         model: Model::Mutex,
         functions: &[Acquire, Release],
         watch: &Acquire,
-        // All processes want the same few offices.
+        // All processes compete for the same few locks.
         defaults: |usual| WorkloadParams { keys: 2, unknowns_per_key: 1, ..usual },
         generator: |seed, params| Box::new(Locks::new(seed, params, 80)),
     }
@@ -228,14 +239,18 @@ workloads! {
         functions: &[Txn],
         keys_min: 2,
         defaults: |usual| colliding(&usual, 4, 1),
-        generator: |seed, it| Box::new(Transactions::new(seed, it, Verb::Write, UpdateOrRead)),
+        generator: |seed, params| {
+            Box::new(Transactions::new(seed, params, Verb::Write, UpdateOrRead))
+        },
     }
     /// Transactions that select the rows with a value, then insert one.
     Predicate = "predicate" [read as "select": 20, write as "insert": 80] {
         model: Model::Txn,
         functions: &[Txn],
         defaults: |usual| colliding(&usual, 2, 2),
-        generator: |seed, it| Box::new(Transactions::new(seed, it, Verb::Insert, UpdateOrRead)),
+        generator: |seed, params| {
+            Box::new(Transactions::new(seed, params, Verb::Insert, UpdateOrRead))
+        },
     }
     /// One set that only grows, and has to converge.
     GSet = "g-set" [read: 50, add: 50] {
@@ -244,7 +259,7 @@ workloads! {
         functions: &[Read, Add],
         generator: |seed, params| Box::new(SingleObject::new(seed, params, Argument::Element)),
     }
-    /// The same, which Maelstrom programs get as `broadcast` messages.
+    /// A set as in `g-set`, whose elements Maelstrom programs get as `broadcast` messages.
     Broadcast = "broadcast" [read: 50, add: 50] {
         model: Model::Set,
         promise: Some(Promise::Eventual(None)),
@@ -321,7 +336,9 @@ workloads! {
         functions: &[Acquire, Release, Renew],
         watch: &Acquire,
         defaults: |usual| WorkloadParams { keys: 2, unknowns_per_key: 1, ..usual },
-        generator: |seed, it| Box::new(Locks::new(seed, it, renewals(it)).holding(Holding::Renews)),
+        generator: |seed, params| {
+            Box::new(Locks::new(seed, params, renewals(params)).holding(Holding::Renews))
+        },
     }
     /// Updates that get revisions, and watches of prefixes that resume where they stopped.
     Watch = "watch" [read as "watch": 45, write: 30, remove: 12, cas as "batch": 13] {
@@ -350,7 +367,8 @@ const ALIASES: [(&str, WorkloadKind); 4] = [
 
 /// How often, in percent, the holder of a lease renews it instead of releasing it.
 fn renewals(params: &WorkloadParams) -> u32 {
-    let (renew, release) = (u64::from(params.mix.write), u64::from(params.mix.release));
+    let renew = u64::from(params.mix.write);
+    let release = u64::from(params.mix.release);
     u32::try_from(100 * renew / (renew + release).max(1)).expect("a percentage")
 }
 
@@ -394,18 +412,24 @@ impl WorkloadKind {
 
     /// The kind of that name, if there is one.
     pub fn from_name(word: &str) -> Option<Self> {
-        let alias = ALIASES.iter().find(|it| it.0 == word).map(|it| it.1);
+        let alias = ALIASES
+            .iter()
+            .find(|(name, _)| *name == word)
+            .map(|(_, kind)| *kind);
         alias.or_else(|| WorkloadKind::all().find(|kind| kind.name() == word))
     }
 
     /// The operations that a mix of this kind has, by name, each with its weight.
     pub(crate) fn operations(self, mix: &Mix) -> Vec<(String, u32)> {
         let named = |(f, weight): (Function, u32)| {
-            let own = self.row().weight_names.iter().find(|it| it.1 == f.name());
-            (own.map_or(f.name(), |it| it.0).to_owned(), weight)
+            let own = self.row().own_name_of(f.name());
+            (own.unwrap_or(f.name()).to_owned(), weight)
         };
         let weights = mix.weights().into_iter();
-        weights.filter(|it| it.1 > 0).map(named).collect()
+        weights
+            .filter(|(_, weight)| *weight > 0)
+            .map(named)
+            .collect()
     }
 
     /// The model that its histories are checked against.
@@ -484,10 +508,17 @@ impl WorkloadParams {
 
     /// Draws one of the row's weights, and returns its name.
     pub(super) fn draw(&self, chance: &mut Chance) -> &'static str {
-        let (row, drawn) = (self.name.row(), self.mix.draw(chance).unwrap_or(Read));
-        let own = row.weight_names.iter().find(|it| it.1 == drawn.name());
-        let plain = || row.weighted.iter().find(|field| **field == drawn.name());
-        own.map(|it| &it.0).or_else(plain).unwrap_or(&"read")
+        let row = self.name.row();
+        let drawn = self.mix.draw(chance).unwrap_or(Read);
+        let plain = || {
+            row.weighted
+                .iter()
+                .copied()
+                .find(|field| *field == drawn.name())
+        };
+        row.own_name_of(drawn.name())
+            .or_else(plain)
+            .unwrap_or("read")
     }
 }
 

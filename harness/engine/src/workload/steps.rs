@@ -32,7 +32,7 @@ pub enum Access {
 }
 
 impl Access {
-    /// Whether it returns a value and changes nothing.
+    /// Whether the step returns a value and changes nothing.
     pub fn reads(self) -> bool {
         matches!(self, Access::Read | Access::Select)
     }
@@ -116,7 +116,7 @@ pub fn only_reads(call: &Call) -> bool {
     match call.f {
         Function::Read | Function::Contains | Function::CommittedOffset => true,
         Function::Poll | Function::Watch => true,
-        Function::Txn => of(call).is_some_and(|steps| steps.iter().all(|it| it.access.reads())),
+        Function::Txn => of(call).is_some_and(|steps| steps.iter().all(|step| step.access.reads())),
         _ => false,
     }
 }
@@ -144,10 +144,15 @@ pub fn to_json(steps: &[Step]) -> serde_json::Value {
 /// If `reads` does not fit the call.
 pub fn answer(call: &Call, reads: &[Value]) -> Result<Answer, String> {
     let mut left = reads.iter();
-    let value = filled(call, &mut left).filter(|_| left.len() == 0);
-    let odd = || format!("{} does not answer the reads", Value::List(reads.into()));
+    let value = filled(call, &mut left);
+    if value.is_none() || left.len() > 0 {
+        return Err(format!(
+            "{} does not answer the reads",
+            Value::List(reads.into())
+        ));
+    }
     Ok(Answer {
-        value: Some(value.ok_or_else(odd)?),
+        value,
         ..Answer::default()
     })
 }

@@ -8,7 +8,7 @@ pub fn changes(call: &Call) -> Option<Json> {
     let value: Option<Json> = call
         .value
         .as_ref()
-        .and_then(|it| it.to_string().parse().ok());
+        .and_then(|value| value.to_string().parse().ok());
     match (&call.f, &call.key) {
         (Function::Write | Function::Remove, Some(Value::Str(key))) => {
             Some(json!({ &**key: value }))
@@ -18,12 +18,12 @@ pub fn changes(call: &Call) -> Option<Json> {
     }
 }
 
-/// The answer that `told` gives to a call. Numbers may come as text.
+/// Converts a system's JSON `response` to the answer of a call. Numbers may come as text.
 ///
 /// # Errors
 /// The shape that was expected.
-pub fn answer(call: &Call, told: &Json) -> Result<Answer, &'static str> {
-    let result = match (&call.f, told.get("compacted")) {
+pub fn answer(call: &Call, response: &Json) -> Result<Answer, &'static str> {
+    let result = match (&call.f, response.get("compacted")) {
         (Function::Watch, Some(oldest)) => {
             let answer = |oldest| Value::Map([("compacted".into(), oldest)].into());
             revision(oldest)
@@ -31,13 +31,13 @@ pub fn answer(call: &Call, told: &Json) -> Result<Answer, &'static str> {
                 .ok_or(r#"{"compacted": NUMBER}"#)?
         }
         (Function::Watch, None) => {
-            let all = told
+            let all = response
                 .as_array()
-                .and_then(|all| all.iter().map(|it| event(call, it)).collect());
+                .and_then(|all| all.iter().map(|json| event(call, json)).collect());
             Value::List(all.ok_or("a list of events [revision, key, number or null]")?)
         }
-        (Function::Remove, _) if *told == false => false.into(),
-        _ => revision(&told["revision"]).ok_or(r#"{"revision": NUMBER}"#)?,
+        (Function::Remove, _) if *response == false => false.into(),
+        _ => revision(&response["revision"]).ok_or(r#"{"revision": NUMBER}"#)?,
     };
     Ok(Answer {
         result: Some(result),
@@ -45,19 +45,21 @@ pub fn answer(call: &Call, told: &Json) -> Result<Answer, &'static str> {
     })
 }
 
-fn number(told: &Json) -> Option<i64> {
-    told.as_i64().or_else(|| told.as_str()?.parse().ok())
+fn number(response: &Json) -> Option<i64> {
+    response
+        .as_i64()
+        .or_else(|| response.as_str()?.parse().ok())
 }
 
-fn revision(told: &Json) -> Option<Value> {
-    number(told)
-        .filter(|it| (0..i64::MAX).contains(it))
+fn revision(response: &Json) -> Option<Value> {
+    number(response)
+        .filter(|revision| (0..i64::MAX).contains(revision))
         .map(Value::Int)
 }
 
 /// An event or a bookmark. A run may have put a name of its own before the key.
-fn event(call: &Call, told: &Json) -> Option<Value> {
-    Some(match (&told.as_array()?[..], &call.key) {
+fn event(call: &Call, response: &Json) -> Option<Value> {
+    Some(match (&response.as_array()?[..], &call.key) {
         ([bookmark], _) => Value::list([revision(bookmark)?]),
         ([at, Json::String(key), value], Some(Value::Str(prefix))) => {
             let key = &key[key.rfind(&**prefix).unwrap_or(0)..];
@@ -77,16 +79,20 @@ mod tests {
 
     #[test]
     fn an_answer_of_another_shape_never_enters_the_history() {
-        let result = |f: &str, told: Json| {
-            let (f, key, value) = (Function::from_name(f), Some("w1/".into()), None);
-            let answer = answer(&Call { f, key, value }, &told).ok()?;
-            answer.result.map(|it| it.to_string())
+        let result = |f: &str, response: Json| {
+            let call = Call {
+                f: Function::from_name(f),
+                key: Some("w1/".into()),
+                value: None,
+            };
+            let answer = answer(&call, &response).ok()?;
+            answer.result.map(|result| result.to_string())
         };
         let events = json!([["4", "run7-w1/a", "9"], [5, "w1/b", null], [5]]);
         let recorded = r#"[[4,"w1/a",9],[5,"w1/b",null],[5]]"#;
         assert_eq!(result("watch", events).as_deref(), Some(recorded));
         assert_eq!(result("remove", json!(false)).as_deref(), Some("false"));
-        for (f, told) in [
+        for (f, response) in [
             ("watch", json!([[4, "w1/a"]])),
             ("watch", json!([[4, "w1/a", ""]])),
             ("watch", json!({ "compacted": true })),
@@ -94,7 +100,7 @@ mod tests {
             ("write", json!(false)),
             ("remove", json!(true)),
         ] {
-            assert_eq!(result(f, told), None, "{f}");
+            assert_eq!(result(f, response), None, "{f}");
         }
     }
 }

@@ -25,7 +25,7 @@ pub(in crate::workload) struct Bank {
 
 impl Bank {
     pub(in crate::workload) fn new(seed: u64, params: &WorkloadParams) -> Self {
-        let accounts = (1..=params.keys).map(|it| (key_name(it).into(), Value::Null));
+        let accounts = (1..=params.keys).map(|number| (key_name(number).into(), Value::Null));
         Bank {
             params: params.clone(),
             chance: Chance::new(seed, "transactions"),
@@ -35,7 +35,8 @@ impl Bank {
         }
     }
 
-    /// Accounts start absent, so no set-up can fail half-way.
+    /// Tells the checker that the balances sum to 0 and may be negative. Accounts start absent, so
+    /// no set-up can fail half-way.
     pub(in crate::workload) fn describe(header: &mut Header) {
         header.set("total", Value::Int(0));
         header.set("negative-balances", true.into());

@@ -12,7 +12,7 @@ use crate::cluster::node::ProcessId;
 use crate::units::nanos::Nanos;
 use crate::workload::generator::{Generator, keyed};
 
-/// So many processes must have arrived.
+/// A barrier opens once this many processes have arrived.
 const PARTIES: usize = 3;
 
 #[derive(Clone, Debug, Default)]
@@ -102,7 +102,8 @@ mod tests {
 
     #[test]
     fn no_process_passes_before_three_have_arrived() {
-        let (mut barriers, mut texts) = (Barriers::default(), BTreeMap::new());
+        let mut barriers = Barriers::default();
+        let mut texts = BTreeMap::new();
         let mut step = |process| {
             let process = ProcessId(process);
             let call = barriers.next(process, Nanos::ZERO);

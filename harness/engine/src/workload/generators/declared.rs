@@ -19,7 +19,7 @@ use crate::workload::params::WorkloadParams;
 #[serde(deny_unknown_fields, default)]
 pub(crate) struct DeclaredOperation {
     pub(crate) weight: u32,
-    /// Whether it changes nothing, so that the final reads call it.
+    /// Whether the operation changes nothing, so that the final reads call it.
     pub(crate) read: bool,
     /// The arguments, of which each call draws one.
     #[serde(skip_serializing_if = "Vec::is_empty")]
@@ -50,7 +50,8 @@ impl NumberSlot {
             "process" => Some(NumberSlot::Process),
             range => {
                 let (min, max) = range.split_once("..")?;
-                let (min, max) = (min.parse().ok()?, max.parse().ok()?);
+                let min = min.parse().ok()?;
+                let max = max.parse().ok()?;
                 (min <= max).then_some(NumberSlot::Between(min, max))
             }
         }
@@ -60,8 +61,12 @@ impl NumberSlot {
 /// Replaces the placeholders in an argument. `None` if a string has a brace and is no placeholder.
 fn fill(argument: &mut Json, number: &mut dyn FnMut(NumberSlot) -> u64) -> Option<()> {
     match argument {
-        Json::Array(items) => items.iter_mut().try_for_each(|it| fill(it, number))?,
-        Json::Object(fields) => fields.values_mut().try_for_each(|it| fill(it, number))?,
+        Json::Array(items) => items
+            .iter_mut()
+            .try_for_each(|element| fill(element, number))?,
+        Json::Object(fields) => fields
+            .values_mut()
+            .try_for_each(|field| fill(field, number))?,
         Json::String(text) if text.contains('{') => {
             let slot = NumberSlot::parse(text.strip_prefix('{')?.strip_suffix('}')?)?;
             *argument = number(slot).into();
@@ -77,7 +82,7 @@ impl DeclaredOperation {
     pub(crate) fn problem(&self, name: &str) -> Option<&'static str> {
         let is_word = name
             .chars()
-            .all(|it| it.is_alphanumeric() || "-_".contains(it));
+            .all(|letter| letter.is_alphanumeric() || "-_".contains(letter));
         if !is_word || ["", "init", "status", "digest"].contains(&name) {
             Some("needs another name: one word, and none of init, status and digest")
         } else if self.weight == 0 {
@@ -95,7 +100,8 @@ impl DeclaredOperation {
     fn argument(
         &self,
         index: usize,
-        (process, call): (ProcessId, u64),
+        process: ProcessId,
+        call: u64,
         chance: &mut Chance,
     ) -> Option<Value> {
         let mut argument = self.values.get(index)?.clone();
@@ -117,6 +123,13 @@ pub(in crate::workload) struct DeclaredOperations {
     calls: i64,
 }
 
+/// One call of a final read: a reading operation with one of its arguments.
+struct DeclaredRead<'a> {
+    f: &'a Function,
+    operation: &'a DeclaredOperation,
+    argument_index: usize,
+}
+
 impl DeclaredOperations {
     /// A workload that only reads.
     pub(in crate::workload) fn new(seed: u64, params: &WorkloadParams) -> Self {
@@ -129,22 +142,32 @@ impl DeclaredOperations {
         }
     }
 
-    /// The same with these operations, of which there is at least one.
+    /// Replaces the generator's operations. There has to be at least one.
     pub(in crate::workload) fn with(
         mut self,
         operations: &BTreeMap<String, DeclaredOperation>,
     ) -> Self {
         self.operations = operations
             .iter()
-            .map(|(name, it)| (Function::from_name(name), it.clone()))
+            .map(|(name, operation)| (Function::from_name(name), operation.clone()))
             .collect();
         self
     }
 
     /// Each read with the index of each of its arguments.
-    fn reads(&self) -> impl Iterator<Item = (&(Function, DeclaredOperation), usize)> {
-        let reads = self.operations.iter().filter(|it| it.1.read);
-        reads.flat_map(|it| (0..it.1.values.len().max(1)).map(move |index| (it, index)))
+    fn reads(&self) -> impl Iterator<Item = DeclaredRead<'_>> {
+        let reads = self
+            .operations
+            .iter()
+            .filter(|(_, operation)| operation.read);
+        reads.flat_map(|(f, operation)| {
+            let indexes = 0..operation.values.len().max(1);
+            indexes.map(move |argument_index| DeclaredRead {
+                f,
+                operation,
+                argument_index,
+            })
+        })
     }
 
     fn draw_key(&mut self) -> Value {
@@ -165,7 +188,10 @@ impl Generator for DeclaredOperations {
     fn next(&mut self, process: ProcessId, _now: Nanos) -> Call {
         self.calls += 1;
         let key = self.draw_key();
-        let weights = Vec::from_iter(self.operations.iter().map(|it| (it, it.1.weight.into())));
+        let weights = Vec::from_iter(self.operations.iter().map(|entry| {
+            let (_, operation) = entry;
+            (entry, operation.weight.into())
+        }));
         let (f, operation) = self
             .chance
             .weighted(&weights)
@@ -174,11 +200,7 @@ impl Generator for DeclaredOperations {
         keyed(
             f.clone(),
             &key,
-            operation.argument(
-                index,
-                (process, self.calls.cast_unsigned()),
-                &mut self.chance,
-            ),
+            operation.argument(index, process, self.calls.cast_unsigned(), &mut self.chance),
         )
     }
 
@@ -188,7 +210,7 @@ impl Generator for DeclaredOperations {
     }
 
     fn observe(&mut self, _process: ProcessId, call: &Call, ending: &Ending) {
-        if matches!(ending, Ending::Info(_)) && self.reads().all(|(read, _)| read.0 != call.f) {
+        if matches!(ending, Ending::Info(_)) && self.reads().all(|read| *read.f != call.f) {
             self.keys
                 .count_unknown(|number| call.key == Some(key_named(number)));
         }
@@ -201,18 +223,23 @@ impl Generator for DeclaredOperations {
     }
 
     fn final_keys(&self) -> &[Value] {
-        self.reads().next().map_or(&[], |_| &self.touched)
+        if self.reads().next().is_some() {
+            &self.touched
+        } else {
+            &[]
+        }
     }
 
     fn final_read(&self, key: &Value, shown: u64) -> Call {
-        let read = (0..).zip(self.reads()).find(|it| it.0 == shown);
-        let (_, ((f, operation), index)) = read.expect("`reads_on` stays among the reads");
+        let read = (0..)
+            .zip(self.reads())
+            .find(|(position, _)| *position == shown);
+        let (_, read) = read.expect("`reads_on` stays among the reads");
         let chance = &mut Chance::new(shown, &key.to_string());
-        keyed(
-            f.clone(),
-            key,
-            operation.argument(index, (ProcessId(0), 0), chance),
-        )
+        let argument = read
+            .operation
+            .argument(read.argument_index, ProcessId(0), 0, chance);
+        keyed(read.f.clone(), key, argument)
     }
 
     fn reads_on(&self, shown: u64, _answer: &Answer) -> Option<u64> {
@@ -238,11 +265,15 @@ mod tests {
         let books = Vec::from_iter(
             calls
                 .iter()
-                .filter(|it| it.f.name() == "book")
-                .map(|it| from_value(it.value.as_ref().unwrap())),
+                .filter(|call| call.f.name() == "book")
+                .map(|call| from_value(call.value.as_ref().unwrap())),
         );
         let all = |pointer| {
-            BTreeSet::from_iter(books.iter().filter_map(|it| it.pointer(pointer)?.as_u64()))
+            BTreeSet::from_iter(
+                books
+                    .iter()
+                    .filter_map(|book| book.pointer(pointer)?.as_u64()),
+            )
         };
         assert_eq!(
             (all("/seat"), all("/ids/1")),
@@ -252,13 +283,13 @@ mod tests {
         for key in workload.final_keys() {
             let count = calls
                 .iter()
-                .filter(|it| it.key.as_ref() == Some(key))
+                .filter(|call| call.key.as_ref() == Some(key))
                 .count();
             assert!((1..=60).contains(&count), "{key}: {count}");
             assert_eq!(workload.final_read(key, 1).value, Some(Value::str("b")));
         }
         assert_eq!(
-            [0, 1].map(|it| workload.reads_on(it, &Answer::default())),
+            [0, 1].map(|shown| workload.reads_on(shown, &Answer::default())),
             [Some(1), None]
         );
     }

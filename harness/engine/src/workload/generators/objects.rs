@@ -31,7 +31,7 @@ const HOLD: Duration = Duration::from_millis(300);
 /// How often, in percent, a read seeks an unread update, and an update a read key.
 const SEEK: u32 = 90;
 /// How often, in percent, a set is asked for what was never added.
-const STRANGE: u32 = 5;
+const NEVER_ADDED: u32 = 5;
 
 #[derive(Clone, Debug)]
 pub(in crate::workload) struct Objects {
@@ -54,15 +54,23 @@ pub(in crate::workload) struct Objects {
 #[derive(Clone, Debug)]
 struct OpenOperation {
     key: Value,
-    /// Whether it will show the updates completed before it was called.
-    shows: bool,
+    /// Whether the operation will show the updates completed before it was called.
+    is_full_read: bool,
+}
+
+/// The key and the function of the next call.
+struct KeyChoice {
+    /// The key's index among those in use.
+    slot: usize,
+    f: Function,
 }
 
 impl Generator for Objects {
-    /// Reads that look back come first.
+    /// The reads that are due after a fault come before any drawn call.
     fn next(&mut self, process: ProcessId, now: Nanos) -> Call {
-        if let Some(slot) = self.keys.iter().position(|key| key.wanted > 0) {
-            return self.call(process, (slot, Function::Read));
+        if let Some(slot) = self.keys.iter().position(|key| key.reads_due > 0) {
+            let f = Function::Read;
+            return self.call(process, KeyChoice { slot, f });
         }
         let f = self.params.mix.draw(&mut self.chance);
         let choice = self.choose(f.unwrap_or_else(|| self.watch()), now);
@@ -81,7 +89,7 @@ impl Generator for Objects {
         if let Some(open) = self.open.remove(&process)
             && let Some(key) = self.keys.iter_mut().find(|key| key.name == open.key)
         {
-            key.learnt(call, ending, open.shows);
+            key.note_outcome(call, ending, open.is_full_read);
         }
     }
 
@@ -104,9 +112,10 @@ impl Generator for Objects {
     fn reads_on(&self, shown: u64, answer: &Answer) -> Option<u64> {
         let found = match self.watch() {
             Function::Dequeue => answer.value.as_ref(),
-            _ => answer.result.as_ref().filter(|_| self.reads_by_offset()),
+            _ if self.reads_by_offset() => answer.result.as_ref(),
+            _ => None,
         };
-        found.filter(|it| **it != Value::Null).map(|_| shown + 1)
+        (*found? != Value::Null).then(|| shown + 1)
     }
 }
 
@@ -140,8 +149,9 @@ impl Objects {
         self
     }
 
-    fn call(&mut self, process: ProcessId, (slot, f): (usize, Function)) -> Call {
-        if self.keys[slot].is_worn_out(&self.params) {
+    fn call(&mut self, process: ProcessId, choice: KeyChoice) -> Call {
+        let KeyChoice { slot, f } = choice;
+        if self.keys[slot].should_retire(&self.params) {
             self.keys[slot] = self.fresh_key(self.keys[slot].kind, 75);
         }
         let value = self.argument(slot, &f);
@@ -155,12 +165,13 @@ impl Objects {
     /// Notes that the process calls this key, which may have retired.
     fn open(&mut self, process: ProcessId, f: Function, key: Value, value: Option<Value>) -> Call {
         // A read of one offset shows nothing of the others.
-        let shows = f == Function::Read && value.is_none();
+        let is_full_read = f == Function::Read && value.is_none();
         if let Some(live) = self.keys.iter_mut().find(|live| live.name == key) {
-            live.called(&f, shows);
+            live.called(&f, is_full_read);
         }
         let call = keyed(f, &key, value);
-        self.open.insert(process, OpenOperation { key, shows });
+        self.open
+            .insert(process, OpenOperation { key, is_full_read });
         call
     }
 
@@ -174,35 +185,45 @@ impl Objects {
     }
 
     /// Chooses a key for `f`, or a read in its place.
-    fn choose(&mut self, f: Function, now: Nanos) -> (usize, Function) {
-        let able: Vec<usize> = (0..self.keys.len())
+    fn choose(&mut self, f: Function, now: Nanos) -> KeyChoice {
+        let eligible: Vec<usize> = (0..self.keys.len())
             .filter(|&slot| self.keys[slot].allows(&f, now))
             .collect();
         let again = self.chance.percent(self.params.contention);
         let seeks = self.chance.percent(SEEK);
-        match self.last.filter(|last| again && able.contains(last)) {
-            Some(last) => (last, f),
-            None if seeks => self.seek(&able, f),
-            // If every key that could be updated is being read back, any is read.
-            None => self
-                .any(&able)
-                .map_or_else(|| (self.any_key(), self.watch()), |slot| (slot, f)),
+        if again
+            && let Some(slot) = self.last
+            && eligible.contains(&slot)
+        {
+            return KeyChoice { slot, f };
+        }
+        if seeks {
+            return self.seek(&eligible, f);
+        }
+        match self.any(&eligible) {
+            Some(slot) => KeyChoice { slot, f },
+            // Every key that could be updated is being read back.
+            None => self.read_of_any_key(),
         }
     }
 
-    /// The key where `f` is of most use. Where it would hide an unread update, that is read.
-    fn seek(&mut self, able: &[usize], f: Function) -> (usize, Function) {
-        let reluctance = |slot: &usize| self.keys[*slot].reluctance(&f);
-        let least = able.iter().map(reluctance).min();
-        let best: Vec<usize> = able
+    /// Chooses the key with the least penalty for `f`. If `f` would hide an unread update even
+    /// there, that key is read instead.
+    fn seek(&mut self, eligible: &[usize], f: Function) -> KeyChoice {
+        let penalty = |slot: &usize| self.keys[*slot].penalty(&f);
+        let least = eligible.iter().map(penalty).min();
+        let best: Vec<usize> = eligible
             .iter()
             .copied()
-            .filter(|slot| Some(reluctance(slot)) == least)
+            .filter(|slot| Some(penalty(slot)) == least)
             .collect();
         match self.any(&best) {
-            Some(slot) if least < Some(key::HIDES) => (slot, f),
-            Some(slot) => (slot, self.watch()),
-            None => (self.any_key(), self.watch()),
+            Some(slot) if least < Some(key::HIDES_AN_UPDATE) => KeyChoice { slot, f },
+            Some(slot) => KeyChoice {
+                slot,
+                f: self.watch(),
+            },
+            None => self.read_of_any_key(),
         }
     }
 
@@ -211,8 +232,11 @@ impl Objects {
         slots.get(index).copied()
     }
 
-    fn any_key(&mut self) -> usize {
-        self.chance.index(self.keys.len())
+    fn read_of_any_key(&mut self) -> KeyChoice {
+        KeyChoice {
+            slot: self.chance.index(self.keys.len()),
+            f: self.watch(),
+        }
     }
 
     fn argument(&mut self, slot: usize, f: &Function) -> Option<Value> {
@@ -225,7 +249,7 @@ impl Objects {
             }
             _ if self.keys[slot].kind == KeyKind::Set => self.element(slot, f),
             Function::Append if self.keys[slot].kind == KeyKind::Log => Some(self.fresh_value()),
-            Function::Read if self.chance_of_offset(slot) => {
+            Function::Read if self.draws_offset_read(slot) => {
                 let offset = self.keys[slot].offset(&mut self.chance);
                 Some(Value::Int(i64::try_from(offset).unwrap_or(i64::MAX)))
             }
@@ -241,12 +265,13 @@ impl Objects {
         }
     }
 
-    /// Whether a read asks for one offset. Looking back, it does not.
-    fn chance_of_offset(&mut self, slot: usize) -> bool {
+    /// Draws whether a read of a log asks for one offset. A read that is due after a fault asks for
+    /// the whole log, unless all reads go by offset.
+    fn draws_offset_read(&mut self, slot: usize) -> bool {
         let key = &self.keys[slot];
         let always = self.params.offsets == 100;
         key.kind == KeyKind::Log
-            && (always || key.wanted == 0)
+            && (always || key.reads_due == 0)
             && self.chance.percent(self.params.offsets)
     }
 
@@ -256,7 +281,7 @@ impl Objects {
         match f {
             Function::Read => None,
             Function::Add => Some(self.fresh_value()),
-            _ if self.chance.percent(STRANGE) => Some(self.fresh_value()),
+            _ if self.chance.percent(NEVER_ADDED) => Some(self.fresh_value()),
             _ => {
                 let known = self.keys[slot].element(&mut self.chance);
                 Some(known.unwrap_or_else(|| self.fresh_value()))

@@ -19,7 +19,7 @@ pub(in crate::workload) enum Argument {
     Element,
     /// An amount from 1 to 9.
     Increment,
-    /// The same, or its negative.
+    /// An amount from 1 to 9, or from -9 to -1.
     Amount,
 }
 
@@ -28,7 +28,7 @@ pub(in crate::workload) struct SingleObject {
     params: WorkloadParams,
     chance: Chance,
     argument: Argument,
-    /// None if there is nothing to read.
+    /// The object's key, or `None` if the workload has nothing to read.
     key: Option<Value>,
     made: i64,
 }
@@ -65,7 +65,11 @@ impl SingleObject {
 impl Generator for SingleObject {
     fn next(&mut self, _process: ProcessId, _now: Nanos) -> Call {
         let f = Function::from_name(self.params.draw(&mut self.chance));
-        let value = (f != Function::Read).then(|| self.argument()).flatten();
+        let value = if f == Function::Read {
+            None
+        } else {
+            self.argument()
+        };
         let key = self.key.clone();
         Call { f, key, value }
     }

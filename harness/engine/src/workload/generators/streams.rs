@@ -40,7 +40,7 @@ fn end(answer: &Answer) -> Option<i64> {
         Value::List(parts) if let Some(Value::Int(offset)) = parts.first() => offset.checked_add(1),
         _ => None,
     };
-    pairs.iter().filter_map(offset).max().filter(|it| *it > 0)
+    pairs.iter().filter_map(offset).max().filter(|end| *end > 0)
 }
 
 impl Streams {
@@ -82,7 +82,8 @@ impl Generator for Streams {
                 if stream.sends == 0 {
                     note_key(&mut self.touched, &stream.key);
                 }
-                (stream.sends, self.messages_made) = (stream.sends + 1, self.messages_made + 1);
+                stream.sends += 1;
+                self.messages_made += 1;
                 (Function::Send, Some(self.messages_made))
             }
             (Function::CommitOffset, Some(next)) => (Function::CommitOffset, Some(next - 1)),
@@ -103,7 +104,7 @@ impl Generator for Streams {
     fn observe(&mut self, process: ProcessId, call: &Call, ending: &Ending) {
         let mut live = self.live.iter_mut();
         if let (Function::Poll, Ending::Ok(answer)) = (&call.f, ending)
-            && let Some(stream) = live.find(|it| Some(&it.key) == call.key.as_ref())
+            && let Some(stream) = live.find(|stream| Some(&stream.key) == call.key.as_ref())
         {
             stream
                 .cursors

@@ -11,14 +11,17 @@ use crate::units::nanos::Nanos;
 use crate::workload::generator::{Generator, count_past};
 use crate::workload::params::WorkloadParams;
 
-/// So many calls are drawn aside to learn which functions there are.
+/// The number of sample calls from which the test's mix of functions is estimated.
 const MIX_SAMPLES: u64 = 200;
-/// The share of a rarer function among those is too uncertain to hold a run to it.
+/// A function counts in the estimated mix only if this many samples have it. The share of a rarer
+/// one is too uncertain to require it of a run.
 const SAMPLED_MIN: u32 = 10;
-/// So many calls are drawn aside for each new key, to find the queries of its final read.
+/// The number of sample calls for each new key, among which the queries of its final read are
+/// found.
 const KEY_SAMPLES: u64 = 24;
 const FINAL_QUERIES_MAX: usize = 4;
-/// One fault may leave all open updates of a key unknown, and the search tries all their orders.
+/// A key is retired at this many open updates. One fault may leave all of them unknown, and the
+/// checker then tries all their orders.
 const OPEN_UPDATES_MAX: u32 = 6;
 
 /// What a generator may use to make the next operation of a client.
@@ -36,7 +39,7 @@ pub struct Draw<'a> {
 }
 
 impl<'a> Draw<'a> {
-    /// The draw with this number among some that belong to no run.
+    /// The draw for the sample call with this number, which belongs to no run.
     #[doc(hidden)]
     pub fn sample(key: u64, number: u64, chance: &'a mut Chance) -> Self {
         Draw {
@@ -105,7 +108,7 @@ struct CalledKey {
     /// The [`Draw::key`] of its first call.
     number: u64,
     queries: Vec<Call>,
-    /// Its updates that are under way, or whose outcome is unknown.
+    /// The key's updates that are under way, or whose outcome is unknown.
     open_updates: u32,
 }
 

@@ -25,9 +25,9 @@ const SWEEP_EVERY: u64 = 4;
 /// The access pattern of one transaction.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(in crate::workload) enum TxnShape {
-    /// It makes a few accesses, each drawn from the mix.
+    /// The transaction makes a few accesses, each drawn from the mix.
     Mixed,
-    /// It either updates one key or reads all live keys.
+    /// The transaction either updates one key or reads all live keys.
     UpdateOrRead,
 }
 
@@ -46,7 +46,7 @@ pub(in crate::workload) struct Transactions {
     unread: Vec<Value>,
     open: BTreeMap<ProcessId, OpenTransaction>,
     /// Reads of the live keys that are due after a fault.
-    looks_due: u32,
+    reads_due: u32,
     /// The slot of the last access.
     last: usize,
     calls: u64,
@@ -76,7 +76,7 @@ impl Transactions {
         verb: Verb,
         shape: TxnShape,
     ) -> Self {
-        let mut this = Transactions {
+        let mut generator = Transactions {
             verb,
             shape,
             length_max: LENGTH_MAX,
@@ -86,14 +86,14 @@ impl Transactions {
             live: Vec::new(),
             unread: Vec::new(),
             open: BTreeMap::new(),
-            looks_due: 0,
+            reads_due: 0,
             last: 0,
             calls: 0,
             keys_made: 0,
             values_made: 0,
         };
-        this.live = (0..params.keys).map(|_| this.fresh_key()).collect();
-        this
+        generator.live = (0..params.keys).map(|_| generator.fresh_key()).collect();
+        generator
     }
 
     fn updated(&mut self, name: Value, ending: &Ending) {
@@ -127,7 +127,8 @@ impl Transactions {
         (keys.len() == self.swept).then_some(keys)
     }
 
-    /// In a random order: two readers must be able to disagree on the order of two writes.
+    /// A transaction that reads the live keys. Their order is random, so that two readers can
+    /// disagree on the order of two writes.
     fn read_live_keys(&mut self) -> Call {
         let mut keys: Vec<Value> = self.live.iter().map(|key| key.name.clone()).collect();
         self.chance.shuffle(&mut keys);
@@ -135,7 +136,7 @@ impl Transactions {
         self.read(&keys)
     }
 
-    /// Adds the micro-operations of one access, which has the name of its weight.
+    /// Adds the micro-operations of one access. `name` is its entry in the mix, such as `read`.
     fn access(&mut self, name: &str, micros: &mut Vec<Micro>) {
         let slot = self.slot();
         if name == "read" {
@@ -149,7 +150,8 @@ impl Transactions {
         }
         self.live[slot].updates += 1;
         self.values_made += 1;
-        let (key, value) = (self.live[slot].name.clone(), self.values_made.into());
+        let key = self.live[slot].name.clone();
+        let value = self.values_made.into();
         if matches!(name, "read-then-write" | "insert") {
             micros.push(self.reading(&key));
         }
@@ -197,8 +199,8 @@ impl Transactions {
 impl Generator for Transactions {
     fn next(&mut self, process: ProcessId, _now: Nanos) -> Call {
         self.calls += 1;
-        if self.looks_due > 0 {
-            self.looks_due -= 1;
+        if self.reads_due > 0 {
+            self.reads_due -= 1;
             return self.read_live_keys();
         }
         if let Some(keys) = self.retired_keys() {
@@ -241,11 +243,12 @@ impl Generator for Transactions {
     }
 
     fn look_back(&mut self, _now: Nanos) {
-        self.looks_due = self.params.read_back;
+        self.reads_due = self.params.read_back;
     }
 
     fn limit_length(&mut self, accesses: u32) {
-        (self.length_max, self.swept) = (accesses.into(), SWEPT.min(accesses as usize));
+        self.length_max = accesses.into();
+        self.swept = SWEPT.min(accesses as usize);
     }
 
     fn final_keys(&self) -> &[Value] {

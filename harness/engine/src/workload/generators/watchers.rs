@@ -38,7 +38,7 @@ fn prefix(number: usize) -> String {
 
 impl Watchers {
     pub(in crate::workload) fn new(seed: u64, params: &WorkloadParams) -> Self {
-        let prefixes = (0..params.keys as usize).map(|it| Value::str(&prefix(it)));
+        let prefixes = (0..params.keys as usize).map(|number| Value::str(&prefix(number)));
         Watchers {
             params: params.clone(),
             chance: Chance::new(seed, "watchers"),
@@ -82,11 +82,10 @@ impl Generator for Watchers {
             Function::Batch => {
                 let changes =
                     BTreeMap::from_iter((0..3).map(|_| (self.key().into(), self.value())));
-                let (key, value) = (None, Some(Value::Map(changes.into_iter().collect())));
                 Call {
                     f: Function::Batch,
-                    key,
-                    value,
+                    key: None,
+                    value: Some(Value::Map(changes.into_iter().collect())),
                 }
             }
             f => {
@@ -122,13 +121,17 @@ impl Generator for Watchers {
         keyed(Function::Watch, prefix, Some(from.max(1).into()))
     }
 
-    /// Behind the last event or bookmark, or at the oldest revision that a compaction has left.
+    /// A watch resumes after its last event or bookmark, or at the oldest revision that a
+    /// compaction has left.
     fn reads_on(&self, from: u64, answer: &Answer) -> Option<u64> {
         let next = match answer.result.as_ref()? {
             Value::List(events) if let Some(Value::List(last)) = events.last() => {
                 last.first()?.to_u64()?.checked_add(1)?
             }
-            Value::Map(compacted) => compacted.first()?.1.to_u64()?,
+            Value::Map(compacted) => {
+                let (_, oldest) = compacted.first()?;
+                oldest.to_u64()?
+            }
             _ => return None,
         };
         (next > from && i64::try_from(next).is_ok()).then_some(next)

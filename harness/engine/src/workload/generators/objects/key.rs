@@ -11,13 +11,13 @@ use crate::workload::params::{Mix, WorkloadParams};
 const SEEN_MAX: usize = 4;
 /// How many of the elements lately added to a set are asked for and removed.
 const ELEMENTS_MAX: usize = 16;
-/// From how many of the last offsets of a log one is read.
+/// A read by offset chooses among this many offsets at the end of a log.
 const OFFSETS_BACK: u64 = 8;
-/// How often, in percent, it chooses the latest of them.
+/// How often, in percent, a compare-and-set expects the value that was seen last.
 const LATEST: u32 = 85;
 
-/// The reluctance to call what would hide an update that has not been read.
-pub(super) const HIDES: u32 = 3;
+/// The penalty of a call that would overwrite an update which has not been read.
+pub(super) const HIDES_AN_UPDATE: u32 = 3;
 
 /// The type of a key's value.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -28,13 +28,13 @@ pub(in crate::workload) enum KeyKind {
     Text,
     /// A number that is added to.
     Counter,
-    /// Elements that come and go.
+    /// A set, whose elements are added and removed.
     Set,
-    /// Values that are put in and taken out.
+    /// A queue, whose values are enqueued and dequeued.
     Queue,
-    /// Elements that stay where they were appended.
+    /// A log, whose elements keep their offsets.
     Log,
-    /// Held by one process at a time.
+    /// A lock, which one process holds at a time.
     Lock,
 }
 
@@ -45,8 +45,9 @@ pub(super) struct Key {
     pub(super) name: Value,
     /// How many operations were called on it.
     pub(super) operations: u32,
-    /// Reads that still have to look back.
-    pub(super) wanted: u32,
+    /// How many reads are still due after a fault or a change of leader.
+    pub(super) reads_due: u32,
+    /// The number of operations after which the key is retired.
     life: u32,
     /// Updates of unknown outcome.
     unknowns: u32,
@@ -60,9 +61,9 @@ pub(super) struct Key {
     reading: u32,
     /// Updates under way.
     updating: u32,
-    /// Whether it was updated since the last look back.
+    /// Whether the key was updated since the last look back.
     updated: bool,
-    /// Until when it is not updated, since it is being read back.
+    /// Until when the key is not updated, since it is being read back.
     held_until: Nanos,
 }
 
@@ -95,7 +96,7 @@ impl Key {
             kind,
             name: Value::str(&format!("{letter}{number}")),
             operations: 0,
-            wanted: 0,
+            reads_due: 0,
             life,
             unknowns: 0,
             seen: Vec::new(),
@@ -109,12 +110,12 @@ impl Key {
     }
 
     /// Whether a fresh key should take its place. Not while it is being read back.
-    pub(super) fn is_worn_out(&self, params: &WorkloadParams) -> bool {
-        let worn = self.operations >= self.life || self.unknowns >= params.unknowns_per_key;
-        worn && self.wanted == 0
+    pub(super) fn should_retire(&self, params: &WorkloadParams) -> bool {
+        let is_used_up = self.operations >= self.life || self.unknowns >= params.unknowns_per_key;
+        is_used_up && self.reads_due == 0
     }
 
-    /// Whether `f` can be called on it now.
+    /// Whether `f` can be called on the key now.
     pub(super) fn allows(&self, f: &Function, now: Nanos) -> bool {
         let fits = match f {
             Function::Write | Function::Cas => self.kind == KeyKind::Plain,
@@ -126,32 +127,31 @@ impl Key {
         fits && !(is_update(f) && now < self.held_until)
     }
 
-    /// How little use calling `f` now is; 0 is best. A read should show an update that has not been
-    /// read yet. An update that replaces another is to hide nothing, and hides least where one is
-    /// under way anyhow.
-    pub(super) fn reluctance(&self, f: &Function) -> u32 {
+    /// Ranks this key for a call of `f`; 0 is best. A read should show an update that has not been
+    /// read yet. An update that replaces the value should hide no earlier one.
+    pub(super) fn penalty(&self, f: &Function) -> u32 {
         match f {
             Function::Read => u32::from(!self.unread || self.reading > 0),
-            Function::Write | Function::Cas | Function::Remove if self.unread => HIDES,
+            Function::Write | Function::Cas | Function::Remove if self.unread => HIDES_AN_UPDATE,
             Function::Write | Function::Cas | Function::Remove if self.reading > 0 => 2,
             Function::Write | Function::Cas | Function::Remove if self.updating > 0 => 1,
             _ => 0,
         }
     }
 
-    /// An operation is called, which `shows` all that was updated before it or does not.
-    pub(super) fn called(&mut self, f: &Function, shows: bool) {
+    /// Notes a call on this key. A full read will show all updates that completed before it.
+    pub(super) fn called(&mut self, f: &Function, is_full_read: bool) {
         self.operations = self.operations.saturating_add(1);
         self.updating += u32::from(is_update(f));
-        if shows {
+        if is_full_read {
             self.unread = false;
             self.reading += 1;
-            self.wanted = self.wanted.saturating_sub(1);
+            self.reads_due = self.reads_due.saturating_sub(1);
         }
     }
 
-    pub(super) fn learnt(&mut self, call: &Call, ending: &Ending, shows: bool) {
-        if shows {
+    pub(super) fn note_outcome(&mut self, call: &Call, ending: &Ending, is_full_read: bool) {
+        if is_full_read {
             self.reading = self.reading.saturating_sub(1);
         }
         if is_update(&call.f) {
@@ -162,7 +162,7 @@ impl Key {
         }
         match ending {
             Ending::Ok(answer) if call.f == Function::Read => {
-                self.has_length(call, answer);
+                self.note_length(call, answer);
                 self.see(answer.value.clone().unwrap_or_default());
                 self.held_until = Nanos::ZERO;
             }
@@ -172,23 +172,23 @@ impl Key {
                 }
             }
             Ending::Ok(answer) if is_update(&call.f) => self.was_updated(call, answer),
-            Ending::Ok(_) | Ending::Fail(_) if shows => self.unread = true,
+            Ending::Ok(_) | Ending::Fail(_) if is_full_read => self.unread = true,
             Ending::Info(_) if is_update(&call.f) => {
                 self.unknowns = self.unknowns.saturating_add(1);
                 self.unread = true;
                 self.updated = true;
             }
-            Ending::Info(_) if shows => self.unread = true,
+            Ending::Info(_) if is_full_read => self.unread = true,
             Ending::Ok(_) | Ending::Fail(_) | Ending::Info(_) => {}
         }
     }
 
-    /// Wants `reads` reads before the next update, if there is anything to look back at.
+    /// Schedules `reads` reads before the next update, if the key was updated since the last time.
     pub(super) fn look_back(&mut self, reads: u32, hold_until: Nanos) {
         let is_read = !matches!(self.kind, KeyKind::Queue | KeyKind::Lock);
         if self.updated && reads > 0 && is_read {
             self.updated = false;
-            self.wanted = reads;
+            self.reads_due = reads;
             self.held_until = hold_until;
         }
     }
@@ -220,7 +220,7 @@ impl Key {
     fn was_updated(&mut self, call: &Call, answer: &Answer) {
         self.unread = true;
         self.updated = true;
-        self.has_length(call, answer);
+        self.note_length(call, answer);
         match (&call.f, &call.value) {
             (Function::Write, Some(value)) => self.see(value.clone()),
             (Function::Cas, Some(Value::List(pair))) if pair.len() == 2 => {
@@ -246,7 +246,7 @@ impl Key {
     }
 
     /// Updates the known length of a log from an answer.
-    fn has_length(&mut self, call: &Call, answer: &Answer) {
+    fn note_length(&mut self, call: &Call, answer: &Answer) {
         if self.kind != KeyKind::Log {
             return;
         }
@@ -256,12 +256,15 @@ impl Key {
         };
         let length = match (&call.f, &call.value) {
             (Function::Append, _) => {
-                let told = answer.result.as_ref().and_then(after);
-                told.or(Some(self.length + 1))
+                let reported = answer.result.as_ref().and_then(after);
+                reported.or(Some(self.length + 1))
             }
             (_, Some(offset)) => {
-                let there = answer.result.as_ref().is_some_and(|it| *it != Value::Null);
-                after(offset).filter(|_| there)
+                let exists = answer
+                    .result
+                    .as_ref()
+                    .is_some_and(|element| *element != Value::Null);
+                if exists { after(offset) } else { None }
             }
             (_, None) => match &answer.value {
                 Some(Value::List(elements)) => u64::try_from(elements.len()).ok(),

@@ -24,11 +24,18 @@ pub(in crate::workload) enum Holding {
 #[derive(Clone, Debug)]
 pub(in crate::workload) struct Locks {
     objects: Objects,
-    /// The lock that each process holds, and how often it has to release it.
-    held: BTreeMap<ProcessId, (Value, u32)>,
+    /// The lock that each process holds.
+    held: BTreeMap<ProcessId, HeldLock>,
     holding: Holding,
     /// How often, in percent, a holder keeps its lock instead of releasing it.
     keeps: u32,
+}
+
+#[derive(Clone, Debug)]
+struct HeldLock {
+    key: Value,
+    /// How often the holder has to release the lock.
+    depth: u32,
 }
 
 impl Locks {
@@ -48,26 +55,30 @@ impl Locks {
 
 impl Generator for Locks {
     fn next(&mut self, process: ProcessId, now: Nanos) -> Call {
-        let Some((lock, _)) = self.held.get(&process) else {
+        let Some(lock) = self.held.get(&process) else {
             let choice = self.objects.choose(Function::Acquire, now);
             return self.objects.call(process, choice);
         };
-        let f = match self.keeps > 0 && self.objects.chance.percent(self.keeps) {
-            true if self.holding == Holding::Renews => Function::Renew,
-            true => Function::Acquire,
-            false => Function::Release,
+        let keeps_lock = self.keeps > 0 && self.objects.chance.percent(self.keeps);
+        let f = if !keeps_lock {
+            Function::Release
+        } else if self.holding == Holding::Renews {
+            Function::Renew
+        } else {
+            Function::Acquire
         };
-        self.objects.open(process, f, lock.clone(), None)
+        self.objects.open(process, f, lock.key.clone(), None)
     }
 
-    /// A correct lock service may trust its clients to release only what they hold.
+    /// Accepts a listed call only if it fits the lock that the process holds. A correct lock
+    /// service may trust its clients to release only their own.
     fn adopt(&mut self, process: ProcessId, call: &Call) -> bool {
         let Some(key) = &call.key else {
             return true;
         };
         let may_call = match self.held.get(&process) {
             None => call.f == Function::Acquire,
-            Some((lock, _)) if lock != key => false,
+            Some(lock) if lock.key != *key => false,
             Some(_) if call.f == Function::Acquire => {
                 self.keeps > 0 && self.holding != Holding::Renews
             }
@@ -86,8 +97,9 @@ impl Generator for Locks {
         let Some(open) = self.objects.open.get(&process) else {
             return;
         };
-        let is_refused = matches!(ending, Ending::Ok(it) if it.result == Some(false.into()));
-        let depth = self.held.get(&process).map_or(0, |held| held.1);
+        let is_refused =
+            matches!(ending, Ending::Ok(answer) if answer.result == Some(false.into()));
+        let depth = self.held.get(&process).map_or(0, |held| held.depth);
         let depth = match (&call.f, ending, self.holding) {
             (_, Ending::Info(_), _) => 0,
             (Function::Acquire, Ending::Ok(_), Holding::Nests) if !is_refused => depth + 1,
@@ -98,10 +110,12 @@ impl Generator for Locks {
             (Function::Renew, ..) if is_refused => 0,
             _ => depth,
         };
-        match depth {
-            0 => self.held.remove(&process),
-            _ => self.held.insert(process, (open.key.clone(), depth)),
-        };
+        if depth == 0 {
+            self.held.remove(&process);
+        } else {
+            let key = open.key.clone();
+            self.held.insert(process, HeldLock { key, depth });
+        }
         self.objects.observe(process, call, ending);
     }
 
