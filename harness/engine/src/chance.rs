@@ -36,7 +36,7 @@ impl<S: Rng> Chance<S> {
         u64::try_from(wide >> 64).expect("a 128-bit number shifted by 64 has 64 bits")
     }
 
-    /// A place in a list of `len`; 0 if it is empty.
+    /// A random index into a list of `len` items; 0 if it is empty.
     ///
     /// # Panics
     /// Never: a length has at most 64 bits.
@@ -45,19 +45,22 @@ impl<S: Rng> Chance<S> {
         usize::try_from(self.below(bound)).expect("below a length")
     }
 
-    /// From `min` to `max`, both included.
+    /// A uniformly random number from `min` to `max`, both included.
     pub fn between(&mut self, min: u64, max: u64) -> u64 {
         min + self.below(max.saturating_sub(min).saturating_add(1))
     }
 
-    /// From `min` to `max`, both included, where each doubling is as likely as any other. A range
-    /// that begins at 0 is drawn as if it began at 1. No floating point is involved, so the result
-    /// is the same on every machine.
+    /// A random number from `min` to `max`, both included, that is uniform on a logarithmic scale.
+    /// A range that begins at 0 is drawn as if it began at 1. No floating point is involved, so the
+    /// result is the same on every machine.
     pub fn log_uniform(&mut self, min: u64, max: u64) -> u64 {
         let shift = u128::from(min == 0);
-        let (from, to) = (u128::from(min) + shift, u128::from(max) + shift + 1);
+        let from = u128::from(min) + shift;
+        let to = u128::from(max) + shift + 1;
+        // Draw the logarithm uniformly, in fixed point, and then invert `log2`.
         let drawn = log2(from) + self.below(log2(to).saturating_sub(log2(from)));
-        let (doublings, fraction) = (drawn >> FRACTION_BITS, drawn % (1 << FRACTION_BITS));
+        let doublings = drawn >> FRACTION_BITS;
+        let fraction = drawn % (1 << FRACTION_BITS);
         let value = u128::from((1 << FRACTION_BITS) + fraction) << doublings >> FRACTION_BITS;
         u64::try_from(value - shift)
             .unwrap_or(max)
@@ -158,7 +161,7 @@ mod tests {
             counts[chance.log_uniform(1, 255).ilog2() as usize] += 1;
         }
         assert!(
-            counts.iter().all(|it| (850..1_150).contains(it)),
+            counts.iter().all(|count| (850..1_150).contains(count)),
             "{counts:?}"
         );
         for (min, max) in [(0, 0), (7, 7), (0, u64::MAX), (u64::MAX - 1, u64::MAX)] {

@@ -69,8 +69,8 @@ pub struct LabRow {
     pub name: &'static str,
     /// The ways in which the lab can disturb a cluster.
     pub capabilities: &'static [Capability],
-    /// The capabilities that it has gained since its seeds got their schedules. `run` draws their
-    /// faults only when they are named.
+    /// The capabilities whose faults `run` draws only when they are named. The lab gained them
+    /// later, and existing seeds have to keep their schedules.
     pub named_only: &'static [Capability],
     /// The origin of its nodes.
     pub nodes: NodeSource,
@@ -84,7 +84,7 @@ pub struct LabRow {
     pub has_interleavings: bool,
 }
 
-/// A row states only what differs from this one.
+/// The defaults of a lab's row. Each row of the table states only what differs.
 const PLAIN: LabRow = LabRow {
     name: "",
     capabilities: &[],
@@ -108,7 +108,7 @@ macro_rules! labs {
             /// Every lab.
             pub const ALL: &[LabKind] = &[$(LabKind::$kind),*];
 
-            /// Its row of the table.
+            /// The lab's row of the table.
             pub const fn row(self) -> &'static LabRow {
                 match self {
                     $(LabKind::$kind => &LabRow { name: $name, $($field: $value,)* ..PLAIN },)*
@@ -194,12 +194,12 @@ impl LabKind {
         rows.map(|row| row.name.to_owned()).collect()
     }
 
-    /// Whether its row lists the capability.
+    /// Whether the lab's row lists the capability.
     pub fn can(self, capability: Capability) -> bool {
         self.row().capabilities.contains(&capability)
     }
 
-    /// Whether its nodes are [simulated](NodeSource::Simulated).
+    /// Whether the lab's nodes are [simulated](NodeSource::Simulated).
     pub fn is_simulated(self) -> bool {
         self.row().nodes == NodeSource::Simulated
     }

@@ -35,8 +35,8 @@ pub trait Target: Send + Sync {
     /// The programs that are `node` of `cluster`. See also [`restart`](Self::restart).
     fn node(&self, cluster: &Cluster, node: &NodeName) -> NodeSpec;
 
-    /// The same, for a target that has use for one more port of the node's address, which the lab
-    /// keeps free and never calls.
+    /// Like [`node`](Self::node), for a target that needs one more port of the node's address,
+    /// which the lab keeps free and never calls.
     fn node_with_extra_port(&self, cluster: &Cluster, node: &NodeName, _port: u16) -> NodeSpec {
         self.node(cluster, node)
     }
@@ -153,8 +153,8 @@ pub trait Target: Send + Sync {
         Box::pin(async { Err("this target sends no requests".to_owned()) })
     }
 
-    /// Asks the cluster's current leader for `action`. Ends when the action has taken effect. Most
-    /// systems have no such operations here; this says so.
+    /// Asks the cluster's current leader for `action`, and ends when it has taken effect. The
+    /// default reports that the system has no such operation.
     fn admin<'a>(
         &'a self,
         _cluster: &'a Cluster,
@@ -168,7 +168,7 @@ pub trait Target: Send + Sync {
     }
 }
 
-/// One process's way to the system: sequential, and it never repeats a call silently.
+/// The client of one process. It makes one call at a time, and never repeats a call silently.
 pub trait Client: Send {
     /// Makes the call, asking `node` first, and says what became of it within the timeout of the
     /// client's options. An error is a [`Reply`] too.
@@ -189,8 +189,8 @@ pub struct ClientOptions {
     /// The object that the history is judged as: an absent key reads as 0 in a counter, as null in
     /// a register or map.
     pub model: Model,
-    /// Whether the client is in another place than others, so that it must share no connection with
-    /// them: one that was opened elsewhere is not cut where it should be.
+    /// Whether the client must share no connection with other clients, because it runs beside
+    /// another node. A partition would cut a shared connection at the wrong place.
     pub apart: bool,
 }
 
@@ -204,17 +204,17 @@ pub struct Cluster {
 /// One node's addresses and folder.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ClusterNode {
-    /// Its name.
+    /// The node's name.
     pub name: NodeName,
-    /// Its address. In a lab that gives each node one of its own, any port of it is free.
+    /// The node's address. In a lab that gives each node one of its own, any port of it is free.
     pub ip: IpAddr,
-    /// Where it hears other nodes.
+    /// The address on which the node listens for other nodes.
     pub peer_listen: SocketAddr,
-    /// Where it hears clients.
+    /// The address on which the node listens for clients.
     pub client_listen: SocketAddr,
-    /// Where it keeps its data.
+    /// Where the node keeps its data.
     pub data: PathBuf,
-    /// Where it reaches each other node: its address, or the lab's proxy of that link.
+    /// Where the node reaches each other node: its address, or the lab's proxy of that link.
     pub routes: BTreeMap<NodeName, SocketAddr>,
 }
 
@@ -235,7 +235,7 @@ pub struct NodeSpec {
 /// A file of a node, for example its configuration.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct NodeFile {
-    /// Where; folders on the way are made.
+    /// The file's path. Missing parent folders are created.
     pub path: PathBuf,
     /// The file's content.
     pub text: String,
@@ -246,12 +246,12 @@ pub struct NodeFile {
 pub struct Program {
     /// The executable.
     pub program: PathBuf,
-    /// Its arguments.
+    /// The program's arguments.
     pub args: Vec<String>,
     /// Variables set for it, in addition to those of the lab.
     pub env: BTreeMap<String, String>,
-    /// Whether it refuses to be root. If the harness is root, the program then runs as another
-    /// user, which owns the data of its node.
+    /// Whether the program refuses to be root. If the harness is root, the program then runs as
+    /// another user, which owns the data of its node.
     pub unprivileged: bool,
 }
 
@@ -291,7 +291,7 @@ pub enum AdminError {
         /// The reason that the system gave.
         reason: String,
     },
-    /// It may or may not have been carried out.
+    /// The request may or may not have been carried out.
     #[error("the outcome of the request is unknown: {reason}")]
     Uncertain {
         /// The known details.
@@ -317,7 +317,7 @@ impl Cluster {
 }
 
 impl ClusterNode {
-    /// Where its configuration goes: beside its data, so that it stays with the recording.
+    /// Where the node's configuration goes: beside its data, so that it stays with the recording.
     pub fn folder(&self) -> &Path {
         self.data.parent().unwrap_or(&self.data)
     }

@@ -1,4 +1,4 @@
-//! Chance that depends on where and when alone, so that leaving something out moves nothing else.
+//! Random draws that depend only on a place and a time, so that leaving one out changes no other.
 
 use rand::SeedableRng;
 use rand::rngs::Xoshiro256PlusPlus;
@@ -6,7 +6,7 @@ use rand::rngs::Xoshiro256PlusPlus;
 use super::{Chance, fingerprint};
 use crate::units::nanos::Nanos;
 
-/// Draws for every place and moment.
+/// A random stream for each place and time.
 ///
 /// A stream hands out its draws in the order of the requests. With one message less, all later
 /// messages take other times, so a run without one call becomes quite another run. Here a message
@@ -17,7 +17,7 @@ pub struct Moments {
 }
 
 impl Moments {
-    /// Those of the component called `name` in a run of `seed`.
+    /// The streams of the component called `name` in a run of `seed`.
     pub fn new(seed: u64, name: &str) -> Self {
         Moments {
             key: mix(fingerprint(name), seed),
@@ -33,8 +33,8 @@ impl Moments {
     }
 }
 
-/// Two different words give two different keys. That keys which are alike give streams which are
-/// not is up to the generator, which mixes its seed thoroughly.
+/// Mixes a word into a key. Different words give different keys. Similar keys are harmless, because
+/// the generator mixes its seed thoroughly.
 fn mix(key: u64, word: u64) -> u64 {
     (key.rotate_left(32) ^ word).wrapping_mul(0x9e37_79b9_7f4a_7c15)
 }

@@ -20,7 +20,7 @@ pub enum DiskRule {
 impl DiskRule {
     const ALL: [DiskRule; 3] = [Self::FolderSyncs, Self::BareRenames, Self::FailedSyncs];
 
-    /// Its word in a scenario.
+    /// The rule's word in a scenario.
     pub fn name(self) -> &'static str {
         match self {
             DiskRule::FolderSyncs => "folder-syncs",
@@ -63,7 +63,7 @@ impl TryFrom<String> for DiskRules {
         let rule = |word: &str| {
             let found = DiskRule::ALL
                 .into_iter()
-                .find(|it| it.name() == word.trim());
+                .find(|rule| rule.name() == word.trim());
             found.ok_or_else(|| {
                 let names = DiskRule::ALL.map(DiskRule::name).join(", ");
                 format!("`{word}` is no disk; write ext4, posix, or some of the rules {names}")

@@ -10,11 +10,11 @@ use thiserror::Error;
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum ClientPlace {
-    /// Where every node is reached at any time: no fault of the network touches a client.
+    /// Outside the cluster's network, so that no fault of a link affects a client.
     #[default]
     Outside,
-    /// Each at a node, as an application that runs on the same machine: it reaches that node at any
-    /// time, and is cut off from the others with it.
+    /// Each client is on a node's machine. It always reaches that node, and is cut off from the
+    /// others together with it.
     Beside,
 }
 

@@ -11,11 +11,11 @@ use crate::units::span;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Site {
-    /// The first.
+    /// The first data centre.
     A,
-    /// The second.
+    /// The second data centre.
     B,
-    /// The third.
+    /// The third data centre.
     C,
 }
 
@@ -35,10 +35,10 @@ pub struct SiteDelays {
 }
 
 impl Site {
-    /// All of them.
+    /// All three sites.
     pub const ALL: [Site; 3] = [Site::A, Site::B, Site::C];
 
-    /// Where a node is, by its place in the plan, counted from 0.
+    /// The site of the node with this index in the plan, counted from 0.
     pub fn of(place: usize) -> Site {
         Site::ALL[place % Site::ALL.len()]
     }
@@ -54,9 +54,9 @@ impl Site {
 }
 
 impl SiteDelays {
-    /// From one to the other, or back.
-    pub fn between(&self, one: Site, other: Site) -> Duration {
-        match (one.min(other), one.max(other)) {
+    /// The one-way delay between two sites, which is the same in both directions.
+    pub fn between(&self, site: Site, other: Site) -> Duration {
+        match (site.min(other), site.max(other)) {
             (Site::A, Site::B) => self.a_b,
             (Site::A, Site::C) => self.a_c,
             (Site::B, Site::C) => self.b_c,
@@ -64,7 +64,7 @@ impl SiteDelays {
         }
     }
 
-    /// The longest of them.
+    /// The longest delay between any two sites.
     pub(crate) fn max(&self) -> Duration {
         self.a_b.max(self.a_c).max(self.b_c)
     }
@@ -81,10 +81,11 @@ mod tests {
             a_c: Duration::from_millis(40),
             b_c: Duration::from_millis(45),
         };
-        for (one, other, long) in [(0, 1, 5), (5, 1, 45), (2, 3, 40), (0, 3, 0)] {
-            let (one, other) = (Site::of(one), Site::of(other));
-            assert_eq!(delays.between(one, other), Duration::from_millis(long));
-            assert_eq!(delays.between(other, one), Duration::from_millis(long));
+        for (site, other, millis) in [(0, 1, 5), (5, 1, 45), (2, 3, 40), (0, 3, 0)] {
+            let site = Site::of(site);
+            let other = Site::of(other);
+            assert_eq!(delays.between(site, other), Duration::from_millis(millis));
+            assert_eq!(delays.between(other, site), Duration::from_millis(millis));
         }
     }
 }

@@ -11,13 +11,13 @@ use crate::units::nanos::Nanos;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Role {
-    /// It orders the commands.
+    /// The node decides the order of the commands.
     Leader,
-    /// It takes them from a leader.
+    /// The node replicates the commands of a leader.
     Follower,
-    /// It asks for votes.
+    /// The node asks for votes.
     Candidate,
-    /// It asks whether it would get votes.
+    /// The node asks for pre-votes.
     PreCandidate,
 }
 
@@ -26,7 +26,7 @@ pub enum Role {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct NodeStatus {
-    /// Whether it answered.
+    /// Whether the node answered the status request.
     pub alive: bool,
     /// The node's answer, if it was not that of a serving node.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -34,7 +34,7 @@ pub struct NodeStatus {
     /// The role that the node reports.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub role: Option<Role>,
-    /// Its term, view, ballot or epoch.
+    /// The node's term, view, ballot or epoch.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub term: Option<u64>,
     /// The node it takes for the leader.
@@ -62,7 +62,7 @@ pub struct ClusterStatus {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct StatusSample {
-    /// When it was taken.
+    /// When the sample was taken.
     pub time: Nanos,
     /// The status that each node reported.
     pub nodes: BTreeMap<NodeName, NodeStatus>,

@@ -16,7 +16,7 @@ use crate::cluster::node::ProcessId;
 /// The next step after an answer of the map.
 #[derive(Clone, Debug, PartialEq)]
 pub enum LockStep {
-    /// Call this next.
+    /// The client has to make this call on the map next.
     Ask(Call),
     /// The call is over.
     Done(Answer),
@@ -24,11 +24,11 @@ pub enum LockStep {
     Not(&'static str),
 }
 
-/// Whose a lock is.
+/// The state of a lock, as its key in the map stores it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct LockState {
     holder: Option<ProcessId>,
-    /// How often it was acquired.
+    /// How often the lock was acquired.
     token: i64,
 }
 
@@ -44,11 +44,11 @@ pub fn first_step(call: &Call) -> Option<Call> {
 /// The next step of the lock `call` of `process`, after the map gave `answer` to `step`.
 pub fn next_step(call: &Call, process: ProcessId, step: &Call, answer: &Answer) -> LockStep {
     if step.f == Function::Cas {
-        return compared(call, step, answer);
+        return after_cas(call, step, answer);
     }
     let found = answer.value.clone().unwrap_or_default();
     let state = LockState::read(&found);
-    let then = match (&call.f, state.holder) {
+    let next_state = match (&call.f, state.holder) {
         (Function::Acquire, Some(_)) => return refused(),
         (Function::Acquire, None) => LockState {
             holder: Some(process),
@@ -63,11 +63,11 @@ pub fn next_step(call: &Call, process: ProcessId, step: &Call, answer: &Answer) 
     LockStep::Ask(Call {
         f: Function::Cas,
         key: call.key.clone(),
-        value: Some(Value::list([found, then.written()])),
+        value: Some(Value::list([found, next_state.encode()])),
     })
 }
 
-fn compared(call: &Call, step: &Call, answer: &Answer) -> LockStep {
+fn after_cas(call: &Call, step: &Call, answer: &Answer) -> LockStep {
     match (&call.f, answer.swapped) {
         (Function::Acquire, Some(true)) => {
             let token = match &step.value {
@@ -107,7 +107,7 @@ impl LockState {
         }
     }
 
-    fn written(self) -> Value {
+    fn encode(self) -> Value {
         let holder = self
             .holder
             .map_or_else(|| "free".to_owned(), |process| format!("p{}", process.0));
@@ -187,7 +187,7 @@ mod tests {
     }
 
     #[test]
-    fn who_comes_second_is_refused_though_it_read_a_free_lock() {
+    fn the_second_process_is_refused_though_it_read_a_free_lock() {
         let mut locks = Locks::default();
         let call = on_the_lock(Function::Acquire);
         let read = first_step(&call).expect("a call on a lock");

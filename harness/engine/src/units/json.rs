@@ -18,10 +18,12 @@ const EXACT_DIGITS: usize = 15;
 /// Those of [`serde_json::from_str`].
 pub fn parse<T: DeserializeOwned>(text: &str) -> serde_json::Result<T> {
     let rounded = serde_json::from_str(text)?;
-    match may_be_rounded(text).then(|| Value::parse(text)) {
-        Some(Ok(value)) => serde_json::from_value(convert(&value, exactly)),
-        _ => Ok(rounded),
+    if may_be_rounded(text)
+        && let Ok(value) = Value::parse(text)
+    {
+        return serde_json::from_value(convert(&value, exact_number));
     }
+    Ok(rounded)
 }
 
 fn may_be_rounded(text: &str) -> bool {
@@ -37,12 +39,20 @@ fn may_be_rounded(text: &str) -> bool {
     })
 }
 
-fn exactly(digits: &str) -> Json {
+/// A JSON number if one holds these digits exactly, and else the object with the key [`DIGITS`].
+fn exact_number(digits: &str) -> Json {
     let whole = digits.parse::<u64>().map(Json::from);
-    let is_whole = digits.bytes().all(|it| it == b'-' || it.is_ascii_digit());
-    let float = digits.parse::<f64>().ok().filter(|_| !is_whole);
-    let worth = |digits: &str| Value::Number(digits.into()).canonical();
-    let is_same = |it: &Json| it.is_number() && worth(&it.to_string()) == worth(digits);
+    let is_whole = digits
+        .bytes()
+        .all(|byte| byte == b'-' || byte.is_ascii_digit());
+    let float = if is_whole {
+        None
+    } else {
+        digits.parse::<f64>().ok()
+    };
+    let canonical = |digits: &str| Value::Number(digits.into()).canonical();
+    let is_same =
+        |json: &Json| json.is_number() && canonical(&json.to_string()) == canonical(digits);
     let fitting = whole.ok().or(float.map(Json::from).filter(is_same));
     fitting.unwrap_or_else(|| json!({ DIGITS: digits }))
 }
@@ -53,9 +63,10 @@ fn exactly(digits: &str) -> Json {
 /// If it has a map whose keys are no strings.
 pub fn text(json: &impl serde::Serialize) -> String {
     let text = serde_json::to_string(json).expect("it is words, numbers and maps of them");
-    match text.contains(r#"{"\u0000digits":"#) {
-        true => to_value(&json!(json)).to_string(),
-        false => text,
+    if text.contains(r#"{"\u0000digits":"#) {
+        to_value(&json!(json)).to_string()
+    } else {
+        text
     }
 }
 
@@ -73,7 +84,10 @@ fn convert(value: &Value, number: fn(&str) -> Json) -> Json {
         Value::Int(number) => Json::from(*number),
         Value::Number(digits) => number(digits),
         Value::Str(text) => Json::from(text.as_ref()),
-        Value::List(items) => items.iter().map(|it| convert(it, number)).collect(),
+        Value::List(items) => items
+            .iter()
+            .map(|element| convert(element, number))
+            .collect(),
         Value::Map(entries) => {
             let pairs = entries
                 .iter()
@@ -122,10 +136,10 @@ mod tests {
             digits in r"-?[1-9][0-9]{0,40}(\.[0-9]{1,25})?([eE]-?[0-9]{1,2})?"
         ) {
             let said = format!(r#"{{"id":[{digits}],"text":"{digits}"}}"#);
-            let worth = |text: &str| Value::parse(text).unwrap().canonical();
+            let canonical = |text: &str| Value::parse(text).unwrap().canonical();
             let read: Json = parse(&said).unwrap();
-            prop_assert_eq!(to_value(&read).canonical(), worth(&said));
-            prop_assert_eq!(worth(&text(&read)), worth(&said));
+            prop_assert_eq!(to_value(&read).canonical(), canonical(&said));
+            prop_assert_eq!(canonical(&text(&read)), canonical(&said));
         }
 
         #[test]

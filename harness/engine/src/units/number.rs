@@ -13,7 +13,7 @@ pub fn count(number: u64) -> String {
     out
 }
 
-/// `1 operation`, `2 operations`.
+/// A count with its noun: `1 operation`, or `2 operations`.
 pub fn counted(number: u64, noun: &str) -> String {
     format!("{} {}", count(number), plural(number, noun))
 }

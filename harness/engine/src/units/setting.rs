@@ -29,7 +29,7 @@ impl<'de> Deserialize<'de> for SettingText {
     }
 }
 
-/// It takes no fraction, because the version 3.10 would become "3.1".
+/// Reads a setting as text. It refuses a float, because the version 3.10 would become "3.1".
 struct SettingVisitor;
 
 impl Visitor<'_> for SettingVisitor {
