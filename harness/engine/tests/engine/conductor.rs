@@ -73,10 +73,8 @@ fn the_same_seed_gives_the_same_commands_to_the_byte() {
             ..lab::options(seed)
         };
         let text = |outcome: &Outcome| format!("{:?}", outcome.commands);
-        let (first, second) = (
-            lab::run(&plan(seed), &options),
-            lab::run(&plan(seed), &options),
-        );
+        let first = lab::run(&plan(seed), &options);
+        let second = lab::run(&plan(seed), &options);
         assert_eq!(text(&first), text(&second));
     }
 }
@@ -101,7 +99,7 @@ fn a_lab_in_which_much_goes_wrong_does_not_stop_a_run_and_the_summary_says_so() 
         assert_counts_agree(&plan, &outcome);
         let all = outcome.summary.all_injections();
         assert!(all.failed > 0, "seed {seed}");
-        let told: BTreeSet<u64> = outcome
+        let reported: BTreeSet<u64> = outcome
             .summary
             .troubles
             .iter()
@@ -109,8 +107,8 @@ fn a_lab_in_which_much_goes_wrong_does_not_stop_a_run_and_the_summary_says_so() 
             .map(|trouble| trouble.injection)
             .collect();
         let broken: BTreeSet<u64> = outcome.still_broken.keys().copied().collect();
-        assert_eq!(told, broken, "seed {seed}");
-        unhealed += told.len();
+        assert_eq!(reported, broken, "seed {seed}");
+        unhealed += reported.len();
     }
     assert!(unhealed > 0, "heals fail in some of these runs");
 }
@@ -131,13 +129,13 @@ fn a_lab_in_which_no_fault_works_makes_the_run_broken() {
     assert!(
         found
             .iter()
-            .any(|s| matches!(s, Shortcoming::HealFailed { .. })),
+            .any(|shortcoming| matches!(shortcoming, Shortcoming::HealFailed { .. })),
         "{found:?}"
     );
 }
 
 #[test]
-fn a_node_that_nobody_asked_is_not_said_to_be_silent() {
+fn a_node_that_no_client_asked_is_not_said_to_be_silent() {
     let plan = resolve(Draft {
         rate: Some(1),
         clients: Some(1),
@@ -166,12 +164,12 @@ fn a_cluster_that_stops_answering_makes_the_run_broken_within_its_deadlines() {
     assert!(
         found
             .iter()
-            .any(|s| matches!(s, Shortcoming::FinalReadsMissing { .. }))
+            .any(|shortcoming| matches!(shortcoming, Shortcoming::FinalReadsMissing { .. }))
     );
     assert!(
         found
             .iter()
-            .any(|s| matches!(s, Shortcoming::NotRecovered { .. }))
+            .any(|shortcoming| matches!(shortcoming, Shortcoming::NotRecovered { .. }))
     );
 }
 
@@ -323,7 +321,7 @@ fn a_run_that_is_interrupted_before_its_time_says_what_it_left_out() {
         assert_eq!(*left_out, Duration::from_millis(32_000 - millis));
         assert_eq!(*faults == plan(2).injections.len() as u64, none_begun);
     }
-    // Then all that was planned has been done.
+    // An interrupt after the planned time has left nothing out.
     assert_eq!(shortcomings(32_001), []);
 }
 

@@ -16,10 +16,13 @@ fn planned(seed: u64, scenario: &str) -> Result<Plan, PlanError> {
 }
 
 fn damaged(plan: &Plan) -> BTreeSet<Selector> {
-    let nodes = plan.injections.iter().filter_map(|it| match &it.fault {
-        Fault::Damage { node, .. } => Some(node.clone()),
-        _ => None,
-    });
+    let nodes = plan
+        .injections
+        .iter()
+        .filter_map(|injection| match &injection.fault {
+            Fault::Damage { node, .. } => Some(node.clone()),
+            _ => None,
+        });
     nodes.collect()
 }
 
@@ -49,7 +52,7 @@ fn all_damage_of_a_run_hits_one_minority_which_the_seed_chooses() {
 #[test]
 fn a_plan_that_could_damage_a_majority_is_refused() {
     let listed = |nodes: &[&str]| {
-        let one = |node: &&str| {
+        let injection = |node: &&str| {
             let fault = format!("{{ do = 'damage', node = '{node}', how = 'flip-bit' }}");
             format!(
                 "[[injections]]\nat = '1s'\nduration = '1s'\nkind = 'flip-bit'\nfault = {fault}\n"
@@ -57,7 +60,10 @@ fn a_plan_that_could_damage_a_majority_is_refused() {
         };
         planned(
             1,
-            &format!("nodes = 4\n{}", String::from_iter(nodes.iter().map(one))),
+            &format!(
+                "nodes = 4\n{}",
+                String::from_iter(nodes.iter().map(injection))
+            ),
         )
     };
     let plan = listed(&["n2", "n2"]).unwrap();

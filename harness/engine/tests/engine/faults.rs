@@ -14,12 +14,15 @@ fn definitions() -> String {
     let mut text = "| fault | what it does | nodes | weight | in `all` |\n".to_owned();
     text += "|---|---|--:|--:|---|\n";
     for kind in FaultKind::known() {
-        let (what, nodes) = (kind.description(), kind.nodes_min());
+        let what = kind.description();
+        let nodes = kind.nodes_min();
         let weight = NemesisParams::default_weight(kind);
-        let all = match (kind.is_in_all(), kind.is_in_crash_model()) {
-            (true, _) => "yes",
-            (false, true) => "no",
-            (false, false) => "no†",
+        let all = if kind.is_in_all() {
+            "yes"
+        } else if kind.is_in_crash_model() {
+            "no"
+        } else {
+            "no†"
         };
         writeln!(text, "| `{kind}` | {what} | {nodes} | {weight} | {all} |").unwrap();
     }
@@ -38,7 +41,8 @@ fn by_lab() -> String {
         }
     }
     let labs = Vec::from_iter(LabKind::ALL.iter().map(|lab| lab.name()));
-    let (names, rule) = (labs.join(" | "), ":-:|".repeat(labs.len()));
+    let names = labs.join(" | ");
+    let rule = ":-:|".repeat(labs.len());
     let mut text = format!("| faults | {names} |\n|---|{rule}\n");
     for (cells, kinds) in rows {
         writeln!(text, "| {} |{cells}", kinds.join(", ")).unwrap();
@@ -50,9 +54,10 @@ fn by_lab() -> String {
 fn the_page_on_faults_is_up_to_date() {
     let page = fs::read_to_string(PAGE).unwrap();
     let (written, _) = page.split_once(MARK).expect("the page has the mark");
-    let (all, labs) = (definitions(), by_lab());
+    let all = definitions();
+    let labs = by_lab();
     let wanted = format!("{written}{MARK}\n## All faults\n\n{all}\n## By lab\n\n{labs}");
-    if std::env::var("INSTA_UPDATE").is_ok_and(|it| it == "always") {
+    if std::env::var("INSTA_UPDATE").is_ok_and(|value| value == "always") {
         return fs::write(PAGE, wanted).unwrap();
     }
     let command = "INSTA_UPDATE=always cargo test -p testimony-engine faults::";

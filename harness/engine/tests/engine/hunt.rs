@@ -58,7 +58,7 @@ fn a_scenario_without_room_for_stages_has_other_runs_in_their_place() {
 fn stages_use_only_the_faults_that_the_scenario_allows() {
     let plans = plans("nemesis = 'halves,pause-one'", Style::Staged, 80);
     let injections = plans.iter().flat_map(|plan| &plan.injections);
-    let kinds = BTreeSet::from_iter(injections.map(|it| it.kind));
+    let kinds = BTreeSet::from_iter(injections.map(|injection| injection.kind));
     assert_eq!(kinds, [FaultKind::Halves, FaultKind::PauseOne].into());
 }
 
@@ -73,9 +73,9 @@ fn every_stage_takes_place_and_a_quiet_end_has_only_reads() {
         assert_eq!(outcome.summary.shortcomings(), [], "{}", plan.seed);
         assert_eq!(outcome.began.len(), plan.injections.len(), "{}", plan.seed);
         let restart = *outcome.began.values().max().unwrap();
-        let mut late = outcome.seen.iter().filter(|it| it.invoked >= restart);
+        let mut late = outcome.seen.iter().filter(|seen| seen.invoked >= restart);
         let is_quiet = RunSpec::of(&plan).keys().updates_until.is_some();
-        assert_eq!(late.all(|it| it.call.f == Function::Read), is_quiet);
+        assert_eq!(late.all(|seen| seen.call.f == Function::Read), is_quiet);
         quiet += u32::from(is_quiet);
     }
     assert!((4..12).contains(&quiet), "{quiet}");
@@ -88,11 +88,11 @@ fn followers_lag_dead_beside_a_restart_only_if_all_nodes_may_die() {
             let kills = Vec::from_iter(
                 plan.injections
                     .iter()
-                    .filter(|it| it.kind == FaultKind::KillOne),
+                    .filter(|injection| injection.kind == FaultKind::KillOne),
             );
             kills
                 .windows(2)
-                .any(|it| it[1].at < it[0].at + it[0].duration)
+                .any(|pair| pair[1].at < pair[0].at + pair[0].duration)
         })
     };
     assert!(has_two_dead("nemesis = 'halves,kill-one,kill-all'"));
@@ -136,8 +136,8 @@ fn watches_get_runs_of_their_own_with_only_the_faults_that_the_scenario_allows()
         plans.find(|plan| plan.workload.name == WorkloadKind::Watch)
     };
     let compactions = |plan: &Plan| {
-        let kinds = plan.injections.iter().map(|it| it.kind);
-        kinds.filter(|it| *it == FaultKind::SnapshotNow).count()
+        let kinds = plan.injections.iter().map(|injection| injection.kind);
+        kinds.filter(|kind| *kind == FaultKind::SnapshotNow).count()
     };
     let open = watching("").unwrap();
     assert!(2 * compactions(&open) > open.injections.len());
@@ -152,10 +152,10 @@ fn leaders_are_deposed_at_their_answers_only_where_the_scenario_allows_an_isolat
     assert!(deposing.len() >= 2);
     for plan in deposing {
         let triggers = RunSpec::of(&plan).keys().triggers.clone();
-        let mut strikes = triggers.iter().flat_map(|it| &it.strike);
-        assert!(strikes.all(|it| *it == Strike::Isolate) && plan.injections.is_empty());
-        let moves = |it: &Trigger| it.on == EventPattern::Answer && it.moves == 100;
-        assert!(triggers.iter().any(moves) && triggers.iter().all(|it| it.resets == 0));
+        let mut strikes = triggers.iter().flat_map(|trigger| &trigger.strike);
+        assert!(strikes.all(|strike| *strike == Strike::Isolate) && plan.injections.is_empty());
+        let moves = |trigger: &Trigger| trigger.on == EventPattern::Answer && trigger.moves == 100;
+        assert!(triggers.iter().any(moves) && triggers.iter().all(|trigger| trigger.resets == 0));
     }
     for scenario in ["nodes = 2", "nemesis = 'kill-one'"] {
         assert_eq!(plans(scenario, Style::Deposing, 16), [], "{scenario}");
@@ -176,7 +176,7 @@ fn a_single_node_loses_power_in_every_sharp_run_if_it_has_to_survive_that() {
         let loses = |plan: &Plan| {
             plan.injections
                 .iter()
-                .any(|it| it.kind == FaultKind::PowerLoss)
+                .any(|injection| injection.kind == FaultKind::PowerLoss)
         };
         plans.map(Result::unwrap).filter(loses).count()
     };
@@ -190,7 +190,11 @@ fn a_single_node_loses_power_in_every_sharp_run_if_it_has_to_survive_that() {
 fn an_episode_on_real_servers_leaves_most_of_a_short_run_to_the_clients() {
     for plan in plans("time = '12s'\nhunt.failover = '3s'", Style::Sharp, 16) {
         let spec = RunSpec::of(&plan);
-        let episodes = spec.keys().triggers.iter().filter_map(|it| it.episode);
+        let episodes = spec
+            .keys()
+            .triggers
+            .iter()
+            .filter_map(|trigger| trigger.episode);
         assert_eq!(Vec::from_iter(episodes), [plan.time / 4]);
     }
 }
@@ -203,13 +207,18 @@ fn plan(hunt: &Hunt, seed: u64) -> RunSpec {
 fn a_round_begins_with_short_runs_that_have_every_kind_of_fault_and_none() {
     let hunt = hunt("");
     let first = Vec::from_iter((0..20).map(|seed| plan(&hunt, 7 * Hunt::ROUND + seed)));
-    let planned = BTreeSet::from_iter(first.iter().flat_map(|it| &it.injections).map(|it| it.kind));
+    let planned = BTreeSet::from_iter(
+        first
+            .iter()
+            .flat_map(|plan| &plan.injections)
+            .map(|injection| injection.kind),
+    );
     assert!(
         hunt.fault_kinds().iter().all(|kind| planned.contains(kind)),
         "{planned:?}"
     );
-    assert!(first.iter().any(|it| it.fault_kinds().next().is_none()));
-    assert!(first.iter().all(|it| it.time.as_secs() < 10));
+    assert!(first.iter().any(|plan| plan.fault_kinds().next().is_none()));
+    assert!(first.iter().all(|plan| plan.time.as_secs() < 10));
     assert!((20..Hunt::ROUND).any(|seed| plan(&hunt, seed).time.as_secs() >= 30));
 }
 
@@ -218,7 +227,7 @@ fn a_scenario_with_its_own_rate_gets_a_backlog_only_if_it_asks() {
     let backlogs = |scenario| {
         let hunt = hunt(scenario);
         let triggers = (0..20).flat_map(|seed| plan(&hunt, seed).keys().triggers.clone());
-        Vec::from_iter(triggers.filter_map(|it| Some(it.until?.updates)))
+        Vec::from_iter(triggers.filter_map(|trigger| Some(trigger.until?.updates)))
     };
     assert_eq!(backlogs(""), [6_000]);
     assert!(backlogs("rate = 20\nhunt.backlog = 70").starts_with(&[70, 70]));
@@ -232,17 +241,15 @@ fn a_setting_that_needs_clocks_is_never_drawn_under_skewed_ones() {
     target.faults = [FaultKind::ClockSkew, FaultKind::Halves].into();
     target.settings.insert("leases".into(), "off".into());
     let scenario = Draft::from_toml("hunt.settings.leases = ['on']").unwrap();
-    let (mut hunt, mut promises) = (
-        Hunt::new(scenario, target, Choices::new()).unwrap(),
-        Promises::default(),
-    );
+    let mut hunt = Hunt::new(scenario, target, Choices::new()).unwrap();
+    let mut promises = Promises::default();
     promises.settings_that_need_clocks.push("leases".into());
     hunt.set_promises(promises);
     let plans = (0..40).map(|seed| plan(&hunt, seed));
-    let pairs = plans.map(|it| {
+    let pairs = plans.map(|plan| {
         (
-            it.settings["leases"] == "on",
-            it.fault_kinds().any(|it| it == FaultKind::ClockSkew),
+            plan.settings["leases"] == "on",
+            plan.fault_kinds().any(|kind| kind == FaultKind::ClockSkew),
         )
     });
     assert_eq!(

@@ -1,5 +1,5 @@
-//! A lab of a page: virtual time, one store, one leader at a time, faults that can fail. It asserts
-//! the rules between conductor and lab as it goes.
+//! A minimal lab with virtual time, one store, one leader at a time, and faults that can fail. It
+//! asserts the rules between conductor and lab as it goes.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -17,7 +17,7 @@ use testimony_history::{Answer, Call, Ending, Function, Model, Value};
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Flaw {
     None,
-    /// Every so many-th update is acknowledged and not made.
+    /// Every nth update is acknowledged, but not applied.
     #[cfg_attr(
         not(feature = "slow-tests"),
         expect(dead_code, reason = "only slow tests plant it")
@@ -25,7 +25,7 @@ pub(crate) enum Flaw {
     LosesEvery(u64),
     /// A killed leader takes its last updates with it.
     LosesOnKill,
-    /// A leader that is cut off answers reads as of then.
+    /// A leader that is cut off answers reads from its old state.
     StaleReads,
 }
 
@@ -46,11 +46,11 @@ pub(crate) struct Options {
     pub(crate) interrupts: Vec<Duration>,
     /// Whether the lab keeps every `WakeAt`, instead of the last one only.
     pub(crate) keeps_wakes: bool,
-    /// Where the lab is like one of real processes.
+    /// Present if the lab imitates one of real processes.
     pub(crate) real: Option<Real>,
 }
 
-/// The ways of real processes.
+/// The delays and failures by which the lab imitates real processes.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Real {
     pub(crate) first_start: Duration,
@@ -105,14 +105,28 @@ enum Happening {
     Interrupt,
 }
 
+/// An update's time and key, and the value that it replaced.
+struct Undo {
+    at: Nanos,
+    key: Value,
+    before: Option<Value>,
+}
+
+/// A place in the lab's queue. Happenings of the same time keep the order of their numbers.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+struct QueueKey {
+    at: Nanos,
+    number: u64,
+}
+
 struct Lab<'a> {
     plan: &'a Plan,
     options: &'a Options,
     conductor: Conductor,
     now: Nanos,
-    queue: BTreeMap<(Nanos, u64), Happening>,
+    queue: BTreeMap<QueueKey, Happening>,
     queued: u64,
-    wake: Option<(Nanos, u64)>,
+    wake: Option<QueueKey>,
     rng: ChaCha8Rng,
     nodes: Vec<NodeName>,
     leader: Option<NodeName>,
@@ -121,7 +135,7 @@ struct Lab<'a> {
     /// The data that each deposed leader still holds.
     stale: BTreeMap<NodeName, BTreeMap<Value, Value>>,
     /// The last updates, to be undone if the leader takes them with it.
-    undo: Vec<(Nanos, Value, Option<Value>)>,
+    undo: Vec<Undo>,
     updates: u64,
     active: BTreeMap<u64, Action>,
     calling: BTreeSet<ProcessId>,
@@ -148,18 +162,20 @@ pub(crate) fn run(plan: &Plan, options: &Options) -> Outcome {
     let mut lab = Lab::new(plan, options);
     lab.tell(Signal::Started);
     let stretch = lab.conductor.stretch();
-    let longer = stretch.map_or(Duration::ZERO, |it| (it.limit + it.final_reads) * 10);
+    let longer = stretch.map_or(Duration::ZERO, |limits| {
+        (limits.limit + limits.final_reads) * 10
+    });
     let limit = lab.now + plan.time_max() + longer + Duration::from_secs(1);
     while !lab.finished {
-        let ((at, id), happening) = lab
+        let (key, happening) = lab
             .queue
             .pop_first()
             .expect("the run hangs: nothing is due");
-        assert!(at <= limit, "the run takes longer than {limit}");
-        if lab.wake == Some((at, id)) {
+        assert!(key.at <= limit, "the run takes longer than {limit}");
+        if lab.wake == Some(key) {
             lab.wake = None;
         }
-        lab.now = at;
+        lab.now = key.at;
         lab.happen(happening);
     }
     assert!(
@@ -225,9 +241,12 @@ impl<'a> Lab<'a> {
         self.rng.next_u64() % bound
     }
 
-    fn later(&mut self, after: Duration, happening: Happening) -> (Nanos, u64) {
+    fn later(&mut self, after: Duration, happening: Happening) -> QueueKey {
         self.queued += 1;
-        let key = (self.now + after, self.queued);
+        let key = QueueKey {
+            at: self.now + after,
+            number: self.queued,
+        };
         self.queue.insert(key, happening);
         key
     }
@@ -323,7 +342,8 @@ impl<'a> Lab<'a> {
             Happening::Reply(index, ending) => {
                 let seen = &mut self.out.seen[index];
                 seen.ended = Some((self.now, ending.clone()));
-                let (process, call) = (seen.process, seen.call.clone());
+                let process = seen.process;
+                let call = seen.call.clone();
                 self.calling.remove(&process);
                 if matches!(ending, Ending::Ok(_)) {
                     self.show_answer(index);
@@ -385,6 +405,8 @@ impl<'a> Lab<'a> {
         }
     }
 
+    /// Draws whether a fault or a heal goes wrong: with 0 the lab never answers, and with 1 it
+    /// reports a failure.
     fn trouble(&mut self) -> Option<u64> {
         (self.below(100) < self.options.trouble).then(|| self.below(2))
     }
@@ -423,7 +445,8 @@ impl<'a> Lab<'a> {
     }
 
     fn reaches(&self, from: &NodeName, to: &NodeName) -> bool {
-        let (there, back) = (Link::new(from, to), Link::new(to, from));
+        let there = Link::new(from, to);
+        let back = Link::new(to, from);
         from == to
             || !self.active.values().any(|action| match action {
                 Action::Cut { links } => links.contains(&there) || links.contains(&back),
@@ -474,7 +497,7 @@ impl<'a> Lab<'a> {
 
     fn lose_the_last_updates(&mut self) {
         let since = self.now - Duration::from_millis(20);
-        while let Some((at, key, before)) = self.undo.pop() {
+        while let Some(Undo { at, key, before }) = self.undo.pop() {
             if at < since {
                 break;
             }
@@ -501,8 +524,10 @@ impl<'a> Lab<'a> {
             self.ask(&call, node)
         };
         let is_last = self.conductor.phase() == Phase::FinalReads;
-        let slower = self.options.real.as_ref().filter(|_| is_last);
-        let slower = slower.map_or(Duration::ZERO, |real| real.last_read);
+        let slower = match &self.options.real {
+            Some(real) if is_last => real.last_read,
+            _ => Duration::ZERO,
+        };
         self.later(after + slower, Happening::Reply(index, ending));
     }
 
@@ -513,17 +538,19 @@ impl<'a> Lab<'a> {
     }
 
     fn is_stuck(&self, call: &Call) -> bool {
-        let stuck = self.options.real.as_ref().and_then(|it| it.stuck.as_ref());
+        let stuck = self
+            .options
+            .real
+            .as_ref()
+            .and_then(|real| real.stuck.as_ref());
         stuck.is_some_and(|(key, from)| {
             call.key.as_ref() == Some(key) && self.conductor.phase() >= *from
         })
     }
 
     fn ask(&mut self, call: &Call, node: &NodeName) -> (Duration, Ending) {
-        if let Some(stale) = self
-            .stale
-            .get(node)
-            .filter(|_| self.leader.as_ref() != Some(node))
+        if let Some(stale) = self.stale.get(node)
+            && self.leader.as_ref() != Some(node)
         {
             if self.options.flaw == Flaw::StaleReads && call.f == Function::Read {
                 let value = stale.get(call.key.as_ref().unwrap()).cloned();
@@ -559,16 +586,21 @@ impl<'a> Lab<'a> {
             self.plan.workload.name.model(),
             Model::Set | Model::Queue | Model::Log
         );
-        let (answer, after) = match list {
-            true => effect_on_a_list(call, before.as_ref()),
-            false => effect(call, before.as_ref()),
+        let (answer, after) = if list {
+            effect_on_a_list(call, before.as_ref())
+        } else {
+            effect(call, before.as_ref())
         };
         if after != before {
             self.updates += 1;
             let lost =
                 matches!(self.options.flaw, Flaw::LosesEvery(n) if self.updates.is_multiple_of(n));
             if !lost {
-                self.undo.push((self.now, key.clone(), before));
+                self.undo.push(Undo {
+                    at: self.now,
+                    key: key.clone(),
+                    before,
+                });
                 match after {
                     Some(value) => self.store.insert(key, value),
                     None => self.store.remove(&key),
@@ -644,7 +676,7 @@ fn effect(call: &Call, before: Option<&Value>) -> (Answer, Option<Value>) {
     }
 }
 
-/// The same for sets, queues and logs.
+/// Like [`effect`], for sets, queues and logs.
 fn effect_on_a_list(call: &Call, before: Option<&Value>) -> (Answer, Option<Value>) {
     let mut items = match before {
         Some(Value::List(items)) => items.to_vec(),
@@ -661,7 +693,7 @@ fn effect_on_a_list(call: &Call, before: Option<&Value>) -> (Answer, Option<Valu
     let found = call
         .value
         .as_ref()
-        .and_then(|it| items.iter().position(|item| item == it));
+        .and_then(|element| items.iter().position(|item| item == element));
     let answer = match (&call.f, &call.value) {
         (Function::Read, None) => value(Value::list(items.clone())),
         (Function::Read, Some(Value::Int(offset))) => {

@@ -1,4 +1,4 @@
-//! Runs of the whole engine in a lab of a page: virtual time, one store, faults that can fail.
+//! Runs of the whole engine in a minimal lab: virtual time, one store, faults that can fail.
 
 #[cfg(test)]
 mod conductor;
@@ -25,9 +25,6 @@ mod stretch;
 #[cfg(test)]
 mod summary;
 #[cfg(test)]
-#[cfg(feature = "slow-tests")]
-mod teeth;
-#[cfg(test)]
 mod tempo;
 #[cfg(test)]
 mod transactions;
@@ -35,3 +32,6 @@ mod transactions;
 mod virtual_lab;
 #[cfg(test)]
 mod workload;
+#[cfg(test)]
+#[cfg(feature = "slow-tests")]
+mod workload_sensitivity;

@@ -91,8 +91,8 @@ fn a_nemesis_table_sets_weights_spans_and_overlap() {
     ";
     let plan = resolve(Draft::from_toml(text).unwrap());
     assert!(plan.injections.len() > 15);
-    let usual = |i: &testimony_engine::PlannedInjection| {
-        i.kind == FaultKind::KillOne && i.duration <= Duration::from_secs(1)
+    let usual = |injection: &testimony_engine::PlannedInjection| {
+        injection.kind == FaultKind::KillOne && injection.duration <= Duration::from_secs(1)
     };
     assert!(plan.injections.iter().all(usual), "{:?}", plan.injections);
 }
@@ -125,7 +125,11 @@ fn listed_injections_win_over_the_drawing_and_are_sorted_and_numbered() {
         fault = { do = 'kill', nodes = ['n4'] }
     ";
     let plan = resolve(Draft::from_toml(text).unwrap());
-    let order: Vec<_> = plan.injections.iter().map(|i| (i.id, i.kind)).collect();
+    let order: Vec<_> = plan
+        .injections
+        .iter()
+        .map(|injection| (injection.id, injection.kind))
+        .collect();
     assert_eq!(
         order,
         [(1, FaultKind::KillOne), (2, FaultKind::SnapshotNow)]
@@ -139,7 +143,11 @@ fn a_bug_brings_its_own_run_unless_a_nemesis_is_chosen() {
         bug: bug.clone(),
         ..draft(1)
     });
-    assert!(own.injections.iter().all(|i| i.kind == FaultKind::KillAll));
+    assert!(
+        own.injections
+            .iter()
+            .all(|injection| injection.kind == FaultKind::KillAll)
+    );
     assert_eq!(
         (own.nodes, own.clients, own.rate, own.workload.keys),
         (3, 20, 400, 2)
@@ -155,7 +163,7 @@ fn a_bug_brings_its_own_run_unless_a_nemesis_is_chosen() {
         chosen
             .injections
             .iter()
-            .all(|i| i.kind == FaultKind::PauseOne)
+            .all(|injection| injection.kind == FaultKind::PauseOne)
     );
     assert_eq!((chosen.nodes, chosen.workload.keys), (5, 5));
     assert_eq!(chosen.bug.as_deref(), Some("forgetful"));
@@ -179,7 +187,8 @@ fn a_mode_changes_the_run_of_its_target_and_keeps_the_rest() {
         };
         Plan::resolve(draft, &target).unwrap()
     };
-    let (plain, weak) = (run("store"), run("store:weak"));
+    let plain = run("store");
+    let weak = run("store:weak");
     assert_eq!((plain.nodes, plain.rate), (3, 200));
     assert_eq!((weak.nodes, weak.rate), (3, 77));
     let kind = |plan: &Plan| plan.injections[0].kind;
@@ -291,7 +300,8 @@ fn clients_are_beside_nodes_only_where_the_network_has_places() {
         };
         Plan::resolve(draft, &placed).map(|plan| plan.clients_at)
     };
-    let (outside, beside) = (Some(ClientPlace::Outside), Some(ClientPlace::Beside));
+    let outside = Some(ClientPlace::Outside);
+    let beside = Some(ClientPlace::Beside);
     assert_eq!(resolve("netns", None), Ok(outside));
     assert_eq!(resolve("netns", beside), Ok(beside));
     assert_eq!(resolve("process", outside), Ok(None));
@@ -415,8 +425,8 @@ fn an_impossible_injection_is_refused_with_a_reason() {
 
 #[test]
 fn two_injections_of_one_number_are_refused() {
-    let one = "{id=3, at='1s', kind='snapshot-now', fault={do='snapshot', node='n1'}}";
-    let error = refusal(&format!("injections = [{one}, {one}]"));
+    let listed = "{id=3, at='1s', kind='snapshot-now', fault={do='snapshot', node='n1'}}";
+    let error = refusal(&format!("injections = [{listed}, {listed}]"));
     assert_eq!(
         error,
         "injection 3 (snapshot-now) needs a unique id, 1 or higher"

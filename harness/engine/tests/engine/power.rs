@@ -21,14 +21,25 @@ fn planned(scenario: &str) -> Result<Plan, PlanError> {
     Plan::resolve(draft, &offering(FaultKind::of_crashes()))
 }
 
-fn losses(plan: &Plan) -> Vec<(usize, u32)> {
-    let losses = plan.injections.iter().filter_map(|it| match &it.fault {
-        Fault::PowerLoss {
-            nodes,
-            written_back,
-        } => Some((nodes.len(), *written_back)),
-        _ => None,
-    });
+struct Loss {
+    node_count: usize,
+    written_back: u32,
+}
+
+fn losses(plan: &Plan) -> Vec<Loss> {
+    let losses = plan
+        .injections
+        .iter()
+        .filter_map(|injection| match &injection.fault {
+            Fault::PowerLoss {
+                nodes,
+                written_back,
+            } => Some(Loss {
+                node_count: nodes.len(),
+                written_back: *written_back,
+            }),
+            _ => None,
+        });
     losses.collect()
 }
 
@@ -44,9 +55,11 @@ fn programs_of_the_first_release_draw_none() {
 #[test]
 fn the_seed_chooses_all_nodes_a_majority_or_one_and_the_write_back() {
     let plan = planned("time = '3m'\nnemesis = 'power-loss'").unwrap();
-    let (sizes, shares): (BTreeSet<_>, BTreeSet<_>) = losses(&plan).into_iter().unzip();
+    let drawn = losses(&plan);
+    let sizes = BTreeSet::from_iter(drawn.iter().map(|loss| loss.node_count));
+    let shares = BTreeSet::from_iter(drawn.iter().map(|loss| loss.written_back));
     assert_eq!((sizes, shares), ([1, 3, 5].into(), [0, 10, 50, 90].into()));
-    assert_eq!((plan.lab.as_str(), losses(&plan)[0].1), ("netns", 0));
+    assert_eq!((plan.lab.as_str(), drawn[0].written_back), ("netns", 0));
     assert_eq!(Plan::from_toml(&plan.to_toml()).unwrap(), plan);
 }
 
@@ -54,7 +67,11 @@ fn the_seed_chooses_all_nodes_a_majority_or_one_and_the_write_back() {
 fn a_loss_of_all_has_the_schedule_of_a_kill_of_all() {
     let [kills, losses] = ["kill-all", "power-loss-all"].map(|kind| {
         let plan = planned(&format!("nemesis = '{kind}'")).unwrap();
-        Vec::from_iter(plan.injections.iter().map(|it| (it.at, it.duration)))
+        Vec::from_iter(
+            plan.injections
+                .iter()
+                .map(|injection| (injection.at, injection.duration)),
+        )
     });
     assert_eq!(kills, losses);
 }

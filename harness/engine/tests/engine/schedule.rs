@@ -13,31 +13,34 @@ fn default_schedule(seed: u64) -> Vec<PlannedInjection> {
     schedule(seed, &NemesisParams::of(FaultKind::ALL), 5, TIME)
 }
 
-fn is_life(fault: &Fault) -> bool {
+fn takes_nodes_down(fault: &Fault) -> bool {
     matches!(
         fault,
         Fault::Kill { .. } | Fault::Pause { .. } | Fault::Remove { .. }
     )
 }
 
-fn is_reach(fault: &Fault) -> bool {
+fn cuts_links(fault: &Fault) -> bool {
     matches!(
         fault,
         Fault::Partition { .. } | Fault::OneWay { .. } | Fault::Ring { .. }
     )
 }
 
-fn is_quality(fault: &Fault) -> bool {
+fn slows_links(fault: &Fault) -> bool {
     matches!(fault, Fault::Slow { .. } | Fault::Throttle { .. })
 }
 
-fn overlap(one: &PlannedInjection, other: &PlannedInjection) -> bool {
-    one.at < other.at + other.duration && other.at < one.at + one.duration
+fn overlap(first: &PlannedInjection, other: &PlannedInjection) -> bool {
+    first.at < other.at + other.duration && other.at < first.at + first.duration
 }
 
-fn fights(one: &PlannedInjection, other: &PlannedInjection) -> bool {
-    let classes: [fn(&Fault) -> bool; 3] = [is_life, is_reach, is_quality];
-    overlap(one, other) && classes.iter().any(|is| is(&one.fault) && is(&other.fault))
+fn fights(first: &PlannedInjection, other: &PlannedInjection) -> bool {
+    let classes: [fn(&Fault) -> bool; 3] = [takes_nodes_down, cuts_links, slows_links];
+    overlap(first, other)
+        && classes
+            .iter()
+            .any(|is_in_class| is_in_class(&first.fault) && is_in_class(&other.fault))
 }
 
 fn assert_sound(injections: &[PlannedInjection], time: Duration) {
@@ -78,17 +81,20 @@ proptest! {
         let weights: BTreeMap<FaultKind, u32> =
             weights.into_iter().map(|(index, w)| (FaultKind::ALL[index], w)).collect();
         let mut params = NemesisParams::of([]);
-        (params.weights, params.duration, params.gap) = (weights, duration, gap);
-        (params.overlap, params.swarm) = (overlap, swarm);
+        params.weights = weights;
+        params.duration = duration;
+        params.gap = gap;
+        params.overlap = overlap;
+        params.swarm = swarm;
         let time = Duration::from_millis(millis);
         let drawn = schedule(seed, &params, nodes, time);
         for injection in &drawn {
             prop_assert!(params.weights[&injection.kind] > 0, "weight 0 was drawn");
             prop_assert!(injection.kind.nodes_min() <= nodes, "impossible kind");
         }
-        let longer: Vec<_> =
-            drawn.into_iter().filter(|i| i.fault.is_instant() || !i.duration.is_zero()).collect();
-        if longer.iter().zip(1..).all(|(i, id)| i.id == id) {
+        let mut longer = drawn;
+        longer.retain(|injection| injection.fault.is_instant() || !injection.duration.is_zero());
+        if longer.iter().zip(1..).all(|(injection, id)| injection.id == id) {
             assert_sound(&longer, time);
         }
     }
@@ -99,7 +105,10 @@ fn a_default_schedule_is_busy_but_leaves_the_cluster_some_air() {
     for seed in 0..200 {
         let drawn = default_schedule(seed);
         assert_sound(&drawn, TIME);
-        let episodes: BTreeSet<_> = drawn.iter().map(|i| (i.kind, i.at.as_secs() / 4)).collect();
+        let episodes: BTreeSet<_> = drawn
+            .iter()
+            .map(|injection| (injection.kind, injection.at.as_secs() / 4))
+            .collect();
         assert!(
             (7..=45).contains(&drawn.len()),
             "{} injections",
@@ -110,7 +119,7 @@ fn a_default_schedule_is_busy_but_leaves_the_cluster_some_air() {
             "seed {seed}: {} episodes",
             episodes.len()
         );
-        let broken: Duration = drawn.iter().map(|i| i.duration).sum();
+        let broken: Duration = drawn.iter().map(|injection| injection.duration).sum();
         assert!(
             broken > TIME / 5,
             "seed {seed}: only {broken:?} under faults"
@@ -124,7 +133,7 @@ fn over_many_seeds_every_kind_is_drawn_and_every_run_lacks_some() {
     let mut overlapping = 0;
     for seed in 0..200 {
         let drawn = default_schedule(seed);
-        let kinds: BTreeSet<FaultKind> = drawn.iter().map(|i| i.kind).collect();
+        let kinds: BTreeSet<FaultKind> = drawn.iter().map(|injection| injection.kind).collect();
         assert!(
             kinds.len() < FaultKind::ALL.len(),
             "a swarm switches some off"
@@ -148,7 +157,10 @@ fn one_kind_alone_fills_the_time_unless_it_is_for_good() {
             assert_eq!(drawn.len(), 1, "{kind}");
             continue;
         }
-        let last = drawn.last().map(|i| i.at).unwrap_or_default();
+        let last = drawn
+            .last()
+            .map(|injection| injection.at)
+            .unwrap_or_default();
         assert!(last > TIME * 2 / 3, "{kind} ends at {last:?}");
     }
 }

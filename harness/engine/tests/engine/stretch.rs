@@ -22,7 +22,8 @@ fn healing_in(heal: Duration) -> Real {
     }
 }
 
-/// A plan of six seconds with these keys and injections.
+/// A plan of six seconds with these keys, and with a kill for each start, duration and list of
+/// nodes.
 fn listed(keys: &str, injections: &[(&str, &str, &str)]) -> Plan {
     let tables = injections.iter().map(|(at, duration, node)| {
         format!(
@@ -42,12 +43,13 @@ fn three_kills(keys: &str) -> Plan {
 }
 
 fn asked(outcome: &Outcome, id: u64, to_heal: bool) -> Nanos {
-    let is_it = |(_, command): &&(Nanos, Command)| match command {
+    let is_wanted = |(_, command): &&(Nanos, Command)| match command {
         Command::Inject { injection, .. } => !to_heal && *injection == id,
         Command::Heal { injection } => to_heal && *injection == id,
         _ => false,
     };
-    outcome.commands.iter().find(is_it).unwrap().0
+    let (time, _) = outcome.commands.iter().find(is_wanted).unwrap();
+    *time
 }
 
 #[test]
@@ -63,11 +65,11 @@ fn every_fault_keeps_its_duration_and_its_gaps_however_slow_the_heals_are() {
             assert_eq!(trouble.reason, "its nodes turned out to be the same");
         }
         let lasting = plan.injections.iter();
-        for first in lasting.filter(|it| outcome.ended.contains_key(&it.id)) {
+        for first in lasting.filter(|injection| outcome.ended.contains_key(&injection.id)) {
             let lasted = asked(&outcome, first.id, true).since(outcome.began[&first.id]);
             assert_eq!(lasted, first.duration, "seed {seed}");
             let later = plan.injections.iter();
-            for next in later.filter(|it| outcome.began.contains_key(&it.id)) {
+            for next in later.filter(|injection| outcome.began.contains_key(&injection.id)) {
                 let Some(gap) = next.at.checked_sub(first.at + first.duration) else {
                     continue;
                 };
@@ -147,8 +149,14 @@ fn a_cluster_that_never_elects_is_waited_for_once() {
     plan.nodes = 2;
     plan.injections[0].kind = testimony_engine::FaultKind::LoseLeader;
     let troubles = run(&plan, Real::default()).summary.troubles;
-    assert!(troubles.iter().all(|it| it.trouble == Trouble::Skipped));
-    let waits = troubles.iter().filter_map(|it| it.reason.split(' ').nth(5));
+    assert!(
+        troubles
+            .iter()
+            .all(|skipped| skipped.trouble == Trouble::Skipped)
+    );
+    let waits = troubles
+        .iter()
+        .filter_map(|skipped| skipped.reason.split(' ').nth(5));
     assert_eq!(Vec::from_iter(waits), ["15s", "1s"], "{troubles:?}");
 }
 

@@ -54,7 +54,7 @@ fn too_few_operations_are_a_shortcoming_and_a_slow_system_is_none() {
     assert!(
         !found
             .iter()
-            .any(|s| matches!(s, Shortcoming::FewCompleted { .. })),
+            .any(|shortcoming| matches!(shortcoming, Shortcoming::FewCompleted { .. })),
         "{found:?}"
     );
 }
@@ -103,7 +103,8 @@ fn nothing_completed_during_faults_is_a_shortcoming() {
 fn fewer_than_half_of_the_faults_are_a_shortcoming() {
     let mut summary = good();
     for counts in summary.injections.values_mut() {
-        (counts.planned, counts.verified) = (3, 1);
+        counts.planned = 3;
+        counts.verified = 1;
     }
     let found = summary.shortcomings();
     assert!(
@@ -182,7 +183,8 @@ fn what_is_missing_is_said_in_a_sentence_with_what_to_do() {
     summary.operations = [("cas".to_owned(), counts(40))].into();
     summary.injections = good().injections;
     for counts in summary.injections.values_mut() {
-        (counts.verified, counts.heal_failed) = (0, 1);
+        counts.verified = 0;
+        counts.heal_failed = 1;
     }
     summary.recovery = Recovery::NotRecovered {
         silent: vec!["n2".into(), "n4".into()],

@@ -38,7 +38,8 @@ fn run(plan: &Plan, election: u32, heal: u32) -> Outcome {
 fn heal_asked(outcome: &Outcome, injection: u64) -> Nanos {
     let mut commands = outcome.commands.iter();
     let heal = commands.find(|(_, command)| *command == Command::Heal { injection });
-    heal.unwrap().0
+    let (time, _) = heal.unwrap();
+    *time
 }
 
 fn lasted(outcome: &Outcome, injection: u64) -> Duration {
@@ -112,7 +113,7 @@ fn drawn_faults_that_follow_a_slow_failover_all_begin_and_are_healed() {
         }
         assert!(outcome.still_broken.is_empty(), "seed {seed}");
         let lasting = plan.injections.iter();
-        for injection in lasting.filter(|it| outcome.ended.contains_key(&it.id)) {
+        for injection in lasting.filter(|injection| outcome.ended.contains_key(&injection.id)) {
             assert!(lasted(&outcome, injection.id) >= injection.duration);
         }
     }
@@ -123,30 +124,34 @@ fn only_drawn_faults_of_the_default_lengths_get_a_measured_tempo() {
     let system = "[system.start]\ncommand = ['x']\n[system.client]\ncommand = ['y']\nleader = true";
     let mut own = target();
     own.name = "own".into();
-    let is_measured = |text: &str| {
-        let plan = Plan::resolve(Draft::from_toml(text).unwrap(), &own).unwrap();
-        let tempo = RunSpec::of(&plan).keys().tempo.clone();
-        (tempo.is_some_and(|it| it.measured), plan.to_toml())
+    let resolved = |text: &str| Plan::resolve(Draft::from_toml(text).unwrap(), &own).unwrap();
+    let is_measured = |plan: &Plan| {
+        let tempo = RunSpec::of(plan).keys().tempo.clone();
+        tempo.is_some_and(|tempo| tempo.measured)
     };
-    let with = |keys: &str| is_measured(&format!("seed = 1\n{keys}\n{system}"));
-    let (measured, stored) = with("nemesis = 'kill-leader'");
-    assert!(measured && is_measured(&stored).0);
+    let with = |keys: &str| resolved(&format!("seed = 1\n{keys}\n{system}"));
+    let drawn = with("nemesis = 'kill-leader'");
+    let stored = drawn.to_toml();
+    assert!(is_measured(&drawn) && is_measured(&resolved(&stored)));
     let older = stored.replace("\n[tempo]\nmeasured = true\n", "");
-    assert_eq!(is_measured(&older), (false, older.clone()));
+    assert!(!is_measured(&resolved(&older)));
+    assert_eq!(resolved(&older).to_toml(), older);
     for keys in [
         "nemesis = 'none'",
         "nemesis = { kinds = ['kill-leader'], duration = '1s..2s' }",
         "nemesis = 'kill-leader'\ntempo.measured = false",
     ] {
-        assert!(!with(keys).0, "{keys}");
+        assert!(!is_measured(&with(keys)), "{keys}");
     }
 }
 
 #[test]
 fn a_tempo_that_could_have_no_effect_is_refused() {
     let draft = Draft::from_toml(&format!("seed = 1\n{MEASURED}")).unwrap();
-    let (mut leaderless, mut simulated) = (target(), target());
-    (leaderless.leaderless, simulated.labs) = (true, vec!["sim".into()]);
+    let mut leaderless = target();
+    let mut simulated = target();
+    leaderless.leaderless = true;
+    simulated.labs = vec!["sim".into()];
     for (target, why) in [(leaderless, "no node says"), (simulated, "a simulation")] {
         let error = Plan::resolve(draft.clone(), &target).unwrap_err();
         assert!(error.to_string().contains(why), "{error}");

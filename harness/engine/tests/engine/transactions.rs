@@ -45,8 +45,10 @@ fn conduct(kind: WorkloadKind, aborts: fn(&[Step]) -> bool) -> (RunSummary, Stor
     let mut target = fixture::target();
     target.models.push(Model::Txn);
     let plan = Plan::resolve(Draft::from_toml(&text).unwrap(), &target).unwrap();
-    let (mut conductor, mut store) = (Conductor::new(&plan), Store::default());
-    let (mut now, mut wake) = (Nanos::ZERO, Nanos::ZERO);
+    let mut conductor = Conductor::new(&plan);
+    let mut store = Store::default();
+    let mut now = Nanos::ZERO;
+    let mut wake = Nanos::ZERO;
     let mut signals = VecDeque::from([Signal::Started]);
     loop {
         if signals.is_empty() {
@@ -96,7 +98,8 @@ fn a_store_that_aborts_every_update_or_every_longer_transaction_tests_too_little
     let updates = |steps: &[Step]| steps.iter().any(|step| !step.access.reads());
     for kind in kinds() {
         for aborts in [updates, |steps: &[Step]| steps.len() > 1] {
-            let found = conduct(kind, aborts).0.shortcomings();
+            let (summary, _) = conduct(kind, aborts);
+            let found = summary.shortcomings();
             assert!(
                 matches!(
                     found[0],

@@ -74,9 +74,9 @@ fn a_plan_that_ends_early_is_valid_and_begins_as_it_did() {
         let begins = plan
             .injections
             .iter()
-            .filter(|it| it.at < cut.time)
-            .map(|it| (it.at, &it.fault));
-        assert!(begins.eq(cut.injections.iter().map(|it| (it.at, &it.fault))));
+            .filter(|injection| injection.at < cut.time)
+            .map(|injection| (injection.at, &injection.fault));
+        assert!(begins.eq(cut.injections.iter().map(|kept| (kept.at, &kept.fault))));
     }
 }
 

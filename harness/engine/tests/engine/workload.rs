@@ -240,7 +240,8 @@ fn a_process_releases_only_what_it_holds_and_holds_one_lock_at_a_time() {
         });
         let seen = lab::run(&plan, &lab::options(seed)).seen;
         let mut held: BTreeMap<ProcessId, Value> = BTreeMap::new();
-        let (mut granted, mut refused) = (0, 0);
+        let mut granted = 0;
+        let mut refused = 0;
         for operation in &seen {
             let holds = held.get(&operation.process);
             match operation.call.f {
@@ -343,7 +344,8 @@ fn logs_are_read_as_a_whole_and_at_offsets_near_their_end() {
     );
     let (whole, at, found) = reads(Some(100));
     assert!(whole == 0 && at > 1_000 && found > at / 2, "{at} {found}");
-    assert_eq!(reads(Some(0)).1, 0);
+    let (_, at, _) = reads(Some(0));
+    assert_eq!(at, 0);
 }
 
 #[test]
@@ -357,7 +359,8 @@ fn sets_are_mostly_asked_for_what_was_added() {
         those.filter(|seen| seen.call.f == f).count()
     };
     for f in [Function::Contains, Function::Remove] {
-        let (there, absent) = (answered(f.clone(), true), answered(f, false));
+        let there = answered(f.clone(), true);
+        let absent = answered(f, false);
         assert!(there > 100 && absent > 10, "{there}, {absent}");
     }
 }

@@ -74,7 +74,7 @@ const ALIKE: [(FaultKind, FaultKind); 7] = [
 struct Occurrence {
     kind: FaultKind,
     start: Duration,
-    /// `None` if it is over at once.
+    /// How long the fault was in effect; `None` for an instant one.
     length: Option<Duration>,
     /// When it was healed.
     end: Duration,
@@ -166,8 +166,8 @@ fn allowed_as(nemesis: &NemesisDraft, kind: FaultKind) -> Option<FaultKind> {
         return None;
     }
     let is_named = |kind: &FaultKind| nemesis.kinds.as_ref().is_none_or(|all| all.contains(kind));
-    let alike = ALIKE.iter().filter(|pair| pair.0 == kind);
-    let mut candidates = [kind].into_iter().chain(alike.map(|pair| pair.1));
+    let alike = ALIKE.iter().filter(|(counted_as, _)| *counted_as == kind);
+    let mut candidates = [kind].into_iter().chain(alike.map(|(_, similar)| *similar));
     candidates.find(is_named)
 }
 

@@ -33,24 +33,24 @@ fn contradiction(seen: &[Seen]) -> Option<String> {
 
 fn contradiction_of_key(operations: &[&Seen]) -> Option<String> {
     let updates: Vec<Update> = operations.iter().filter_map(|seen| update(seen)).collect();
-    let removals: Vec<(Nanos, Nanos)> =
-        operations.iter().filter_map(|seen| removal(seen)).collect();
+    let removals: Vec<Range<Nanos>> = operations.iter().filter_map(|seen| removal(seen)).collect();
     operations.iter().find_map(|seen| {
         let shown = shown(seen)?;
-        let end = seen.ended.as_ref()?.0;
+        let (end, _) = seen.ended.as_ref()?;
         // The updates that certainly preceded this read, and were certainly not removed since.
         let mut kept = updates.iter().filter(|update| {
             let done = update.done.is_some_and(|done| done < seen.invoked);
             done && !removals
                 .iter()
-                .any(|&(from, to)| from < end && to > update.called)
+                .any(|removal| removal.start < *end && removal.end > update.called)
         });
         let missing = match &shown {
             Value::Str(text) => kept.find(|update| !holds(text, &update.value)),
             Value::Null => kept.next(),
             shown => {
                 let source = updates.iter().find(|update| update.value == *shown)?;
-                let replaced = |u: &&Update| source.done.is_some_and(|done| done < u.called);
+                let replaced =
+                    |later: &&Update| source.done.is_some_and(|done| done < later.called);
                 kept.find(replaced)
             }
         };
@@ -59,13 +59,13 @@ fn contradiction_of_key(operations: &[&Seen]) -> Option<String> {
 }
 
 /// From when to when a key may have been removed.
-fn removal(seen: &Seen) -> Option<(Nanos, Nanos)> {
+fn removal(seen: &Seen) -> Option<Range<Nanos>> {
     let end = match &seen.ended {
         Some((at, Ending::Ok(_))) => *at,
         Some((_, Ending::Fail(_))) => return None,
         Some((_, Ending::Info(_))) | None => Nanos(u64::MAX),
     };
-    (seen.call.f == Function::Remove).then_some((seen.invoked, end))
+    (seen.call.f == Function::Remove).then_some(seen.invoked..end)
 }
 
 fn holds(text: &str, token: &Value) -> bool {
@@ -110,16 +110,25 @@ fn found(flaw: Flaw, seeds: Range<u64>, draft: impl Fn(u64) -> Draft) -> u64 {
     u64::try_from(hits.count()).unwrap()
 }
 
-/// Of the updates that replace a value: how many there were, how many were read before the next one
-/// was called, and how many raced with the next one.
-fn habits(seen: &[Seen]) -> (usize, usize, usize) {
+/// Counts the completed updates that replace a value.
+struct UpdateCounts {
+    all: usize,
+    /// Those that were read before the next update was called.
+    read: usize,
+    /// Those that overlapped the next update.
+    raced: usize,
+}
+
+fn count_updates(seen: &[Seen]) -> UpdateCounts {
     let mut keys: BTreeMap<&Value, Vec<&Seen>> = BTreeMap::new();
     for operation in seen {
         keys.entry(operation.call.key.as_ref().unwrap())
             .or_default()
             .push(operation);
     }
-    let (mut all, mut read, mut raced) = (0, 0, 0);
+    let mut all = 0;
+    let mut read = 0;
+    let mut raced = 0;
     for operations in keys.values() {
         let updates = operations
             .iter()
@@ -139,7 +148,7 @@ fn habits(seen: &[Seen]) -> (usize, usize, usize) {
             raced += usize::from(until < done);
         }
     }
-    (all, read, raced)
+    UpdateCounts { all, read, raced }
 }
 
 fn replaces(call: &Call) -> bool {
@@ -149,7 +158,8 @@ fn replaces(call: &Call) -> bool {
 #[test]
 fn most_updates_are_read_before_they_are_replaced_and_some_race() {
     for seed in 0..10 {
-        let (all, read, raced) = habits(&lab::run(&plan(seed), &lab::options(seed)).seen);
+        let UpdateCounts { all, read, raced } =
+            count_updates(&lab::run(&plan(seed), &lab::options(seed)).seen);
         assert!(all > 800, "seed {seed}: {all} updates");
         assert!(
             read * 100 > all * 65,
@@ -178,7 +188,8 @@ fn a_store_that_loses_one_of_five_hundred_updates_is_seen_in_most_runs() {
     assert!(hits >= 11, "{hits} of 12");
 }
 
-/// Of the others most are no violation: the lost update raced with one that replaced it anyhow.
+/// Most of the other runs have no violation: the lost update raced with one that replaced it
+/// anyway.
 #[test]
 fn a_store_that_loses_a_single_update_is_seen_in_about_half_of_the_runs() {
     let seen = (0..24).filter(|&seed| {
