@@ -1,8 +1,9 @@
-//! One process's client in the simulation: where it asks, how often, and what it makes of it.
+//! The client of one simulated process: its retries, its redirects, and the outcomes that it
+//! records.
 //!
-//! It does what the client of the real servers does, by the same table: an update is repeated only
-//! under its session and number; an error that is not certain leaves the outcome unknown, whatever
-//! a repetition is told; a question that got no answer has failed.
+//! It follows the same rules as the client of the real servers. An update is repeated only under
+//! its session and sequence number. After an uncertain error the outcome stays unknown, even if a
+//! retry is refused. A query that got no answer has failed.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -12,7 +13,7 @@ use testimony_engine::{Nanos, NodeName, ProcessId};
 use testimony_history::{Answer, Call, Ending, Model, Reply as RecordedReply};
 
 use super::translation::own::OwnCalls;
-use super::translation::{Asked, Reply, Request, Wrong, answer, asked};
+use super::translation::{Asked, Reply, Request, ResponseError, answer, asked};
 
 /// How many answers in a row may name another node; an election can make two nodes name each other.
 const REDIRECTS_MAX: u32 = 5;
@@ -80,11 +81,11 @@ struct Open {
     deadline: Nanos,
     redirects: u32,
     attempts: u32,
-    /// Whether it waits for a session.
+    /// Whether the call waits for a session.
     opening: bool,
-    /// Why it may have happened, if it may have.
+    /// The error after which the call may have taken effect, if there was one.
     unknown: Option<String>,
-    last: String,
+    last_error: String,
 }
 
 /// A client's next step.
@@ -98,8 +99,8 @@ pub(super) enum Move {
     },
     /// Waits.
     Wait(Duration),
-    /// Knows what became of the call.
-    End { call: Call, told: RecordedReply },
+    /// Ends the call with this outcome.
+    End { call: Call, reply: RecordedReply },
 }
 
 /// The result of a request.
@@ -107,7 +108,7 @@ pub(super) enum Move {
 pub(super) enum Heard {
     /// An answer.
     Reply(Reply),
-    /// That the node at this place leads instead.
+    /// A redirect to the leader, which has this index in the plan.
     Elsewhere(usize),
     /// The node does not listen, so nothing was sent.
     Refused,
@@ -119,14 +120,14 @@ pub(super) enum Heard {
 
 /// Whether an unanswered request took effect, and whether to retry it.
 enum CallError {
-    /// It has not happened; the node named asks to be asked.
-    Follow(usize),
-    /// It has not happened.
-    Not(String),
-    /// It may have happened.
-    Maybe(&'static str),
-    /// It has not happened, and asking again is no use.
-    Never(String),
+    /// The request had no effect, and should go to the node with this index.
+    Redirect(usize),
+    /// The request had no effect, and may be retried at another node.
+    Retryable(String),
+    /// The request may have taken effect.
+    Unknown(&'static str),
+    /// The request had no effect, and a retry cannot succeed.
+    Fatal(String),
 }
 
 impl Client {
@@ -146,11 +147,11 @@ impl Client {
         let asked = match rules.asked(&step) {
             Ok(asked) => asked,
             Err(why) => {
-                let told = told(Ending::Fail(why.into()), 1, &rules.nodes[node]);
-                return Move::End { call, told };
+                let reply = recorded_reply(Ending::Fail(why.into()), 1, &rules.nodes[node]);
+                return Move::End { call, reply };
             }
         };
-        let opening = self.number(rules, &asked);
+        let opening = self.advance_sequence(rules, &asked);
         self.open = Some(Open {
             call,
             step,
@@ -161,13 +162,13 @@ impl Client {
             attempts: 0,
             opening,
             unknown: None,
-            last: "no-time".to_owned(),
+            last_error: "no-time".to_owned(),
         });
         self.ask(rules, now)
     }
 
-    /// Gives an update its number; whether a session must be opened first.
-    fn number(&mut self, rules: &Rules, asked: &Asked) -> bool {
+    /// Gives an update the next sequence number. Returns whether a session must be opened first.
+    fn advance_sequence(&mut self, rules: &Rules, asked: &Asked) -> bool {
         if asked.is_pure() {
             return false;
         }
@@ -177,8 +178,9 @@ impl Client {
         rules.sessions && self.session.is_none()
     }
 
-    /// A response to the present step: the call is over, or goes on with another one.
-    fn told(&mut self, rules: &Rules, now: Nanos, answer: Answer) -> Move {
+    /// Handles the answer to the present step. That ends the call, unless it is a call on a lock
+    /// that needs a further step.
+    fn step_answered(&mut self, rules: &Rules, now: Nanos, answer: Answer) -> Move {
         let Some(open) = &self.open else {
             return Move::Wait(rules.timeout);
         };
@@ -188,29 +190,33 @@ impl Client {
         match map_lock::next_step(&open.call, self.process, &open.step, &answer) {
             LockStep::Done(answer) => self.end(rules, Some(Ending::Ok(answer))),
             LockStep::Not(why) => self.end(rules, Some(Ending::Fail(why.into()))),
-            LockStep::Ask(step) => self.go_on(rules, now, step),
+            LockStep::Ask(step) => self.begin_next_step(rules, now, step),
         }
     }
 
-    /// The step before this one changed nothing, whatever became of its repetitions.
-    fn go_on(&mut self, rules: &Rules, now: Nanos, step: Call) -> Move {
+    /// Begins the next step of a call on a lock. The previous step only read, so its uncertain
+    /// errors are forgotten.
+    fn begin_next_step(&mut self, rules: &Rules, now: Nanos, step: Call) -> Move {
         let asked = match rules.asked(&step) {
             Ok(asked) => asked,
             Err(why) => return self.end(rules, Some(Ending::Fail(why.into()))),
         };
-        let opening = self.number(rules, &asked);
+        let opening = self.advance_sequence(rules, &asked);
         if let Some(open) = &mut self.open {
-            (open.step, open.asked, open.opening, open.unknown) = (step, asked, opening, None);
+            open.step = step;
+            open.asked = asked;
+            open.opening = opening;
+            open.unknown = None;
         }
         self.ask(rules, now)
     }
 
-    /// The time to wait is over.
+    /// Retries the call after a pause.
     pub(super) fn waited(&mut self, rules: &Rules, now: Nanos) -> Move {
         self.ask(rules, now)
     }
 
-    /// Something came of the request that was awaited.
+    /// Handles the result of the request under way.
     pub(super) fn heard(&mut self, rules: &Rules, now: Nanos, heard: Heard) -> Move {
         let Some(open) = &mut self.open else {
             return Move::Wait(rules.timeout);
@@ -223,46 +229,51 @@ impl Client {
             }
             Heard::Reply(Reply::Applied(response) | Reply::Answer(response)) => {
                 match answer(&open.step, rules.model, &response) {
-                    Ok(answer) => return self.told(rules, now, answer),
-                    Err(Wrong::Refused(why)) => CallError::Never(why),
-                    Err(Wrong::Strange) => CallError::Maybe("an answer to another question"),
+                    Ok(answer) => return self.step_answered(rules, now, answer),
+                    Err(ResponseError::Refused(why)) => CallError::Fatal(why),
+                    Err(ResponseError::Mismatched) => {
+                        CallError::Unknown("an answer to another question")
+                    }
                 }
             }
-            Heard::Elsewhere(place) if open.redirects < REDIRECTS_MAX => CallError::Follow(place),
-            Heard::Elsewhere(_) => CallError::Not("not-leader".to_owned()),
-            Heard::Reply(Reply::NotLeader { .. }) => CallError::Not("no-leader".to_owned()),
+            Heard::Elsewhere(place) if open.redirects < REDIRECTS_MAX => CallError::Redirect(place),
+            Heard::Elsewhere(_) => CallError::Retryable("not-leader".to_owned()),
+            Heard::Reply(Reply::NotLeader { .. }) => CallError::Retryable("no-leader".to_owned()),
             Heard::Reply(Reply::SessionExpired) => {
                 self.session = None;
-                CallError::Never("session-expired".to_owned())
+                CallError::Fatal("session-expired".to_owned())
             }
-            Heard::Reply(Reply::Refused(why)) => CallError::Never(why),
-            Heard::Reply(Reply::Uncertain) => CallError::Maybe("uncertain"),
-            Heard::Reply(Reply::Done | Reply::Session(_)) => CallError::Maybe("no answer to that"),
-            Heard::Refused => CallError::Not("refused".to_owned()),
-            Heard::Lost => CallError::Maybe("connection-lost"),
-            Heard::Silence => CallError::Maybe("timeout"),
+            Heard::Reply(Reply::Refused(why)) => CallError::Fatal(why),
+            Heard::Reply(Reply::Uncertain) => CallError::Unknown("uncertain"),
+            Heard::Reply(Reply::Done | Reply::Session(_)) => {
+                CallError::Unknown("no answer to that")
+            }
+            Heard::Refused => CallError::Retryable("refused".to_owned()),
+            Heard::Lost => CallError::Unknown("connection-lost"),
+            Heard::Silence => CallError::Unknown("timeout"),
         };
-        self.met(rules, now, call_error)
+        self.handle_error(rules, now, call_error)
     }
 
-    fn met(&mut self, rules: &Rules, now: Nanos, call_error: CallError) -> Move {
+    fn handle_error(&mut self, rules: &Rules, now: Nanos, call_error: CallError) -> Move {
         let Some(open) = &mut self.open else {
             return Move::Wait(rules.timeout);
         };
         match call_error {
-            CallError::Follow(node) => {
-                "not-leader".clone_into(&mut open.last);
-                (open.at, open.redirects) = (node, open.redirects + 1);
+            CallError::Redirect(node) => {
+                "not-leader".clone_into(&mut open.last_error);
+                open.at = node;
+                open.redirects += 1;
                 open.attempts -= 1;
                 return self.ask(rules, now);
             }
-            CallError::Never(why) => {
-                open.last = why;
+            CallError::Fatal(why) => {
+                open.last_error = why;
                 return self.end(rules, None);
             }
-            CallError::Not(why) => open.last = why,
-            CallError::Maybe(why) => {
-                why.clone_into(&mut open.last);
+            CallError::Retryable(why) => open.last_error = why,
+            CallError::Unknown(why) => {
+                why.clone_into(&mut open.last_error);
                 // An unused open session does no harm.
                 if !open.opening {
                     open.unknown = Some(why.to_owned());
@@ -272,12 +283,13 @@ impl Client {
                 }
             }
         }
-        (open.at, open.redirects) = ((open.at + 1) % rules.nodes.len(), 0);
+        open.at = (open.at + 1) % rules.nodes.len();
+        open.redirects = 0;
         Move::Wait(PAUSE)
     }
 
-    /// Asks again, if there is time for an answer: a request that is cut off leaves an operation
-    /// unknown that has certainly failed so far.
+    /// Sends the request, if enough time is left for an answer. Otherwise it ends the call, since a
+    /// request that times out would turn a certain failure into an unknown outcome.
     fn ask(&mut self, rules: &Rules, now: Nanos) -> Move {
         let Some(open) = &mut self.open else {
             return Move::Wait(rules.timeout);
@@ -287,6 +299,7 @@ impl Client {
             return self.end(rules, None);
         }
         open.attempts += 1;
+        // Without a session, the client's clock takes the place of the sequence number.
         let request = if open.opening {
             Request::OpenSession
         } else {
@@ -305,7 +318,8 @@ impl Client {
         }
     }
 
-    /// The call is over: with an ending, or with what is known without one.
+    /// Ends the call with `ending`. Without one, the errors so far decide between failed and
+    /// unknown.
     fn end(&mut self, rules: &Rules, ending: Option<Ending>) -> Move {
         let Some(open) = self.open.take() else {
             return Move::Wait(rules.timeout);
@@ -314,18 +328,18 @@ impl Client {
         let ending = ending.unwrap_or_else(|| match open.unknown {
             Some(why) if !open.asked.is_pure() => Ending::Info(why.into()),
             Some(why) => Ending::Fail(why.into()),
-            None if open.opening => Ending::Fail(format!("no session: {}", open.last).into()),
-            None => Ending::Fail(open.last.into()),
+            None if open.opening => Ending::Fail(format!("no session: {}", open.last_error).into()),
+            None => Ending::Fail(open.last_error.into()),
         });
-        let told = told(ending, open.attempts.max(1), node);
+        let reply = recorded_reply(ending, open.attempts.max(1), node);
         Move::End {
             call: open.call,
-            told,
+            reply,
         }
     }
 }
 
-fn told(ending: Ending, attempts: u32, node: &NodeName) -> RecordedReply {
+fn recorded_reply(ending: Ending, attempts: u32, node: &NodeName) -> RecordedReply {
     RecordedReply {
         ending,
         attempts,

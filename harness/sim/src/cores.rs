@@ -35,7 +35,7 @@ pub(super) enum Input<'a> {
     Reconnected {
         from: NodeId,
     },
-    /// The disk has so many more records of an async node.
+    /// This many further records of an async node are durable.
     Saved {
         records: usize,
     },
@@ -57,9 +57,9 @@ pub(super) struct Steps<'a> {
     pub(super) outputs: Vec<Output<'a>>,
     /// How many records it wants saved.
     pub(super) records: usize,
-    /// About how many bytes those are; `None` if that is of no use.
+    /// The approximate size of those records; `None` if no trigger needs it.
     pub(super) bytes: Option<usize>,
-    /// The first thing that did not hold.
+    /// The first invariant that the audit has seen violated.
     pub(super) breach: Option<Breach>,
     /// The message of the core's panic, after which it is not to be used any more.
     pub(super) panic: Option<String>,
@@ -73,16 +73,17 @@ pub(super) trait Cores {
     fn own_calls(&self) -> Option<OwnCalls>;
     /// Sets the time that an observer is told.
     fn set_time(&self, now: Nanos);
-    /// Starts one with what its disk kept; says what does not hold of it.
+    /// Starts a core from what its disk has kept. Returns the invariant that its state violates, if
+    /// any.
     fn start(&self, place: usize, setup: &Setup) -> Result<Option<Breach>, StartError>;
-    /// Lets one take an input, while the audit looks.
+    /// Gives an input to the core at `steps.place`, and audits the result.
     fn step<'a>(&'a self, input: Input<'a>, steps: &mut Steps<'a>);
-    /// The disk gets the first so many of the records that wait for it.
+    /// Makes this many of a node's unsaved records durable, oldest first.
     fn save(&self, place: usize, records: usize);
     /// Ends a core. The records that still wait for its disk are lost.
     fn kill(&self, place: usize);
     fn wipe(&self, place: usize);
-    /// Nothing while it is down.
+    /// A node's role and progress; `None` while it is down.
     fn view(&self, place: usize) -> Option<View>;
     /// Compares the states and the digests that the cores show.
     fn diverged(&self) -> Option<DivergedPair>;

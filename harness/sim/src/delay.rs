@@ -1,17 +1,18 @@
-//! How long something takes that takes about the same each time, and now and then far longer.
+//! Random delays that are usually short, and rarely much longer.
 
 use std::time::Duration;
 
 use rand::Rng;
 use testimony_engine::Chance;
 
-/// How many in a thousand are rare.
+/// How many delays in a thousand are drawn from the longer range.
 const RARE_PER_MILLE: u64 = 10;
 
-/// By how much the delays of one place differ from the usual ones, in percent.
-const OWN: (u64, u64) = (25, 175);
+/// The bounds of the factor that scales the delays of one link, in percent.
+const SCALE_MIN: u64 = 25;
+const SCALE_MAX: u64 = 175;
 
-/// From the shortest time to the longest; the rare ones may take longer still.
+/// A distribution of delays: usually from `min` to `max`, and rarely from `min` to `rare`.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Delay {
     pub(super) min: Duration,
@@ -20,20 +21,21 @@ pub(super) struct Delay {
 }
 
 impl Delay {
-    /// The distribution of one place among many alike: it is faster or slower than the usual one,
-    /// and its rare delays are longer or shorter, by two draws.
-    pub(super) fn own(&self, chance: &mut Chance<impl Rng>) -> Delay {
-        let (least, most) = OWN;
-        let mut scaled = |spans: [Duration; 2]| {
-            let percent = u32::try_from(chance.between(least, most)).expect("a few hundred");
-            spans.map(|span| span * percent / 100)
-        };
-        let [min, max] = scaled([self.min, self.max]);
-        let [_, rare] = scaled([Duration::ZERO, self.rare]);
-        Delay { min, max, rare }
+    /// This distribution, scaled for one link: by one random factor for the usual delays, and by
+    /// another for the rare ones.
+    pub(super) fn randomly_scaled(&self, chance: &mut Chance<impl Rng>) -> Delay {
+        let mut draw_percent =
+            || u32::try_from(chance.between(SCALE_MIN, SCALE_MAX)).expect("a few hundred");
+        let usual_percent = draw_percent();
+        let rare_percent = draw_percent();
+        Delay {
+            min: self.min * usual_percent / 100,
+            max: self.max * usual_percent / 100,
+            rare: self.rare * rare_percent / 100,
+        }
     }
 
-    /// The same time each time, which is neither short nor long.
+    /// A constant delay, in the middle of the usual range.
     pub(super) fn steady(&self) -> Delay {
         let usual = (self.min + self.max) / 2;
         Delay {
@@ -43,7 +45,7 @@ impl Delay {
         }
     }
 
-    /// One time.
+    /// Draws one delay.
     pub(super) fn draw(&self, chance: &mut Chance<impl Rng>) -> Duration {
         let rare = chance.below(1000) < RARE_PER_MILLE;
         let max = if rare { self.rare } else { self.max };

@@ -15,9 +15,9 @@ use thiserror::Error;
 /// The options for a simulated run's additional output.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct SimOptions {
-    /// Whether all that went on inside is written down: every message, every turn.
+    /// Whether the run records its story: every message, and every change of role.
     pub story: bool,
-    /// Whether it is over as soon as an invariant does not hold: what comes after is then unknown.
+    /// Whether the run stops at the first violated invariant.
     pub until_breach: bool,
 }
 
@@ -25,13 +25,13 @@ pub struct SimOptions {
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub struct SimRun {
-    /// Its summary and its files.
+    /// The run's summary and its files.
     pub simulated: Simulated,
     /// The run's findings about its nodes.
     pub findings: Vec<finding::Finding>,
     /// The log of its triggers, if the plan has any.
     pub strikes: Option<StrikeLog>,
-    /// For how much of it the cluster served.
+    /// For how much of the run the cluster served.
     pub served: Served,
     /// The different lines that real servers of its nodes would have logged.
     pub log: BTreeSet<String>,
@@ -54,18 +54,18 @@ pub struct Simulated {
     pub status: Vec<u8>,
     /// The bytes of `story.jsonl`; empty if no story was asked for.
     pub story: Vec<u8>,
-    /// The first thing that must hold across all nodes and did not, or the first panic.
+    /// The first violated invariant, or the first panic.
     pub breach: Option<Finding>,
     /// Nodes that could not start again. A run with any of them is broken.
     pub deaths: Vec<String>,
-    /// Its cost in messages and time.
+    /// The run's cost in messages and time.
     pub costs: Costs,
 }
 
 /// An invariant that did not hold.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Finding {
-    /// When it was seen.
+    /// When the violation was seen.
     pub time: Nanos,
     /// The invariant that must hold: `Election Safety`.
     pub invariant: String,
@@ -76,7 +76,7 @@ pub struct Finding {
 /// The cost of a run, in messages and time.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Costs {
-    /// How long it was, in virtual time.
+    /// How long the run was, in virtual time.
     pub length: Nanos,
     /// How many events were simulated.
     pub events: u64,
@@ -92,16 +92,16 @@ pub struct Costs {
     pub leaderless: Nanos,
     /// The most entries that a node kept in its log.
     pub log_max: u64,
-    /// How long a completed operation took, by its client's reckoning: half of them at most.
+    /// The median latency of completed operations, as their clients saw it.
     #[serde(default)]
     pub latency_median: Nanos,
-    /// How long 99 of 100 completed operations took at most.
+    /// The p99 latency of completed operations.
     #[serde(default)]
     pub latency_p99: Nanos,
     /// How long each node led.
     #[serde(default)]
     pub led: BTreeMap<String, Nanos>,
-    /// The same as above for the clients of each site.
+    /// The latencies of the clients at each site.
     #[serde(default)]
     pub sites: BTreeMap<Site, Latency>,
 }
@@ -109,11 +109,11 @@ pub struct Costs {
 /// How long completed operations took.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Latency {
-    /// How many there were.
+    /// The number of completed operations.
     pub operations: u64,
-    /// Half of them took so long at most.
+    /// The median latency.
     pub median: Nanos,
-    /// 99 of 100 took so long at most.
+    /// The p99 latency.
     pub p99: Nanos,
 }
 
@@ -131,10 +131,10 @@ pub struct MessageTraffic {
 /// Why nothing could be simulated.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 pub enum SimError {
-    /// There is no such core.
+    /// The target is none of the bundled protocols.
     #[error("{0} cannot be simulated: its nodes are third-party programs; use `--lab process`")]
     UnknownTarget(String),
-    /// There is no such mistake to plant.
+    /// No bundled bug has this name.
     #[error("there is no bug `{0}` to plant")]
     UnknownBug(String),
     /// A node refuses its settings.
@@ -146,7 +146,7 @@ pub enum SimError {
     /// The recording broke.
     #[error("the recording cannot be written: {0}")]
     Recording(String),
-    /// It never ends.
+    /// The simulation has not ended after this many events.
     #[error("the simulation has not ended after {0} events: check the protocol for a message loop")]
     Endless(u64),
 }
@@ -158,7 +158,8 @@ impl Costs {
         self.sites = by_site.iter_mut().map(latency).collect();
         let mut all: Vec<Nanos> = by_site.into_values().flatten().collect();
         let Latency { median, p99, .. } = Latency::of(&mut all);
-        (self.latency_median, self.latency_p99) = (median, p99);
+        self.latency_median = median;
+        self.latency_p99 = p99;
     }
 
     /// All messages between nodes.
@@ -175,14 +176,14 @@ impl Costs {
 impl Latency {
     fn of(spans: &mut [Nanos]) -> Self {
         spans.sort_unstable();
-        let share = |percent: usize| {
+        let percentile = |percent: usize| {
             let place = (spans.len() * percent).div_ceil(100).max(1) - 1;
             spans.get(place).copied().unwrap_or(Nanos::ZERO)
         };
         Latency {
             operations: spans.len() as u64,
-            median: share(50),
-            p99: share(99),
+            median: percentile(50),
+            p99: percentile(99),
         }
     }
 }

@@ -6,7 +6,7 @@
 use rand::Rng;
 use testimony_engine::Chance;
 
-/// Sectors of one record at most.
+/// The most sectors that one record takes.
 const SECTORS_MAX: u64 = 4;
 /// How often, in percent, a disk has taken the sectors in the order in which it was given them.
 const IN_ORDER: u32 = 50;
@@ -16,12 +16,12 @@ const IN_ORDER: u32 = 50;
 pub(super) enum Interrupted {
     /// The power went, or the disk failed. Any sector may be there or not.
     ByLoss,
-    /// The disk was full. Everything is there up to where it was.
+    /// The disk ran out of room. All sectors before that point were written.
     ForRoom,
 }
 
 impl Interrupted {
-    /// How many of so many records can be read back. Linear in their number.
+    /// Draws how many of the `records` that were being written can be read back. O(records).
     pub(super) fn readable(self, records: usize, chance: &mut Chance<impl Rng>) -> usize {
         let records: Vec<u64> = (0..records)
             .map(|_| chance.between(1, SECTORS_MAX))
@@ -31,12 +31,14 @@ impl Interrupted {
         if self == Interrupted::ForRoom || chance.percent(IN_ORDER) {
             return before_the_tear(&records, taken);
         }
+        // The disk wrote out of order, so each sector is there with the probability `taken / all`.
         let is_there = |sectors: &&u64| (0..**sectors).all(|_| chance.below(all) < taken);
         records.iter().take_while(is_there).count()
     }
 }
 
-/// The disk took so many sectors, one after the other: the record in which they end is torn.
+/// How many records are whole if the disk has written the first `taken` sectors. `records` has the
+/// number of sectors of each.
 fn before_the_tear(records: &[u64], taken: u64) -> usize {
     let ends = records.iter().scan(0, |end, sectors| {
         *end += sectors;
@@ -63,10 +65,8 @@ mod tests {
 
     #[test]
     fn all_none_and_anything_between_can_be_left() {
-        let (lost, full) = (
-            outcomes(Interrupted::ByLoss),
-            outcomes(Interrupted::ForRoom),
-        );
+        let lost = outcomes(Interrupted::ByLoss);
+        let full = outcomes(Interrupted::ForRoom);
         for outcomes in [&lost, &full] {
             assert!(outcomes.keys().copied().eq(0..=3));
             assert!(outcomes.values().all(|count| *count > 50), "{outcomes:?}");

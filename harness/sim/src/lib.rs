@@ -2,7 +2,7 @@
 //!
 //! It runs the protocol cores of `testimony-consensus`, the same code that the real servers run,
 //! with a simulated network, simulated disks and clocks and clients, driven by the same conductor
-//! as a run of processes. Time runs to the next event. Nothing in here knows the hour, sleeps, or
+//! as a run of processes. Time runs to the next event. Nothing in here reads a clock, sleeps, or
 //! depends on the order of a hash map: the same plan gives the same bytes on every machine.
 
 #[cfg(feature = "async")]

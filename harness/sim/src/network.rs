@@ -7,6 +7,7 @@ use testimony_engine::fault::links::Shape;
 use testimony_engine::{Chance, Flaws, Moments, Nanos, Site, SiteDelays};
 
 use super::delay::{Delay, nanos};
+use super::finding::MessageTraffic;
 
 /// How long a message within a site takes where nothing is broken, on a usual link.
 const LATENCY: Delay = Delay {
@@ -35,12 +36,14 @@ struct Link {
     flaws: Flaws,
     /// When a throttled link has let pass what was sent so far.
     free_at: Nanos,
-    /// Counts the breaks; what was under way before the last one is lost.
+    /// How often the link was reset. Messages from before the last reset are lost.
     breaks: u32,
     /// How much longer than usual every message takes, since the ends are far apart.
     distance: Duration,
-    /// When the last message was sent, and how many were sent before it at that moment.
-    last: (Nanos, u64),
+    /// When the last message was sent.
+    last_sent_at: Nanos,
+    /// How many messages were sent before the last one at that same time.
+    sent_at_same_time: u64,
     /// The numbers of the last message that was sent, and of the last that was delivered in order.
     sent: u32,
     delivered: u32,
@@ -48,7 +51,7 @@ struct Link {
     due: Nanos,
 }
 
-/// A message on its way; to be shown when it arrives.
+/// Identifies a message in flight, so that the network can decide on arrival whether it is lost.
 #[derive(Clone, Copy, Debug)]
 #[doc(hidden)]
 pub struct Passage {
@@ -62,7 +65,7 @@ pub struct Passage {
 pub(super) enum Delivery {
     Lost,
     Arrives,
-    /// It arrives over an ordered link, after a loss or a restart.
+    /// The message arrives over an ordered link, after a loss or a restart.
     OverNewConnection,
 }
 
@@ -77,7 +80,7 @@ impl SimNetwork {
         }
     }
 
-    /// The same, but no message overtakes another one of its link while nothing is broken.
+    /// A network with constant latencies, so that no message overtakes another on a healthy link.
     pub fn steady(seed: u64, nodes: usize) -> Self {
         let mut network = SimNetwork::new(seed, nodes);
         for link in &mut network.links {
@@ -89,7 +92,8 @@ impl SimNetwork {
     /// Puts the nodes into sites that are so far apart.
     pub(super) fn spread(&mut self, delays: &SiteDelays) {
         for (at, link) in self.links.iter_mut().enumerate() {
-            let (from, to) = (Site::of(at / self.nodes), Site::of(at % self.nodes));
+            let from = Site::of(at / self.nodes);
+            let to = Site::of(at % self.nodes);
             link.distance = delays.between(from, to);
         }
     }
@@ -114,18 +118,20 @@ impl SimNetwork {
     ) -> ([Option<Nanos>; 2], Passage) {
         let at = from * self.nodes + to;
         let link = &mut self.links[at];
-        let before = if link.last.0 == now {
-            link.last.1 + 1
+        let before = if link.last_sent_at == now {
+            link.sent_at_same_time + 1
         } else {
             0
         };
-        link.last = (now, before);
+        link.last_sent_at = now;
+        link.sent_at_same_time = before;
         link.sent = link.sent.wrapping_add(1);
         let passage = Passage {
             link: u32::try_from(at).expect("few links"),
             breaks: link.breaks,
             number: link.sent,
         };
+        // Each message gets its own random stream, also among those of one link and time.
         let place = (before << 32) + ((from as u64) << 16) + to as u64;
         let chance = &mut self.messages.at(place, now);
         let flaws = link.flaws;
@@ -197,7 +203,7 @@ impl SimNetwork {
         link.due = Nanos::ZERO;
     }
 
-    /// Loses all that is under way.
+    /// Resets a link, which loses all messages in flight on it.
     pub fn reset(&mut self, from: usize, to: usize) {
         self.links[from * self.nodes + to].breaks += 1;
     }
@@ -207,7 +213,7 @@ impl SimNetwork {
 fn links(seed: u64, nodes: usize) -> Vec<Link> {
     let latencies = Moments::new(seed, "links");
     let ends = (0..nodes).flat_map(|from| (0..nodes).map(move |to| (from as u64, to as u64)));
-    let link = |(from, to)| Link::new(LATENCY.own(&mut latencies.at(from, Nanos(to))));
+    let link = |(from, to)| Link::new(LATENCY.randomly_scaled(&mut latencies.at(from, Nanos(to))));
     ends.map(link).collect()
 }
 
@@ -220,7 +226,8 @@ impl Link {
             free_at: Nanos::ZERO,
             breaks: 0,
             distance: Duration::ZERO,
-            last: (Nanos::ZERO, 0),
+            last_sent_at: Nanos::ZERO,
+            sent_at_same_time: 0,
             sent: 0,
             delivered: 0,
             due: Nanos::ZERO,
@@ -228,7 +235,8 @@ impl Link {
     }
 
     fn arrival(&mut self, now: Nanos, bytes: usize, chance: &mut Chance<impl Rng>) -> Nanos {
-        let (shape, flaws) = (self.shape, self.flaws);
+        let shape = self.shape;
+        let flaws = self.flaws;
         let usual = self.latency.draw(chance);
         let mut sent = now;
         if let Some(rate) = shape.bytes_per_second {
@@ -238,9 +246,10 @@ impl Link {
         }
         let jitter = up_to(shape.jitter, chance);
         let arrives = sent + usual + self.distance + shape.delay + jitter;
-        match chance.percent(flaws.late) {
-            true => arrives + up_to(flaws.lateness, chance),
-            false => arrives,
+        if chance.percent(flaws.late) {
+            arrives + up_to(flaws.lateness, chance)
+        } else {
+            arrives
         }
     }
 }
@@ -252,25 +261,42 @@ fn up_to(max: Duration, chance: &mut Chance<impl Rng>) -> Duration {
 /// Messages counted by kind: how many, and how many bytes. A protocol has a handful of kinds.
 #[derive(Clone, Debug, Default)]
 pub(super) struct TrafficCounts {
-    kinds: Vec<(&'static str, u64, u64)>,
+    kinds: Vec<KindCount>,
+}
+
+/// The number and the total size of the messages of one kind.
+#[derive(Clone, Debug)]
+struct KindCount {
+    kind: &'static str,
+    messages: u64,
+    bytes: u64,
 }
 
 impl TrafficCounts {
     pub(super) fn count(&mut self, kind: &'static str, bytes: usize) {
-        let place = self.kinds.iter().position(|(known, ..)| *known == kind);
+        let place = self.kinds.iter().position(|count| count.kind == kind);
         let place = place.unwrap_or_else(|| {
-            self.kinds.push((kind, 0, 0));
+            self.kinds.push(KindCount {
+                kind,
+                messages: 0,
+                bytes: 0,
+            });
             self.kinds.len() - 1
         });
-        let (_, messages, sum) = &mut self.kinds[place];
-        *messages += 1;
-        *sum += bytes as u64;
+        let count = &mut self.kinds[place];
+        count.messages += 1;
+        count.bytes += bytes as u64;
     }
 
-    /// By kind, in alphabetical order.
-    pub(super) fn kinds(mut self) -> Vec<(&'static str, u64, u64)> {
-        self.kinds.sort_unstable();
-        self.kinds
+    /// The traffic of each kind of message, in alphabetical order.
+    pub(super) fn kinds(mut self) -> Vec<MessageTraffic> {
+        self.kinds.sort_unstable_by_key(|count| count.kind);
+        let traffic = |count: KindCount| MessageTraffic {
+            kind: count.kind.to_owned(),
+            messages: count.messages,
+            bytes: count.bytes,
+        };
+        self.kinds.into_iter().map(traffic).collect()
     }
 }
 
@@ -282,12 +308,18 @@ mod tests {
         SimNetwork::new(1, 3)
     }
 
+    /// Sends one byte, and returns when its copies arrive.
+    fn send(network: &mut SimNetwork, now: Nanos, from: usize, to: usize) -> [Option<Nanos>; 2] {
+        let (copies, _) = network.send(now, from, to, 1);
+        copies
+    }
+
     #[test]
     fn on_a_steady_link_nothing_is_overtaken_until_it_is_broken() {
         let mut network = SimNetwork::steady(1, 3);
         let mut arrivals = || {
             let sent = (0..1_000).map(|micros| Nanos(1_000 * micros));
-            let arrives = sent.map(|now| network.send(now, 0, 1, 1).0[0].unwrap());
+            let arrives = sent.map(|now| send(&mut network, now, 0, 1)[0].unwrap());
             arrives.collect::<Vec<Nanos>>()
         };
         assert!(arrivals().is_sorted());
@@ -296,7 +328,7 @@ mod tests {
             ..Shape::default()
         };
         network.shape(0, 1, slow, Flaws::default());
-        let mut arrive = |now| network.send(now, 0, 1, 1).0[0].unwrap();
+        let mut arrive = |now| send(&mut network, now, 0, 1)[0].unwrap();
         let shaken: Vec<Nanos> = (0..1_000).map(|at| arrive(Nanos(at))).collect();
         assert!(!shaken.is_sorted());
     }
@@ -313,8 +345,8 @@ mod tests {
         };
         network.shape(0, 1, cut, Flaws::default());
         assert!(!network.arrives(passage));
-        assert_eq!(network.send(Nanos(5), 0, 1, 100).0, [None, None]);
-        assert!(network.send(Nanos(5), 1, 0, 100).0[0].is_some());
+        assert_eq!(send(&mut network, Nanos(5), 0, 1), [None, None]);
+        assert!(send(&mut network, Nanos(5), 1, 0)[0].is_some());
     }
 
     #[test]
@@ -374,7 +406,7 @@ mod tests {
             a_c: far,
             b_c: far,
         });
-        let mut arrives = |from, to| network.send(Nanos(0), from, to, 1).0[0].unwrap();
+        let mut arrives = |from, to| send(&mut network, Nanos(0), from, to)[0].unwrap();
         assert!(arrives(0, 1) < Nanos(0) + far);
         assert!(arrives(0, 2) > Nanos(0) + far && arrives(2, 0) > Nanos(0) + far);
     }
@@ -383,7 +415,7 @@ mod tests {
     fn each_link_has_latencies_of_its_own_however_many_nodes_there_are() {
         let mean = |network: &mut SimNetwork, (from, to)| {
             let sent = (0..500).map(|at| Nanos::from_millis(100 * at));
-            let took = sent.map(|now| network.send(now, from, to, 1).0[0].unwrap().since(now));
+            let took = sent.map(|now| send(network, now, from, to)[0].unwrap().since(now));
             took.sum::<Duration>() / 500
         };
         let ends = (0..8).flat_map(|from| (0..8).map(move |to| (from, to)));
@@ -420,7 +452,7 @@ mod tests {
         };
         network.shape(0, 1, Shape::default(), flaws);
         let sent: Vec<_> = (0..200)
-            .map(|_| network.send(Nanos(0), 0, 1, 1).0)
+            .map(|_| send(&mut network, Nanos(0), 0, 1))
             .collect();
         assert!(sent.contains(&[None, None]));
         assert!(sent.iter().any(|copies| copies[1].is_some()));

@@ -15,7 +15,8 @@ pub(super) struct Node<'a> {
     pub(super) name: NodeName,
     pub(super) setup: Setup,
     is_up: bool,
-    /// Counts the starts, so that what belongs to an earlier life is not taken for this one's.
+    /// How often the node has started. An event from before a restart has a lower number, and is
+    /// ignored.
     pub(super) life: u32,
     pub(super) started_at: Nanos,
     /// The term of a user's node, and when it last changed.
@@ -33,28 +34,30 @@ pub(super) struct Node<'a> {
     /// others, and those that a planted bug has acknowledged.
     pub(super) unsynced: usize,
     pub(super) unsynced_bytes: usize,
-    /// Dies after so many more outputs.
-    pub(super) fuse: Option<usize>,
-    /// The requests that it owes an answer.
+    /// How many more outputs the node releases before a pending kill takes effect.
+    pub(super) outputs_until_kill: Option<usize>,
+    /// The requests that the node owes an answer.
     pub(super) owed: BTreeSet<u64>,
     pub(super) clock: NodeClock,
-    /// It drifts with the clock, but never jumps.
+    /// The clock of an async node. It drifts like `clock`, but never jumps.
     pub(super) monotonic_clock: NodeClock,
     /// How much longer than usual its disk takes.
     pub(super) disk_delay: Duration,
-    /// Why its disk will not end what it saves, which kills the node.
+    /// The fault that makes the node's saves fail, which kills the node.
     pub(super) disk_trouble: Option<Interrupted>,
-    /// Whether it tells others what is not true.
+    /// Whether the node tells others what is not true.
     pub(super) lies: bool,
-    /// The last message that it sent while it lied.
-    pub(super) said: Option<Letter<'a>>,
+    /// The last message that the node sent while it lied.
+    pub(super) previous_message: Option<Letter<'a>>,
 }
 
 /// A node's own clock: runs fast or slow, and jumps.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct NodeClock {
-    /// When the rate was set, by the true clock and by this one.
-    since: (Nanos, i64),
+    /// The true time at which the clock was last set.
+    set_at: Nanos,
+    /// The reading that it was set to, in nanoseconds.
+    set_to: i64,
     /// How many millionths faster than the true clock; negative: slower.
     drift: i64,
 }
@@ -76,14 +79,14 @@ impl Node<'_> {
             writing_bytes: 0,
             unsynced: 0,
             unsynced_bytes: 0,
-            fuse: None,
+            outputs_until_kill: None,
             owed: BTreeSet::new(),
             clock: NodeClock::default(),
             monotonic_clock: NodeClock::default(),
             disk_delay: Duration::ZERO,
             disk_trouble: None,
             lies: false,
-            said: None,
+            previous_message: None,
         }
     }
 
@@ -91,19 +94,21 @@ impl Node<'_> {
         self.is_up
     }
 
-    /// Its core has started.
+    /// The node's core has started.
     pub(super) fn start(&mut self, now: Nanos) {
         self.started_at = now;
         self.life += 1;
         self.is_up = true;
     }
 
-    /// Dies. How many records were still to be saved.
+    /// Marks the node as down, and drops its inputs and outputs. Returns how many records were
+    /// unsaved.
     pub(super) fn die(&mut self) -> usize {
         self.inbox.clear();
         self.held.clear();
         self.unsynced_bytes = 0;
-        (self.is_up, self.fuse) = (false, None);
+        self.is_up = false;
+        self.outputs_until_kill = None;
         self.take_unsaved()
     }
 
@@ -114,6 +119,7 @@ impl Node<'_> {
         self.inbox.retain(|input| {
             !matches!(input, Input::Tick) || !std::mem::replace(&mut has_ticked, true)
         });
+        // Each connection gets a random rank. The sort is stable, so its inputs keep their order.
         let mut ranks = BTreeMap::new();
         self.inbox.make_contiguous().sort_by_cached_key(|input| {
             let connection = match input {
@@ -145,7 +151,7 @@ impl Node<'_> {
         self.monotonic_clock.set(now, 0, 0);
     }
 
-    /// That its core has panicked.
+    /// The breach that reports a panic of this node's core.
     pub(super) fn panicked(&self, why: &str) -> Breach {
         Breach {
             invariant: "No Panic",
@@ -157,24 +163,25 @@ impl Node<'_> {
 impl NodeClock {
     /// The clock's reading at `now`.
     pub(super) fn shows(&self, now: Nanos) -> Duration {
-        let passed = i64::try_from(now.since(self.since.0).as_nanos()).unwrap_or(i64::MAX);
+        let passed = i64::try_from(now.since(self.set_at).as_nanos()).unwrap_or(i64::MAX);
         let gained = i128::from(passed) * i128::from(self.drift) / 1_000_000;
-        let shown = i128::from(self.since.1) + i128::from(passed) + gained;
+        let shown = i128::from(self.set_to) + i128::from(passed) + gained;
         Duration::from_nanos(u64::try_from(shown.max(0)).unwrap_or(u64::MAX))
     }
 
-    /// How long by the true clock a span of this one is.
+    /// Converts a span on this clock to true time.
     pub(super) fn true_span(&self, span: Duration) -> Duration {
         let rate = u64::try_from((1_000_000 + self.drift).max(1)).unwrap_or(1);
         let nanos = u64::try_from(span.as_nanos()).unwrap_or(u64::MAX);
         Duration::from_nanos(nanos.saturating_mul(1_000_000) / rate)
     }
 
-    /// Jumps, and runs at another rate from now on.
+    /// Moves the clock by `jump` nanoseconds, and lets it drift by `drift` millionths from now on.
     pub(super) fn set(&mut self, now: Nanos, jump: i64, drift: i64) {
         let shown = i64::try_from(self.shows(now).as_nanos()).unwrap_or(i64::MAX);
         *self = NodeClock {
-            since: (now, shown.saturating_add(jump)),
+            set_at: now,
+            set_to: shown.saturating_add(jump),
             drift,
         };
     }

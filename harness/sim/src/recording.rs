@@ -9,7 +9,7 @@ use testimony_engine::journal::{Journal, header};
 use testimony_engine::{Happening, Moment, Nanos, RunSpec, StatusSample};
 use testimony_history::Recorder;
 
-/// When every simulation started: it does not know the hour.
+/// The start time in the header of every simulated run, which reads no real clock.
 const STARTED: &str = "1970-01-01T00:00:00.000Z";
 
 /// A recorder with a virtual clock, and the other files.
@@ -49,7 +49,7 @@ impl SimRecording {
         })
     }
 
-    pub(super) fn now(&self, now: Nanos) {
+    pub(super) fn set_time(&self, now: Nanos) {
         self.clock.store(now.0, Ordering::Relaxed);
     }
 
@@ -57,12 +57,12 @@ impl SimRecording {
         line(&mut self.status, sample);
     }
 
-    /// Whether the run records what goes on inside.
-    pub(super) fn is_told(&self) -> bool {
+    /// Whether the run records a story.
+    pub(super) fn has_story(&self) -> bool {
         self.story.is_some()
     }
 
-    pub(super) fn tell(&mut self, time: Nanos, what: impl FnOnce() -> Happening) {
+    pub(super) fn add_to_story(&mut self, time: Nanos, what: impl FnOnce() -> Happening) {
         if let Some(story) = &mut self.story {
             line(story, &Moment { time, what: what() });
         }

@@ -51,7 +51,7 @@ impl Simulator {
         }
     }
 
-    /// Carries a plan out for this observer alone.
+    /// Runs a plan only to show it to the observer, and discards the result.
     #[doc(hidden)]
     pub fn observe(self, plan: &RunSpec, observer: Observer) {
         // The observer has seen all that led to an error.
@@ -152,7 +152,7 @@ fn perform(
     World::new(plan, cores, bug, options)?.perform(catches_up)
 }
 
-/// An unknown bug would be planted nowhere, and the run would pass.
+/// The bug of this name. An unknown name is an error, since the run would pass with no bug planted.
 fn bug(name: &str) -> Result<Bug, SimError> {
     Bug::from_name(name).ok_or_else(|| SimError::UnknownBug(name.to_owned()))
 }

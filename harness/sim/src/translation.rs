@@ -17,9 +17,9 @@ const ONLY_KEY: &str = "object";
 /// A call, translated for the replicated machine.
 #[derive(Clone, Debug, PartialEq)]
 pub(super) enum Asked {
-    /// Something that changes it.
+    /// A command, which may change the map.
     Command(Command),
-    /// A request that does not, so that no client can tell whether it happened.
+    /// A query, which changes nothing, so that no client can tell whether it was executed.
     Query(Query),
     /// An operation of the user's own machine, which only the cores can name.
     Own { call: Box<Call>, is_query: bool },
@@ -39,9 +39,10 @@ pub(super) fn asked(call: &Call, model: Model) -> Result<Asked, String> {
     }
     if let Some(steps) = steps::of(call) {
         let transaction = Box::new(Transaction::from_json(steps::to_json(&steps))?);
-        return Ok(match transaction.is_read_only() {
-            true => Asked::Query(Query::Transact(transaction)),
-            false => Asked::Command(Command::Transact(transaction)),
+        return Ok(if transaction.is_read_only() {
+            Asked::Query(Query::Transact(transaction))
+        } else {
+            Asked::Command(Command::Transact(transaction))
         });
     }
     let key = match &call.key {
@@ -89,27 +90,31 @@ impl Asked {
 
 /// Why a response is no answer to a call.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) enum Wrong {
+pub(super) enum ResponseError {
     /// The map refuses the call: it has not happened.
     Refused(String),
-    /// It answers another question, which only a planted bug does.
-    Strange,
+    /// The response does not fit the call, which only a planted bug causes.
+    Mismatched,
 }
 
 /// Translates a map's response into the answer to a call. An absent key reads as 0 in a counter.
 ///
 /// # Errors
 /// If it refuses the call, or answers another question.
-pub(super) fn answer(call: &Call, model: Model, response: &Response) -> Result<Answer, Wrong> {
+pub(super) fn answer(
+    call: &Call,
+    model: Model,
+    response: &Response,
+) -> Result<Answer, ResponseError> {
     let fits = match response {
-        Response::Value(told) if model == Model::Own => return Ok(own::answer(told)),
-        Response::Value(told) if model == Model::Watch => {
-            return watches::answer(call, told).map_err(|_| Wrong::Strange);
+        Response::Value(json) if model == Model::Own => return Ok(own::answer(json)),
+        Response::Value(json) if model == Model::Watch => {
+            return watches::answer(call, json).map_err(|_| ResponseError::Mismatched);
         }
         Response::Value(reads) if model == Model::Txn => {
-            let reads = reads.as_array().ok_or(Wrong::Strange)?;
+            let reads = reads.as_array().ok_or(ResponseError::Mismatched)?;
             let reads: Vec<Value> = reads.iter().map(to_value).collect();
-            return steps::answer(call, &reads).map_err(|_| Wrong::Strange);
+            return steps::answer(call, &reads).map_err(|_| ResponseError::Mismatched);
         }
         Response::Value(_) => call.f == Function::Read,
         Response::Swapped | Response::Mismatch(_) => call.f == Function::Cas,
@@ -119,7 +124,7 @@ pub(super) fn answer(call: &Call, model: Model, response: &Response) -> Result<A
         Response::WrongType(_) | Response::Conflict => true,
     };
     if !fits {
-        return Err(Wrong::Strange);
+        return Err(ResponseError::Mismatched);
     }
     let none = Answer::default();
     Ok(match response {
@@ -148,8 +153,10 @@ pub(super) fn answer(call: &Call, model: Model, response: &Response) -> Result<A
             result: Some(Value::Int(*sum)),
             ..none
         },
-        Response::Conflict => return Err(Wrong::Refused("conflict".to_owned())),
-        Response::WrongType(why) => return Err(Wrong::Refused(format!("{}: {why}", call.f))),
+        Response::Conflict => return Err(ResponseError::Refused("conflict".to_owned())),
+        Response::WrongType(why) => {
+            return Err(ResponseError::Refused(format!("{}: {why}", call.f)));
+        }
     })
 }
 

@@ -31,9 +31,7 @@ use testimony_history::Ending;
 use super::client::{Client, Heard, Rules};
 use super::cores::{Cores, Letter};
 use super::finding::standstill::{Breakpoint, Standstill};
-use super::finding::{
-    Costs, Finding, MessageTraffic as KindOfTraffic, SimError, SimOptions, SimRun, Simulated,
-};
+use super::finding::{Costs, Finding, SimError, SimOptions, SimRun, Simulated};
 use super::network::{Passage, SimNetwork, TrafficCounts};
 use super::node::Node;
 use super::recording::{self, SimRecording};
@@ -44,16 +42,16 @@ use storm::RecentMessages;
 
 /// The target of a plan whose protocol exists only in a user's test.
 pub(super) const OWN_TARGET: &str = "replica";
-/// How often the nodes are asked what they take themselves for.
-const LOOK_EVERY: Duration = Duration::from_millis(100);
+/// How often the nodes' status is polled.
+const POLL_EVERY: Duration = Duration::from_millis(100);
 /// How long the nodes may take until one leads.
 const START_WITHIN: Nanos = Nanos::from_secs(30);
-/// So many events are more than any run has.
+/// A simulation with more events than this is taken to be endless.
 const EVENTS_MAX: u64 = 200_000_000;
-/// How often, in looks, the states of the nodes are compared.
+/// The states of the nodes are compared once in this many polls.
 const COMPARE_EVERY: u64 = 10;
 
-/// A run.
+/// The whole state of a simulated run.
 pub(super) struct World<'a> {
     pub(super) now: Nanos,
     agenda: Agenda<Event<'a>>,
@@ -71,7 +69,7 @@ pub(super) struct World<'a> {
     pub(super) recording: SimRecording,
     pub(super) cores: &'a dyn Cores,
     pub(super) breach: Option<Finding>,
-    pub(super) deaths: Vec<String>,
+    pub(super) untested_reasons: Vec<String>,
     pub(super) costs: Costs,
     pub(super) chance: Moments,
     pub(super) lies: Chance,
@@ -81,8 +79,8 @@ pub(super) struct World<'a> {
     pub(super) latencies: BTreeMap<Site, Vec<Nanos>>,
     /// The node beside which each client is.
     pub(super) homes: Vec<usize>,
-    /// Whether nodes answer before their disks have it.
-    pub(super) hasty: bool,
+    /// Whether a planted bug makes the nodes answer before their records are durable.
+    pub(super) acks_before_sync: bool,
     shuffles_after_pause: bool,
     /// Whether the protocol is a user's. Only its runs stop at a storm and tell of late messages,
     /// because the seeds of the bundled protocols have to keep their bytes.
@@ -90,7 +88,7 @@ pub(super) struct World<'a> {
     recent_messages: RecentMessages,
     served: Served,
     log: BTreeSet<String>,
-    looks: u64,
+    polls: u64,
     started: bool,
     finished: bool,
     until_breach: bool,
@@ -101,9 +99,9 @@ pub(super) struct World<'a> {
     standstill: Option<Standstill>,
 }
 
-/// Something that happens at its time.
+/// An event that is scheduled for a point in virtual time.
 pub(super) enum Event<'a> {
-    /// A message reaches the end of its way.
+    /// A message reaches its receiver, unless it was lost meanwhile.
     Arrives {
         from: usize,
         to: usize,
@@ -113,7 +111,7 @@ pub(super) enum Event<'a> {
     },
     /// A tick of a node's clock.
     Tick { node: usize, life: u32 },
-    /// The disk has what it was given.
+    /// A node's disk has finished a write.
     Synced { node: usize, life: u32 },
     /// A request reaches a node.
     Requested {
@@ -122,22 +120,22 @@ pub(super) enum Event<'a> {
         sent: Nanos,
         request: Request,
     },
-    /// Something came of a request.
+    /// The result of a request reaches its sender, or the request times out.
     Heard { ticket: u64, heard: Heard },
-    /// A client has waited.
+    /// A client's pause before a retry is over.
     Waited { process: ProcessId },
-    /// A node that was to die within some outputs had none.
-    Fuse { node: usize, life: u32 },
+    /// The deadline of a kill that waits for the node's output.
+    KillDeadline { node: usize, life: u32 },
     /// An ambush has waited long enough.
     AmbushOver { injection: u64 },
-    /// A node whose disk fails has noticed.
-    DiskGone { node: usize, life: u32 },
-    /// An operator tries again.
+    /// A node notices that its disk has failed, even if it has not written to it.
+    DiskFailureNoticed { node: usize, life: u32 },
+    /// An admin request is sent, or sent again.
     Admin { injection: u64 },
     /// The conductor wanted to be woken.
     Wake,
-    /// The nodes are looked at.
-    Look,
+    /// The nodes' status is polled.
+    Poll,
 }
 
 /// The party that awaits the answer to a request.
@@ -147,8 +145,8 @@ pub(super) enum Asker {
     Process(ProcessId),
     /// An injection that asks the cluster for something.
     Injection(u64),
-    /// Nothing waits any more.
-    Nobody,
+    /// The request already has its result, so a further one is ignored.
+    Answered,
 }
 
 impl<'a> World<'a> {
@@ -177,7 +175,7 @@ impl<'a> World<'a> {
             recording,
             cores,
             breach: None,
-            deaths: Vec::new(),
+            untested_reasons: Vec::new(),
             costs: Costs::default(),
             chance: Moments::new(plan.seed, "nodes"),
             lies: Chance::new(plan.seed, "lies"),
@@ -185,13 +183,13 @@ impl<'a> World<'a> {
             latencies: BTreeMap::new(),
             homes: homes(plan),
             client_clocks: Moments::new(plan.seed, "client clocks"),
-            hasty: matches!(bug, Some(Bug::AckBeforeFsync | Bug::WriteWithoutSync)),
+            acks_before_sync: matches!(bug, Some(Bug::AckBeforeFsync | Bug::WriteWithoutSync)),
             shuffles_after_pause: plan.keys().sim.shuffle_after_pause,
             is_own: plan.target == OWN_TARGET,
             recent_messages: RecentMessages::default(),
             served: Served::default(),
             log: BTreeSet::new(),
-            looks: 0,
+            polls: 0,
             started: false,
             finished: false,
             until_breach: options.until_breach,
@@ -206,12 +204,12 @@ impl<'a> World<'a> {
         for node in 0..world.nodes.len() {
             world.start(node)?;
         }
-        world.agenda.put(Nanos::ZERO + LOOK_EVERY, Event::Look);
+        world.agenda.put(Nanos::ZERO + POLL_EVERY, Event::Poll);
         Ok(world)
     }
 
-    /// From the first tick to the conductor's `Finish`. A protocol that `catches_up` promises that
-    /// its replicas then become equal.
+    /// Runs from the first tick to the conductor's `Finish`. A protocol that `catches_up` promises
+    /// that its replicas then become equal.
     pub(super) fn perform(mut self, catches_up: bool) -> Result<SimRun, SimError> {
         self.run()?;
         self.compare_states();
@@ -235,14 +233,14 @@ impl<'a> World<'a> {
             self.cores.set_time(at);
             self.costs.events += 1;
             if let Some(why) = self.why_too_busy() {
-                self.deaths.push(why);
+                self.untested_reasons.push(why);
                 self.broke_off = Some(BreakOff::EventLimit);
                 break;
             }
             if self.costs.events > EVENTS_MAX {
                 return Err(SimError::Endless(EVENTS_MAX));
             }
-            self.happen(event);
+            self.handle(event);
             self.settle();
             if !self.started && self.now > START_WITHIN {
                 // A panic says more than the election that it has prevented.
@@ -259,7 +257,7 @@ impl<'a> World<'a> {
         self.finished || (self.until_breach && self.breach.is_some())
     }
 
-    fn happen(&mut self, event: Event<'a>) {
+    fn handle(&mut self, event: Event<'a>) {
         match event {
             Event::Arrives {
                 from,
@@ -278,19 +276,19 @@ impl<'a> World<'a> {
             } => self.requested(node, ticket, sent, request),
             Event::Heard { ticket, heard } => self.heard(ticket, heard),
             Event::Waited { process } => self.waited(process),
-            Event::Fuse { node, life } => self.fuse_is_over(node, life),
+            Event::KillDeadline { node, life } => self.kill_at_deadline(node, life),
             Event::AmbushOver { injection } => self.ambush_over(injection),
-            Event::DiskGone { node, life } => self.disk_gone(node, life),
+            Event::DiskFailureNoticed { node, life } => self.notice_disk_failure(node, life),
             Event::Admin { injection } => self.try_admin(injection),
             Event::Wake => self.signals.push_back(Signal::Woke),
-            Event::Look => self.look(),
+            Event::Poll => self.poll(),
         }
     }
 
     /// Tells the conductor what happened, and does what it wants, until nothing is left.
     fn settle(&mut self) {
         while let Some(signal) = self.signals.pop_front() {
-            self.recording.now(self.now);
+            self.recording.set_time(self.now);
             if let Signal::Replied {
                 ending: Ending::Ok(_),
                 ..
@@ -330,8 +328,8 @@ impl<'a> World<'a> {
         }
     }
 
-    fn look(&mut self) {
-        self.looks += 1;
+    fn poll(&mut self) {
+        self.polls += 1;
         self.recent_messages.begin_interval();
         let statuses = (0..self.nodes.len()).map(|place| self.status(place));
         let nodes = self.names.iter().cloned().zip(statuses);
@@ -352,13 +350,13 @@ impl<'a> World<'a> {
             self.signals.push_back(Signal::Started);
             self.signals.push_back(Signal::Status(status));
         }
-        if self.looks.is_multiple_of(COMPARE_EVERY) {
+        if self.polls.is_multiple_of(COMPARE_EVERY) {
             self.compare_states();
         }
-        self.agenda.put(self.now + LOOK_EVERY, Event::Look);
+        self.agenda.put(self.now + POLL_EVERY, Event::Poll);
     }
 
-    /// A node leads, or none ever will.
+    /// Whether the clients can begin: a node leads, or the protocol has no leaders.
     fn serves(&self, status: &ClusterStatus) -> bool {
         status.leader().is_some() || self.views().flatten().all(|view| view.role == Role::Peer)
     }
@@ -370,9 +368,12 @@ impl<'a> World<'a> {
 
     /// The status that a node reports; empty while it is down or paused.
     fn status(&self, place: usize) -> NodeStatus {
-        let Some(view) = self.cores.view(place).filter(|_| !self.nodes[place].paused) else {
+        let Some(view) = self.cores.view(place) else {
             return NodeStatus::default();
         };
+        if self.nodes[place].paused {
+            return NodeStatus::default();
+        }
         let leader = view.leader.and_then(|id| self.place_of(id));
         let role = match view.role {
             Role::Peer => None,
@@ -396,9 +397,9 @@ impl<'a> World<'a> {
         match status.leader() {
             Some(leader) => {
                 let led = self.costs.led.entry(leader.to_string()).or_default();
-                *led = *led + LOOK_EVERY;
+                *led = *led + POLL_EVERY;
             }
-            None if self.started => self.costs.leaderless = self.costs.leaderless + LOOK_EVERY,
+            None if self.started => self.costs.leaderless = self.costs.leaderless + POLL_EVERY,
             None => {}
         }
         let kept = self
@@ -410,17 +411,19 @@ impl<'a> World<'a> {
         self.costs.log_max = self.costs.log_max.max(kept);
     }
 
-    /// Nodes that executed equally many commands have the same state.
+    /// Reports a divergence if two nodes have applied equally many commands and differ in their
+    /// state.
     fn compare_states(&mut self) {
         if !self.conductor.monitor().rules().divergence {
             return;
         }
         if let Some(diverged) = self.cores.diverged() {
-            let one = &self.names[diverged.first];
-            let other = &self.names[diverged.second];
+            let first = &self.names[diverged.first];
+            let second = &self.names[diverged.second];
             let applied = diverged.applied;
-            let what = format!("{one} and {other} have applied {applied} and differ");
-            let (kind, nodes) = (FindingKind::Divergence, vec![one.clone(), other.clone()]);
+            let what = format!("{first} and {second} have applied {applied} and differ");
+            let kind = FindingKind::Divergence;
+            let nodes = vec![first.clone(), second.clone()];
             let finding = finding::Finding::new(kind, self.now, nodes, format!("{what}."));
             self.conductor
                 .monitor()
@@ -441,7 +444,8 @@ impl<'a> World<'a> {
 
     /// A node has panicked or cannot start, for the reason in `log`.
     pub(super) fn ended_by_itself(&mut self, place: usize, log: &str) {
-        let (monitor, node) = (self.conductor.monitor(), &self.names[place]);
+        let monitor = self.conductor.monitor();
+        let node = &self.names[place];
         for line in log.lines() {
             monitor.logged(self.now, node, Stream::Stderr, line);
         }
@@ -458,7 +462,7 @@ impl<'a> World<'a> {
             invariant: breach.invariant.to_owned(),
             seen: breach.what,
         };
-        self.recording.tell(self.now, || Happening::Broken {
+        self.recording.add_to_story(self.now, || Happening::Broken {
             invariant: finding.invariant.clone(),
             seen: finding.seen.clone(),
         });
@@ -470,16 +474,11 @@ impl<'a> World<'a> {
         if let Recovery::NotRecovered { silent } = &summary.recovery {
             let nodes = || silent.clone();
             self.recording
-                .tell(self.now, || Happening::Unserved { nodes: nodes() });
+                .add_to_story(self.now, || Happening::Unserved { nodes: nodes() });
         }
         self.costs.length = self.now;
         self.costs.time_calls(std::mem::take(&mut self.latencies));
-        let kind = |(kind, messages, bytes): (&str, u64, u64)| KindOfTraffic {
-            kind: kind.to_owned(),
-            messages,
-            bytes,
-        };
-        self.costs.messages = self.traffic.kinds().into_iter().map(kind).collect();
+        self.costs.messages = self.traffic.kinds();
         let files = self.recording.finish();
         let recording::Files {
             history,
@@ -494,7 +493,7 @@ impl<'a> World<'a> {
             status,
             story,
             breach: self.breach,
-            deaths: self.deaths,
+            deaths: self.untested_reasons,
             costs: self.costs,
         };
         let strikes = self.conductor.strike_log();
@@ -529,7 +528,7 @@ impl<'a> World<'a> {
         self.nodes.iter().position(|node| node.setup.id == id)
     }
 
-    /// Gives out a ticket.
+    /// Returns the number for a new request, by which its result finds the `asker`.
     pub(super) fn ticket(&mut self, asker: Asker) -> u64 {
         self.askers.push(asker);
         self.askers.len() as u64 - 1
@@ -565,7 +564,7 @@ fn network(plan: &RunSpec) -> SimNetwork {
     network
 }
 
-/// By the number of the client.
+/// The index of each client's home node, in the order of the clients.
 fn homes(plan: &Plan) -> Vec<usize> {
     let names = plan.node_names();
     let home = |slot| {

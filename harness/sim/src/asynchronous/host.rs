@@ -45,7 +45,8 @@ pub(super) enum Purpose {
 
 #[derive(Clone, Copy)]
 pub(super) struct CallNumber {
-    /// It keeps an answer from ending the call that has the same number after a restart.
+    /// The caller's clock at its first step, which tells its starts apart. An answer thus cannot
+    /// end the call that has the same number after a restart.
     life: Option<Duration>,
     number: u64,
 }

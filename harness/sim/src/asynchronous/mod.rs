@@ -28,9 +28,9 @@ pub struct Async<N: AsyncNode> {
     runtime: SteppedRuntime,
     host: Host<N>,
     starting: oneshot::Receiver<StartResult<N>>,
-    /// Absent until its start has returned.
+    /// The node, once its `start` has returned.
     node: Option<Arc<N>>,
-    /// What has come for the node, and has no task yet.
+    /// The inputs for which no task has been spawned yet.
     backlog: Vec<Arrival<N>>,
     view: View,
 }
@@ -149,7 +149,7 @@ impl<N: AsyncNode> Replica for Async<N> {
             starting,
             node: None,
             backlog: Vec::new(),
-            // The clients would begin at once among peers.
+            // With the default role, `Peer`, the clients would not wait for a leader.
             view: View {
                 role: Role::Follower,
                 ..View::default()

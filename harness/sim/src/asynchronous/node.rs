@@ -21,7 +21,7 @@ pub trait AsyncNode: Send + Sync + Sized + 'static {
     type Machine: StateMachine<Command: Send, Query: Send, Response: Send>;
     /// A message between nodes, or the answer to one.
     type Message: Clone + Debug + Send;
-    /// The sum of what was saved.
+    /// The durable state, which the saved records build up.
     type Disk: Disk<Record: Clone + Debug + Send> + Send;
 
     /// Whether a command that is sent again under its session and number is executed once.

@@ -17,13 +17,13 @@ pub(super) struct SteppedRuntime {
     idle: Arc<Notify>,
     /// The node's clock at its last step.
     clock: Option<Duration>,
-    /// How far tokio's clock is behind that one.
+    /// How far tokio's clock is behind the node's.
     behind: Duration,
 }
 
 impl SteppedRuntime {
     pub(super) fn new(setup: &Setup) -> io::Result<Self> {
-        // Only the hook of panics sees those that tokio catches.
+        // Tokio catches the panic of a task, so only the panic hook sees it.
         keep_panics_quiet();
         let idle = Arc::new(Notify::new());
         let notifier = Arc::clone(&idle);
@@ -75,6 +75,7 @@ fn seed(builder: &mut Builder, setup: &Setup) {
     builder.rng_seed(tokio::runtime::RngSeed::from_bytes(bytes.as_flattened()));
 }
 
-/// A node that depends on those choices then fails the test of determinism, which names the flag.
+/// Without `--cfg tokio_unstable`, tokio's random choices cannot be seeded. A node that depends on
+/// them then fails the test of determinism, which names the flag.
 #[cfg(not(tokio_unstable))]
 fn seed(_builder: &mut Builder, _setup: &Setup) {}

@@ -19,10 +19,10 @@ use crate::translation::vocabulary::Vocabulary;
 pub(crate) struct TypedCores<R: Replica> {
     inside: RefCell<Inside<R>>,
     vocabulary: Vocabulary<R::Machine>,
-    /// A [`Replica`] does not promise that its disk can be written down.
+    /// Writes a disk as text, if the protocol supports that. A [`Replica`] need not.
     pub(crate) show_disk: fn(&R::Disk) -> Option<String>,
     now: Cell<Nanos>,
-    /// It is dropped last, because a core may also hang in its `drop`.
+    /// The observer is dropped last, because a core may also hang in its `drop`.
     pub(crate) observer: Option<Observer>,
 }
 
@@ -30,7 +30,7 @@ struct Inside<R: Replica> {
     members: Vec<Member<R>>,
     /// Absent if the plan forbids a look inside the nodes.
     audit: Option<R::Audit>,
-    /// Of the present step; kept for its memory.
+    /// The outputs of the present step. The buffer is reused to avoid allocations.
     outputs: Vec<replica::Output<R>>,
 }
 
@@ -109,7 +109,7 @@ impl<R: Replica> TypedCores<R> {
         }
     }
 
-    fn take<'a>(&'a self, input: TypedInput<R>, steps: &mut Steps<'a>) {
+    fn run_step<'a>(&'a self, input: TypedInput<R>, steps: &mut Steps<'a>) {
         let Inside {
             members,
             audit,
@@ -235,7 +235,7 @@ impl<R: Replica> Cores for TypedCores<R> {
             Input::Reconnected { from } => TypedInput::Reconnected(from),
             Input::Saved { records } => TypedInput::Saved(records),
         };
-        self.take(input, steps);
+        self.run_step(input, steps);
     }
 
     fn save(&self, place: usize, records: usize) {
@@ -271,6 +271,7 @@ impl<R: Replica> Cores for TypedCores<R> {
     fn diverged(&self) -> Option<DivergedPair> {
         let members = &self.inside.borrow().members;
         let states = Vec::from_iter(members.iter().map(|member| self.shown_state(member)));
+        // Equality is transitive, so each state is compared only with the first at its position.
         (0..states.len()).rev().find_map(|second| {
             let state = states[second].as_ref()?;
             let first = states[..second].iter().position(|other| {
@@ -312,7 +313,7 @@ impl<'a, R: Replica> Message<'a> for Envelope<'a, R> {
 
     fn deliver(self: Box<Self>, from: NodeId, steps: &mut Steps<'a>) {
         let Envelope { cluster, message } = *self;
-        cluster.take(
+        cluster.run_step(
             TypedInput::Step(replica::Input::Message { from, message }),
             steps,
         );

@@ -23,9 +23,10 @@ pub struct NodeActivity<'a> {
     pub node: NodeId,
     /// The virtual time.
     pub time: Nanos,
-    /// Its kind.
+    /// The activity's kind.
     pub kind: Activity,
-    /// A sentence without its subject. It costs nothing unless it is written.
+    /// What the node does, as a sentence without its subject. It is formatted only if it is
+    /// written.
     pub words: fmt::Arguments<'a>,
 }
 

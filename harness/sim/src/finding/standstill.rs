@@ -31,14 +31,14 @@ pub struct Standstill {
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub struct StoppedReplica {
-    /// Its node.
+    /// The replica's node.
     pub node: NodeName,
     /// Whether a fault has paused it.
     pub is_paused: bool,
-    /// Its role and progress; `None` while it is down.
+    /// The replica's role and progress; `None` while it is down.
     pub view: Option<View>,
-    /// Its state machine as JSON, if it is up and its protocol shows one.
+    /// The replica's state machine as JSON, if it is up and its protocol shows one.
     pub store: Option<String>,
-    /// What it has saved, as JSON.
+    /// What the replica has saved, as JSON.
     pub disk: Option<String>,
 }

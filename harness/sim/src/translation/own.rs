@@ -24,9 +24,9 @@ const NOT_JSON: &str = "is not the same after serde has written it as JSON and r
 /// What a client asks of a state machine.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub enum Operation<C, Q> {
-    /// It may change the state, and reaches the node as `Request::Apply`.
+    /// The operation may change the state, and reaches the node as `Request::Apply`.
     Command(C),
-    /// It changes nothing, and reaches the node as `Request::Query`.
+    /// The operation changes nothing, and reaches the node as `Request::Query`.
     Query(Q),
 }
 
@@ -38,7 +38,7 @@ type OperationOf<M> = Operation<<M as StateMachine>::Command, <M as StateMachine
 pub struct Completed<M: StateMachine> {
     /// What the client asked.
     pub operation: Operation<M::Command, M::Query>,
-    /// What it was told.
+    /// What the client was told.
     pub response: M::Response,
 }
 

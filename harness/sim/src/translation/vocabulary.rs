@@ -1,5 +1,4 @@
-//! Gives the requests of the simulator the types of one state machine, and takes them off its
-//! replies.
+//! Converts the simulator's requests to the types of one state machine, and its replies back.
 
 use testimony_consensus::machine::StateMachine;
 use testimony_consensus::machine::store::{Response, Store};
@@ -8,7 +7,7 @@ use testimony_consensus::replica;
 use super::own::{self, Operation, OwnCalls, OwnOperations};
 use super::{Asked, Reply, Request};
 
-/// How the clients speak to a machine.
+/// The conversions between the clients' calls and the types of the state machine `M`.
 pub(crate) struct Vocabulary<M: StateMachine> {
     operation: fn(Asked) -> Operation<M::Command, M::Query>,
     response: fn(M::Response) -> Response,

@@ -20,51 +20,59 @@ const ADMIN_PATIENCE: Duration = Duration::from_millis(500);
 /// The number of the task that confirms the first node as a member. No injection has one so high.
 const CONFIRMATIONS: u64 = 1 << 63;
 
-/// Something that an operator wants.
+/// An admin request that is repeated until the cluster confirms it, or its deadline passes.
 #[derive(Clone, Debug)]
 pub(crate) struct AdminTask {
     /// The action that the task belongs to.
     action: Action,
-    what: What,
-    /// Whether it undoes the injection.
+    request: AdminRequest,
+    /// Whether the task undoes the injection.
     heals: bool,
     deadline: Nanos,
     /// The node that is asked next.
     at: usize,
-    last: String,
+    last_error: String,
 }
 
 #[derive(Clone, Copy, Debug)]
-pub(crate) enum What {
+pub(crate) enum AdminRequest {
     Add(NodeId),
     Remove(NodeId),
     Transfer(NodeId),
-    /// Of the node at this place.
+    /// Asks the node with this index for a snapshot.
     Snapshot {
         at: usize,
     },
 }
 
-impl What {
+impl AdminRequest {
     fn needs_the_leader(self) -> bool {
-        !matches!(self, What::Snapshot { .. })
+        !matches!(self, AdminRequest::Snapshot { .. })
     }
 }
 
 impl World<'_> {
-    /// Begins to ask the cluster for something.
-    pub(crate) fn send_for(&mut self, injection: u64, action: &Action, what: What, heals: bool) {
-        let at = match what {
-            What::Snapshot { at } => at,
-            What::Add(_) | What::Remove(_) | What::Transfer(_) => self.leader_place().unwrap_or(0),
+    /// Starts to send an admin request, which injects a fault or `heals` it.
+    pub(crate) fn start_admin_task(
+        &mut self,
+        injection: u64,
+        action: &Action,
+        request: AdminRequest,
+        heals: bool,
+    ) {
+        let at = match request {
+            AdminRequest::Snapshot { at } => at,
+            AdminRequest::Add(_) | AdminRequest::Remove(_) | AdminRequest::Transfer(_) => {
+                self.leader_place().unwrap_or(0)
+            }
         };
         let task = AdminTask {
             action: action.clone(),
-            what,
+            request,
             heals,
             deadline: self.now + self.faults.verify_timeout,
             at,
-            last: "nobody was asked".to_owned(),
+            last_error: "nobody was asked".to_owned(),
         };
         self.faults.admin_tasks.insert(injection, task);
         self.agenda.put(self.now, Event::Admin { injection });
@@ -74,9 +82,9 @@ impl World<'_> {
     pub(super) fn confirm_members(&mut self) {
         for node in self.conductor.monitor().take_member_requests(self.now) {
             let place = self.place(&node);
-            let what = What::Add(self.nodes[place].setup.id);
+            let request = AdminRequest::Add(self.nodes[place].setup.id);
             let task = CONFIRMATIONS + place as u64;
-            self.send_for(task, &Action::Remove { node }, what, true);
+            self.start_admin_task(task, &Action::Remove { node }, request, true);
         }
     }
 
@@ -87,35 +95,36 @@ impl World<'_> {
         matches!(asker, Some(Asker::Injection(_)))
     }
 
-    /// Asks, unless it took too long already.
+    /// Sends the request of an admin task, or fails the task if its deadline has passed.
     pub(crate) fn try_admin(&mut self, injection: u64) {
         let Some(task) = self.faults.admin_tasks.get(&injection).cloned() else {
             return;
         };
         if self.now >= task.deadline {
-            return self.admin_task_ended(injection, Err(task.last));
+            return self.admin_task_ended(injection, Err(task.last_error));
         }
-        let request = match task.what {
-            What::Add(id) => Request::AddNode(id),
-            What::Remove(id) => Request::RemoveNode(id),
-            What::Transfer(id) => Request::Transfer(id),
-            What::Snapshot { .. } => Request::Snapshot,
+        let request = match task.request {
+            AdminRequest::Add(id) => Request::AddNode(id),
+            AdminRequest::Remove(id) => Request::RemoveNode(id),
+            AdminRequest::Transfer(id) => Request::Transfer(id),
+            AdminRequest::Snapshot { .. } => Request::Snapshot,
         };
         let ticket = self.ticket(Asker::Injection(injection));
         let node = &mut self.nodes[task.at];
         if !node.is_up() {
-            return self.let_hear(task.at, ticket, Heard::Refused);
+            return self.send_result(task.at, ticket, Heard::Refused);
         }
         node.owed.insert(ticket);
-        self.give(task.at, Input::Request { ticket, request });
+        self.push_input(task.at, Input::Request { ticket, request });
         let heard = Heard::Silence;
         self.agenda
             .put(self.now + ADMIN_PATIENCE, Event::Heard { ticket, heard });
     }
 
-    /// Something came of what an operator asked for.
+    /// Handles the result of an admin request: ends its task, or schedules a retry.
     pub(crate) fn admin_heard(&mut self, injection: u64, heard: Heard) {
-        let (count, leader) = (self.nodes.len(), self.leader_place());
+        let count = self.nodes.len();
+        let leader = self.leader_place();
         let Some(task) = self.faults.admin_tasks.get_mut(&injection) else {
             return;
         };
@@ -123,19 +132,22 @@ impl World<'_> {
             Heard::Reply(Reply::Done) => return self.admin_task_ended(injection, Ok(None)),
             Heard::Elsewhere(place) => {
                 task.at = place;
-                "it does not lead".clone_into(&mut task.last);
+                "it does not lead".clone_into(&mut task.last_error);
             }
-            Heard::Reply(Reply::Refused(why)) => task.last = why,
+            Heard::Reply(Reply::Refused(why)) => task.last_error = why,
             other => {
-                task.last = format!("{other:?}");
-                if task.what.needs_the_leader() {
+                task.last_error = format!("{other:?}");
+                if task.request.needs_the_leader() {
                     task.at = (task.at + 1) % count;
                 }
             }
         }
         // Removed nodes name a former leader for ever, and can send the operator round in a circle.
         let is_late = task.deadline < self.now + self.faults.verify_timeout / 2;
-        if let Some(leader) = leader.filter(|_| is_late && task.what.needs_the_leader()) {
+        if let Some(leader) = leader
+            && is_late
+            && task.request.needs_the_leader()
+        {
             task.at = leader;
         }
         self.agenda
@@ -162,7 +174,7 @@ impl World<'_> {
         self.healed(injection, Some(&task.action), seen);
     }
 
-    /// A node that takes itself for the leader.
+    /// The index of the node that claims to lead in the highest term.
     fn leader_place(&self) -> Option<usize> {
         let views = self.views();
         let leaders = views.enumerate().filter_map(|(place, view)| {

@@ -5,7 +5,7 @@ use std::collections::BinaryHeap;
 
 use testimony_engine::Nanos;
 
-/// Events to come. Those of the same time happen in the order in which they were put down.
+/// Events to come. Those of the same time happen in the order in which they were scheduled.
 ///
 /// The heap orders small keys only: events are large, and moving them about was a tenth of a run.
 pub(super) struct Agenda<E> {
@@ -16,8 +16,8 @@ pub(super) struct Agenda<E> {
     free: Vec<u32>,
 }
 
-/// When, then in which order, then where the event lies: 64, 32 and 32 bits. One number is compared
-/// without a branch.
+/// An event's time, its sequence number and its index in `events`, in 64, 32 and 32 bits. One
+/// number is compared without a branch.
 type Key = u128;
 
 impl<E> Agenda<E> {
@@ -30,7 +30,7 @@ impl<E> Agenda<E> {
         }
     }
 
-    /// Puts an event down. O(log n).
+    /// Schedules an event. O(log n).
     pub(super) fn put(&mut self, at: Nanos, event: E) {
         let number = self.next;
         self.next = number
@@ -48,8 +48,9 @@ impl<E> Agenda<E> {
     /// Takes the earliest event. O(log n).
     pub(super) fn take(&mut self) -> Option<(Nanos, E)> {
         let Reverse(key) = self.keys.pop()?;
+        let at = Nanos((key >> 64) as u64);
         #[expect(clippy::cast_possible_truncation, reason = "the place is the low bits")]
-        let (at, place) = (Nanos((key >> 64) as u64), key as u32);
+        let place = key as u32;
         self.free.push(place);
         let event = self.events[place as usize].take()?;
         Some((at, event))
@@ -66,7 +67,7 @@ mod tests {
         for (at, event) in [(5, 'c'), (3, 'a'), (5, 'd'), (4, 'b')] {
             agenda.put(Nanos(at), event);
         }
-        let taken: String = std::iter::from_fn(|| agenda.take().map(|(_, e)| e)).collect();
+        let taken: String = std::iter::from_fn(|| agenda.take().map(|(_, event)| event)).collect();
         assert_eq!(taken, "abcd");
     }
 }

@@ -1,6 +1,6 @@
-//! Kills that wait for a turn of events: a vote, or the beginning of a term of office.
+//! Ambushes: kills that wait until a node votes or becomes the leader.
 //!
-//! Some bugs need a fault right after such a turn, where a random one rarely strikes.
+//! Some bugs need a fault right after such an event, where a random one rarely strikes.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -9,24 +9,34 @@ use testimony_engine::Turn;
 
 use super::{Event, World};
 
-/// How long a leader that is to die within its first messages has for them.
-const OFFICE_TIME: Duration = Duration::from_millis(200);
+/// A new leader that is ambushed dies within its first messages, and at the latest after this time.
+const LEADER_KILL_DEADLINE: Duration = Duration::from_millis(200);
 /// How long an ambush waits.
 const PATIENCE: Duration = Duration::from_secs(2);
 
+/// A kill that waits for an event of an election.
+pub(crate) struct Ambush {
+    /// The indexes of the nodes that it watches.
+    places: BTreeSet<usize>,
+    turn: Turn,
+}
+
 impl World<'_> {
-    /// Waits for a turn at one of these nodes.
-    pub(crate) fn lie_in_ambush(&mut self, injection: u64, places: BTreeSet<usize>, turn: Turn) {
-        self.faults.ambushes.insert(injection, (places, turn));
+    /// Waits until one of these nodes votes or becomes the leader, as `turn` says.
+    pub(crate) fn start_ambush(&mut self, injection: u64, places: BTreeSet<usize>, turn: Turn) {
+        self.faults
+            .ambushes
+            .insert(injection, Ambush { places, turn });
         let at = self.now + PATIENCE;
         self.agenda.put(at, Event::AmbushOver { injection });
     }
 
     /// A node has voted or begun to lead. An ambush that waits for this kills the node. A new
     /// leader may still send a few messages.
-    pub(crate) fn spring(&mut self, place: usize, turn: Turn) {
+    pub(crate) fn spring_ambush(&mut self, place: usize, turn: Turn) {
         let mut waiting = self.faults.ambushes.iter();
-        let found = waiting.find(|(_, (places, waits))| *waits == turn && places.contains(&place));
+        let found =
+            waiting.find(|(_, ambush)| ambush.turn == turn && ambush.places.contains(&place));
         let Some(injection) = found.map(|(injection, _)| *injection) else {
             return;
         };
@@ -34,11 +44,11 @@ impl World<'_> {
         self.faults.dying.insert(injection, [place].into());
         match turn {
             Turn::Votes => self.crash(place),
-            Turn::Leads => self.light_fuse(place, OFFICE_TIME),
+            Turn::Leads => self.kill_soon(place, LEADER_KILL_DEADLINE),
         }
     }
 
-    /// The awaited event did not happen.
+    /// Fails an ambush whose event has not come in time.
     pub(crate) fn ambush_over(&mut self, injection: u64) {
         if self.faults.ambushes.remove(&injection).is_none() {
             return;

@@ -6,7 +6,8 @@ use testimony_engine::finding::{Convergence, ReplicaState};
 
 use super::{Event, World};
 
-/// A loop of messages could keep the virtual time from ever reaching the patience.
+/// The most events while the replicas catch up. In a loop of messages, virtual time might never
+/// reach the time limit.
 const EVENTS_MAX: u32 = 2_000_000;
 
 impl World<'_> {
@@ -17,17 +18,18 @@ impl World<'_> {
         if !is_due || !self.conductor.monitor().rules().divergence || self.is_settled() {
             return;
         }
-        let before = (
-            self.now,
-            self.costs.clone(),
-            self.traffic.clone(),
-            self.recording.story.take(),
-        );
+        let ended_at = self.now;
+        let costs = self.costs.clone();
+        let traffic = self.traffic.clone();
+        let story = self.recording.story.take();
         if !self.run_until_settled() {
             self.conductor.monitor().leave_unsettled(self.now);
         }
         self.compare_states();
-        (self.now, self.costs, self.traffic, self.recording.story) = before;
+        self.now = ended_at;
+        self.costs = costs;
+        self.traffic = traffic;
+        self.recording.story = story;
     }
 
     /// Returns whether the monitor has decided within [`EVENTS_MAX`] events.
@@ -41,12 +43,12 @@ impl World<'_> {
                 Event::Arrives { .. }
                 | Event::Tick { .. }
                 | Event::Synced { .. }
-                | Event::Admin { .. } => self.happen(event),
-                Event::Heard { ticket, .. } if self.is_of_an_operator(ticket) => self.happen(event),
-                Event::Look if self.is_settled() => return true,
-                Event::Look => {
+                | Event::Admin { .. } => self.handle(event),
+                Event::Heard { ticket, .. } if self.is_of_an_operator(ticket) => self.handle(event),
+                Event::Poll if self.is_settled() => return true,
+                Event::Poll => {
                     self.confirm_members();
-                    self.agenda.put(at + super::LOOK_EVERY, Event::Look);
+                    self.agenda.put(at + super::POLL_EVERY, Event::Poll);
                 }
                 _ => {}
             }

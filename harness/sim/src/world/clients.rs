@@ -1,4 +1,4 @@
-//! The processes of a simulated run: what they call is written down, asked, and answered.
+//! Drives the clients of a simulated run, and records their calls and outcomes.
 
 use std::time::Duration;
 
@@ -9,17 +9,18 @@ use testimony_history::{Call, Ending, Reply as RecordedReply};
 use super::{Asker, Event, World};
 use crate::client::{Client, Heard, Move};
 
-/// How far the clocks of clients are apart at most: what is left where machines ask a time server.
+/// The most that a client's clock is ahead, in nanoseconds: the error that remains with a time
+/// server.
 const CLIENT_AHEAD_MAX: u64 = 50_000_000;
 
 impl World<'_> {
-    /// A process calls.
+    /// Records a call, and has the process's client begin it.
     pub(crate) fn invoke(&mut self, process: ProcessId, node: &NodeName, call: Call) {
         let place = self.place(node);
         self.called_at.insert(process, self.now);
         let name = Some(node.as_str());
         self.recording.recorder.invoke(process.0, &call, name);
-        self.recording.tell(self.now, || Happening::Called {
+        self.recording.add_to_story(self.now, || Happening::Called {
             process: process.to_string(),
             node: node.to_string(),
             call: call_in_words(&call),
@@ -41,10 +42,10 @@ impl World<'_> {
         else {
             return;
         };
-        match std::mem::replace(asker, Asker::Nobody) {
+        match std::mem::replace(asker, Asker::Answered) {
             Asker::Process(process) => self.client_heard(process, heard),
             Asker::Injection(injection) => self.admin_heard(injection, heard),
-            Asker::Nobody => {}
+            Asker::Answered => {}
         }
     }
 
@@ -71,14 +72,14 @@ impl World<'_> {
                 patience,
             } => {
                 let ticket = self.ticket(Asker::Process(process));
-                let way = self.way(process, node);
-                let (sent, at) = (self.now, self.now + way);
+                let latency = self.latency(process, node);
+                let at = self.now + latency;
                 self.agenda.put(
                     at,
                     Event::Requested {
                         node,
                         ticket,
-                        sent,
+                        sent: self.now,
                         request,
                     },
                 );
@@ -87,7 +88,7 @@ impl World<'_> {
                     .put(self.now + patience, Event::Heard { ticket, heard });
             }
             Move::Wait(span) => self.agenda.put(self.now + span, Event::Waited { process }),
-            Move::End { call, told } => self.ended(process, call, &told),
+            Move::End { call, reply } => self.ended(process, call, &reply),
         }
     }
 
@@ -98,34 +99,34 @@ impl World<'_> {
     }
 
     /// How long it takes from a process to a node, or back.
-    pub(crate) fn way(&self, process: ProcessId, node: usize) -> Duration {
+    pub(crate) fn latency(&self, process: ProcessId, node: usize) -> Duration {
         let distance = self.network.distance(self.home(process), node);
         distance + self.network.latency_of_call(process.0, self.now)
     }
 
-    fn ended(&mut self, process: ProcessId, call: Call, told: &RecordedReply) {
-        self.recording.now(self.now);
+    fn ended(&mut self, process: ProcessId, call: Call, reply: &RecordedReply) {
+        self.recording.set_time(self.now);
         let called = self.called_at.remove(&process);
-        if let (Some(called), Ending::Ok(_)) = (called, &told.ending) {
+        if let (Some(called), Ending::Ok(_)) = (called, &reply.ending) {
             let site = Site::of(self.home(process));
             let took = Nanos(self.now.0 - called.0);
             self.latencies.entry(site).or_default().push(took);
         }
-        self.recording.recorder.complete(process.0, &call, told);
-        self.recording.tell(self.now, || Happening::Ended {
+        self.recording.recorder.complete(process.0, &call, reply);
+        self.recording.add_to_story(self.now, || Happening::Ended {
             process: process.to_string(),
             call: call_in_words(&call),
-            ending: ending_in_words(&told.ending),
+            ending: ending_in_words(&reply.ending),
         });
         self.signals.push_back(Signal::Replied {
             process,
             call,
-            ending: told.ending.clone(),
+            ending: reply.ending.clone(),
         });
     }
 
-    /// The diagrams show a request as a message too.
-    pub(crate) fn tell_of_request(
+    /// Adds a client's request to the story, whose diagrams show it as a message.
+    pub(crate) fn add_request_to_story(
         &mut self,
         place: usize,
         ticket: u64,
@@ -139,12 +140,13 @@ impl World<'_> {
             return;
         };
         let name = self.names[place].as_str();
-        self.recording.tell(self.now, || Happening::Message {
-            from: process.to_string(),
-            to: name.to_owned(),
-            kind: "request".to_owned(),
-            sent,
-            arrived,
-        });
+        self.recording
+            .add_to_story(self.now, || Happening::Message {
+                from: process.to_string(),
+                to: name.to_owned(),
+                kind: "request".to_owned(),
+                sent,
+                arrived,
+            });
     }
 }

@@ -22,14 +22,14 @@ impl World<'_> {
         }
     }
 
-    pub(super) fn tell_of_crossing(
+    pub(super) fn add_late_message_to_story(
         &mut self,
         from: usize,
         to: usize,
         sent: Nanos,
         message: &Letter<'_>,
     ) {
-        if !self.is_own || !self.recording.is_told() {
+        if !self.is_own || !self.recording.has_story() {
             return;
         }
         let ends = [&self.nodes[from], &self.nodes[to]];
@@ -42,7 +42,7 @@ impl World<'_> {
         if let Some((end, _)) = contents.char_indices().nth(SHOWN_MAX) {
             contents.replace_range(end.., "…");
         }
-        self.recording.tell(self.now, || Happening::Late {
+        self.recording.add_to_story(self.now, || Happening::Late {
             from: self.names[from].to_string(),
             to: self.names[to].to_string(),
             sent,

@@ -11,16 +11,17 @@ use std::time::Duration;
 use testimony_consensus::NodeId;
 use testimony_engine::fault::links::{Effect, LinkFault, LinkFaults};
 use testimony_engine::journal::{Seen, UNSUPPORTED};
-use testimony_engine::{Action, Happening, Link, Moments, NodeName, Plan, Signal, Turn};
+use testimony_engine::{Action, Happening, Link, Moments, NodeName, Plan, Signal};
 
-use super::admin::{AdminTask, What};
+use super::admin::{AdminRequest, AdminTask};
+use super::ambush::Ambush;
 use super::{Event, World};
 use crate::interrupted::Interrupted;
 
-/// A node that dies a little later has so many outputs more at most, unless it has more at once,
-/// and so much time.
-const FUSE_MAX: u64 = 8;
-const FUSE_TIME: Duration = Duration::from_millis(20);
+/// A delayed kill lets fewer outputs than this leave, unless the node releases more in one batch.
+const KILL_OUTPUTS_MAX: u64 = 8;
+/// A delayed kill takes effect after this time at the latest.
+const KILL_DEADLINE: Duration = Duration::from_millis(20);
 /// How often, in percent, a node dies at once.
 const AT_ONCE: u32 = 50;
 /// A disk that fails is noticed after so long, if nothing is saved.
@@ -29,7 +30,7 @@ const DISK_NOTICED: Duration = Duration::from_secs(1);
 /// The faults that are currently in effect.
 pub(crate) struct Faults {
     deaths: Moments,
-    fuses: Moments,
+    kill_points: Moments,
     pub(crate) verify_timeout: Duration,
     pub(crate) active: BTreeMap<u64, Action>,
     /// How each injection is undone.
@@ -37,8 +38,8 @@ pub(crate) struct Faults {
     links: LinkFaults,
     /// Nodes that are still to die, by injection.
     pub(crate) dying: BTreeMap<u64, BTreeSet<usize>>,
-    /// The nodes that each injection watches, and the turn that it waits for.
-    pub(crate) ambushes: BTreeMap<u64, (BTreeSet<usize>, Turn)>,
+    /// The ambushes that still wait for their event, by injection.
+    pub(crate) ambushes: BTreeMap<u64, Ambush>,
     /// The pending requests to the cluster, by injection.
     pub(crate) admin_tasks: BTreeMap<u64, AdminTask>,
 }
@@ -47,7 +48,7 @@ impl Faults {
     pub(crate) fn new(plan: &Plan) -> Self {
         Faults {
             deaths: Moments::new(plan.seed, "deaths"),
-            fuses: Moments::new(plan.seed, "fuses"),
+            kill_points: Moments::new(plan.seed, "fuses"),
             verify_timeout: plan.verify_timeout,
             active: BTreeMap::new(),
             heals: BTreeMap::new(),
@@ -68,7 +69,7 @@ enum Heal {
     Restart(BTreeSet<NodeName>),
     /// Restarts the node if it is down, and adds it to the members.
     Readmit(NodeName),
-    /// Does this to the node at each of the places.
+    /// Calls this function for each of the nodes with these indexes.
     Each(Vec<usize>, fn(&mut World<'_>, usize)),
 }
 
@@ -91,20 +92,30 @@ impl World<'_> {
             Action::FailDisk { nodes } => self.fail_disks(injection, nodes, Interrupted::ByLoss),
             Action::FillDisk { nodes } => self.fail_disks(injection, nodes, Interrupted::ForRoom),
             Action::Ambush { nodes, turn } => {
-                self.lie_in_ambush(injection, self.places(nodes), *turn);
+                self.start_ambush(injection, self.places(nodes), *turn);
                 Heal::Restart(nodes.clone())
             }
             Action::Remove { node } | Action::Replace { node } => {
-                self.send_for(injection, action, What::Remove(self.id(node)), false);
+                self.start_admin_task(
+                    injection,
+                    action,
+                    AdminRequest::Remove(self.id(node)),
+                    false,
+                );
                 Heal::Readmit(node.clone())
             }
             Action::Transfer { to } => {
-                self.send_for(injection, action, What::Transfer(self.id(to)), false);
+                self.start_admin_task(
+                    injection,
+                    action,
+                    AdminRequest::Transfer(self.id(to)),
+                    false,
+                );
                 Heal::Nothing
             }
             Action::Snapshot { node } => {
                 let at = self.place(node);
-                self.send_for(injection, action, What::Snapshot { at }, false);
+                self.start_admin_task(injection, action, AdminRequest::Snapshot { at }, false);
                 Heal::Nothing
             }
             _ => {
@@ -130,30 +141,33 @@ impl World<'_> {
             }
             Action::Reset { links } => {
                 for link in links {
-                    let (from, to) = (self.place(&link.from), self.place(&link.to));
+                    let from = self.place(&link.from);
+                    let to = self.place(&link.to);
                     self.network.reset(from, to);
                 }
                 Heal::Nothing
             }
-            Action::Pause { nodes } => self.each(nodes, Self::pause, |world, at| world.resume(at)),
+            Action::Pause { nodes } => {
+                self.apply_to_nodes(nodes, Self::pause, |world, at| world.resume(at))
+            }
             Action::Skew {
                 nodes,
                 jump_ms,
                 drift_ppm,
             } => {
                 let jump = jump_ms.saturating_mul(1_000_000);
-                self.each(
+                self.apply_to_nodes(
                     nodes,
                     |world, at| world.nodes[at].skew_clock(now, jump, *drift_ppm),
                     |world, at| world.nodes[at].heal_clock(world.now),
                 )
             }
-            Action::SlowDisk { nodes, delay } => self.each(
+            Action::SlowDisk { nodes, delay } => self.apply_to_nodes(
                 nodes,
                 |world, at| world.nodes[at].disk_delay = *delay,
                 |world, at| world.nodes[at].disk_delay = Duration::ZERO,
             ),
-            Action::Lie { nodes } => self.each(
+            Action::Lie { nodes } => self.apply_to_nodes(
                 nodes,
                 |world, at| world.nodes[at].lies = true,
                 |world, at| world.nodes[at].lies = false,
@@ -163,7 +177,7 @@ impl World<'_> {
     }
 
     /// Does `inject` to every node now, and `heal` when the injection is healed.
-    fn each(
+    fn apply_to_nodes(
         &mut self,
         nodes: &BTreeSet<NodeName>,
         inject: impl Fn(&mut Self, usize),
@@ -192,7 +206,12 @@ impl World<'_> {
             Heal::Readmit(node) => {
                 seen = self.restart(&[node.clone()].into());
                 if seen.is_ok() {
-                    return self.send_for(injection, &action, What::Add(self.id(&node)), true);
+                    return self.start_admin_task(
+                        injection,
+                        &action,
+                        AdminRequest::Add(self.id(&node)),
+                        true,
+                    );
                 }
             }
         }
@@ -204,7 +223,8 @@ impl World<'_> {
 
     fn reshape(&mut self, effects: Vec<(Link, Effect)>) {
         for (link, effect) in effects {
-            let (from, to) = (self.place(&link.from), self.place(&link.to));
+            let from = self.place(&link.from);
+            let to = self.place(&link.to);
             self.network.shape(from, to, effect.shape, effect.flaws);
         }
     }
@@ -214,35 +234,40 @@ impl World<'_> {
         self.faults.dying.insert(injection, places.clone());
         for place in places {
             let mut death = self.faults.deaths.at(place as u64, self.now);
-            match death.percent(AT_ONCE) || !self.nodes[place].is_up() {
-                true => self.crash(place),
-                false => self.light_fuse(place, FUSE_TIME),
+            if death.percent(AT_ONCE) || !self.nodes[place].is_up() {
+                self.crash(place);
+            } else {
+                self.kill_soon(place, KILL_DEADLINE);
             }
         }
-        self.all_dead();
+        self.confirm_kills();
         Heal::Restart(nodes.clone())
     }
 
-    /// The node dies within some outputs more, or after that time.
-    pub(crate) fn light_fuse(&mut self, place: usize, time: Duration) {
-        self.nodes[place].fuse = Some(self.fuse(place, FUSE_MAX));
+    /// Kills the node after a random number of further outputs, or else after `time`.
+    pub(crate) fn kill_soon(&mut self, place: usize, time: Duration) {
+        self.nodes[place].outputs_until_kill = Some(self.draw_kill_point(place, KILL_OUTPUTS_MAX));
         let life = self.nodes[place].life;
         self.agenda
-            .put(self.now + time, Event::Fuse { node: place, life });
+            .put(self.now + time, Event::KillDeadline { node: place, life });
     }
 
-    /// Where among so many outputs a node is to die.
-    fn fuse(&self, place: usize, outputs: u64) -> usize {
-        let fuse = self.faults.fuses.at(place as u64, self.now).below(outputs);
-        usize::try_from(fuse).unwrap_or(0)
+    /// Draws how many of these `outputs` a node releases before its kill.
+    fn draw_kill_point(&self, place: usize, outputs: u64) -> usize {
+        let point = self
+            .faults
+            .kill_points
+            .at(place as u64, self.now)
+            .below(outputs);
+        usize::try_from(point).unwrap_or(0)
     }
 
-    /// So many outputs leave at once. If they are more than a fuse is long, it is cut anew, so that
-    /// the node can die between any two.
-    pub(crate) fn cut_fuse(&mut self, place: usize, outputs: usize) {
+    /// Draws the point of a pending kill again if the node releases a larger batch of `outputs`
+    /// than the first draw covered. The node can thus die between any two of them.
+    pub(crate) fn redraw_kill_point(&mut self, place: usize, outputs: usize) {
         let outputs = outputs as u64;
-        if outputs > FUSE_MAX && self.nodes[place].fuse.is_some() {
-            self.nodes[place].fuse = Some(self.fuse(place, outputs));
+        if outputs > KILL_OUTPUTS_MAX && self.nodes[place].outputs_until_kill.is_some() {
+            self.nodes[place].outputs_until_kill = Some(self.draw_kill_point(place, outputs));
         }
     }
 
@@ -258,19 +283,19 @@ impl World<'_> {
         for place in &places {
             let node = &mut self.nodes[*place];
             node.disk_trouble = Some(trouble);
-            let event = Event::DiskGone {
+            let event = Event::DiskFailureNoticed {
                 node: *place,
                 life: node.life,
             };
             self.agenda.put(self.now + DISK_NOTICED, event);
         }
         self.faults.dying.insert(injection, places);
-        self.all_dead();
+        self.confirm_kills();
         Heal::Restart(nodes.clone())
     }
 
-    /// A disk that fails was not written to; the node has noticed all the same.
-    pub(crate) fn disk_gone(&mut self, place: usize, life: u32) {
+    /// Crashes a node whose disk has failed, and that has not tried to save since.
+    pub(crate) fn notice_disk_failure(&mut self, place: usize, life: u32) {
         let node = &self.nodes[place];
         if node.life == life && node.disk_trouble.is_some() {
             self.crash(place);
@@ -284,7 +309,7 @@ impl World<'_> {
             self.crash(place);
             self.cores.wipe(place);
         }
-        self.all_dead();
+        self.confirm_kills();
         Heal::Restart(nodes.clone())
     }
 
@@ -302,14 +327,14 @@ impl World<'_> {
             self.network.reset(other, place);
         }
         let name = self.names[place].to_string();
-        self.recording.tell(self.now, || Happening::Says {
+        self.recording.add_to_story(self.now, || Happening::Says {
             node: name,
             says: format!("is replaced by a new node, which others call {id}"),
         });
     }
 
-    /// Says which injections have killed all that they were to kill: a node may have been the last.
-    pub(crate) fn all_dead(&mut self) {
+    /// Reports each injection as verified whose nodes are all down now.
+    pub(crate) fn confirm_kills(&mut self) {
         let nodes = &self.nodes;
         let is_over = |places: &BTreeSet<usize>| places.iter().all(|place| !nodes[*place].is_up());
         let over = self
@@ -331,12 +356,12 @@ impl World<'_> {
             let place = self.place(node);
             self.nodes[place].disk_trouble = None;
             if self.nodes[place].is_up() {
-                self.nodes[place].fuse = None;
+                self.nodes[place].outputs_until_kill = None;
                 continue;
             }
             if let Err(error) = self.start(place) {
                 self.ended_by_itself(place, &format!("cannot start: {}", error.reason));
-                self.deaths.push(error.to_string());
+                self.untested_reasons.push(error.to_string());
                 return Err(error.to_string());
             }
         }
@@ -345,7 +370,7 @@ impl World<'_> {
 
     fn pause(&mut self, place: usize) {
         self.nodes[place].paused = true;
-        self.recording.tell(self.now, || Happening::Paused {
+        self.recording.add_to_story(self.now, || Happening::Paused {
             node: self.names[place].to_string(),
         });
     }
@@ -355,21 +380,23 @@ impl World<'_> {
         if self.shuffles_after_pause {
             self.nodes[place].shuffle_inbox(&mut self.chance.at(place as u64, self.now));
         }
-        self.recording.tell(self.now, || Happening::Resumed {
-            node: self.names[place].to_string(),
-        });
+        self.recording
+            .add_to_story(self.now, || Happening::Resumed {
+                node: self.names[place].to_string(),
+            });
         self.work(place);
     }
 
     pub(crate) fn injected(&mut self, injection: u64, action: &Action, seen: Seen) {
-        self.recording.now(self.now);
+        self.recording.set_time(self.now);
         // Writing to memory does not fail.
         let _ = self.recording.journal.injected(injection, &seen);
         if seen.is_ok() {
-            self.recording.tell(self.now, || Happening::Injected {
-                injection,
-                action: action.to_string(),
-            });
+            self.recording
+                .add_to_story(self.now, || Happening::Injected {
+                    injection,
+                    action: action.to_string(),
+                });
         }
         self.signals.push_back(match seen {
             Ok(_) => Signal::Injected { injection },
@@ -378,13 +405,15 @@ impl World<'_> {
     }
 
     pub(crate) fn healed(&mut self, injection: u64, action: Option<&Action>, seen: Seen) {
-        self.recording.now(self.now);
+        self.recording.set_time(self.now);
         let _ = self.recording.journal.healed(injection, &seen);
         if seen.is_ok() {
             self.faults.heals.remove(&injection);
         }
-        if let (Some(action), true) = (action, seen.is_ok()) {
-            self.recording.tell(self.now, || Happening::Healed {
+        if seen.is_ok()
+            && let Some(action) = action
+        {
+            self.recording.add_to_story(self.now, || Happening::Healed {
                 injection,
                 action: action.to_string(),
             });

@@ -28,11 +28,11 @@ const SYNC: Delay = Delay {
     max: Duration::from_millis(2),
     rare: Duration::from_millis(20),
 };
-/// How often, in percent, a node that lies does.
+/// The percentage of a lying node's messages and answers that are false.
 const LIES: u32 = 30;
-/// How long the nemesis waits for an answer that is ready.
-const NEAR: Duration = Duration::from_micros(500);
-/// How long the planted bug keeps data from the disk.
+/// How long the answer to an admin request takes to arrive.
+const ADMIN_LATENCY: Duration = Duration::from_micros(500);
+/// How long a planted bug that acknowledges before its fsync keeps records in memory.
 const UNSYNCED: Duration = Duration::from_millis(800);
 
 impl<'a> World<'a> {
@@ -53,14 +53,15 @@ impl<'a> World<'a> {
         let at = self.now + Duration::from_nanos(first);
         self.agenda.put(at, Event::Tick { node: place, life });
         let name = &self.nodes[place].name;
-        self.recording.tell(self.now, || Happening::Started {
-            node: name.to_string(),
-        });
+        self.recording
+            .add_to_story(self.now, || Happening::Started {
+                node: name.to_string(),
+            });
         Ok(())
     }
 
-    /// A node is gone. Of what its disk was writing, a part that chance decides is on it. Clients
-    /// that wait for an answer see the connection break.
+    /// Kills a node. A random part of what its disk was writing survives. Clients that wait for an
+    /// answer see the connection break.
     pub(crate) fn crash(&mut self, place: usize) {
         let node = &mut self.nodes[place];
         if !node.is_up() {
@@ -73,14 +74,15 @@ impl<'a> World<'a> {
         self.cores.save(place, kept);
         self.cores.kill(place);
         let name = &node.name;
-        self.recording.tell(self.now, || Happening::Crashed {
-            node: name.to_string(),
-            lost,
-        });
+        self.recording
+            .add_to_story(self.now, || Happening::Crashed {
+                node: name.to_string(),
+                lost,
+            });
         for ticket in std::mem::take(&mut self.nodes[place].owed) {
-            self.let_hear(place, ticket, Heard::Lost);
+            self.send_result(place, ticket, Heard::Lost);
         }
-        self.all_dead();
+        self.confirm_kills();
     }
 
     pub(crate) fn tick(&mut self, place: usize, life: u32) {
@@ -93,7 +95,7 @@ impl<'a> World<'a> {
         // A process that was stopped sees one late tick for all that it missed in a row.
         let waits = node.paused && matches!(node.inbox.back(), Some(Input::Tick));
         if !waits {
-            self.give(place, Input::Tick);
+            self.push_input(place, Input::Tick);
         }
     }
 
@@ -111,38 +113,38 @@ impl<'a> World<'a> {
             Delivery::Lost
         };
         let arrived = delivery != Delivery::Lost;
-        if self.recording.is_told() {
-            self.tell_of_message(from, to, sent, &message, arrived);
+        if self.recording.has_story() {
+            self.add_message_to_story(from, to, sent, &message, arrived);
         }
         if arrived {
-            self.tell_of_crossing(from, to, sent, &message);
+            self.add_late_message_to_story(from, to, sent, &message);
             let from = self.nodes[from].setup.id;
             if delivery == Delivery::OverNewConnection {
                 self.nodes[to].inbox.push_back(Input::Reconnected { from });
             }
-            self.give(to, Input::Message { from, message });
+            self.push_input(to, Input::Message { from, message });
         }
     }
 
     /// A request of a client or an operator reaches a node, if it listens.
     pub(crate) fn requested(&mut self, place: usize, ticket: u64, sent: Nanos, request: Request) {
         let arrived = self.nodes[place].is_up();
-        self.tell_of_request(place, ticket, sent, arrived);
+        self.add_request_to_story(place, ticket, sent, arrived);
         if !arrived {
-            return self.let_hear(place, ticket, Heard::Refused);
+            return self.send_result(place, ticket, Heard::Refused);
         }
         self.nodes[place].owed.insert(ticket);
-        self.give(place, Input::Request { ticket, request });
+        self.push_input(place, Input::Request { ticket, request });
     }
 
-    /// Something for a node to do, now or when it can.
-    pub(crate) fn give(&mut self, place: usize, input: Input<'a>) {
+    /// Queues an input for a node, which handles it as soon as it can.
+    pub(crate) fn push_input(&mut self, place: usize, input: Input<'a>) {
         self.nodes[place].inbox.push_back(input);
         self.work(place);
     }
 
-    /// Lets a node do what waits for it, unless it waits itself. A core that panics is a process
-    /// that dies before it has saved or said anything of this.
+    /// Has a node handle its queued inputs, unless it is paused or waits for its disk. If its core
+    /// panics, the node dies before it saves or sends anything of these steps.
     pub(crate) fn work(&mut self, place: usize) {
         let node = &mut self.nodes[place];
         let is_async = self.cores.is_async();
@@ -189,7 +191,7 @@ impl<'a> World<'a> {
         node.writing_bytes = steps.bytes.unwrap_or(0);
         match steps.records {
             0 => self.release(place),
-            records if self.hasty => self.put_off(place, records),
+            records if self.acks_before_sync => self.postpone_save(place, records),
             records => self.save(place, records),
         }
     }
@@ -208,14 +210,16 @@ impl<'a> World<'a> {
     fn save(&mut self, place: usize, records: usize) {
         let takes = SYNC.draw(&mut self.chance.at(place as u64, self.now));
         let node = &mut self.nodes[place];
-        let (life, at) = (node.life, self.now + takes + node.disk_delay);
+        let life = node.life;
+        let at = self.now + takes + node.disk_delay;
         node.writing = records;
         self.costs.syncs += 1;
         self.agenda.put(at, Event::Synced { node: place, life });
     }
 
-    /// With the planted bug: what is to be saved is kept in memory, and nothing waits for it.
-    fn put_off(&mut self, place: usize, records: usize) {
+    /// Keeps the records in memory and releases the outputs at once, as the planted bugs do that
+    /// acknowledge before their fsync.
+    fn postpone_save(&mut self, place: usize, records: usize) {
         let node = &mut self.nodes[place];
         if node.unsynced == 0 {
             let life = node.life;
@@ -226,7 +230,7 @@ impl<'a> World<'a> {
         self.release(place);
     }
 
-    /// The disk has what it was given, or has failed, which kills the node.
+    /// Completes a node's write and releases its outputs. If its disk has failed, the node crashes.
     pub(crate) fn synced(&mut self, place: usize, life: u32) {
         let node = &mut self.nodes[place];
         if node.life != life || !node.is_up() {
@@ -248,16 +252,17 @@ impl<'a> World<'a> {
         self.work(place);
     }
 
-    /// Lets messages and answers leave. A node whose fuse burns dies between two of them.
+    /// Sends a node's held messages and answers. A pending kill may take effect between two of
+    /// them.
     fn release(&mut self, place: usize) {
         if self.nodes[place].held.is_empty() {
             return;
         }
         let mut outputs = std::mem::take(&mut self.nodes[place].held);
-        self.cut_fuse(place, outputs.len());
+        self.redraw_kill_point(place, outputs.len());
         for output in outputs.drain(..) {
             let node = &mut self.nodes[place];
-            if let Some(left) = &mut node.fuse {
+            if let Some(left) = &mut node.outputs_until_kill {
                 let Some(fewer) = left.checked_sub(1) else {
                     return self.crash(place);
                 };
@@ -270,7 +275,7 @@ impl<'a> World<'a> {
                 return;
             }
         }
-        // Empty, and kept for its memory.
+        // Reuse the empty buffer, to avoid an allocation.
         self.nodes[place].held = outputs;
     }
 
@@ -282,10 +287,10 @@ impl<'a> World<'a> {
         }
     }
 
-    /// A node that was to die and had nothing to say dies all the same.
-    pub(crate) fn fuse_is_over(&mut self, place: usize, life: u32) {
+    /// Carries out a pending kill at its deadline, if the node has had too few outputs until then.
+    pub(crate) fn kill_at_deadline(&mut self, place: usize, life: u32) {
         let node = &self.nodes[place];
-        if node.life == life && node.fuse.is_some() {
+        if node.life == life && node.outputs_until_kill.is_some() {
             self.crash(place);
         }
     }
@@ -294,18 +299,23 @@ impl<'a> World<'a> {
         let Some(place) = self.place_of(to).filter(|place| *place != from) else {
             return;
         };
-        let message = self.perhaps_false(from, message);
+        let message = self.maybe_replay(from, message);
         let description = message.describe();
-        let (to, bytes, form) = (place, description.bytes, None);
+        let to = place;
+        let bytes = description.bytes;
         let kind = description.kind;
         self.traffic.count(kind, bytes);
         if self.is_own {
             self.recent_messages.count(Flow { from, to, kind });
         }
-        self.report(from, || NodeEvent::Send { to, bytes, form });
+        self.report(from, || NodeEvent::Send {
+            to,
+            bytes,
+            form: None,
+        });
         let (copies, passage) = self.network.send(self.now, from, place, description.bytes);
-        if copies[0].is_none() && self.recording.is_told() {
-            self.tell_of_message(from, place, self.now, &message, false);
+        if copies[0].is_none() && self.recording.has_story() {
+            self.add_message_to_story(from, place, self.now, &message, false);
         }
         let [first, second] = copies;
         if let Some(at) = second {
@@ -318,15 +328,18 @@ impl<'a> World<'a> {
     }
 
     /// A lying node now and then repeats what it said to another node before.
-    fn perhaps_false(&mut self, place: usize, message: Letter<'a>) -> Letter<'a> {
+    fn maybe_replay(&mut self, place: usize, message: Letter<'a>) -> Letter<'a> {
         let node = &mut self.nodes[place];
         if !node.lies {
-            node.said = None;
+            node.previous_message = None;
             return message;
         }
-        let before = node.said.replace(message.copy());
+        let before = node.previous_message.replace(message.copy());
         let lies = self.lies.percent(LIES);
-        before.filter(|_| lies).unwrap_or(message)
+        match before {
+            Some(earlier) if lies => earlier,
+            _ => message,
+        }
     }
 
     fn put_message(
@@ -361,17 +374,17 @@ impl<'a> World<'a> {
             _ => None,
         };
         let heard = leader.map_or(Heard::Reply(reply), Heard::Elsewhere);
-        self.let_hear(place, ticket, heard);
+        self.send_result(place, ticket, heard);
     }
 
-    /// The caller hears it once the network has delivered it.
-    pub(crate) fn let_hear(&mut self, from: usize, ticket: u64, heard: Heard) {
+    /// Schedules the arrival of a request's result at its caller, after the network's latency.
+    pub(crate) fn send_result(&mut self, from: usize, ticket: u64, heard: Heard) {
         let asker = usize::try_from(ticket).map(|ticket| self.askers.get(ticket).copied());
-        let way = match asker {
-            Ok(Some(Asker::Process(process))) => self.way(process, from),
-            _ => NEAR,
+        let latency = match asker {
+            Ok(Some(Asker::Process(process))) => self.latency(process, from),
+            _ => ADMIN_LATENCY,
         };
-        let at = self.now + way;
+        let at = self.now + latency;
         self.agenda.put(at, Event::Heard { ticket, heard });
     }
 
@@ -385,7 +398,7 @@ impl<'a> World<'a> {
             Note::Votes(_) | Note::StepsDown | Note::Says(_) => {}
         }
         let node = self.nodes[place].name.as_str();
-        self.recording.tell(self.now, || {
+        self.recording.add_to_story(self.now, || {
             let node = node.to_owned();
             match note {
                 Note::Leads(term) => Happening::Leads { node, term: *term },
@@ -402,13 +415,13 @@ impl<'a> World<'a> {
             }
         });
         match note {
-            Note::Votes(_) => self.spring(place, Turn::Votes),
-            Note::Leads(_) => self.spring(place, Turn::Leads),
+            Note::Votes(_) => self.spring_ambush(place, Turn::Votes),
+            Note::Leads(_) => self.spring_ambush(place, Turn::Leads),
             Note::Campaigns(_) | Note::StepsDown | Note::Says(_) => {}
         }
     }
 
-    fn tell_of_message(
+    fn add_message_to_story(
         &mut self,
         from: usize,
         to: usize,
@@ -416,14 +429,16 @@ impl<'a> World<'a> {
         message: &Letter<'a>,
         arrived: bool,
     ) {
-        let (from, to) = (&self.names[from], &self.names[to]);
-        self.recording.tell(self.now, || Happening::Message {
-            from: from.to_string(),
-            to: to.to_string(),
-            kind: message.describe().kind.to_owned(),
-            sent,
-            arrived,
-        });
+        let from = &self.names[from];
+        let to = &self.names[to];
+        self.recording
+            .add_to_story(self.now, || Happening::Message {
+                from: from.to_string(),
+                to: to.to_string(),
+                kind: message.describe().kind.to_owned(),
+                sent,
+                arrived,
+            });
     }
 }
 
@@ -438,7 +453,7 @@ fn log_line(note: &Note) -> String {
     }
 }
 
-/// Another answer than the true one.
+/// The false reply that a lying node gives in place of this one.
 fn falsified(reply: Reply) -> Reply {
     let other = |response: Response| match response {
         // The reads of a transaction.

@@ -7,7 +7,7 @@ use crate::finding::SimError;
 use crate::finding::standstill::{Breakpoint, Standstill, StoppedReplica};
 
 impl World<'_> {
-    /// `None` if the run ends without reaching the breakpoint.
+    /// Runs up to the breakpoint, and returns the state there; `None` if the run ends before.
     pub(crate) fn run_to(mut self, breakpoint: Breakpoint) -> Result<Option<Standstill>, SimError> {
         self.breakpoint = Some(breakpoint);
         self.run()?;
@@ -42,7 +42,7 @@ impl World<'_> {
 
     pub(super) fn before_log(&mut self, place: usize, line: impl FnOnce() -> String) {
         if let (Some(Breakpoint::Log(node, text)), None) = (&self.breakpoint, &self.standstill)
-            && node.as_ref().is_none_or(|it| *it == self.names[place])
+            && node.as_ref().is_none_or(|name| *name == self.names[place])
             && line().contains(text)
         {
             self.copy_states(self.now, Some(place));
@@ -56,13 +56,13 @@ impl World<'_> {
                 node: self.names[place].clone(),
                 is_paused: self.nodes[place].paused,
                 view: self.cores.view(place),
-                store: snapshot.map(|it| String::from_utf8_lossy(&it).into_owned()),
+                store: snapshot.map(|bytes| String::from_utf8_lossy(&bytes).into_owned()),
                 disk: self.cores.disk(place),
             }
         };
         self.standstill = Some(Standstill {
             time,
-            node: place.map(|it| self.names[it].clone()),
+            node: place.map(|place| self.names[place].clone()),
             replicas: (0..self.nodes.len()).map(replica).collect(),
         });
     }

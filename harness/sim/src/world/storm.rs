@@ -5,10 +5,10 @@ use std::collections::BTreeMap;
 
 use testimony_engine::span;
 
-use super::{LOOK_EVERY, World};
+use super::{POLL_EVERY, World};
 use crate::finding::SimError;
 
-/// More messages than this between two looks are a storm. A node that catches up with one message
+/// More messages than this between two polls are a storm. A node that catches up with one message
 /// for each entry of a hunt's longest backlog stays below it.
 const MESSAGES_MAX: u64 = 100_000;
 const FLOWS_NAMED: usize = 3;
@@ -21,7 +21,7 @@ pub(super) struct Flow {
     pub(super) kind: &'static str,
 }
 
-/// The messages that were sent since the last look at the nodes.
+/// The messages that were sent since the last poll of the nodes' status.
 #[derive(Default)]
 pub(super) struct RecentMessages {
     flows: BTreeMap<Flow, u64>,
@@ -43,7 +43,7 @@ impl World<'_> {
     /// Why the run has to end before its next event, if it has to.
     pub(super) fn why_too_busy(&self) -> Option<String> {
         let mut why = if self.recent_messages.total > MESSAGES_MAX {
-            let interval = span::format(LOOK_EVERY);
+            let interval = span::format(POLL_EVERY);
             format!("a storm of messages: the nodes sent over {MESSAGES_MAX} within {interval}")
         } else {
             let most = self.events_max.filter(|most| self.costs.events > *most)?;
