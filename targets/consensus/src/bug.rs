@@ -4,7 +4,7 @@
 
 use std::fmt;
 
-/// One mistake. Later versions may add variants.
+/// A planted bug. Later versions may add variants.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Bug {
     /// Any node answers reads from what it has applied itself.
@@ -27,7 +27,7 @@ pub enum Bug {
     TornCas,
     /// A snapshot claims more entries than it contains.
     SnapshotMissesLast,
-    /// Half of the members are enough.
+    /// Half of the members count as a quorum.
     HalfQuorum,
     /// Entries of a stale leader replace what is there, committed or not.
     StaleAppendTruncates,
@@ -43,9 +43,9 @@ pub enum Bug {
     PaxosUncheckedAccept,
     /// Two proposers may use the same round.
     PaxosReusedRound,
-    /// A new leader proposes its own, whatever was accepted before it.
+    /// A new leader proposes its own values, and ignores those that were accepted before.
     PaxosOwnValue,
-    /// Half of the acceptors choose.
+    /// Half of the acceptors are enough to choose a value.
     PaxosMinority,
     /// The later reads of a read-only transaction bypass its snapshot.
     TxnReadOutsideSnapshot,
@@ -70,7 +70,7 @@ pub enum Bug {
 pub enum Layer {
     /// In the protocol.
     Core,
-    /// In the server around it.
+    /// In the server that runs the protocol.
     Node,
     /// In the transactions of the replicated state machine.
     Machine,
@@ -85,7 +85,7 @@ struct Facts {
 }
 
 impl Bug {
-    /// All of them.
+    /// Every planted bug.
     pub const ALL: &'static [Bug] = &[
         Bug::LocalReads,
         Bug::StaleLeaderRead,
@@ -122,13 +122,13 @@ impl Bug {
         Bug::ALL.iter().copied().find(|bug| bug.name() == name)
     }
 
-    /// Those that can be planted in a target.
+    /// The bugs that can be planted in `target`.
     pub fn of(target: &str) -> impl Iterator<Item = Bug> {
         let all = Bug::ALL.iter().copied();
         all.filter(move |bug| bug.target() == target)
     }
 
-    /// The target that it can be planted in.
+    /// The target in which the bug can be planted.
     pub fn target(self) -> &'static str {
         match self {
             Bug::CrashTakenForDamage | Bug::RecoveryNeverEnds => "single",
@@ -143,7 +143,7 @@ impl Bug {
         }
     }
 
-    /// Its name on command lines and in reports.
+    /// The bug's name on command lines and in reports.
     pub fn name(self) -> &'static str {
         self.facts().name
     }

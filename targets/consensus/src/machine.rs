@@ -38,7 +38,7 @@ pub trait StateMachine: Default + Debug + PartialEq {
     /// The state that [`snapshot`](Self::snapshot) wrote.
     ///
     /// # Errors
-    /// If the bytes are none of a snapshot.
+    /// If the bytes are not a snapshot.
     fn restore(bytes: &[u8]) -> Result<Self, MalformedSnapshot>;
 
     /// Raft's leader calls this before it logs a command, so that the command can note the state
@@ -59,9 +59,9 @@ pub trait StateMachine: Default + Debug + PartialEq {
         false
     }
 
-    /// Where a command can be torn in two, for the planted bug
-    /// [`TornCas`](crate::bug::Bug::TornCas): the comparison, here, and then
-    /// [`set`](Self::set). A machine without such commands keeps this.
+    /// Evaluates only the comparison of a command. The planted bug
+    /// [`TornCas`](crate::bug::Bug::TornCas) calls this and [`set`](Self::set) for two separate log
+    /// entries. A machine whose commands compare nothing keeps the default.
     fn compare(&self, _command: &Self::Command) -> Comparison<Self::Response> {
         Comparison::None
     }
@@ -77,13 +77,13 @@ pub trait StateMachine: Default + Debug + PartialEq {
 pub enum Comparison<R> {
     /// The command compares nothing.
     None,
-    /// It holds, so the command will set.
+    /// The comparison holds, so the command will take effect.
     Holds,
-    /// It fails, so this is the response.
+    /// The comparison fails, and the command gets this response.
     Fails(R),
 }
 
-/// Bytes that are no snapshot of a state machine.
+/// The error for bytes that are not a snapshot of the state machine.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("no snapshot of this state machine: {0}")]
 pub struct MalformedSnapshot(pub String);

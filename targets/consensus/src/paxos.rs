@@ -38,6 +38,6 @@ pub use synod::{Kept, Synod};
 /// A place in a log; the first is 1.
 pub type Position = u64;
 
-/// About what a message takes besides its commands, and what a command takes.
+/// The approximate size of a message without its commands, and of one command.
 const HEADER_BYTES: usize = 64;
 const COMMAND_BYTES: usize = 80;

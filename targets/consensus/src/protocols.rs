@@ -18,11 +18,12 @@ pub trait Task {
     /// The task's result.
     type Outcome;
 
-    /// Does it with nodes of this one.
+    /// Carries out the task with the protocol `R`.
     fn carry_out<R: Servable>(self) -> Self::Outcome;
 }
 
-/// Does something with the protocol of that name, replicating a map; `None` if there is none.
+/// Carries out `task` with the protocol called `name`, which replicates a map. Returns `None` if
+/// there is no such protocol.
 pub fn with<T: Task>(name: &str, task: T) -> Option<T::Outcome> {
     Some(match name {
         "raft" => task.carry_out::<Raft<Store>>(),

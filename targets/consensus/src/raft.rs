@@ -13,8 +13,8 @@ use std::time::Duration;
 
 use crate::bug::Bug;
 use crate::machine::StateMachine;
+use crate::parts::election_timeout::ElectionTimeout;
 use crate::parts::handover::Handover;
-use crate::parts::patience::Patience;
 use crate::replica::node_id::NodeId;
 
 mod audit;
@@ -46,7 +46,7 @@ use log::Log;
 use log::members::Members;
 use state::{RaftState, Rules};
 
-/// One node.
+/// One Raft node.
 pub struct Raft<M: StateMachine> {
     config: Config,
     term: Term,
@@ -56,7 +56,7 @@ pub struct Raft<M: StateMachine> {
     snapshot: Option<Snapshot>,
     commit: Index,
     state: RaftState<M>,
-    post: RoleState<M>,
+    role: RoleState<M>,
     /// The leader of the term, if it is known.
     leader: Option<NodeId>,
     /// Ticks since the start.
@@ -65,16 +65,17 @@ pub struct Raft<M: StateMachine> {
     clock: Option<Duration>,
     /// When a leader was last heard, of this term or an earlier one.
     heard: Option<u64>,
-    /// When to campaign.
+    /// The tick at which the election timeout expires.
     deadline: u64,
-    patience: Patience,
+    election_timeout: ElectionTimeout,
     /// The ticket that waits for each entry, with the entry's term.
     proposals: BTreeMap<Index, RaftProposal>,
     handover: Option<Handover>,
     elections: u64,
     outputs: Vec<RaftOutput<M>>,
-    /// The term that the disk gave back: all that it will ever give, with the bug that forgets it.
-    born: Term,
+    /// The term that was on the disk at the start. The planted bug `TermNotPersisted` saves no
+    /// other.
+    term_at_start: Term,
 }
 
 /// A node's current role, with the state of that role.
@@ -92,7 +93,7 @@ struct RaftProposal {
 }
 
 impl<M: StateMachine> Raft<M> {
-    /// A node that goes on where its disk says that it was.
+    /// Starts a node from the state on its disk.
     ///
     /// # Errors
     /// If the settings cannot work, or no correct node can have saved this state.
@@ -121,7 +122,7 @@ impl<M: StateMachine> Raft<M> {
         let mut members = Members::new(base.index, voters);
         members.note(&entries);
         let mut raft = Raft {
-            patience: Patience::new(config.seed, config.id, &config.election_ticks),
+            election_timeout: ElectionTimeout::new(config.seed, config.id, &config.election_ticks),
             config,
             term,
             vote,
@@ -130,7 +131,7 @@ impl<M: StateMachine> Raft<M> {
             snapshot,
             commit: base.index,
             state,
-            post: RoleState::Follower,
+            role: RoleState::Follower,
             leader: None,
             now: 0,
             clock: None,
@@ -140,14 +141,14 @@ impl<M: StateMachine> Raft<M> {
             handover: None,
             elections: 0,
             outputs: Vec::new(),
-            born: term,
+            term_at_start: term,
         };
-        raft.heard_before_the_start();
-        raft.wait_for_a_leader();
+        raft.honour_earlier_lease();
+        raft.reset_election_timer();
         Ok(raft)
     }
 
-    /// Takes an input and says what is to be done, in order. See [`RaftOutput`] for the order.
+    /// Handles an input and returns the outputs, which must be carried out as [`RaftOutput`] says.
     pub fn step(&mut self, input: RaftInput<M>) -> Vec<RaftOutput<M>> {
         match input {
             RaftInput::Tick => self.tick(),
@@ -183,7 +184,7 @@ impl<M: StateMachine> Raft<M> {
     }
 
     fn role(&self) -> RaftRole {
-        match &self.post {
+        match &self.role {
             RoleState::Follower => RaftRole::Follower,
             RoleState::Candidate(campaign) if campaign.pre => RaftRole::PreCandidate,
             RoleState::Candidate(_) => RaftRole::Candidate,
@@ -211,14 +212,15 @@ impl<M: StateMachine> Raft<M> {
 
     fn tick(&mut self) {
         self.now += 1;
-        match &self.post {
+        match &self.role {
             RoleState::Leader(_) => self.tick_leader(),
-            RoleState::Follower | RoleState::Candidate(_) => self.tick_others(),
+            RoleState::Follower | RoleState::Candidate(_) => self.tick_election(),
         }
         self.tick_handover();
     }
 
-    /// Lets everything follow that follows from what was just learnt.
+    /// Does the work that an input may have made possible: commits, reads, a handover, a snapshot
+    /// and replication.
     fn settle(&mut self) {
         loop {
             self.advance_commit();
@@ -276,9 +278,9 @@ impl<M: StateMachine> Raft<M> {
         }
     }
 
-    /// Adopts a later term, whose leader is not known yet. When a leader was last heard stays
-    /// known: its lease may rest on that, and a later term alone, perhaps learnt from a late
-    /// answer, says nothing about whether it has been replaced.
+    /// Adopts a later term, whose leader is not known yet. The time at which a leader was last
+    /// heard is kept, because that leader's lease may rest on it. A later term, perhaps learnt from
+    /// a late answer, does not prove that the leader was replaced.
     fn adopt(&mut self, term: Term) {
         self.step_down(None);
         self.term = term;
@@ -287,8 +289,8 @@ impl<M: StateMachine> Raft<M> {
         self.save_hard_state();
     }
 
-    /// Whether a message of this term is of the present; a later term is adopted.
-    fn keep_up(&mut self, term: Term) -> bool {
+    /// Adopts a message's term if it is later, and returns whether it is now the current term.
+    fn observe_term(&mut self, term: Term) -> bool {
         if term > self.term {
             self.adopt(term);
         }
@@ -298,7 +300,7 @@ impl<M: StateMachine> Raft<M> {
     fn save_hard_state(&mut self) {
         let forgets = |bug| self.bug(bug);
         let term = if forgets(Bug::TermNotPersisted) {
-            self.born
+            self.term_at_start
         } else {
             self.term
         };
@@ -331,7 +333,7 @@ impl<M: StateMachine> Raft<M> {
         self.outputs.push(RaftOutput::Event(event));
     }
 
-    /// Whether this mistake is to be made.
+    /// Whether this planted bug is turned on.
     fn bug(&self, bug: Bug) -> bool {
         self.config.bug == Some(bug)
     }
@@ -344,7 +346,7 @@ impl<M: StateMachine> Raft<M> {
     }
 
     fn is_leader(&self) -> bool {
-        matches!(self.post, RoleState::Leader(_))
+        matches!(self.role, RoleState::Leader(_))
     }
 
     fn is_voter(&self) -> bool {
@@ -360,7 +362,7 @@ impl<M: StateMachine> Raft<M> {
         members / 2 + 1
     }
 
-    /// Whether the members for which this holds are a quorum.
+    /// Whether the members that satisfy `holds` form a quorum.
     fn is_quorum(&self, holds: impl Fn(NodeId) -> bool) -> bool {
         let count = self
             .members
@@ -371,7 +373,7 @@ impl<M: StateMachine> Raft<M> {
         count >= self.quorum()
     }
 
-    /// The members but this node.
+    /// All members except this node.
     fn others(&self) -> Vec<NodeId> {
         let own = self.config.id;
         self.members

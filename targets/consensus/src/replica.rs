@@ -44,7 +44,7 @@ pub trait Replica: Sized {
     type Message: Clone + Debug;
     /// A record that is saved atomically: after a crash it is there as a whole, or not at all.
     type Record: Clone + Debug;
-    /// The sum of what was saved.
+    /// The durable state that results from all saved records.
     type Disk: Disk<Record = Self::Record>;
     /// The check of the invariants across all nodes.
     type Audit: Audit<Self>;
@@ -58,17 +58,17 @@ pub trait Replica: Sized {
     #[doc(hidden)]
     const IS_ASYNC: bool = false;
 
-    /// A node that goes on where its disk says that it was.
+    /// Starts a node from the state on its disk.
     ///
     /// # Errors
     /// If the settings cannot work, or no correct node can have saved this state.
     fn start(setup: &Setup, disk: &Self::Disk) -> Result<Self, StartError>;
 
-    /// Takes an input and adds what is to be done, in order. `now` is what the node's own clock
-    /// shows; it may run fast or slow, and jump.
+    /// Handles an input, and appends the resulting outputs in order. `now` is what the node's own
+    /// clock shows; it may run fast or slow, and jump.
     fn step(&mut self, now: Duration, input: Input<Self>, outputs: &mut Vec<Output<Self>>);
 
-    /// The disk has the next so many records of a node that [is async](Self::IS_ASYNC).
+    /// Tells a node that [is async](Self::IS_ASYNC) how many more of its records are durable.
     #[doc(hidden)]
     fn saved(&mut self, _now: Duration, _records: usize, _outputs: &mut Vec<Output<Self>>) {}
 
@@ -79,13 +79,13 @@ pub trait Replica: Sized {
     /// The node's own view of its role and progress.
     fn view(&self) -> View;
 
-    /// The members that count for the node at present; none in a system in which they never change.
+    /// The current members as the node knows them. Empty in a system whose members never change.
     fn members(&self) -> BTreeSet<NodeId> {
         BTreeSet::new()
     }
 
     /// The state, and how many commands led to it: nodes with the same number must have the same
-    /// state. `None` where no number says that much.
+    /// state. `None` if no such number determines the state.
     fn state(&self) -> Option<(u64, &Self::Machine)> {
         None
     }
@@ -101,8 +101,8 @@ pub trait Replica: Sized {
     }
 }
 
-/// A node that can be a server: it replicates a map, and what it saves and sends can be written
-/// down. Every [`Replica`] of a [`Store`] whose types serde knows is one.
+/// A node that can be a server: it replicates a map, and what it saves and sends can be serialised.
+/// Every [`Replica`] of a [`Store`] whose types serde knows is one.
 pub trait Servable:
     Replica<
         Machine = Store,
@@ -130,7 +130,7 @@ pub trait Disk: Clone + Default {
     /// A record that is saved atomically.
     type Record;
 
-    /// Saves one more.
+    /// Saves one record.
     fn save(&mut self, record: &Self::Record);
 }
 
@@ -150,7 +150,7 @@ pub trait Audit<R: Replica>: Default {
     fn stepped(&mut self, id: NodeId, node: &R, outputs: &[Output<R>]) -> Result<(), Breach>;
 }
 
-/// The audit of a system that promises nothing about its inside.
+/// An audit that checks nothing, for a system without internal invariants.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct NoAudit;
 
@@ -167,11 +167,11 @@ pub struct Setup {
     pub mode: Option<String>,
     /// The settings of the system, by name.
     pub settings: BTreeMap<String, String>,
-    /// The mistake to make.
+    /// The planted bug that is turned on, if any.
     pub bug: Option<Bug>,
 }
 
-/// One input.
+/// An input of a node.
 pub enum Input<R: Replica> {
     /// A [`TICK`] has passed by the node's clock.
     Tick,
@@ -191,12 +191,12 @@ pub enum Input<R: Replica> {
     },
 }
 
-/// One output. They are carried out in order: what is saved must be durable before any later
-/// message or reply leaves.
+/// An output of a node. Outputs are carried out in order: what is saved must be durable before any
+/// later message or reply leaves.
 pub enum Output<R: Replica> {
-    /// Save this.
+    /// Save a record on the disk.
     Save(R::Record),
-    /// Send this.
+    /// Send a message to another node.
     Send {
         /// The receiver.
         to: NodeId,
@@ -205,23 +205,23 @@ pub enum Output<R: Replica> {
     },
     /// Answer a request.
     Reply {
-        /// Which one.
+        /// The ticket of the request.
         ticket: u64,
-        /// With what.
+        /// The reply to send.
         reply: Reply<R::Machine>,
     },
     /// An event for the log or the trace.
     Note(Note),
 }
 
-/// A turn of events.
+/// An event that a node reports, such as a change of its role.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Note {
     /// The node leads, from this term on.
     Leads(u64),
     /// The node leads no more.
     StepsDown,
-    /// The node has helped another one to lead, in this term: it has voted, or promised.
+    /// The node has given its vote or promise to another one in this term.
     Votes(u64),
     /// The node wants to lead, in this term.
     Campaigns(u64),
@@ -254,14 +254,14 @@ pub struct View {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Role {
-    /// The same as all others.
+    /// The protocol has no leader, and all nodes have the same role.
     #[default]
     Peer,
-    /// It orders what happens.
+    /// The node decides the order of the commands.
     Leader,
-    /// It takes what the leader orders.
+    /// The node applies the commands in the leader's order.
     Follower,
-    /// It wants to lead.
+    /// The node campaigns to become the leader.
     Candidate,
 }
 
@@ -269,17 +269,17 @@ pub enum Role {
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{id} cannot start: {reason}")]
 pub struct StartError {
-    /// Which node.
+    /// The id of the node.
     pub id: NodeId,
-    /// Why.
+    /// Why the node cannot start.
     pub reason: String,
 }
 
-/// Something that must hold does not.
+/// A violation of an invariant.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{invariant}: {what}")]
 pub struct Breach {
-    /// The name of what must hold: `Election Safety`.
+    /// The name of the invariant, such as `Election Safety`.
     pub invariant: &'static str,
     /// The observation that breaks the invariant.
     pub what: String,
@@ -296,7 +296,7 @@ impl<R: Replica> Audit<R> for NoAudit {
 }
 
 impl Setup {
-    /// A node of these, with the usual settings.
+    /// The setup of node `id` in a cluster of `nodes`, with the default settings.
     pub fn new(id: NodeId, nodes: BTreeSet<NodeId>) -> Self {
         Setup {
             id,
@@ -332,10 +332,10 @@ impl Setup {
         text.parse().map_err(bad)
     }
 
-    /// Whether `mode` was chosen, of a system that has this one besides its usual one.
+    /// Whether `mode` was chosen, for a system that has only this mode and its default.
     ///
     /// # Errors
-    /// If another one was chosen.
+    /// If another mode was chosen.
     pub fn is_mode(&self, mode: &str) -> Result<bool, StartError> {
         match &self.mode {
             None => Ok(false),
@@ -344,10 +344,10 @@ impl Setup {
         }
     }
 
-    /// That the system has no modes.
+    /// Checks that no mode was chosen, for a system that has none.
     ///
     /// # Errors
-    /// If one was chosen.
+    /// If a mode was chosen.
     pub fn no_mode(&self) -> Result<(), StartError> {
         match &self.mode {
             None => Ok(()),
@@ -357,7 +357,7 @@ impl Setup {
         }
     }
 
-    /// That the node cannot start.
+    /// The error which says that this node cannot start.
     pub fn refuse(&self, reason: impl Into<String>) -> StartError {
         StartError {
             id: self.id,
@@ -365,7 +365,7 @@ impl Setup {
         }
     }
 
-    /// Everyone but this node.
+    /// All nodes except this one.
     pub fn others(&self) -> impl Iterator<Item = NodeId> {
         self.nodes.iter().copied().filter(|id| *id != self.id)
     }

@@ -10,17 +10,17 @@ use std::ops::Index;
 pub struct SmallMap<K, V>(Vec<(K, V)>);
 
 impl<K, V> SmallMap<K, V> {
-    /// An empty one.
+    /// An empty map.
     pub const fn new() -> Self {
         SmallMap(Vec::new())
     }
 
-    /// How many keys it has.
+    /// The number of keys.
     pub fn len(&self) -> usize {
         self.0.len()
     }
 
-    /// Whether it has none.
+    /// Whether the map is empty.
     pub fn is_empty(&self) -> bool {
         self.0.is_empty()
     }
@@ -30,7 +30,7 @@ impl<K, V> SmallMap<K, V> {
         self.0.iter()
     }
 
-    /// The same, to change the values.
+    /// The keys and mutable values, by key.
     pub fn iter_mut(&mut self) -> impl Iterator<Item = (&K, &mut V)> {
         self.0.iter_mut().map(|(key, value)| (&*key, value))
     }
@@ -45,17 +45,17 @@ impl<K, V> SmallMap<K, V> {
         self.0.iter().map(|(_, value)| value)
     }
 
-    /// The same, to change them.
+    /// The mutable values, by key.
     pub fn values_mut(&mut self) -> impl Iterator<Item = &mut V> {
         self.0.iter_mut().map(|(_, value)| value)
     }
 
-    /// The same, to own them.
+    /// Consumes the map, and yields its values by key.
     pub fn into_values(self) -> impl Iterator<Item = V> {
         self.0.into_iter().map(|(_, value)| value)
     }
 
-    /// Keeps the entries that are to stay.
+    /// Keeps the entries for which `stays` returns true.
     pub fn retain(&mut self, mut stays: impl FnMut(&K, &mut V) -> bool) {
         self.0.retain_mut(|(key, value)| stays(key, value));
     }
@@ -82,27 +82,33 @@ impl<K: Ord, V> SmallMap<K, V> {
     where
         K: Borrow<Q>,
     {
-        Some(&self.0[self.place(key).ok()?].1)
+        let (_, value) = &self.0[self.place(key).ok()?];
+        Some(value)
     }
 
-    /// The same, to change it.
+    /// The mutable value of a key.
     pub fn get_mut(&mut self, key: &K) -> Option<&mut V> {
         let place = self.place(key).ok()?;
-        Some(&mut self.0[place].1)
+        let (_, value) = &mut self.0[place];
+        Some(value)
     }
 
-    /// The same, which is made first if there is none.
+    /// The mutable value of a key, which `make` creates if the key is absent.
     pub fn get_or_insert_with(&mut self, key: K, make: impl FnOnce() -> V) -> &mut V {
-        match self.place(&key) {
-            Ok(place) => &mut self.0[place].1,
-            Err(place) => &mut self.0.insert_mut(place, (key, make())).1,
-        }
+        let (_, value) = match self.place(&key) {
+            Ok(place) => &mut self.0[place],
+            Err(place) => self.0.insert_mut(place, (key, make())),
+        };
+        value
     }
 
     /// Gives a key a value; returns the one that it had.
     pub fn insert(&mut self, key: K, value: V) -> Option<V> {
         match self.place(&key) {
-            Ok(place) => Some(std::mem::replace(&mut self.0[place].1, value)),
+            Ok(place) => {
+                let (_, old) = &mut self.0[place];
+                Some(std::mem::replace(old, value))
+            }
             Err(place) => {
                 self.0.insert(place, (key, value));
                 None
@@ -115,7 +121,8 @@ impl<K: Ord, V> SmallMap<K, V> {
     where
         K: Borrow<Q>,
     {
-        Some(self.0.remove(self.place(key).ok()?).1)
+        let (_, value) = self.0.remove(self.place(key).ok()?);
+        Some(value)
     }
 }
 
@@ -181,7 +188,8 @@ mod tests {
     #[test]
     fn it_answers_as_a_b_tree_does() {
         let mut chance = ChaCha8Rng::seed_from_u64(1);
-        let (mut small, mut tree) = (SmallMap::new(), BTreeMap::new());
+        let mut small = SmallMap::new();
+        let mut tree = BTreeMap::new();
         for value in 0..10_000 {
             let key = chance.next_u32() % 16;
             match chance.next_u32() % 5 {

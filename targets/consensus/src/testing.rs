@@ -1,6 +1,6 @@
 //! Nodes of any protocol, their disks and the wire between them, for tests.
 
-mod led;
+mod leader_based;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -15,9 +15,9 @@ use crate::replica::{
     View,
 };
 
-pub(crate) use led::{Stirred, add};
+pub(crate) use leader_based::{RandomRun, add};
 
-/// A protocol that causes so many deliveries without a tick will never come to rest.
+/// A protocol that causes this many deliveries without a tick will never come to rest.
 const DELIVERIES_MAX: usize = 100_000;
 
 /// A whole system in one thread.
@@ -55,7 +55,7 @@ impl<R: Replica> Net<R> {
         })
     }
 
-    /// The nodes of this setup, whatever its id is, all running.
+    /// Starts all nodes of `setup`, whose own `id` is ignored.
     pub(crate) fn of(setup: Setup) -> Self {
         let ids: Vec<u64> = setup.nodes.iter().map(|id| id.0).collect();
         let mut net = Net {
@@ -123,7 +123,7 @@ impl<R: Replica> Net<R> {
         }
     }
 
-    /// Hands a request to a node; its ticket.
+    /// Hands a request to a node, and returns its ticket.
     pub(crate) fn ask(&mut self, id: u64, request: Request<R::Machine>) -> u64 {
         self.tickets += 1;
         let ticket = self.tickets;
@@ -152,7 +152,7 @@ impl<R: Replica> Net<R> {
         self.step(id, Input::Tick, None);
     }
 
-    /// Steps a node; with `survive` it ends after so many outputs.
+    /// Steps a node. With `survive`, the node crashes after that many outputs.
     pub(crate) fn step(&mut self, id: u64, input: Input<R>, survive: Option<usize>) {
         let id = NodeId(id);
         let Some(Some(node)) = self.nodes.get_mut(&id) else {
@@ -223,7 +223,7 @@ impl<R: Replica> Net<R> {
 
     /// One step of a random schedule: mostly deliveries out of order, some lost or doubled; ticks;
     /// crashes in the middle of a step, and restarts.
-    pub(crate) fn stir(&mut self, crashes: bool) {
+    pub(crate) fn random_step(&mut self, crashes: bool) {
         let ids: Vec<u64> = self.nodes.keys().map(|id| id.0).collect();
         let id = ids[self.chance.random_range(0..ids.len())];
         match self.chance.random_range(0..100) {
@@ -241,7 +241,7 @@ impl<R: Replica> Net<R> {
         }
     }
 
-    /// Ends a node after some of the outputs of its next step.
+    /// Crashes a node after some of the outputs of its next step.
     fn crash_in_step(&mut self, id: u64) {
         let survive = self.chance.random_range(0..6);
         let to = |(_, to, _): &(NodeId, NodeId, R::Message)| to.0 == id;
@@ -255,7 +255,7 @@ impl<R: Replica> Net<R> {
         self.step(id, input, Some(survive));
     }
 
-    /// All nodes run, and every message arrives.
+    /// Restores all links, and restarts the nodes that are down.
     pub(crate) fn heal(&mut self) {
         self.cut.clear();
         self.slow.clear();

@@ -42,7 +42,7 @@ use disk::TikvLog;
 use requests::reads::TikvRead;
 use timeout::Timeout;
 
-/// One node.
+/// One node that runs the crate `raft`.
 pub struct TikvRaft<M: StateMachine> {
     id: NodeId,
     node: RawNode<TikvLog>,
@@ -52,7 +52,7 @@ pub struct TikvRaft<M: StateMachine> {
     applied: Index,
     /// The voters as of that entry.
     members: ConfState,
-    /// Take a snapshot when so many entries were applied since the last one; 0: on request only.
+    /// Take a snapshot when this many entries were applied since the last one; 0: on request only.
     snapshot_every: u64,
     /// Whether this node answers reads when it does not lead.
     reads_anywhere: bool,
@@ -98,14 +98,15 @@ impl<M: StateMachine> TikvRaft<M> {
     }
 
     /// Notes any change of the leader in this step.
-    fn look_around(&mut self) {
+    fn report_role_change(&mut self) {
         let now = (self.node.raft.term, self.node.raft.state);
         let before = std::mem::replace(&mut self.was, now);
         if now == before {
             return;
         }
         let (term, role) = now;
-        if before.1 == StateRole::Leader {
+        let (_, previous_role) = before;
+        if previous_role == StateRole::Leader {
             self.step_down();
         }
         match role {
@@ -123,7 +124,7 @@ impl<M: StateMachine> TikvRaft<M> {
         }
     }
 
-    /// Requests that wait are told.
+    /// Fails the pending requests after this node has lost the leadership.
     fn step_down(&mut self) {
         self.tell(Note::StepsDown);
         for (_, proposal) in std::mem::take(&mut self.proposals) {

@@ -7,13 +7,13 @@ use super::{MalformedSnapshot, StateMachine, from_bytes, to_bytes};
 // The names of earlier releases.
 pub use self::{CounterCommand as Command, CounterQuery as Query};
 
-/// The number.
+/// A state machine that holds a sum.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Counter {
     sum: i64,
 }
 
-/// Adds this much; wraps around, so that every node computes the same.
+/// Adds an amount to the sum. An overflow wraps around, so that every node computes the same.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CounterCommand(pub i64);
 

@@ -7,7 +7,7 @@ use super::{Comparison, MalformedSnapshot, StateMachine, from_bytes, to_bytes};
 // The names of earlier releases.
 pub use self::{RegisterCommand as Command, RegisterQuery as Query, RegisterResponse as Response};
 
-/// The value; nothing at first.
+/// A state machine that holds one value, and none at first.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Register {
     value: Option<u64>,
@@ -17,9 +17,9 @@ pub struct Register {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum RegisterCommand {
-    /// Sets it.
+    /// Sets the register.
     Write(u64),
-    /// Sets it to `new` if it is `old`.
+    /// Sets the register to `new` if its value is `old`.
     Cas {
         /// The expected value; `None` for an unwritten register.
         old: Option<u64>,
@@ -36,11 +36,11 @@ pub struct RegisterQuery;
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum RegisterResponse {
-    /// The value, to a query.
+    /// The register's value, in answer to a query.
     Value(Option<u64>),
     /// The write, or the compare-and-set, was done.
     Done,
-    /// The comparison failed, since this is the value.
+    /// The comparison failed. Holds the register's actual value.
     Mismatch(Option<u64>),
 }
 

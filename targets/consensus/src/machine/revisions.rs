@@ -3,10 +3,10 @@
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
-/// Every so many revisions, the changes are compacted to those of the last [`KEPT`].
+/// The number of revisions between compactions. Each keeps the last [`KEPT`] revisions.
 const COMPACT_EVERY: u64 = 50;
 const KEPT: u64 = 100;
-/// An answer ends with the revision in which it comes to so many events.
+/// An answer to a watch ends with the revision that brings it to this many events.
 const EVENTS_MAX: usize = 40;
 
 /// Asks for the changes of the keys with a prefix, from a revision on.
@@ -19,7 +19,7 @@ pub struct Watch {
 }
 
 impl Watch {
-    /// A watch of these keys from this revision on.
+    /// A watch of the keys with `prefix`, starting at revision `from`.
     pub fn new(prefix: String, from: u64) -> Self {
         Watch {
             prefix,
@@ -34,26 +34,32 @@ pub(super) struct Revisions {
     newest: u64,
     /// The first revision that the last compaction has left.
     oldest: u64,
+    /// Each change as `(revision, key, value)`, which is its form in snapshots and answers.
     events: Vec<(u64, String, Value)>,
 }
 
 impl Revisions {
-    /// Gives changes the next revision, and answers with it; with false if there are none.
+    /// Records `changes` under the next revision. Returns that revision, or false if `changes` is
+    /// empty.
     pub(super) fn record(&mut self, changes: Vec<(String, Value)>) -> Value {
         if changes.is_empty() {
             return false.into();
         }
         self.newest += 1;
-        let events = changes.into_iter().map(|it| (self.newest, it.0, it.1));
+        let events = changes
+            .into_iter()
+            .map(|(key, value)| (self.newest, key, value));
         self.events.extend(events);
         if self.newest.is_multiple_of(COMPACT_EVERY) {
             self.oldest = self.newest.saturating_sub(KEPT);
-            self.events.retain(|event| event.0 >= self.oldest);
+            self.events
+                .retain(|(revision, ..)| *revision >= self.oldest);
         }
         json!({ "revision": self.newest })
     }
 
-    /// The next events and a bookmark, or the revision from which on there still are events.
+    /// Answers a watch with its next events and a bookmark. If they were compacted, the answer
+    /// names the oldest revision that is left.
     pub(super) fn answer(&self, watch: &Watch) -> Value {
         if watch.from < self.oldest {
             return json!({ "compacted": self.oldest });
@@ -62,11 +68,12 @@ impl Revisions {
             let is_missed = watch.misses_removal && *revision == self.oldest && value.is_null();
             *revision >= watch.from && key.starts_with(&watch.prefix) && !is_missed
         });
-        let last = wanted
-            .clone()
-            .nth(EVENTS_MAX - 1)
-            .map_or(self.newest, |it| it.0);
-        let events = wanted.take_while(|it| it.0 <= last).map(|it| json!(it));
+        // The events of one revision are never split between two answers.
+        let event_at_limit = wanted.clone().nth(EVENTS_MAX - 1);
+        let last = event_at_limit.map_or(self.newest, |(revision, ..)| *revision);
+        let events = wanted
+            .take_while(|(revision, ..)| *revision <= last)
+            .map(|event| json!(event));
         events.chain([json!([last])]).collect()
     }
 }

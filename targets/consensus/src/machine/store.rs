@@ -23,14 +23,14 @@ pub struct Store {
 pub enum Command {
     /// Sets the key. Writing `null` removes it.
     Write {
-        /// Which key.
+        /// The key.
         key: String,
-        /// To what.
+        /// The value to write.
         value: Value,
     },
     /// Sets the key to `new` if its value is `old`.
     Cas {
-        /// Which key.
+        /// The key.
         key: String,
         /// The expected value; `null` for an absent key.
         old: Value,
@@ -39,21 +39,21 @@ pub enum Command {
     },
     /// Removes the key.
     Remove {
-        /// Which key.
+        /// The key.
         key: String,
     },
     /// Appends to the text of the key; an absent key is an empty text.
     Append {
-        /// Which key.
+        /// The key.
         key: String,
         /// The text to append.
         value: String,
     },
     /// Adds to the number of the key; an absent key is 0. Wraps around.
     Add {
-        /// Which key.
+        /// The key.
         key: String,
-        /// How much.
+        /// The amount to add.
         amount: i64,
     },
     /// Commits a transaction. The response is the list of the values that it read.
@@ -67,14 +67,14 @@ pub enum Command {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Query {
-    /// Its value.
+    /// Asks for the value of a key.
     Read {
-        /// Which key.
+        /// The key.
         key: String,
     },
-    /// Whether it has one.
+    /// Asks whether a key has a value.
     Contains {
-        /// Which key.
+        /// The key.
         key: String,
     },
     /// The list of the values that a read-only transaction reads.
@@ -87,7 +87,7 @@ pub enum Query {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Response {
-    /// To a read: the value; `null` if the key is absent.
+    /// The answer to a read: the value, or `null` if the key is absent.
     Value(Value),
     /// A write or an append was done.
     Done,
@@ -95,9 +95,9 @@ pub enum Response {
     Swapped,
     /// A compare-and-set failed: this is the value, `null` if the key is absent.
     Mismatch(Value),
-    /// To contains and remove: whether the key was there.
+    /// The answer to `Contains` and `Remove`: whether the key was there.
     Found(bool),
-    /// To add: the sum.
+    /// The answer to `Add`: the new sum.
     Sum(i64),
     /// Nothing was done: the key holds a value of another type. The text says which.
     WrongType(String),
@@ -206,16 +206,18 @@ impl StateMachine for Store {
 
     /// A store without revisions is a plain map, as older snapshots have it.
     fn snapshot(&self) -> Vec<u8> {
-        match self.revisions == Revisions::default() {
-            true => to_bytes(&self.values),
-            false => to_bytes(&(&self.values, &self.revisions)),
+        if self.revisions == Revisions::default() {
+            to_bytes(&self.values)
+        } else {
+            to_bytes(&(&self.values, &self.revisions))
         }
     }
 
     fn restore(bytes: &[u8]) -> Result<Self, MalformedSnapshot> {
-        let (values, revisions) = match bytes.starts_with(b"[") {
-            true => from_bytes(bytes)?,
-            false => (from_bytes(bytes)?, Revisions::default()),
+        let (values, revisions) = if bytes.starts_with(b"[") {
+            from_bytes(bytes)?
+        } else {
+            (from_bytes(bytes)?, Revisions::default())
         };
         Ok(Store { values, revisions })
     }

@@ -63,11 +63,12 @@ impl Transaction {
         })
     }
 
-    /// Whether it only reads.
+    /// Whether the transaction only reads.
     pub fn is_read_only(&self) -> bool {
         self.updated().next().is_none()
     }
 
+    /// The keys that the transaction changes.
     pub(super) fn updated(&self) -> impl Iterator<Item = &str> {
         let updates = self.steps.iter().filter(|(verb, ..)| *verb != Verb::Read);
         updates.map(|(_, key, _)| key.as_str())
@@ -80,7 +81,7 @@ impl Transaction {
         }
         self.copy(values, self.steps.len());
         let is_updated = |key: &str| {
-            let mut steps = self.steps.iter().filter(|(_, it, _)| it == key);
+            let mut steps = self.steps.iter().filter(|(_, step_key, _)| step_key == key);
             steps.any(|(verb, ..)| !matches!(verb, Verb::Read | Verb::Insert))
         };
         let guarded = self.snapshot.keys().filter(|key| match bug {
@@ -91,7 +92,8 @@ impl Transaction {
         self.guarded = guarded.cloned().collect();
     }
 
-    /// A correct read-only transaction reads nothing until the leader has confirmed its office.
+    /// A correct read-only transaction reads nothing until the leader has confirmed that it still
+    /// leads.
     pub(super) fn begin_read_only(&mut self, values: &Values, bug: Option<Bug>) {
         if bug == Some(Bug::TxnReadOutsideSnapshot) {
             self.copy(values, self.steps.len() / 2);
@@ -121,7 +123,11 @@ impl Transaction {
     pub(super) fn execute(&self, values: &Values) -> Result<Executed, String> {
         let mut executed = Executed::default();
         for (verb, key, argument) in &self.steps {
-            let pinned = self.snapshot.get(key).filter(|_| *verb != Verb::Insert);
+            let pinned = if *verb == Verb::Insert {
+                None
+            } else {
+                self.snapshot.get(key)
+            };
             let seen = executed.writes.get(key).or(pinned);
             let old = seen.unwrap_or_else(|| get(values, key));
             let new = match verb {

@@ -1,4 +1,4 @@
-//! Ready storage for protocols that write and read their records within a step.
+//! Ready-made storage for protocols that write and read their records within a step.
 
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
@@ -47,7 +47,8 @@ impl<D: Disk> BufferedDisk<D> {
         buffered.unsaved.push(record);
     }
 
-    /// Looks at all that was written. The function must not use this storage itself.
+    /// Calls `look` with everything that was written, flushed or not. `look` must not use this
+    /// storage itself.
     pub fn read<T>(&self, look: impl FnOnce(&D) -> T) -> T {
         look(&self.lock().contents)
     }

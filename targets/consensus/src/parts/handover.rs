@@ -1,5 +1,5 @@
-//! Tracks a transfer of leadership: the heir, and the reply to the request. When the heir has
-//! everything, and how it is told to campaign, is each protocol's own.
+//! Tracks a transfer of leadership: the successor, and the reply to the request. Each protocol
+//! decides when the successor has caught up, and how it is told to campaign.
 
 use crate::machine::StateMachine;
 use crate::replica::Reply;
@@ -12,12 +12,12 @@ pub(crate) struct Handover {
     pub(crate) ticket: u64,
     /// When the request times out.
     pub(crate) deadline: u64,
-    /// Whether the heir was told to campaign.
+    /// Whether the successor was told to campaign.
     pub(crate) told: bool,
 }
 
 impl Handover {
-    /// To a node, until the deadline. The heir was not told yet.
+    /// Begins a handover to node `to`, which has not been told to campaign yet.
     pub(crate) fn new(to: NodeId, ticket: u64, deadline: u64) -> Self {
         Handover {
             to,
@@ -27,19 +27,21 @@ impl Handover {
         }
     }
 
-    /// The reply once some node leads. If that node is not the heir, the outcome is unknown.
+    /// The reply once some node leads. If that node is not the successor, the outcome is unknown.
     pub(crate) fn concluded<M: StateMachine>(&self, leader: NodeId) -> Reply<M> {
-        match leader == self.to {
-            true => Reply::Done,
-            false => Reply::Uncertain,
+        if leader == self.to {
+            Reply::Done
+        } else {
+            Reply::Uncertain
         }
     }
 
     /// The reply when the handover times out, which depends on whether the node still leads.
     pub(crate) fn late<M: StateMachine>(&self, leads: bool) -> Reply<M> {
-        match leads && !self.told {
-            true => Reply::Refused(format!("{} has not caught up in time", self.to)),
-            false => Reply::Uncertain,
+        if leads && !self.told {
+            Reply::Refused(format!("{} has not caught up in time", self.to))
+        } else {
+            Reply::Uncertain
         }
     }
 }

@@ -1,4 +1,4 @@
-//! Bytes as text, in hexadecimal digits: for fields of what is written as JSON.
+//! Serialises byte fields as hexadecimal text, for JSON.
 
 use serde::{Deserialize, Deserializer, Serializer, de};
 

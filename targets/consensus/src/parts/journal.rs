@@ -5,7 +5,7 @@ use serde::{Deserialize, Serialize};
 use super::ledger::{Ledger, Update};
 use crate::machine::{MalformedSnapshot, StateMachine};
 
-/// So many updates are kept before the state takes their place.
+/// After this many updates, a snapshot of the state replaces them.
 pub(crate) const UPDATES_MAX: usize = 1_000;
 
 /// A state, and the updates that followed it.
@@ -32,7 +32,7 @@ impl<C: Clone> Journal<C> {
         self.updates.push(update);
     }
 
-    /// Forgets everything but this state.
+    /// Replaces the journal's contents with the encoded state `base`.
     pub(crate) fn replace(&mut self, base: Vec<u8>) {
         self.base = base;
         self.updates.clear();
@@ -43,7 +43,7 @@ impl<C: Clone> Journal<C> {
         &self.updates
     }
 
-    /// The state that all this leads to. Linear in the number of updates since the base.
+    /// Rebuilds the ledger by applying the updates to the base. Linear in the number of updates.
     pub(crate) fn replay<M>(&self) -> Result<Ledger<M>, MalformedSnapshot>
     where
         M: StateMachine<Command = C>,

@@ -6,34 +6,34 @@ use super::sessions::Sessions;
 use crate::machine::{MalformedSnapshot, StateMachine};
 use crate::replica::{Reply, Request};
 
-/// So many sessions are kept.
+/// The maximum number of open sessions.
 const SESSIONS_MAX: usize = 10_000;
 
 /// A change to a [`Ledger`].
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Update<C> {
-    /// A session.
+    /// Opens a session.
     Open {
-        /// Its number: never that of another one.
+        /// The session's number, which must be unique.
         session: u64,
     },
-    /// A command, once per session and sequence number.
+    /// Executes a command, at most once for each session and sequence number.
     Apply {
         /// The client's session.
         session: u64,
-        /// The command's number in it.
+        /// The command's number within the session.
         sequence: u64,
         /// The command to execute.
         command: C,
     },
 }
 
-/// The state: equal updates in equal order give equal ledgers and replies.
+/// A state machine with its sessions. Equal updates in equal order give equal ledgers and replies.
 #[derive(Debug)]
 pub struct Ledger<M: StateMachine> {
     machine: M,
     sessions: Sessions<M::Response>,
-    /// How many updates led here.
+    /// The number of updates that were executed.
     applied: u64,
 }
 
@@ -43,10 +43,10 @@ pub(crate) enum LedgerRequest<M: StateMachine> {
     Update(Update<M::Command>),
     /// A query.
     Query(M::Query),
-    /// The state on the disk in place of the updates that led to it.
+    /// A request to replace the saved updates with a snapshot of the state.
     Snapshot,
-    /// Members and offices, which these protocols do not change.
-    Reform,
+    /// A change of the members or of the leader, which the ledger does not handle.
+    Reconfigure,
 }
 
 impl<M: StateMachine> LedgerRequest<M> {
@@ -66,7 +66,7 @@ impl<M: StateMachine> LedgerRequest<M> {
             Request::Query(query) => LedgerRequest::Query(query),
             Request::Snapshot => LedgerRequest::Snapshot,
             Request::AddNode(_) | Request::RemoveNode(_) | Request::Transfer(_) => {
-                LedgerRequest::Reform
+                LedgerRequest::Reconfigure
             }
         }
     }
@@ -83,7 +83,7 @@ impl<M: StateMachine> Default for Ledger<M> {
 }
 
 impl<M: StateMachine> Ledger<M> {
-    /// How many updates led here.
+    /// The number of updates that were executed.
     pub fn applied(&self) -> u64 {
         self.applied
     }
@@ -93,7 +93,7 @@ impl<M: StateMachine> Ledger<M> {
         &self.machine
     }
 
-    /// Executes an update and says what its client is told.
+    /// Executes an update, and returns the reply for its client.
     pub fn execute(&mut self, update: &Update<M::Command>) -> Reply<M> {
         self.applied += 1;
         match update {
@@ -105,10 +105,13 @@ impl<M: StateMachine> Ledger<M> {
                 session,
                 sequence,
                 command,
-            } => {
-                let (sessions, at) = (&mut self.sessions, self.applied);
-                sessions.execute(&mut self.machine, (*session, *sequence), command, at)
-            }
+            } => self.sessions.execute(
+                &mut self.machine,
+                *session,
+                *sequence,
+                command,
+                self.applied,
+            ),
         }
     }
 
@@ -117,7 +120,7 @@ impl<M: StateMachine> Ledger<M> {
         Reply::Answer(self.machine.query(query))
     }
 
-    /// The whole of it as bytes: JSON.
+    /// Encodes the whole ledger as JSON.
     pub fn encode(&self) -> Vec<u8> {
         let parts = (&self.applied, &self.sessions, self.machine.snapshot());
         serde_json::to_vec(&parts).expect("sessions have plain keys")
@@ -126,7 +129,7 @@ impl<M: StateMachine> Ledger<M> {
     /// The ledger that [`encode`](Self::encode) wrote.
     ///
     /// # Errors
-    /// If the bytes are none of a ledger.
+    /// If the bytes are not an encoded ledger.
     pub fn decode(bytes: &[u8]) -> Result<Self, MalformedSnapshot> {
         let malformed = |error: serde_json::Error| MalformedSnapshot(error.to_string());
         let (applied, sessions, machine): (u64, _, Vec<u8>) =

@@ -13,10 +13,10 @@ pub(crate) struct Sessions<R> {
     open: BTreeMap<u64, Session<R>>,
 }
 
-/// One client's.
+/// The session of one client.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 struct Session<R> {
-    /// The entry that used it last.
+    /// The index of the log entry that last used the session.
     used: u64,
     /// The last command's number and what it was answered with.
     last: Option<(u64, R)>,
@@ -25,13 +25,13 @@ struct Session<R> {
 /// Whether a command has been executed before.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Known<R> {
-    /// It was never executed.
+    /// The command was never executed.
     New,
-    /// It was the last one, and this was the response.
+    /// The command was the session's last one, and had this response.
     Done(R),
-    /// A later one was executed; the response is forgotten, if there was one.
-    Passed,
-    /// So is the whole session, or there never was one.
+    /// A later command of the session was executed, so any response to this one is forgotten.
+    Superseded,
+    /// The session has expired, or was never opened.
     NoSession,
 }
 
@@ -48,8 +48,8 @@ impl<R: Clone> Sessions<R> {
         self.open.len()
     }
 
-    /// Opens one, at the entry `index`; if that makes more than `max`, forgets the one that was not
-    /// used for longest. Linear in the number of sessions when there are that many.
+    /// Opens a session at the log entry `index`. If more than `max` are then open, drops the least
+    /// recently used one, which takes time linear in their number.
     pub(crate) fn open(&mut self, session: u64, index: u64, max: usize) {
         let fresh = Session {
             used: index,
@@ -73,7 +73,7 @@ impl<R: Clone> Sessions<R> {
         session.used = index;
         match &session.last {
             Some((last, response)) if *last == sequence => Known::Done(response.clone()),
-            Some((last, _)) if *last > sequence => Known::Passed,
+            Some((last, _)) if *last > sequence => Known::Superseded,
             _ => Known::New,
         }
     }
@@ -87,12 +87,13 @@ impl<R: Clone> Sessions<R> {
 }
 
 impl<R: Clone> Sessions<R> {
-    /// Executes a command, named by its session and its number there, at the entry `index`: once,
-    /// however often it is sent.
+    /// Executes a command at the log entry `index`, unless its session has already reached this
+    /// sequence number.
     pub(crate) fn execute<M: StateMachine<Response = R>>(
         &mut self,
         machine: &mut M,
-        (session, sequence): (u64, u64),
+        session: u64,
+        sequence: u64,
         command: &M::Command,
         index: u64,
     ) -> Reply<M> {
@@ -103,7 +104,7 @@ impl<R: Clone> Sessions<R> {
                 Reply::Applied(response)
             }
             Known::Done(response) => Reply::Applied(response),
-            Known::Passed => Reply::Uncertain,
+            Known::Superseded => Reply::Uncertain,
             Known::NoSession => Reply::SessionExpired,
         }
     }
@@ -122,7 +123,7 @@ mod tests {
         assert_eq!(sessions.look_up(7, 1, 9), Known::Done("one"));
         assert_eq!(sessions.look_up(7, 4, 10), Known::New);
         sessions.done(7, 4, "four");
-        assert_eq!(sessions.look_up(7, 1, 11), Known::Passed);
+        assert_eq!(sessions.look_up(7, 1, 11), Known::Superseded);
         assert_eq!(sessions.look_up(8, 1, 12), Known::NoSession);
     }
 

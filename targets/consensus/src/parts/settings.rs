@@ -13,9 +13,10 @@ pub(crate) struct Settings {
     pub(crate) election: Range<u64>,
     /// A leader sends to every follower at least this often.
     pub(crate) heartbeat: u64,
-    /// Take a snapshot when so many positions were applied since the last one; 0: on request only.
+    /// Take a snapshot when this many positions were applied since the last one; 0: on request
+    /// only.
     pub(crate) snapshot_every: u64,
-    /// The mistake to make.
+    /// The planted bug that is turned on, if any.
     pub(crate) bug: Option<Bug>,
 }
 
@@ -35,6 +36,7 @@ impl Settings {
     }
 }
 
+/// Parses the setting `election` into a range of ticks.
 fn election(setup: &Setup) -> Result<Range<u64>, StartError> {
     let usual = "150-300".to_owned();
     let text = setup.settings.get("election").unwrap_or(&usual);

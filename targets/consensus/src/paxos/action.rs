@@ -9,7 +9,7 @@ use crate::replica::node_id::NodeId;
 /// One step of the replicated state.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Action<C> {
-    /// Nothing: it fills a gap, or marks where a read takes place.
+    /// A no-op, which fills a gap or marks the position of a read.
     Nothing,
     /// A session opens.
     OpenSession,
@@ -17,15 +17,16 @@ pub enum Action<C> {
     Apply {
         /// The client's session.
         session: u64,
-        /// The command's number in it.
+        /// The command's number within the session.
         sequence: u64,
         /// The command to execute.
         command: C,
     },
     /// From the next position on these are the acceptors. Only older logs have it.
     Members(BTreeSet<NodeId>),
-    /// The same, unless another change has come first. A deposed leader's proposal can be chosen
-    /// behind a change that it did not know of, and would bring a removed node back.
+    /// Sets the acceptors from the next position on, unless another change has come first. A
+    /// deposed leader's proposal can be chosen after a change that it did not know of, and would
+    /// bring a removed node back.
     Change {
         /// How many changes its proposer knew of.
         after: u64,
@@ -35,7 +36,7 @@ pub enum Action<C> {
 }
 
 impl<C> Action<C> {
-    /// Whether the acceptors may be other ones behind it.
+    /// Whether the acceptors may be different after this action.
     pub(super) fn may_change_members(&self) -> bool {
         matches!(self, Action::Members(_) | Action::Change { .. })
     }

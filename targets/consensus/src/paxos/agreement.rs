@@ -7,7 +7,7 @@ use std::fmt::Debug;
 use crate::replica::Breach;
 use crate::replica::node_id::NodeId;
 
-/// Everything that was ever held for chosen, by place.
+/// For each log position or key, the value that was first considered chosen, and by which node.
 #[derive(Clone, Debug)]
 pub(super) struct Agreement<K, V> {
     chosen: BTreeMap<K, (V, NodeId)>,
@@ -22,7 +22,8 @@ impl<K, V> Default for Agreement<K, V> {
 }
 
 impl<K: Ord + Clone + Debug, V: Clone + PartialEq + Debug> Agreement<K, V> {
-    /// Node `id` holds this for chosen.
+    /// Records that node `id` considers `value` chosen at `place`. Fails if a node has considered
+    /// another value chosen there.
     pub(super) fn enter(&mut self, id: NodeId, place: &K, value: &V) -> Result<(), Breach> {
         let Some((known, by)) = self.chosen.get(place) else {
             self.chosen.insert(place.clone(), (value.clone(), id));

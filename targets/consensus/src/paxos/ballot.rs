@@ -10,17 +10,17 @@ use crate::replica::node_id::NodeId;
 /// algorithm demands; each proposer sees to it that it never uses one of its own twice.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Ballot {
-    /// Counts up; 0 before the first.
+    /// The number of the round; 0 before the first.
     pub round: u64,
-    /// Whose it is.
+    /// The proposer that owns the ballot.
     pub node: NodeId,
 }
 
-/// The ids of nodes are below this where a ballot is shown as one number.
+/// The factor of the round when a ballot is shown as one number. Node ids must be smaller.
 const NODES: u64 = 1000;
 
 impl Default for Ballot {
-    /// Below all that are used.
+    /// A ballot that is lower than every ballot in use.
     fn default() -> Self {
         Ballot {
             round: 0,
@@ -30,7 +30,8 @@ impl Default for Ballot {
 }
 
 impl Ballot {
-    /// As one number, in the same order: round 3 of node 2 is 3002. 0 if no round was begun.
+    /// The ballot as one number that preserves the order: round 3 of node 2 is 3002. It is 0 if no
+    /// round was begun.
     pub fn number(self) -> u64 {
         match self.round {
             0 => 0,
@@ -54,7 +55,7 @@ mod tests {
         let ballots = [(0, 0), (1, 1), (1, 2), (2, 1), (2, 9)]
             .map(|(round, node)| (round, NodeId(node)))
             .map(|(round, node)| Ballot { round, node });
-        assert!(ballots.is_sorted_by(|one, two| one < two));
-        assert!(ballots.is_sorted_by(|one, two| one.number() < two.number()));
+        assert!(ballots.is_sorted_by(|lower, higher| lower < higher));
+        assert!(ballots.is_sorted_by(|lower, higher| lower.number() < higher.number()));
     }
 }

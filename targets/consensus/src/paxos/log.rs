@@ -38,7 +38,7 @@ use rand_chacha::ChaCha8Rng;
 
 use super::snapshots::Snapshots;
 use super::state::PaxosState;
-use super::synod::{Instance, Site, SynodEffect};
+use super::synod::{Instance, SynodContext, SynodEffect};
 use super::{PaxosSnapshot, Position, Synod};
 use crate::machine::StateMachine;
 use crate::replica::node_id::NodeId;
@@ -49,10 +49,10 @@ pub use disk::{LogDisk, LogRecord};
 pub use message::LogMessage;
 pub use requests::Entry;
 
-use message::{Batch, Said};
+use message::{Batch, LogBody};
 use quorum_read::Poll;
 
-/// A position takes so many commands at most.
+/// The maximum number of commands at one position.
 const BATCH_MAX: usize = 64;
 /// A proposer that lost a position waits for up to this many ticks, so that the winner does not win
 /// for ever.
@@ -64,7 +64,7 @@ pub struct Paxos<M: StateMachine> {
     acceptors: Arc<BTreeSet<NodeId>>,
     reads_by_quorum: bool,
     seed: u64,
-    /// Begins anew with each tick: with one command less, what is drawn later stays as it was.
+    /// Reseeded at every tick, so that removing a command from a run does not change later draws.
     chance: ChaCha8Rng,
     now: u64,
     state: PaxosState<M>,
@@ -72,14 +72,14 @@ pub struct Paxos<M: StateMachine> {
     /// The batches known to be chosen, even beyond gaps, except those kept only in a snapshot.
     chosen: BTreeMap<Position, Batch<M::Command>>,
     snapshots: Snapshots,
-    /// Positions that are not known to be chosen and of which something was heard.
+    /// The Paxos instances of the positions that are not yet known to be chosen.
     open: BTreeMap<Position, Instance<Batch<M::Command>>>,
     /// The entries that this node has to propose, in the order of its requests.
     queue: Vec<Entry<M::Command>>,
-    /// The reads among it, by ticket.
+    /// The queries of the reads in `queue`, by ticket.
     queries: BTreeMap<u64, M::Query>,
     polls: BTreeMap<u64, Poll<M>>,
-    /// When it may propose again.
+    /// The tick at which this node may propose again.
     ready_at: u64,
     rounds: u64,
     /// How many rounds have failed lately: if they collide at one position, they will at the next.
@@ -93,19 +93,19 @@ impl<M: StateMachine> Paxos<M> {
     fn tick(&mut self) {
         self.now += 1;
         self.chance = ChaCha8Rng::seed_from_u64(self.seed ^ self.now.rotate_left(16));
-        self.at(self.applied + 1, |instance, site| instance.tick(site));
+        self.with_instance(self.applied + 1, |instance, context| instance.tick(context));
         self.tick_catch_up();
         self.tick_polls();
     }
 
-    fn hear(&mut self, from: NodeId, message: LogMessage<M>) {
+    fn receive(&mut self, from: NodeId, message: LogMessage<M>) {
         match message.0 {
-            Said::Synod(position, said) => self.on_synod(from, position, said),
-            Said::Log { first, batches } => self.on_log(from, first, batches),
-            Said::Missing(first) => self.on_missing(from, first),
-            Said::Snapshot(snapshot) => self.on_snapshot(from, snapshot),
-            Said::Query { ticket, query } => self.on_poll(from, ticket, &query),
-            Said::Answer {
+            LogBody::Synod(position, said) => self.on_synod(from, position, said),
+            LogBody::Log { first, batches } => self.on_log(from, first, batches),
+            LogBody::Missing(first) => self.on_missing(from, first),
+            LogBody::Snapshot(snapshot) => self.on_snapshot(from, snapshot),
+            LogBody::Query { ticket, query } => self.on_poll(from, ticket, &query),
+            LogBody::Answer {
                 ticket,
                 applied,
                 response,
@@ -116,17 +116,17 @@ impl<M: StateMachine> Paxos<M> {
     /// A message about a chosen position is answered with what is chosen from there on.
     fn on_synod(&mut self, from: NodeId, position: Position, said: Synod<Batch<M::Command>>) {
         if self.is_chosen(position) {
-            if said.is_asking() && from != self.id {
-                self.tell_log(from, position);
+            if said.is_request() && from != self.id {
+                self.send_log(from, position);
             }
             return;
         }
-        let wish = match &said {
-            Synod::Promise { .. } => self.wish(),
+        let own_batch = match &said {
+            Synod::Promise { .. } => self.own_batch(),
             _ => None,
         };
-        self.at(position, |instance, site| {
-            instance.hear(from, said, || wish, site);
+        self.with_instance(position, |instance, context| {
+            instance.receive(from, said, || own_batch, context);
         });
     }
 
@@ -135,7 +135,8 @@ impl<M: StateMachine> Paxos<M> {
         position <= self.applied || self.chosen.contains_key(&position)
     }
 
-    fn wish(&self) -> Option<Batch<M::Command>> {
+    /// The batch that this node proposes if no accepted value binds it: the front of its queue.
+    fn own_batch(&self) -> Option<Batch<M::Command>> {
         let batch: Vec<_> = self.queue.iter().take(BATCH_MAX).cloned().collect();
         (!batch.is_empty()).then(|| batch.into())
     }
@@ -145,23 +146,23 @@ impl<M: StateMachine> Paxos<M> {
         if self.queue.is_empty() || self.now < self.ready_at {
             return;
         }
-        self.at(self.applied + 1, |instance, site| {
+        self.with_instance(self.applied + 1, |instance, context| {
             if instance.is_idle() {
-                instance.begin(site);
+                instance.begin(context);
             }
         });
     }
 
-    /// Lets the instance of a position do something, and does what it wants done.
-    fn at(
+    /// Calls `f` on the Paxos instance of `position`, and carries out the resulting effects.
+    fn with_instance(
         &mut self,
         position: Position,
-        act: impl FnOnce(&mut Instance<Batch<M::Command>>, &mut Site<'_, Batch<M::Command>>),
+        f: impl FnOnce(&mut Instance<Batch<M::Command>>, &mut SynodContext<'_, Batch<M::Command>>),
     ) {
         let failures = self.failures;
         let new = || Instance::after(failures);
         let instance = self.open.entry(position).or_insert_with(new);
-        let mut site = Site {
+        let mut context = SynodContext {
             id: self.id,
             majority: self.acceptors.len() / 2 + 1,
             now: self.now,
@@ -169,8 +170,8 @@ impl<M: StateMachine> Paxos<M> {
             chance: &mut self.chance,
             effects: Vec::new(),
         };
-        act(instance, &mut site);
-        for effect in site.effects {
+        f(instance, &mut context);
+        for effect in context.effects {
             self.carry_out(position, effect);
         }
     }
@@ -178,10 +179,10 @@ impl<M: StateMachine> Paxos<M> {
     fn carry_out(&mut self, position: Position, effect: SynodEffect<Batch<M::Command>>) {
         match effect {
             SynodEffect::Save(kept) => self.save(LogRecord::Open { position, kept }),
-            SynodEffect::Tell(to, said) => self.send(to, Said::Synod(position, said)),
-            SynodEffect::TellAll(said) => {
+            SynodEffect::SendTo(to, said) => self.send(to, LogBody::Synod(position, said)),
+            SynodEffect::SendToAll(said) => {
                 for &to in Arc::clone(&self.acceptors).iter() {
-                    self.send(to, Said::Synod(position, said.clone()));
+                    self.send(to, LogBody::Synod(position, said.clone()));
                 }
             }
             SynodEffect::Begins(ballot) => {
@@ -196,7 +197,7 @@ impl<M: StateMachine> Paxos<M> {
                 for &to in Arc::clone(&self.acceptors).iter().filter(|to| **to != own) {
                     let batches = vec![batch.clone()];
                     let first = position;
-                    self.send(to, Said::Log { first, batches });
+                    self.send(to, LogBody::Log { first, batches });
                 }
                 self.learn(position, batch);
             }
@@ -204,8 +205,8 @@ impl<M: StateMachine> Paxos<M> {
         }
     }
 
-    /// A position is chosen. What is chosen is kept in place of what was promised and accepted
-    /// there, since it is the answer to everything that is asked about the position.
+    /// Records that `batch` is chosen at `position`. It replaces the promise and the accepted value
+    /// there, since it answers every later request about the position.
     fn learn(&mut self, position: Position, batch: Batch<M::Command>) {
         if self.is_chosen(position) {
             return;
@@ -217,7 +218,8 @@ impl<M: StateMachine> Paxos<M> {
             position,
             batch: batch.clone(),
         });
-        let is_lost = position == self.applied + 1 && batch.iter().all(|it| it.node != self.id);
+        let is_lost =
+            position == self.applied + 1 && batch.iter().all(|entry| entry.node != self.id);
         if is_lost && !self.queue.is_empty() {
             self.ready_at = self.now + self.chance.random_range(0..PAUSE);
         }
@@ -234,7 +236,11 @@ impl<M: StateMachine> Paxos<M> {
                 if entry.node != self.id {
                     continue;
                 }
-                let Some(place) = self.queue.iter().position(|it| it.ticket == entry.ticket) else {
+                let Some(place) = self
+                    .queue
+                    .iter()
+                    .position(|queued| queued.ticket == entry.ticket)
+                else {
                     continue;
                 };
                 self.queue.remove(place);
@@ -252,10 +258,10 @@ impl<M: StateMachine> Paxos<M> {
         self.outputs.push(Output::Save(record));
     }
 
-    fn send(&mut self, to: NodeId, said: Said<M>) {
+    fn send(&mut self, to: NodeId, said: LogBody<M>) {
         let message = LogMessage(said);
         if to == self.id {
-            return self.hear(to, message);
+            return self.receive(to, message);
         }
         self.outputs.push(Output::Send { to, message });
     }

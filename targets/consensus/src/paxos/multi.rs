@@ -2,23 +2,23 @@
 //!
 //! A promise holds for all positions at once ("Paxos Made Simple", section 3; "Paxos Made
 //! Moderately Complex", section 4). A node with the promises of a majority leads. It proposes again
-//! what it was told of, highest ballot first, and fills the gaps with no-ops. From then on a
-//! command takes one round trip. Positions are told and accepted in batches, one under way to each
-//! acceptor; how far they are chosen rides on them. An acceptor that hears a leader promises
-//! nothing to other nodes, and a candidate promises its own ballot to itself last. So a node that
-//! was cut off does not depose the leader when it comes back.
+//! the values that they reported, highest ballot first, and fills the gaps with no-ops. From then
+//! on a command takes one round trip. Positions are sent and accepted in batches, one at a time to
+//! each acceptor. Each batch also carries the commit position. An acceptor that hears a leader
+//! promises nothing to other nodes, and a candidate promises its own ballot to itself last. So a
+//! node that was cut off does not depose the leader when it comes back.
 //!
 //! *What an acceptor says it agrees to* (`agreed`): all positions up to there are known to be
-//! chosen, or accepted in the ballot of the leader that asks. A leader proposes only behind what it
+//! chosen, or accepted in the ballot of the leader that asks. A leader proposes only after what it
 //! knows to be chosen, so a majority that agrees up to a position has chosen everything up to it.
 //!
 //! *Members.* An action names the acceptors from the next position on, and the leader proposes
-//! nothing behind it before it is chosen; then it campaigns again, among the new members. So for
+//! nothing after it until it is chosen; then it campaigns again, among the new members. So for
 //! every position both phases are carried out by majorities of one and the same set, the one that
 //! the positions before say: each position is an instance of plain Paxos, whatever changes. It
 //! costs a round trip for each change (a window of one: section 4.4 of Lamport, Malkhi and Zhou,
 //! "Reconfiguring a State Machine", 2010, on stopping). A node that missed changes and campaigns
-//! among members of old learns of the first change from them, as it must.
+//! among former members learns of the first change from them, as it must.
 //!
 //! A node may be switched off as soon as its removal is confirmed. If it was one of two, no
 //! majority of the old members is left to tell the other that the removal was chosen. So the last
@@ -52,8 +52,8 @@ use super::state::PaxosState;
 use super::{Action, Ballot, PaxosSnapshot, Position};
 use crate::bug::Bug;
 use crate::machine::StateMachine;
+use crate::parts::election_timeout::ElectionTimeout;
 use crate::parts::handover::Handover;
-use crate::parts::patience::Patience;
 use crate::parts::settings::Settings;
 use crate::replica::node_id::NodeId;
 use crate::replica::{Note, Output, Reply};
@@ -64,18 +64,19 @@ pub use message::MultiMessage;
 
 use campaign::MultiCampaign;
 use message::MultiBody;
-use office::Office;
+use office::MultiLeader;
 
-/// One node.
+/// One node of Multi-Paxos.
 pub struct MultiPaxos<M: StateMachine> {
     id: NodeId,
     settings: Settings,
-    patience: Patience,
+    election_timeout: ElectionTimeout,
     /// Ticks since the start.
     now: u64,
-    /// The highest round that is known to have begun. Its own are saved before they begin.
+    /// The highest round that is known to have begun. This node saves its own rounds before they
+    /// begin.
     round: u64,
-    /// It accepts nothing of lower ballots, at any position.
+    /// The promised ballot: this node accepts no lower one, at any position.
     promised: Ballot,
     /// The last accepted action at each position; chosen up to `commit`.
     slots: BTreeMap<Position, Slot<M::Command>>,
@@ -84,11 +85,11 @@ pub struct MultiPaxos<M: StateMachine> {
     /// Everything up to here is chosen, and applied.
     commit: Position,
     state: PaxosState<M>,
-    post: MultiRole<M>,
+    role: MultiRole<M>,
     leader: Option<NodeId>,
     /// When a leader was last heard.
     heard: Option<u64>,
-    /// When to campaign.
+    /// The tick at which the election timeout expires.
     deadline: u64,
     handover: Option<Handover>,
     elections: u64,
@@ -103,15 +104,15 @@ pub struct MultiPaxos<M: StateMachine> {
 enum MultiRole<M: StateMachine> {
     Follower,
     Candidate(MultiCampaign<M::Command>),
-    Leader(Box<Office<M>>),
+    Leader(Box<MultiLeader<M>>),
 }
 
 impl<M: StateMachine> MultiPaxos<M> {
     fn tick(&mut self) {
         self.now += 1;
-        match &self.post {
+        match &self.role {
             MultiRole::Leader(_) => self.tick_leader(),
-            MultiRole::Follower | MultiRole::Candidate(_) => self.tick_others(),
+            MultiRole::Follower | MultiRole::Candidate(_) => self.tick_election(),
         }
         self.tick_handover();
     }
@@ -140,7 +141,8 @@ impl<M: StateMachine> MultiPaxos<M> {
         }
     }
 
-    /// Lets everything follow that follows from what was just learnt.
+    /// Does the work that an input may have made possible: commits, reads, a handover, a snapshot
+    /// and replication.
     fn settle(&mut self) {
         self.save_proposals();
         self.advance_commit();
@@ -168,7 +170,7 @@ impl<M: StateMachine> MultiPaxos<M> {
                 self.take_snapshot();
             }
             let position = self.commit;
-            let office = self.office_mut();
+            let office = self.leadership_mut();
             if let Some(ticket) = office.and_then(|office| office.waiting.remove(&position)) {
                 self.reply(ticket, reply);
             }
@@ -179,10 +181,10 @@ impl<M: StateMachine> MultiPaxos<M> {
         changed
     }
 
-    /// Leads and campaigns no more. Requests that wait are told.
+    /// Becomes a follower. A leader also fails its pending writes and reads.
     fn step_down(&mut self, leader: Option<NodeId>) {
         self.leader = leader;
-        let MultiRole::Leader(office) = std::mem::replace(&mut self.post, MultiRole::Follower)
+        let MultiRole::Leader(office) = std::mem::replace(&mut self.role, MultiRole::Follower)
         else {
             return;
         };
@@ -192,33 +194,33 @@ impl<M: StateMachine> MultiPaxos<M> {
         for read in office.reads {
             self.reply(read.ticket, Reply::NotLeader { leader });
         }
-        self.wait_for_a_leader();
+        self.reset_election_timer();
         self.tell(Note::StepsDown);
     }
 
     fn is_leader(&self) -> bool {
-        matches!(self.post, MultiRole::Leader(_))
+        matches!(self.role, MultiRole::Leader(_))
     }
 
     fn is_member(&self) -> bool {
         self.state.members.contains(&self.id)
     }
 
-    fn office(&self) -> Option<&Office<M>> {
-        match &self.post {
+    fn leadership(&self) -> Option<&MultiLeader<M>> {
+        match &self.role {
             MultiRole::Leader(office) => Some(office),
             MultiRole::Follower | MultiRole::Candidate(_) => None,
         }
     }
 
-    fn office_mut(&mut self) -> Option<&mut Office<M>> {
-        match &mut self.post {
+    fn leadership_mut(&mut self) -> Option<&mut MultiLeader<M>> {
+        match &mut self.role {
             MultiRole::Leader(office) => Some(office),
             MultiRole::Follower | MultiRole::Candidate(_) => None,
         }
     }
 
-    /// How many of so many members make a quorum.
+    /// The size of a quorum in a cluster of `members` nodes.
     fn quorum(&self, members: usize) -> usize {
         if self.bug(Bug::PaxosMinority) {
             return (members / 2).max(1);
@@ -227,8 +229,8 @@ impl<M: StateMachine> MultiPaxos<M> {
     }
 
     /// Sets the time of the next campaign.
-    fn wait_for_a_leader(&mut self) {
-        self.deadline = self.now + self.patience.in_term(self.round);
+    fn reset_election_timer(&mut self) {
+        self.deadline = self.now + self.election_timeout.in_term(self.round);
     }
 
     fn bug(&self, bug: Bug) -> bool {

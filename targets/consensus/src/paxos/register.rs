@@ -30,7 +30,7 @@ use std::sync::Arc;
 use rand_chacha::ChaCha8Rng;
 use serde_json::Value;
 
-use super::synod::{Instance, Site, SynodEffect};
+use super::synod::{Instance, SynodContext, SynodEffect};
 use crate::machine::store::{Command, Query, Response, Store};
 use crate::replica::node_id::NodeId;
 use crate::replica::{Note, Output, Reply, Request};
@@ -49,7 +49,7 @@ pub struct PaxosRegister {
     chance: ChaCha8Rng,
     now: u64,
     keys: BTreeMap<String, Key>,
-    /// Those for which the proposer has something under way.
+    /// The keys whose proposer is not idle.
     active: BTreeSet<String>,
     rounds: u64,
     /// The proposals that this step has learnt are chosen.
@@ -64,11 +64,11 @@ struct Key {
     requests: Vec<WaitingRequest>,
 }
 
-/// A request that waits.
+/// A client's request that waits for the outcome of a round.
 struct WaitingRequest {
     ticket: u64,
     want: Want,
-    /// The last round that had begun when it came.
+    /// The last round that this node had begun when the request arrived.
     after: u64,
 }
 
@@ -87,8 +87,8 @@ impl Key {
         }
     }
 
-    /// The key of that name, which may be new. Names are copied for new ones only: proposers that
-    /// refuse each other ask for the same key all the time.
+    /// The state of the key `name`, which is created if it is missing. The name is copied only
+    /// then, because duelling proposers look up the same key all the time.
     fn find<'a>(keys: &'a mut BTreeMap<String, Key>, name: &str) -> &'a mut Key {
         if !keys.contains_key(name) {
             let new = Key::new(Instance::new(super::Kept::default()));
@@ -114,7 +114,7 @@ impl PaxosRegister {
     fn tick(&mut self) {
         self.now += 1;
         for key in self.active.clone() {
-            self.at(&key, |state, site| state.instance.tick(site));
+            self.with_instance(&key, |state, context| state.instance.tick(context));
         }
     }
 
@@ -156,30 +156,30 @@ impl PaxosRegister {
         if state.chosen.is_some() {
             return self.answer(key);
         }
-        self.at(key, |state, site| {
+        self.with_instance(key, |state, context| {
             if state.instance.is_idle() {
-                state.instance.begin(site);
+                state.instance.begin(context);
             }
         });
     }
 
-    fn hear(&mut self, from: NodeId, message: RegisterMessage) {
+    fn receive(&mut self, from: NodeId, message: RegisterMessage) {
         let RegisterMessage { key, body } = message;
         match body {
             RegisterBody::Chosen(proposal) => self.learn(&key, &proposal),
             RegisterBody::Synod(said) => {
                 if let Some(chosen) = self.key(&key).chosen.clone() {
-                    if said.is_asking() && from != self.id {
+                    if said.is_request() && from != self.id {
                         self.send(from, key, RegisterBody::Chosen(chosen));
                     }
                     return;
                 }
                 let node = self.id;
-                self.at(&key, |state, site| {
+                self.with_instance(&key, |state, context| {
                     let Key {
                         instance, requests, ..
                     } = state;
-                    instance.hear(from, said, || Key::proposal(requests, node), site);
+                    instance.receive(from, said, || Key::proposal(requests, node), context);
                 });
             }
         }
@@ -189,10 +189,14 @@ impl PaxosRegister {
         Key::find(&mut self.keys, key)
     }
 
-    /// Lets the instance of a key do something, and does what it wants done.
-    fn at(&mut self, key: &str, act: impl FnOnce(&mut Key, &mut Site<'_, Proposal>)) {
+    /// Calls `act` on the state of `key`, and carries out the resulting effects.
+    fn with_instance(
+        &mut self,
+        key: &str,
+        act: impl FnOnce(&mut Key, &mut SynodContext<'_, Proposal>),
+    ) {
         let state = Key::find(&mut self.keys, key);
-        let mut site = Site {
+        let mut context = SynodContext {
             id: self.id,
             majority: self.acceptors.len() / 2 + 1,
             now: self.now,
@@ -200,8 +204,8 @@ impl PaxosRegister {
             chance: &mut self.chance,
             effects: Vec::new(),
         };
-        act(state, &mut site);
-        let effects = site.effects;
+        act(state, &mut context);
+        let effects = context.effects;
         if state.instance.is_idle() {
             self.active.remove(key);
         } else if !self.active.contains(key) {
@@ -219,8 +223,10 @@ impl PaxosRegister {
                 self.outputs
                     .push(Output::Save(RegisterRecord { key, kept }));
             }
-            SynodEffect::Tell(to, said) => self.send(to, key.to_owned(), RegisterBody::Synod(said)),
-            SynodEffect::TellAll(said) => {
+            SynodEffect::SendTo(to, said) => {
+                self.send(to, key.to_owned(), RegisterBody::Synod(said));
+            }
+            SynodEffect::SendToAll(said) => {
                 for &to in Arc::clone(&self.acceptors).iter() {
                     self.send(to, key.to_owned(), RegisterBody::Synod(said.clone()));
                 }
@@ -243,8 +249,8 @@ impl PaxosRegister {
         }
     }
 
-    /// Nothing was chosen when the round began: so say the reads that were there already. Whatever
-    /// came later needs another round.
+    /// Handles a round that found no accepted value. Reads that arrived before it began are told
+    /// that the key is absent. Later requests need another round.
     fn unclaimed(&mut self, key: &str, round: u64) {
         let state = self.key(key);
         let requests = std::mem::take(&mut state.requests);
@@ -263,7 +269,7 @@ impl PaxosRegister {
             self.outputs.push(Output::Reply { ticket, reply });
         }
         if !is_over {
-            self.at(key, |state, site| state.instance.begin(site));
+            self.with_instance(key, |state, context| state.instance.begin(context));
         }
     }
 
@@ -299,7 +305,7 @@ impl PaxosRegister {
     fn send(&mut self, to: NodeId, key: String, body: RegisterBody) {
         let message = RegisterMessage { key, body };
         if to == self.id {
-            return self.hear(to, message);
+            return self.receive(to, message);
         }
         self.outputs.push(Output::Send { to, message });
     }

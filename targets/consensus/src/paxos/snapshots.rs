@@ -12,7 +12,7 @@ use crate::replica::{Setup, StartError};
 /// The state after a position.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PaxosSnapshot {
-    /// The last position that is in it.
+    /// The last position that the snapshot covers.
     pub position: Position,
     /// Machine, sessions and members.
     #[serde(with = "crate::parts::hex")]
@@ -22,16 +22,16 @@ pub struct PaxosSnapshot {
 /// The newest snapshot of a node, and which positions it keeps besides.
 #[derive(Clone, Debug)]
 pub(super) struct Snapshots {
-    /// One is due when so many positions were applied since the last one; 0: on request only.
+    /// A snapshot is due when this many positions were applied since the last; 0: on request only.
     every: u64,
     newest: Option<PaxosSnapshot>,
     base: Position,
 }
 
 impl Snapshots {
-    /// Those of a node that starts with what its disk has.
+    /// The snapshots of a node that starts with `newest` on its disk.
     pub(super) fn new(every: u64, newest: Option<PaxosSnapshot>) -> Self {
-        let base = newest.as_ref().map_or(0, |it| it.position);
+        let base = newest.as_ref().map_or(0, |snapshot| snapshot.position);
         Snapshots {
             every,
             newest,
@@ -39,9 +39,9 @@ impl Snapshots {
         }
     }
 
-    /// The last position that is in the newest one.
+    /// The last position that the newest snapshot covers; 0 without a snapshot.
     pub(super) fn position(&self) -> Position {
-        self.newest.as_ref().map_or(0, |it| it.position)
+        self.newest.as_ref().map_or(0, |snapshot| snapshot.position)
     }
 
     /// Positions up to this one are kept in the snapshot only.
@@ -68,11 +68,14 @@ impl Snapshots {
 
     /// The snapshot to send to a node that lacks this position, if the position is no longer kept.
     pub(super) fn in_place_of(&self, position: Position) -> Option<&PaxosSnapshot> {
-        self.newest.as_ref().filter(|_| position <= self.base)
+        if position > self.base {
+            return None;
+        }
+        self.newest.as_ref()
     }
 
-    /// The state after a position becomes the newest snapshot, unless it is one already. The newer
-    /// half of what it contains stays in memory for nodes that are a little behind.
+    /// Takes and returns a snapshot of the state after `position`, unless there already is one. The
+    /// last `every / 2` positions stay in memory for nodes that are a little behind.
     pub(super) fn take<M: StateMachine>(
         &mut self,
         position: Position,
@@ -87,8 +90,7 @@ impl Snapshots {
         self.newest.clone()
     }
 
-    /// The snapshot of another node becomes the newest, if it is ahead of what is applied here; the
-    /// state that is in it.
+    /// Adopts another node's snapshot if it is ahead of `applied`, and returns the state in it.
     pub(super) fn take_over<M: StateMachine>(
         &mut self,
         snapshot: &PaxosSnapshot,

@@ -11,7 +11,7 @@ use crate::parts::sessions::Sessions;
 use crate::replica::Reply;
 use crate::replica::node_id::NodeId;
 
-/// So many sessions are kept; the one that was used least recently goes first.
+/// This many sessions are kept; the one that was used least recently goes first.
 const SESSIONS_MAX: usize = 10_000;
 
 /// The machine, the sessions and the members, as of a position.
@@ -20,10 +20,11 @@ pub(super) struct PaxosState<M: StateMachine> {
     pub(super) machine: M,
     /// The nodes that choose the next position.
     pub(super) members: BTreeSet<NodeId>,
-    /// How often they have changed.
+    /// How often the members have changed.
     pub(super) changes: u64,
     sessions: Sessions<M::Response>,
-    /// How many actions led here. It names sessions, since a position may open several.
+    /// The number of actions applied. It gives sessions their ids, since one position may open
+    /// several.
     actions: u64,
 }
 
@@ -62,15 +63,19 @@ impl<M: StateMachine> PaxosState<M> {
                 session,
                 sequence,
                 command,
-            } => {
-                let (sessions, at) = (&mut self.sessions, self.actions);
-                sessions.execute(&mut self.machine, (*session, *sequence), command, at)
-            }
+            } => self.sessions.execute(
+                &mut self.machine,
+                *session,
+                *sequence,
+                command,
+                self.actions,
+            ),
             Action::Members(_) | Action::Change { .. } => {
                 let Some(members) = self.members_after(action) else {
                     return Reply::Refused("the members have changed: try again".to_owned());
                 };
-                (self.members, self.changes) = (members.clone(), self.changes + 1);
+                self.members = members.clone();
+                self.changes += 1;
                 Reply::Done
             }
         }

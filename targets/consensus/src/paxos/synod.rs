@@ -13,57 +13,56 @@ use serde::{Deserialize, Serialize};
 use super::Ballot;
 use crate::replica::node_id::NodeId;
 
-/// A round that is not through after so many ticks is given up; twice as many after each failure.
-const PATIENCE: u64 = 10;
+/// The timeout of a round's phase, in ticks. It doubles after each failure.
+const TIMEOUT_TICKS: u64 = 10;
 /// How often the timeout doubles at most, so that a proposer does not wait long after a partition.
 const DOUBLINGS: u32 = 4;
-/// How often the longest pause does. Five proposers whose rounds take a quarter of a second, on a
-/// machine with ten times more to do than it can, need pauses of a second until one of them is
-/// through.
+/// How often the longest back-off doubles at most. On an overloaded machine a round takes a quarter
+/// of a second, and five proposers then need pauses of a second for one to finish.
 const PAUSE_DOUBLINGS: u32 = 6;
 
 /// A message about one Paxos instance.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub enum Synod<V> {
-    /// Will you accept nothing of lower ballots, and what have you accepted?
+    /// Asks for a promise to reject lower ballots, and for the last accepted value.
     Prepare(Ballot),
-    /// I will not, and this is what I accepted last.
+    /// Gives the promise, with the value that the sender accepted last.
     Promise {
-        /// The ballot asked with.
+        /// The ballot of the request that this answers.
         ballot: Ballot,
-        /// The value, and in which ballot.
+        /// The last accepted value, with its ballot.
         accepted: Option<(Ballot, V)>,
     },
-    /// I have promised more than this ballot.
+    /// Rejects `ballot`, because the sender has promised a higher one.
     Refuse {
-        /// The ballot asked with.
+        /// The ballot of the request that this answers.
         ballot: Ballot,
         /// The ballot that the sender has promised.
         promised: Ballot,
     },
-    /// Accept this value.
+    /// Asks the receiver to accept a value.
     Accept {
-        /// In this ballot.
+        /// The proposer's ballot.
         ballot: Ballot,
-        /// Which one.
+        /// The proposed value.
         value: V,
     },
-    /// I have accepted the value of this ballot.
+    /// Confirms that the sender has accepted the value of this ballot.
     Accepted(Ballot),
 }
 
 /// A node's durable state for one instance.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Kept<V> {
-    /// The last round that it began: a number is never used twice.
+    /// The last round that this node began. It is saved so that no number is used twice.
     pub round: u64,
-    /// It accepts nothing of lower ballots.
+    /// The promised ballot: the acceptor accepts no lower one.
     pub promised: Ballot,
     /// The last ballot and value that it accepted.
     pub accepted: Option<(Ballot, V)>,
 }
 
-/// The instance.
+/// The acceptor and the proposer of one Paxos instance.
 #[derive(Clone, Debug)]
 pub(super) struct Instance<V> {
     kept: Kept<V>,
@@ -80,7 +79,7 @@ enum Attempt<V> {
     Prepares {
         ballot: Ballot,
         promised: BTreeSet<NodeId>,
-        /// Of what they have accepted, that of the highest ballot.
+        /// The proposal with the highest ballot that a promise has reported.
         best: Option<(Ballot, V)>,
         until: u64,
     },
@@ -99,12 +98,12 @@ enum Attempt<V> {
 #[derive(Clone, Debug, PartialEq)]
 pub(super) enum SynodEffect<V> {
     Save(Kept<V>),
-    Tell(NodeId, Synod<V>),
-    /// All acceptors, this node too if it is one.
-    TellAll(Synod<V>),
-    /// This round begins.
+    SendTo(NodeId, Synod<V>),
+    /// Sends a message to all acceptors, including this node if it is one.
+    SendToAll(Synod<V>),
+    /// The proposer has begun a round with this ballot.
     Begins(Ballot),
-    /// This node has seen to it that the value is chosen.
+    /// A majority has accepted this node's proposal, so the value is chosen.
     Chosen(V),
     /// Nothing was chosen when this round began, and the node has nothing to propose.
     Unclaimed {
@@ -113,9 +112,9 @@ pub(super) enum SynodEffect<V> {
 }
 
 /// The node that an instance runs on, and its surroundings.
-pub(super) struct Site<'a, V> {
+pub(super) struct SynodContext<'a, V> {
     pub(super) id: NodeId,
-    /// So many acceptors make a majority.
+    /// This many acceptors make a majority.
     pub(super) majority: usize,
     pub(super) now: u64,
     pub(super) backs_off: bool,
@@ -124,12 +123,12 @@ pub(super) struct Site<'a, V> {
 }
 
 impl<V> Synod<V> {
-    /// Whether it comes from a proposer that waits for an answer.
-    pub(super) fn is_asking(&self) -> bool {
+    /// Whether the message comes from a proposer that waits for an answer.
+    pub(super) fn is_request(&self) -> bool {
         matches!(self, Synod::Prepare(_) | Synod::Accept { .. })
     }
 
-    /// Its kind, and how many commands it carries, given how many are in a value.
+    /// The message's kind, and the number of commands in it. `commands` counts those of a value.
     pub(super) fn describe(&self, commands: impl Fn(&V) -> usize) -> (&'static str, usize) {
         match self {
             Synod::Prepare(_) => ("prepare", 0),
@@ -165,7 +164,7 @@ impl<V: Clone> Instance<V> {
         }
     }
 
-    /// An instance of which nothing was heard, where rounds have failed so often lately.
+    /// A new instance that inherits a count of recent failures, and thus their back-off.
     pub(super) fn after(failures: u32) -> Self {
         Instance {
             failures,
@@ -173,7 +172,7 @@ impl<V: Clone> Instance<V> {
         }
     }
 
-    /// How many rounds have failed lately, as far as it matters.
+    /// The number of recently failed rounds, capped where the back-off stops growing.
     pub(super) fn failures(&self) -> u32 {
         self.failures.min(PAUSE_DOUBLINGS)
     }
@@ -189,55 +188,56 @@ impl<V: Clone> Instance<V> {
     }
 
     /// Begins a round with a number that was never used.
-    pub(super) fn begin(&mut self, site: &mut Site<'_, V>) {
+    pub(super) fn begin(&mut self, context: &mut SynodContext<'_, V>) {
         self.kept.round = self.kept.round.max(self.seen) + 1;
         let ballot = Ballot {
             round: self.kept.round,
-            node: site.id,
+            node: context.id,
         };
-        site.effects.push(SynodEffect::Save(self.kept.clone()));
-        site.effects.push(SynodEffect::Begins(ballot));
+        context.effects.push(SynodEffect::Save(self.kept.clone()));
+        context.effects.push(SynodEffect::Begins(ballot));
         self.attempt = Attempt::Prepares {
             ballot,
             promised: BTreeSet::new(),
             best: None,
-            until: self.deadline(site.now),
+            until: self.deadline(context.now),
         };
-        site.effects
-            .push(SynodEffect::TellAll(Synod::Prepare(ballot)));
+        context
+            .effects
+            .push(SynodEffect::SendToAll(Synod::Prepare(ballot)));
     }
 
-    /// Gives up what waited for too long, and goes on after a pause.
-    pub(super) fn tick(&mut self, site: &mut Site<'_, V>) {
-        let is_over = |until: u64| until <= site.now;
+    /// Fails a round that has timed out, or begins a new one when the back-off is over.
+    pub(super) fn tick(&mut self, context: &mut SynodContext<'_, V>) {
+        let is_over = |until: u64| until <= context.now;
         match self.attempt {
             Attempt::Prepares { until, .. } | Attempt::Proposes { until, .. } if is_over(until) => {
-                self.fail(site);
+                self.fail(context);
             }
-            Attempt::BacksOff { until } if is_over(until) => self.begin(site),
+            Attempt::BacksOff { until } if is_over(until) => self.begin(context),
             _ => {}
         }
     }
 
-    /// Hears a message. `own_value` is what the node proposes if it is free to.
-    pub(super) fn hear(
+    /// Handles a message. `own_value` is what the node proposes if it is free to.
+    pub(super) fn receive(
         &mut self,
         from: NodeId,
         said: Synod<V>,
         own_value: impl FnOnce() -> Option<V>,
-        site: &mut Site<'_, V>,
+        context: &mut SynodContext<'_, V>,
     ) {
         match said {
-            Synod::Prepare(ballot) => self.on_prepare(from, ballot, site),
-            Synod::Accept { ballot, value } => self.on_accept(from, ballot, value, site),
+            Synod::Prepare(ballot) => self.on_prepare(from, ballot, context),
+            Synod::Accept { ballot, value } => self.on_accept(from, ballot, value, context),
             Synod::Promise { ballot, accepted } => {
-                self.on_promise(from, ballot, accepted, own_value, site);
+                self.on_promise(from, ballot, accepted, own_value, context);
             }
-            Synod::Accepted(ballot) => self.on_accepted(from, ballot, site),
+            Synod::Accepted(ballot) => self.on_accepted(from, ballot, context),
             Synod::Refuse { ballot, promised } => {
                 self.seen = self.seen.max(promised.round);
                 if self.ballot() == Some(ballot) {
-                    self.fail(site);
+                    self.fail(context);
                 }
             }
         }
@@ -245,38 +245,45 @@ impl<V: Clone> Instance<V> {
 
     /// The acceptor's half of phase 1. A repeated request is answered again, because the answer may
     /// have been lost.
-    fn on_prepare(&mut self, from: NodeId, ballot: Ballot, site: &mut Site<'_, V>) {
+    fn on_prepare(&mut self, from: NodeId, ballot: Ballot, context: &mut SynodContext<'_, V>) {
         if ballot < self.kept.promised {
-            return self.refuse(from, ballot, site);
+            return self.refuse(from, ballot, context);
         }
         if ballot > self.kept.promised {
             self.kept.promised = ballot;
-            site.effects.push(SynodEffect::Save(self.kept.clone()));
+            context.effects.push(SynodEffect::Save(self.kept.clone()));
         }
         let accepted = self.kept.accepted.clone();
         let promise = Synod::Promise { ballot, accepted };
-        site.effects.push(SynodEffect::Tell(from, promise));
+        context.effects.push(SynodEffect::SendTo(from, promise));
     }
 
     /// The acceptor's half of phase 2.
-    fn on_accept(&mut self, from: NodeId, ballot: Ballot, value: V, site: &mut Site<'_, V>) {
+    fn on_accept(
+        &mut self,
+        from: NodeId,
+        ballot: Ballot,
+        value: V,
+        context: &mut SynodContext<'_, V>,
+    ) {
         if ballot < self.kept.promised {
-            return self.refuse(from, ballot, site);
+            return self.refuse(from, ballot, context);
         }
-        let has_it = |(accepted, _): &(Ballot, V)| *accepted == ballot;
-        if !self.kept.accepted.as_ref().is_some_and(has_it) {
+        let is_same_ballot = |(accepted, _): &(Ballot, V)| *accepted == ballot;
+        if !self.kept.accepted.as_ref().is_some_and(is_same_ballot) {
             self.kept.promised = ballot;
             self.kept.accepted = Some((ballot, value));
-            site.effects.push(SynodEffect::Save(self.kept.clone()));
+            context.effects.push(SynodEffect::Save(self.kept.clone()));
         }
-        site.effects
-            .push(SynodEffect::Tell(from, Synod::Accepted(ballot)));
+        context
+            .effects
+            .push(SynodEffect::SendTo(from, Synod::Accepted(ballot)));
     }
 
-    fn refuse(&mut self, from: NodeId, ballot: Ballot, site: &mut Site<'_, V>) {
+    fn refuse(&mut self, from: NodeId, ballot: Ballot, context: &mut SynodContext<'_, V>) {
         let promised = self.kept.promised;
         let refusal = Synod::Refuse { ballot, promised };
-        site.effects.push(SynodEffect::Tell(from, refusal));
+        context.effects.push(SynodEffect::SendTo(from, refusal));
     }
 
     /// The proposer's half of phase 1.
@@ -286,7 +293,7 @@ impl<V: Clone> Instance<V> {
         answered: Ballot,
         accepted: Option<(Ballot, V)>,
         own_value: impl FnOnce() -> Option<V>,
-        site: &mut Site<'_, V>,
+        context: &mut SynodContext<'_, V>,
     ) {
         let Attempt::Prepares {
             ballot,
@@ -305,33 +312,33 @@ impl<V: Clone> Instance<V> {
         if let Some(accepted) = accepted.filter(|(ballot, _)| Some(*ballot) > highest) {
             *best = Some(accepted);
         }
-        if promised.len() < site.majority {
+        if promised.len() < context.majority {
             return;
         }
         let bound = best.take().map(|(_, value)| value);
         match bound.or_else(own_value) {
-            Some(value) => self.propose(answered, value, site),
+            Some(value) => self.propose(answered, value, context),
             None => {
                 self.attempt = Attempt::Idle;
                 let round = answered.round;
-                site.effects.push(SynodEffect::Unclaimed { round });
+                context.effects.push(SynodEffect::Unclaimed { round });
             }
         }
     }
 
-    fn propose(&mut self, ballot: Ballot, value: V, site: &mut Site<'_, V>) {
+    fn propose(&mut self, ballot: Ballot, value: V, context: &mut SynodContext<'_, V>) {
         self.attempt = Attempt::Proposes {
             ballot,
             value: value.clone(),
             accepted: BTreeSet::new(),
-            until: self.deadline(site.now),
+            until: self.deadline(context.now),
         };
         let accept = Synod::Accept { ballot, value };
-        site.effects.push(SynodEffect::TellAll(accept));
+        context.effects.push(SynodEffect::SendToAll(accept));
     }
 
     /// The proposer's half of phase 2.
-    fn on_accepted(&mut self, from: NodeId, answered: Ballot, site: &mut Site<'_, V>) {
+    fn on_accepted(&mut self, from: NodeId, answered: Ballot, context: &mut SynodContext<'_, V>) {
         let Attempt::Proposes {
             ballot,
             value,
@@ -345,25 +352,24 @@ impl<V: Clone> Instance<V> {
             return;
         }
         accepted.insert(from);
-        if accepted.len() >= site.majority {
-            site.effects.push(SynodEffect::Chosen(value.clone()));
+        if accepted.len() >= context.majority {
+            context.effects.push(SynodEffect::Chosen(value.clone()));
             self.attempt = Attempt::Idle;
             self.failures = 0;
         }
     }
 
-    /// Another proposer was there with a higher ballot, or too few answer. Two proposers that both
-    /// try again at once may go on so for ever ("Paxos Made Simple", section 2.4); chance lets one
-    /// of them finish.
-    fn fail(&mut self, site: &mut Site<'_, V>) {
+    /// Ends a round that was refused or timed out, and backs off. Two proposers that both retry at
+    /// once may do so for ever ("Paxos Made Simple", section 2.4); a random pause lets one finish.
+    fn fail(&mut self, context: &mut SynodContext<'_, V>) {
         self.failures += 1;
-        if !site.backs_off {
-            return self.begin(site);
+        if !context.backs_off {
+            return self.begin(context);
         }
         let longest = 2 << self.failures.min(PAUSE_DOUBLINGS);
-        let pause = site.chance.random_range(1..=longest);
+        let pause = context.chance.random_range(1..=longest);
         self.attempt = Attempt::BacksOff {
-            until: site.now + pause,
+            until: context.now + pause,
         };
     }
 
@@ -374,8 +380,9 @@ impl<V: Clone> Instance<V> {
         }
     }
 
-    /// On links that are slower than the patience no round would ever be through.
+    /// The tick at which a phase times out. The timeout grows with each failure, because otherwise
+    /// no round would ever finish on slow links.
     fn deadline(&self, now: u64) -> u64 {
-        now + (PATIENCE << self.failures.min(DOUBLINGS))
+        now + (TIMEOUT_TICKS << self.failures.min(DOUBLINGS))
     }
 }

@@ -17,13 +17,13 @@ pub trait Insight: Replica {
     /// An entry of the log.
     type Entry: Clone + PartialEq;
 
-    /// The entries in what is saved, in their order.
+    /// The log entries in a saved record, in order.
     fn entries(record: &Self::Record) -> &[Self::Entry];
 
-    /// The place of an entry, and its term.
+    /// The index and the term of an entry.
     fn place(entry: &Self::Entry) -> (Index, Term);
 
-    /// The last entry of its log.
+    /// The index of the last entry in the node's log.
     fn last(&self) -> Index;
 
     /// The term of an entry that its log keeps, or of the one before them.
@@ -51,7 +51,7 @@ struct Saved<E> {
 struct Committed<E> {
     term: Term,
     entry: E,
-    /// The term in which a node knew that it is committed.
+    /// The term of the node that first knew the entry to be committed.
     known_in: Term,
     /// The node that committed it in the very step that saves it, as the only node of a cluster
     /// does. Until it is saved no other node hears of it, and a crash may take it back.
@@ -64,7 +64,7 @@ struct Seen {
     commit: Index,
     last: Index,
     leads: Option<Term>,
-    /// So much of the ledger is in its log, as long as it leads.
+    /// While the node leads: how many entries of the ledger were already checked against its log.
     complete: usize,
 }
 
@@ -81,7 +81,10 @@ impl<E> Default for RaftAudit<E> {
 
 impl<R: Insight> Audit<R> for RaftAudit<R::Entry> {
     fn started(&mut self, id: NodeId, node: &R) -> Result<(), Breach> {
-        let lost = |it: &Committed<_>, index| it.unsaved_by == Some(id) && index > node.last();
+        // A sole member's crash takes back the entries that it committed and had not saved yet.
+        let lost = |committed: &Committed<_>, index| {
+            committed.unsaved_by == Some(id) && index > node.last()
+        };
         while let Some(last) = self.ledger.last()
             && lost(last, self.ledger.len() as Index)
         {
@@ -101,22 +104,23 @@ impl<R: Insight> Audit<R> for RaftAudit<R::Entry> {
         let mut unsaved = Index::MAX;
         for output in outputs {
             if let Output::Save(record) = output {
-                self.appended(id, node, seen, record)?;
-                let entries = R::entries(record).iter();
-                unsaved = entries.map(|it| R::place(it).0).fold(unsaved, Index::min);
+                self.check_appended(id, node, seen, record)?;
+                for (index, _) in R::entries(record).iter().map(R::place) {
+                    unsaved = unsaved.min(index);
+                }
             }
         }
         let view = node.view();
         if view.commit != seen.commit {
-            self.committed(id, node, (seen.commit, unsaved))?;
+            self.check_committed(id, node, seen.commit, unsaved)?;
         }
         let leads = (view.role == Role::Leader).then_some(view.term);
         if leads != seen.leads {
             seen.complete = 0;
         }
         if let Some(term) = leads {
-            self.elected(id, term)?;
-            self.complete(id, node, seen.complete)?;
+            self.check_election_safety(id, term)?;
+            self.check_leader_completeness(id, node, seen.complete)?;
         }
         let after = Seen {
             commit: view.commit,
@@ -130,8 +134,8 @@ impl<R: Insight> Audit<R> for RaftAudit<R::Entry> {
 }
 
 impl<E: Clone + PartialEq> RaftAudit<E> {
-    /// Log Matching, and Leader Append-Only.
-    fn appended<R: Insight<Entry = E>>(
+    /// Checks Log Matching and Leader Append-Only for the entries that a node saves.
+    fn check_appended<R: Insight<Entry = E>>(
         &mut self,
         id: NodeId,
         node: &R,
@@ -152,8 +156,10 @@ impl<E: Clone + PartialEq> RaftAudit<E> {
                 return Err(breach("Log Matching", what));
             }
             if known.is_none() {
-                let (entry, previous) = (entry.clone(), before);
-                let saved = Saved { entry, previous };
+                let saved = Saved {
+                    entry: entry.clone(),
+                    previous: before,
+                };
                 self.entries.insert((index, term), saved);
             }
             previous = Some(term);
@@ -161,7 +167,8 @@ impl<E: Clone + PartialEq> RaftAudit<E> {
         Ok(())
     }
 
-    /// The term of the entry before; 0 before the first. A snapshot may have taken its place.
+    /// The term of the entry before `index`, or 0 for the first. The ledger supplies it if the node
+    /// has compacted that entry.
     fn term_before(&self, node: &impl Insight, index: Index) -> Term {
         node.term_at(index - 1).unwrap_or_else(|| {
             let committed = usize::try_from(index.saturating_sub(2)).ok();
@@ -170,7 +177,8 @@ impl<E: Clone + PartialEq> RaftAudit<E> {
         })
     }
 
-    fn elected(&mut self, id: NodeId, term: Term) -> Result<(), Breach> {
+    /// Checks Election Safety: a term has at most one leader.
+    fn check_election_safety(&mut self, id: NodeId, term: Term) -> Result<(), Breach> {
         let leader = *self.leaders.entry(term).or_insert(id);
         if leader == id {
             return Ok(());
@@ -179,13 +187,14 @@ impl<E: Clone + PartialEq> RaftAudit<E> {
         Err(breach("Election Safety", what))
     }
 
-    /// State Machine Safety, of what is committed. The node may have compacted it already. From
-    /// `unsaved` on it is being saved.
-    fn committed(
+    /// Checks State Machine Safety for the entries that a node has committed after index `from`,
+    /// and adds new ones to the ledger. Entries from `unsaved` on are still being saved.
+    fn check_committed(
         &mut self,
         id: NodeId,
         node: &impl Insight,
-        (from, unsaved): (Index, Index),
+        from: Index,
+        unsaved: Index,
     ) -> Result<(), Breach> {
         let safety = |what| Err(breach("State Machine Safety", what));
         let View { commit, term, .. } = node.view();
@@ -197,7 +206,8 @@ impl<E: Clone + PartialEq> RaftAudit<E> {
         let Some(mut term) = node.term_at(commit) else {
             return safety(format!("{id} commits entry {commit}, which it lacks"));
         };
-        let mut news = Vec::new();
+        let mut newly_committed = Vec::new();
+        // The node may have compacted these entries, so follow the recorded terms backwards.
         for index in (from + 1..=commit).rev() {
             let Some(Saved { entry, previous }) = self.entries.get(&(index, term)) else {
                 return safety(format!("{id} commits entry {index}, which nobody saved"));
@@ -212,7 +222,7 @@ impl<E: Clone + PartialEq> RaftAudit<E> {
                     ));
                 }
                 Some(_) => {}
-                None => news.push(Committed {
+                None => newly_committed.push(Committed {
                     term,
                     entry: entry.clone(),
                     known_in,
@@ -221,12 +231,17 @@ impl<E: Clone + PartialEq> RaftAudit<E> {
             }
             term = *previous;
         }
-        self.ledger.extend(news.into_iter().rev());
+        self.ledger.extend(newly_committed.into_iter().rev());
         Ok(())
     }
 
     /// Leader Completeness: what was committed in earlier terms is in a leader's log.
-    fn complete(&self, id: NodeId, node: &impl Insight, from: usize) -> Result<(), Breach> {
+    fn check_leader_completeness(
+        &self,
+        id: NodeId,
+        node: &impl Insight,
+        from: usize,
+    ) -> Result<(), Breach> {
         let view = node.view();
         let base = node.last() - view.kept;
         for (place, committed) in self.ledger.iter().enumerate().skip(from) {

@@ -11,41 +11,43 @@ use crate::replica::node_id::NodeId;
 /// A campaign under way.
 #[derive(Clone, Debug)]
 pub(super) struct Campaign {
-    /// Whether it only asks if an election could be won.
+    /// Whether this is a pre-vote, which only asks if an election could be won.
     pub(super) pre: bool,
     /// Whether the leader itself wants to be replaced.
     pub(super) forced: bool,
     /// The nodes that granted their vote, and those that refused it.
     granted: BTreeSet<NodeId>,
     refused: BTreeSet<NodeId>,
-    /// When to ask the silent nodes again.
+    /// The tick at which the nodes that have not answered are asked again.
     ask_at: u64,
 }
 
 impl<M: StateMachine> Raft<M> {
     /// Sets the time of the next campaign.
-    pub(super) fn wait_for_a_leader(&mut self) {
-        self.deadline = self.now + self.patience.in_term(self.term);
+    pub(super) fn reset_election_timer(&mut self) {
+        self.deadline = self.now + self.election_timeout.in_term(self.term);
     }
 
     /// A lease may rest on what this node heard right before it was started again, so it behaves as
     /// if it had heard a leader just now.
-    pub(super) fn heard_before_the_start(&mut self) {
+    pub(super) fn honour_earlier_lease(&mut self) {
         if self.config.lease_reads {
             self.heard = Some(self.now);
         }
     }
 
-    pub(super) fn tick_others(&mut self) {
+    pub(super) fn tick_election(&mut self) {
         if self.now >= self.deadline && self.may_campaign() {
             self.campaign(self.config.pre_vote, false);
-        } else if matches!(&self.post, RoleState::Candidate(it) if it.ask_at <= self.now) {
+        } else if let RoleState::Candidate(campaign) = &self.role
+            && campaign.ask_at <= self.now
+        {
             self.ask_for_votes();
         }
     }
 
-    /// Whether this node may be needed as a leader. One that is removed may be until that is
-    /// committed: its log may be the longest (dissertation section 4.2.2).
+    /// Whether this node may campaign. A removed node may until its removal is committed, because
+    /// its log may be the longest (dissertation section 4.2.2).
     fn may_campaign(&self) -> bool {
         let is_removed = !self.is_voter() && self.members.since() <= self.commit;
         !self.members.voters().is_empty() && !is_removed
@@ -60,14 +62,12 @@ impl<M: StateMachine> Raft<M> {
             self.elections += 1;
             self.save_hard_state();
         }
-        self.wait_for_a_leader();
-        let granted = BTreeSet::from([self.config.id]);
-        let refused = BTreeSet::new();
-        self.post = RoleState::Candidate(Campaign {
+        self.reset_election_timer();
+        self.role = RoleState::Candidate(Campaign {
             pre,
             forced,
-            granted,
-            refused,
+            granted: BTreeSet::from([self.config.id]),
+            refused: BTreeSet::new(),
             ask_at: self.now,
         });
         self.tell(Event::Campaigning {
@@ -82,7 +82,7 @@ impl<M: StateMachine> Raft<M> {
         let last = self.log.last();
         let again = self.now + u64::from(self.config.heartbeat_ticks);
         let others = self.others();
-        let RoleState::Candidate(campaign) = &mut self.post else {
+        let RoleState::Candidate(campaign) = &mut self.role else {
             return;
         };
         campaign.ask_at = again;
@@ -97,7 +97,7 @@ impl<M: StateMachine> Raft<M> {
 
     pub(super) fn on_request_vote(&mut self, from: NodeId, term: Term, ballot: VoteRequest) {
         let VoteRequest { pre, forced, last } = ballot;
-        if term >= self.term && !forced && self.is_loyal() {
+        if term >= self.term && !forced && self.has_live_leader() {
             return;
         }
         if term > self.term && !pre {
@@ -107,14 +107,15 @@ impl<M: StateMachine> Raft<M> {
             Some(vote) => vote == from,
             None => self.leader.is_none(),
         };
-        let may = term > self.term || (term == self.term && free);
-        let granted = may && last >= self.log.last();
+        let may_vote = term > self.term || (term == self.term && free);
+        let granted = may_vote && last >= self.log.last();
         if granted && !pre {
             self.vote = Some(from);
             self.save_hard_state();
-            self.wait_for_a_leader();
+            self.reset_election_timer();
         }
-        // A granted pre-vote is of the term asked for; anything else tells the own term.
+        // A granted pre-vote carries the requested term. Every other answer carries this node's
+        // term.
         let told = if granted { term } else { self.term };
         self.send_in(told, from, Body::Vote { pre, granted });
         if granted && !pre {
@@ -124,14 +125,17 @@ impl<M: StateMachine> Raft<M> {
 
     /// Whether the leader was heard so recently that this node supports no candidate (dissertation
     /// section 4.2.3).
-    fn is_loyal(&self) -> bool {
+    fn has_live_leader(&self) -> bool {
         let Self { config, .. } = self;
         if self.is_leader() {
             return self.checks_quorum();
         }
-        let patience = u64::from(config.election_ticks.start);
+        let election_timeout = u64::from(config.election_ticks.start);
         let guarded = config.pre_vote || config.check_quorum || config.lease_reads;
-        guarded && self.heard.is_some_and(|heard| self.now < heard + patience)
+        guarded
+            && self
+                .heard
+                .is_some_and(|heard| self.now < heard + election_timeout)
     }
 
     pub(super) fn on_vote(&mut self, from: NodeId, term: Term, pre: bool, granted: bool) {
@@ -140,7 +144,7 @@ impl<M: StateMachine> Raft<M> {
             self.adopt(term);
             return;
         }
-        match &mut self.post {
+        match &mut self.role {
             RoleState::Candidate(campaign) if campaign.pre == pre && term == expected => {
                 let answers = if granted {
                     &mut campaign.granted
@@ -155,38 +159,39 @@ impl<M: StateMachine> Raft<M> {
     }
 
     fn count_votes(&mut self) {
-        let RoleState::Candidate(campaign) = &self.post else {
+        let RoleState::Candidate(campaign) = &self.role else {
             return;
         };
         if !self.is_quorum(|id| campaign.granted.contains(&id)) {
             return;
         }
-        match campaign.pre {
-            true => self.campaign(false, false),
-            false => self.take_office(),
+        if campaign.pre {
+            self.campaign(false, false);
+        } else {
+            self.become_leader();
         }
     }
 
-    /// Leads. The term begins with an entry of its own, since only those are committed by counting
-    /// (Raft paper section 5.4.2) and reads wait for one (section 8). A leader that commits any
-    /// entry by counting needs no such entry.
-    fn take_office(&mut self) {
+    /// Becomes the leader. The term begins with an entry of its own, since only those are committed
+    /// by counting (Raft paper section 5.4.2) and reads wait for one (section 8). A leader that
+    /// commits any entry by counting needs no such entry.
+    fn become_leader(&mut self) {
         let last = self.log.last().index;
         let counts_all = self.bug(Bug::CommitEarlierTerm);
         let began = if counts_all { last } else { last + 1 };
-        self.post = RoleState::Leader(Box::new(Leader::new(began, self.now)));
+        self.role = RoleState::Leader(Box::new(Leader::new(began, self.now)));
         self.leader = Some(self.config.id);
         self.tell(Event::BecameLeader { term: self.term });
-        self.enlist(last + 1);
+        self.track_followers(last + 1);
         if !counts_all {
             let voters = self.members.voters().clone();
             self.append(Payload::Members(voters));
         }
     }
 
-    /// Leads and campaigns no more. Requests that wait are told.
+    /// Becomes a follower. A leader also fails its pending writes and reads.
     pub(super) fn step_down(&mut self, leader: Option<NodeId>) {
-        let RoleState::Leader(office) = std::mem::replace(&mut self.post, RoleState::Follower)
+        let RoleState::Leader(office) = std::mem::replace(&mut self.role, RoleState::Follower)
         else {
             return;
         };
@@ -197,7 +202,7 @@ impl<M: StateMachine> Raft<M> {
             self.reply(read.ticket, Reply::NotLeader { leader });
         }
         self.leader = leader;
-        self.wait_for_a_leader();
+        self.reset_election_timer();
         self.tell(Event::SteppedDown { term: self.term });
     }
 }

@@ -15,7 +15,7 @@ pub(super) struct Append<C> {
     pub(super) round: u64,
 }
 
-/// The answer to entries that do not fit.
+/// A follower's answer to entries whose predecessor is not in its log.
 #[derive(Clone, Copy)]
 pub(super) struct Rejection {
     pub(super) previous: Index,
@@ -35,7 +35,7 @@ impl<M: StateMachine> Raft<M> {
             if self.bug(Bug::StaleAppendTruncates) && !entries.is_empty() {
                 let _ = self.store(previous, entries);
             }
-            return self.tell_the_term(from, previous.index);
+            return self.reject_stale_leader(from, previous.index);
         }
         self.follow(from, term);
         let body = match self.store(previous, entries) {
@@ -52,16 +52,15 @@ impl<M: StateMachine> Raft<M> {
         self.send(from, body);
     }
 
-    /// Answers a leader of an earlier term, so that it steps down. The answer confirms no round:
-    /// the sender may lead again by now, and the round be one of its earlier term. Taken for one of
-    /// the present term, whose rounds are counted from 1 again, it would confirm rounds that have
-    /// not begun, and a leader that is cut off would answer reads.
-    fn tell_the_term(&mut self, from: NodeId, previous: Index) {
-        let (hint, round) = (Position::default(), 0);
+    /// Rejects a leader of an earlier term, so that it steps down. The answer carries round 0,
+    /// because the sender may lead again by now. Each term counts its rounds from 1, so an old
+    /// round number could confirm rounds that have not begun, and an isolated leader would answer
+    /// reads.
+    fn reject_stale_leader(&mut self, from: NodeId, previous: Index) {
         let rejected = Body::Rejected {
             previous,
-            hint,
-            round,
+            hint: Position::default(),
+            round: 0,
         };
         self.send(from, rejected);
     }
@@ -74,12 +73,13 @@ impl<M: StateMachine> Raft<M> {
         self.step_down(Some(leader));
         self.leader = Some(leader);
         self.heard = Some(self.now);
-        self.wait_for_a_leader();
+        self.reset_election_timer();
         self.conclude_handover(leader);
     }
 
-    /// Puts entries behind `previous`, if that is here. Tells up to where the log agrees with the
-    /// sender's, or where the two may agree.
+    /// Appends entries after `previous`, and returns the index up to which the log now matches the
+    /// sender's. If the log lacks `previous`, the error is the last position at which they may
+    /// agree.
     fn store(
         &mut self,
         previous: Position,
@@ -94,9 +94,10 @@ impl<M: StateMachine> Raft<M> {
         entries.retain(|entry| entry.index > fixed);
         let is_new =
             |entry: &RaftEntry<M::Command>| self.log.term_at(entry.index) != Some(entry.term);
-        let fresh = match self.bug(Bug::StaleAppendTruncates) {
-            true => (!entries.is_empty()).then_some(0),
-            false => entries.iter().position(is_new),
+        let fresh = if self.bug(Bug::StaleAppendTruncates) {
+            (!entries.is_empty()).then_some(0)
+        } else {
+            entries.iter().position(is_new)
         };
         if let Some(fresh) = fresh {
             self.replace(entries.split_off(fresh));
@@ -123,7 +124,7 @@ impl<M: StateMachine> Raft<M> {
         self.log.append(entries.iter().cloned());
         self.outputs.push(RaftOutput::AppendEntries { entries });
         if self.is_leader() {
-            self.enlist(self.log.last().index);
+            self.track_followers(self.log.last().index);
         }
     }
 
@@ -136,7 +137,7 @@ impl<M: StateMachine> Raft<M> {
     ) {
         let matched = snapshot.index;
         if term < self.term {
-            return self.tell_the_term(from, matched);
+            return self.reject_stale_leader(from, matched);
         }
         self.follow(from, term);
         if self.install(snapshot) {
@@ -144,7 +145,8 @@ impl<M: StateMachine> Raft<M> {
         }
     }
 
-    /// Stands on a snapshot. False if it cannot be read.
+    /// Installs a leader's snapshot, unless this node already has its entries. Returns false if the
+    /// snapshot cannot be decoded.
     fn install(&mut self, snapshot: Snapshot) -> bool {
         let Snapshot { index, term, .. } = snapshot;
         let last = Position { term, index };

@@ -21,7 +21,7 @@ pub(super) struct Leader<M: StateMachine> {
     pub(super) rounds: Rounds,
     pub(super) reads: VecDeque<RaftRead<M>>,
     /// When the next heartbeat is due.
-    pub(super) speak_at: u64,
+    pub(super) heartbeat_at: u64,
     /// Whether a follower was asked to campaign at once, which ends the lease.
     pub(super) handed_over: bool,
 }
@@ -31,31 +31,31 @@ pub(super) struct Leader<M: StateMachine> {
 pub(super) struct Follower {
     /// The next entry to send.
     pub(super) next: Index,
-    /// Its log agrees up to here.
+    /// The follower's log matches the leader's up to this index.
     pub(super) matched: Index,
     /// The message that awaits an answer.
     pub(super) flight: Option<Flight>,
-    /// When it was last heard.
+    /// The tick of the follower's last answer.
     pub(super) heard: u64,
-    /// The newest round that it answered.
+    /// The newest round that the follower has answered.
     pub(super) round: u64,
 }
 
 /// Entries, or a snapshot, on their way.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Flight {
-    /// The last entry of them.
+    /// The index of the last entry in the message.
     pub(super) last: Index,
-    /// When they were sent.
+    /// The tick at which the message was sent.
     pub(super) sent: u64,
 }
 
-/// A read that waits.
+/// A read that waits until the leader is confirmed and the state has caught up.
 #[derive(Clone, Debug)]
 pub(super) struct RaftRead<M: StateMachine> {
     pub(super) ticket: u64,
     pub(super) query: M::Query,
-    /// The state must have this entry.
+    /// The read may be answered once this entry is applied.
     pub(super) index: Index,
     /// A majority must have answered this round, which began after the read came.
     pub(super) round: u64,
@@ -64,28 +64,38 @@ pub(super) struct RaftRead<M: StateMachine> {
 /// Rounds of messages: a majority that answers one confirms that the leader led when it began.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Rounds {
-    /// The newest.
+    /// The newest round that has begun.
     pub(super) newest: u64,
-    /// The newest that a majority has answered.
+    /// The newest round that a majority has answered.
     pub(super) confirmed: u64,
-    /// When it began.
+    /// The tick at which the confirmed round began.
     pub(super) confirmed_at: Option<u64>,
-    /// Since when the newer ones are under way.
-    begun: VecDeque<(u64, u64)>,
+    /// The unconfirmed rounds, oldest first.
+    begun: VecDeque<BegunRound>,
+}
+
+/// A round that no majority has answered yet.
+#[derive(Clone, Copy, Debug)]
+struct BegunRound {
+    round: u64,
+    began_at: u64,
 }
 
 impl Rounds {
-    /// Begins one.
+    /// Begins a new round.
     pub(super) fn begin(&mut self, now: u64) {
         self.newest += 1;
-        self.begun.push_back((self.newest, now));
+        self.begun.push_back(BegunRound {
+            round: self.newest,
+            began_at: now,
+        });
     }
 
-    /// A majority has answered this one.
+    /// Records that a majority has answered `round`, which also confirms all earlier rounds.
     pub(super) fn confirm(&mut self, round: u64) {
-        while let Some((begun, at)) = self.begun.pop_front_if(|(begun, _)| *begun <= round) {
-            self.confirmed = begun;
-            self.confirmed_at = Some(at);
+        while let Some(begun) = self.begun.pop_front_if(|begun| begun.round <= round) {
+            self.confirmed = begun.round;
+            self.confirmed_at = Some(begun.began_at);
         }
     }
 }
@@ -101,7 +111,7 @@ impl Follower {
         }
     }
 
-    /// Its log agrees up to `matched`.
+    /// Records that the follower's log matches the leader's up to `matched`.
     pub(super) fn accept(&mut self, matched: Index) {
         self.matched = self.matched.max(matched);
         if self.flight.is_some_and(|flight| flight.last <= matched) {
@@ -112,7 +122,7 @@ impl Follower {
         }
     }
 
-    /// It lacks the entry before `next`; go on at another one.
+    /// Records that the follower rejected the entries in flight, and resumes at index `next`.
     pub(super) fn reject(&mut self, next: Index) {
         self.next = next.max(1);
         self.flight = None;
@@ -126,13 +136,19 @@ impl<M: StateMachine> Leader<M> {
             began,
             rounds: Rounds::default(),
             reads: VecDeque::new(),
-            speak_at: now,
+            heartbeat_at: now,
             handed_over: false,
         }
     }
 
-    /// Follows a change of the members.
-    pub(super) fn enlist(&mut self, voters: &BTreeSet<NodeId>, own: NodeId, next: Index, now: u64) {
+    /// Adds and drops followers to match the voters.
+    pub(super) fn track_followers(
+        &mut self,
+        voters: &BTreeSet<NodeId>,
+        own: NodeId,
+        next: Index,
+        now: u64,
+    ) {
         self.followers.retain(|id, _| voters.contains(id));
         for id in voters.iter().filter(|id| **id != own) {
             self.followers
@@ -141,8 +157,9 @@ impl<M: StateMachine> Leader<M> {
         }
     }
 
-    /// Nothing behind an entry is there any more, not even here. Only planted bugs need this.
-    pub(super) fn forget_behind(&mut self, last: Index) {
+    /// Moves all indexes back after the leader's own log was truncated to `last`. Only planted bugs
+    /// need this.
+    pub(super) fn truncate_after(&mut self, last: Index) {
         self.began = self.began.min(last);
         for follower in self.followers.values_mut() {
             follower.matched = follower.matched.min(last);

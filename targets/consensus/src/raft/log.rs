@@ -6,7 +6,7 @@ pub(super) mod snapshot;
 
 use entry::{Index, Position, RaftEntry, Term};
 
-/// Entries behind a base. The base is the beginning of time or an entry that a snapshot contains.
+/// The entries after a base, which is index 0 or an entry that a snapshot covers.
 #[derive(Clone, Debug)]
 pub(super) struct Log<C> {
     base: Position,
@@ -18,7 +18,7 @@ impl<C: Clone> Log<C> {
         Log { base, entries }
     }
 
-    /// The last entry that is not here any more.
+    /// The last entry that was compacted.
     pub(super) fn base(&self) -> Position {
         self.base
     }
@@ -67,8 +67,8 @@ impl<C: Clone> Log<C> {
             .collect()
     }
 
-    /// The last place up to `limit` where another log, of which `limit` is an entry, may agree:
-    /// terms never fall along a log, so nothing of a later term than the limit's does.
+    /// The last position at which this log may agree with another that contains `limit`. Terms
+    /// never decrease along a log, so no entry with a higher term than `limit` can match.
     pub(super) fn agreement(&self, limit: Position) -> Position {
         let behind = self
             .entries
@@ -99,7 +99,7 @@ impl<C: Clone> Log<C> {
         }
     }
 
-    /// Begins anew behind an entry.
+    /// Empties the log, and makes `base` its base.
     pub(super) fn reset(&mut self, base: Position) {
         *self = Log {
             base,
@@ -120,12 +120,8 @@ mod tests {
     use super::*;
     use crate::raft::Payload;
 
-    /// A log behind a base, of entries with these terms.
-    fn log(base: (Term, Index), terms: &[Term]) -> Log<()> {
-        let base = Position {
-            term: base.0,
-            index: base.1,
-        };
+    /// A log that starts after `base`, with one entry for each of `terms`.
+    fn log(base: Position, terms: &[Term]) -> Log<()> {
         let entry = |(index, term): (Index, &Term)| RaftEntry {
             index,
             term: *term,
@@ -140,7 +136,7 @@ mod tests {
 
     #[test]
     fn the_base_has_a_term_and_what_is_before_it_has_none() {
-        let log = log((2, 5), &[2, 3]);
+        let log = log(at(2, 5), &[2, 3]);
         let terms: Vec<_> = (4..=8).map(|index| log.term_at(index)).collect();
         assert_eq!(terms, [None, Some(2), Some(2), Some(3), None]);
         assert_eq!(log.last(), at(3, 7));
@@ -148,7 +144,7 @@ mod tests {
 
     #[test]
     fn a_batch_is_of_one_term() {
-        let log = log((0, 0), &[1, 1, 2, 2, 2]);
+        let log = log(at(0, 0), &[1, 1, 2, 2, 2]);
         let indices = |from, max| -> Vec<Index> {
             log.batch(from, max)
                 .iter()
@@ -162,7 +158,7 @@ mod tests {
 
     #[test]
     fn logs_agree_no_later_than_where_terms_allow() {
-        let log = log((1, 2), &[1, 1, 4, 4, 5]);
+        let log = log(at(1, 2), &[1, 1, 4, 4, 5]);
         assert_eq!(log.agreement(at(4, 9)), at(4, 6));
         assert_eq!(log.agreement(at(3, 9)), at(1, 4));
         assert_eq!(log.agreement(at(5, 5)), at(4, 5));
@@ -171,7 +167,7 @@ mod tests {
 
     #[test]
     fn truncation_and_compaction_leave_the_rest() {
-        let mut log = log((0, 0), &[1, 1, 2, 2, 2]);
+        let mut log = log(at(0, 0), &[1, 1, 2, 2, 2]);
         log.truncate(5);
         log.compact(2);
         assert_eq!((log.base(), log.last()), (at(1, 2), at(2, 4)));

@@ -54,7 +54,11 @@ impl<M: StateMachine> Replica for Raft<M> {
         let input = match input {
             replica::Input::Tick => {
                 for _ in 0..self.missed_ticks(now) {
-                    outputs.extend(Raft::step(self, RaftInput::Tick).into_iter().map(shared));
+                    outputs.extend(
+                        Raft::step(self, RaftInput::Tick)
+                            .into_iter()
+                            .map(to_replica_output),
+                    );
                 }
                 RaftInput::Tick
             }
@@ -65,7 +69,7 @@ impl<M: StateMachine> Replica for Raft<M> {
             }),
             replica::Input::Request { ticket, request } => RaftInput::Request { ticket, request },
         };
-        outputs.extend(Raft::step(self, input).into_iter().map(shared));
+        outputs.extend(Raft::step(self, input).into_iter().map(to_replica_output));
     }
 
     fn view(&self) -> View {
@@ -153,11 +157,11 @@ impl<M: StateMachine> Insight for Raft<M> {
     }
 }
 
-/// About what a message takes besides its entries, and what an entry takes.
+/// The approximate size of a message without its entries, and of one entry.
 const HEADER_BYTES: usize = 64;
 const ENTRY_BYTES: usize = 80;
 
-fn shared<M: StateMachine>(output: RaftOutput<M>) -> replica::Output<Raft<M>> {
+fn to_replica_output<M: StateMachine>(output: RaftOutput<M>) -> replica::Output<Raft<M>> {
     match output {
         RaftOutput::SaveHardState { term, vote } => {
             replica::Output::Save(RaftRecord::HardState { term, vote })
@@ -197,7 +201,7 @@ fn note(event: &Event) -> Note {
     }
 }
 
-/// The settings are those of the server: times in milliseconds, here in ticks.
+/// Builds Raft's configuration from a node's settings, and converts milliseconds to ticks.
 fn config(setup: &Setup) -> Result<Config, StartError> {
     setup.no_mode()?;
     let usual = Config::new(setup.id, setup.nodes.iter().copied());
@@ -238,7 +242,10 @@ impl<C: Clone> Disk for Durable<C> {
 
     fn save(&mut self, record: &RaftRecord<C>) {
         match record {
-            RaftRecord::HardState { term, vote } => (self.term, self.vote) = (*term, *vote),
+            RaftRecord::HardState { term, vote } => {
+                self.term = *term;
+                self.vote = *vote;
+            }
             RaftRecord::Entries(entries) => self.append(entries),
             RaftRecord::Snapshot(snapshot) => self.replace(snapshot),
         }
@@ -255,12 +262,14 @@ impl<C: Clone> Durable<C> {
         self.entries.extend_from_slice(entries);
     }
 
-    /// The log stays behind the snapshot only if it continues it.
+    /// Saves a snapshot. The entries after it stay only if the log agrees with its last entry.
     fn replace(&mut self, snapshot: &Snapshot) {
         let at =
             |entry: &RaftEntry<C>| (entry.index, entry.term) == (snapshot.index, snapshot.term);
-        let rests = |old: &Snapshot| (old.index, old.term) == (snapshot.index, snapshot.term);
-        let continues = self.entries.iter().any(at) || self.snapshot.as_ref().is_some_and(rests);
+        let is_same_snapshot =
+            |old: &Snapshot| (old.index, old.term) == (snapshot.index, snapshot.term);
+        let continues =
+            self.entries.iter().any(at) || self.snapshot.as_ref().is_some_and(is_same_snapshot);
         let behind = |entry: &RaftEntry<C>| continues && entry.index > snapshot.index;
         self.entries.retain(behind);
         self.snapshot = Some(snapshot.clone());

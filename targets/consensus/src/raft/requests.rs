@@ -18,12 +18,13 @@ impl<M: StateMachine> Raft<M> {
                     leader: self.leader,
                 },
             ),
-            request => self.order(ticket, request),
+            request => self.serve_as_leader(ticket, request),
         }
     }
 
-    /// A leader's part. Nothing is ordered while leadership is handed over: the heir must catch up.
-    fn order(&mut self, ticket: u64, request: Request<M>) {
+    /// Handles a request on the leader. It refuses all requests during a handover, since the
+    /// successor must catch up.
+    fn serve_as_leader(&mut self, ticket: u64, request: Request<M>) {
         if let Some(handover) = &self.handover {
             let why = format!(
                 "leadership is being handed over to {}: try again",

@@ -4,7 +4,7 @@ use super::{Event, Index, Raft, RaftOutput, RaftState, Snapshot};
 use crate::bug::Bug;
 use crate::machine::StateMachine;
 
-/// So many entries are missing in a snapshot with the bug that forgets the last ones.
+/// How many entries the planted bug `SnapshotMissesLast` leaves out of a snapshot.
 const MISSED: Index = 3;
 
 impl<M: StateMachine> Raft<M> {
@@ -20,21 +20,21 @@ impl<M: StateMachine> Raft<M> {
         }
     }
 
-    /// Saves the state, unless it is saved already. The newer half of what it contains stays in
+    /// Takes a snapshot, unless the newest one is current. Half an interval of entries stays in
     /// memory for followers that are a little behind.
     pub(super) fn take_snapshot(&mut self) {
         let index = self.state.applied;
-        let Some(term) = self
-            .log
-            .term_at(index)
-            .filter(|_| index > self.snapshot_index())
-        else {
+        if index <= self.snapshot_index() {
+            return;
+        }
+        let Some(term) = self.log.term_at(index) else {
             return;
         };
         let voters = self.members.at(index);
-        let data = match self.bug(Bug::SnapshotMissesLast) {
-            true => self.state_at(index - MISSED.min(index)).encode(voters),
-            false => self.state.encode(voters),
+        let data = if self.bug(Bug::SnapshotMissesLast) {
+            self.state_at(index - MISSED.min(index)).encode(voters)
+        } else {
+            self.state.encode(voters)
         };
         let snapshot = Snapshot { index, term, data };
         self.snapshot = Some(snapshot.clone());

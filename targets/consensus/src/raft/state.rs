@@ -17,7 +17,7 @@ use crate::replica::node_id::NodeId;
 pub(super) struct RaftState<M: StateMachine> {
     pub(super) machine: M,
     pub(super) sessions: Sessions<M::Response>,
-    /// The last entry that is in it.
+    /// The index of the last entry that was applied.
     pub(super) applied: Index,
 }
 
@@ -33,7 +33,7 @@ pub(super) enum Effect<M: StateMachine> {
     /// The reply to the request that proposed it.
     Reply(Reply<M>),
     /// The first half of a torn command held; the second half is to follow.
-    Second(Payload<M::Command>),
+    SecondHalf(Payload<M::Command>),
 }
 
 /// The part of a snapshot that is not the machine's.
@@ -44,7 +44,7 @@ struct RaftHeader<R> {
     sessions: Sessions<R>,
 }
 
-/// A snapshot's data begins with the length of its header in so many bytes.
+/// A snapshot's data begins with the length of its header in this many bytes.
 const LENGTH_BYTES: usize = 8;
 
 impl<M: StateMachine> Default for RaftState<M> {
@@ -85,7 +85,7 @@ impl<M: StateMachine> RaftState<M> {
             } => match self.look_up(*session, *sequence, rules) {
                 Known::New => return self.execute(&entry.payload, *session, *sequence, command),
                 Known::Done(response) => Reply::Applied(response),
-                Known::Passed => Reply::Uncertain,
+                Known::Superseded => Reply::Uncertain,
                 Known::NoSession => Reply::SessionExpired,
             },
         };
@@ -94,7 +94,7 @@ impl<M: StateMachine> RaftState<M> {
 
     fn look_up(&mut self, session: u64, sequence: u64, rules: Rules) -> Known<M::Response> {
         match self.sessions.look_up(session, sequence, self.applied) {
-            Known::Done(_) | Known::Passed if rules.bug == Some(Bug::RetryAppliedTwice) => {
+            Known::Done(_) | Known::Superseded if rules.bug == Some(Bug::RetryAppliedTwice) => {
                 Known::New
             }
             known => known,
@@ -113,7 +113,7 @@ impl<M: StateMachine> RaftState<M> {
                 Comparison::Fails(response) => response,
                 Comparison::Holds | Comparison::None => {
                     let command = command.clone();
-                    return Effect::Second(Payload::Set {
+                    return Effect::SecondHalf(Payload::Set {
                         session,
                         sequence,
                         command,
@@ -127,7 +127,7 @@ impl<M: StateMachine> RaftState<M> {
         Effect::Reply(Reply::Applied(response))
     }
 
-    /// The state as bytes, with the members as of it.
+    /// Encodes the state, together with the voters as of its last entry.
     pub(super) fn encode(&self, voters: &BTreeSet<NodeId>) -> Vec<u8> {
         let header = RaftHeader {
             voters: voters.clone(),
@@ -187,7 +187,7 @@ mod tests {
         };
         match state.apply(&entry, Rules { bug, ..RULES }) {
             Effect::Reply(reply) => Some(reply),
-            Effect::Second(_) => None,
+            Effect::SecondHalf(_) => None,
         }
     }
 

@@ -4,9 +4,11 @@ use std::fmt::Debug;
 use std::io::{Cursor, Write};
 use std::sync::{Mutex, PoisonError};
 
-/// Triggers tell only small messages from large ones, and a snapshot's text is not worth its time.
+/// How much of a message's `Debug` text is measured. Triggers only tell small messages from large
+/// ones, and formatting a whole snapshot would be slow.
 const BYTES_MAX: usize = 512;
-/// The kinds are never freed, so a `Debug` that begins with data must not add them without end.
+/// The limit on distinct message kinds. Their names are leaked, and a `Debug` text that begins with
+/// data could otherwise add names without end.
 const KINDS_MAX: usize = 256;
 const NAMELESS: &str = "message";
 

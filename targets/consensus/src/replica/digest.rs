@@ -12,7 +12,7 @@ pub struct Digest {
 }
 
 impl Digest {
-    /// The digest of any state that so many entries have led to.
+    /// The digest of a state after `applied` entries.
     pub fn new(applied: u64, state: &impl Hash) -> Self {
         let mut hasher = DefaultHasher::new();
         state.hash(&mut hasher);

@@ -26,9 +26,9 @@ pub enum Reply<M: StateMachine> {
     /// The session is unknown: it was never opened, or forgotten as one of too many. This request
     /// has no effect and never will have one; an earlier one with the same number may.
     SessionExpired,
-    /// Leadership was lost, or the sequence number was passed. This node cannot know whether the
-    /// request has or will have an effect.
+    /// Leadership was lost, or the session has executed a later command. This node cannot know
+    /// whether the request has or will have an effect.
     Uncertain,
-    /// Not now, and why. The request has no effect and never will have one.
+    /// The node refuses the request for this reason. It has no effect and never will have one.
     Refused(String),
 }

@@ -6,27 +6,27 @@ use crate::machine::StateMachine;
 /// A request from a client or an operator.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Request<M: StateMachine> {
-    /// A session, through the log (dissertation section 6.3).
+    /// Opens a session, through the log (dissertation section 6.3).
     OpenSession,
-    /// A command executed, once per session and sequence number. A session has one command at a
+    /// Executes a command, once per session and sequence number. A session has one command at a
     /// time, and its numbers grow.
     Apply {
         /// The client's session; 0 in a system without sessions.
         session: u64,
-        /// The command's number in it. In a system without sessions, what the client's clock shows,
-        /// in nanoseconds: it tells apart the commands of a client there.
+        /// The command's number within the session. In a system without sessions, what the client's
+        /// clock shows, in nanoseconds: it tells apart the commands of a client there.
         sequence: u64,
         /// The command to execute.
         command: M::Command,
     },
-    /// A query answered, linearizably.
+    /// Answers a query, linearizably.
     Query(M::Query),
-    /// A new member.
+    /// Adds a member.
     AddNode(NodeId),
-    /// A member less.
+    /// Removes a member.
     RemoveNode(NodeId),
-    /// Another leader.
+    /// Transfers the leadership to this node.
     Transfer(NodeId),
-    /// A snapshot of this node's state, now. Any node does it.
+    /// Takes a snapshot of the node's state now. The node need not lead.
     Snapshot,
 }

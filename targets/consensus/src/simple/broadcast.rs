@@ -20,7 +20,7 @@ use crate::replica::{
 // The names of earlier releases.
 pub use self::BroadcastMessage as Message;
 
-/// One node.
+/// One node of the broadcast protocol.
 pub struct Broadcast<M> {
     others: BTreeSet<NodeId>,
     machine: M,
@@ -92,7 +92,7 @@ impl<M: StateMachine> Replica for Broadcast<M> {
         }
     }
 
-    /// The number does not say which commands they were.
+    /// States are not compared, since equally many commands need not be the same commands.
     fn state(&self) -> Option<(u64, &M)> {
         None
     }

@@ -38,26 +38,26 @@ mod message;
 
 pub use message::{BackupMessage, BackupMessage as Message};
 
-/// Every so many ticks a primary says that it lives.
-const BEAT: u64 = 5;
-/// After so many ticks without a sign of the primary a backup goes to the next epoch.
-const PATIENCE: u64 = 50;
+/// The ticks between two heartbeats of a primary.
+const HEARTBEAT_TICKS: u64 = 5;
+/// After this many ticks without a sign of the primary a backup goes to the next epoch.
+const FAILOVER_TICKS: u64 = 50;
 
-/// One node.
+/// One node, which is the primary or a backup.
 pub struct PrimaryBackup<M: StateMachine> {
     id: NodeId,
-    /// Everyone, in the order in which they become primary.
+    /// All nodes, in the order in which they become primary.
     nodes: Vec<NodeId>,
     epoch: u64,
-    /// Whether the state is that of a primary of this epoch, or of an earlier one.
+    /// Whether the state comes from this epoch's primary, and not from an earlier one.
     current: bool,
     ledger: Ledger<M>,
     /// The last executed updates of this epoch, for backups that missed them.
     recent: Vec<Update<M::Command>>,
     /// Updates that came too early, by their number.
     early: BTreeMap<u64, Update<M::Command>>,
-    /// Ticks since the primary was heard; since it spoke, if this is it.
-    quiet: u64,
+    /// On a backup, the ticks since it heard the primary. On the primary, since its last heartbeat.
+    silent_ticks: u64,
     takeovers: u64,
 }
 
@@ -70,7 +70,7 @@ pub enum BackupRecord<C> {
     TakesOver(u64),
     /// One more update.
     Update(Update<C>),
-    /// A state in place of all that was there.
+    /// A snapshot that replaces the whole saved state.
     State(#[serde(with = "crate::parts::hex")] Vec<u8>),
 }
 
@@ -98,8 +98,14 @@ impl<C: Clone> Disk for BackupDisk<C> {
 
     fn save(&mut self, record: &BackupRecord<C>) {
         match record {
-            BackupRecord::Epoch(epoch) => (self.epoch, self.current) = (*epoch, false),
-            BackupRecord::TakesOver(epoch) => (self.epoch, self.current) = (*epoch, true),
+            BackupRecord::Epoch(epoch) => {
+                self.epoch = *epoch;
+                self.current = false;
+            }
+            BackupRecord::TakesOver(epoch) => {
+                self.epoch = *epoch;
+                self.current = true;
+            }
             BackupRecord::Update(update) => self.journal.push(update.clone()),
             BackupRecord::State(bytes) => {
                 self.current = true;
@@ -129,7 +135,7 @@ impl<M: StateMachine> Replica for PrimaryBackup<M> {
             ledger: ledger.map_err(|error| setup.refuse(error.to_string()))?,
             recent: disk.journal.updates().to_vec(),
             early: BTreeMap::new(),
-            quiet: 0,
+            silent_ticks: 0,
             takeovers: 0,
         })
     }
@@ -162,7 +168,7 @@ impl<M: StateMachine> Replica for PrimaryBackup<M> {
         }
     }
 
-    /// Nodes of different epochs number different updates alike.
+    /// States are not compared, since different epochs give the same number to different updates.
     fn state(&self) -> Option<(u64, &M)> {
         None
     }
@@ -195,12 +201,14 @@ impl<M: StateMachine> PrimaryBackup<M> {
             },
             LedgerRequest::Update(update) => return self.update(ticket, update, outputs),
             LedgerRequest::Query(query) => self.ledger.query(&query),
-            LedgerRequest::Reform => Reply::Refused("the next primary is the next node".to_owned()),
+            LedgerRequest::Reconfigure => {
+                Reply::Refused("the next primary is the next node".to_owned())
+            }
         };
         outputs.push(Output::Reply { ticket, reply });
     }
 
-    /// An epoch has one primary, which never gives a number of it twice.
+    /// A unique session id, made of the epoch and the number of the next update.
     fn next_session(&self) -> u64 {
         (self.epoch << 40) | (self.ledger.applied() + 1)
     }
@@ -236,17 +244,17 @@ impl<M: StateMachine> PrimaryBackup<M> {
     }
 
     fn tick(&mut self, outputs: &mut Vec<Output<Self>>) {
-        self.quiet += 1;
-        if !self.leads() && self.quiet >= PATIENCE {
+        self.silent_ticks += 1;
+        if !self.leads() && self.silent_ticks >= FAILOVER_TICKS {
             self.enter(self.epoch + 1, outputs);
         }
-        if self.leads() && self.quiet >= BEAT {
+        if self.leads() && self.silent_ticks >= HEARTBEAT_TICKS {
             self.beat(outputs);
         }
     }
 
     fn beat(&mut self, outputs: &mut Vec<Output<Self>>) {
-        self.quiet = 0;
+        self.silent_ticks = 0;
         let beat = BackupMessage::Beat {
             epoch: self.epoch,
             last: self.ledger.applied(),
@@ -254,12 +262,11 @@ impl<M: StateMachine> PrimaryBackup<M> {
         self.tell_all(&beat, outputs);
     }
 
-    /// Goes to a later epoch: as its primary with the state that is there, or to wait for its
-    /// primary's.
+    /// Enters a later epoch. Its primary keeps its own state, and a backup waits for the primary's.
     fn enter(&mut self, epoch: u64, outputs: &mut Vec<Output<Self>>) {
         let led = self.leads();
         self.epoch = epoch;
-        self.quiet = 0;
+        self.silent_ticks = 0;
         self.early.clear();
         self.current = self.leads();
         if self.leads() {

@@ -49,9 +49,9 @@ use operation::{Operation, Phase};
 pub use self::QuorumMessage as Message;
 
 /// After this many ticks a node asks the silent ones again.
-const AGAIN: u64 = 5;
-/// After so many ticks it gives up.
-const PATIENCE: u64 = 100;
+const RETRY_TICKS: u64 = 5;
+/// The timeout of an operation's phase, in ticks.
+const TIMEOUT_TICKS: u64 = 100;
 
 /// One node: a copy of every register, and the operations that it carries out for clients.
 pub struct Quorum {
@@ -61,22 +61,22 @@ pub struct Quorum {
     write_back: bool,
     bug: Option<Bug>,
     cells: Cells,
-    /// Whether the disk knows of this life.
+    /// Whether this start of the node was counted on the disk.
     life_saved: bool,
-    /// By their number.
+    /// The operations in progress, by number.
     operations: BTreeMap<u64, Operation>,
     begun: u64,
     /// Ticks since the start.
     now: u64,
 }
 
-/// One half of an operation: an answer to another one does not count for it. A life is from a start
-/// to a crash, so an answer to what was asked before the crash does not count either.
+/// Identifies the operation that a message belongs to. It includes the number of starts, so that an
+/// answer to a request from before a crash does not count.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Round {
     /// How often the node has started.
     pub life: u64,
-    /// The operation, counted since then.
+    /// The number of the operation since the last start.
     pub operation: u64,
 }
 
@@ -87,26 +87,26 @@ pub enum QuorumMessage {
     Ask {
         /// The round that the request belongs to.
         round: Round,
-        /// Which key.
+        /// The key.
         key: String,
     },
-    /// This.
+    /// Answers `Ask` with the sender's value and tag.
     Have {
         /// The round that is answered.
         round: Round,
         /// The value and its tag.
         cell: Cell,
     },
-    /// Keep this, unless you have something later.
+    /// Asks the receiver to store a cell, unless it has a later one.
     Keep {
         /// The round that the request belongs to.
         round: Round,
-        /// Which key.
+        /// The key.
         key: String,
         /// The value and its tag.
         cell: Cell,
     },
-    /// Kept, or something later.
+    /// Answers `Keep`: the sender has stored that cell or a later one.
     Kept {
         /// The round that is answered.
         round: Round,
@@ -149,7 +149,7 @@ impl Replica for Quorum {
         View::default()
     }
 
-    /// Copies differ until a read writes back.
+    /// States are not compared, since copies differ until a read writes back.
     fn state(&self) -> Option<(u64, &Store)> {
         None
     }
@@ -208,7 +208,7 @@ impl Quorum {
         }
         self.begun += 1;
         let highest = self.cells.get(&key);
-        let phase = Phase::Asking {
+        let phase = Phase::Reading {
             write: value,
             highest,
         };
@@ -231,10 +231,12 @@ impl Quorum {
                 outputs.push(Output::Send { to: from, message });
             }
             QuorumMessage::Have { round, cell } => {
-                self.answered(round, outputs, |operation| operation.have(from, cell));
+                self.answered(round, outputs, |operation| operation.on_cell(from, cell));
             }
             QuorumMessage::Kept { round } => {
-                self.answered(round, outputs, |operation| operation.kept(from));
+                self.answered(round, outputs, |operation| {
+                    operation.on_acknowledgement(from);
+                });
             }
         }
     }
@@ -263,8 +265,8 @@ impl Quorum {
     /// Goes on with an operation that a majority has answered.
     fn advance(&mut self, number: u64, outputs: &mut Vec<Output<Self>>) {
         let majority = self.majority;
-        let is_through = |operation: &Operation| operation.answers() >= majority;
-        while self.operations.get(&number).is_some_and(is_through) {
+        let has_majority = |operation: &Operation| operation.answers() >= majority;
+        while self.operations.get(&number).is_some_and(has_majority) {
             let Some(mut operation) = self.operations.remove(&number) else {
                 return;
             };
@@ -274,7 +276,7 @@ impl Quorum {
                 return;
             };
             self.keep(operation.key.clone(), cell.clone(), true, outputs);
-            operation.tell(cell, reply, self.id, self.now);
+            operation.begin_writing(cell, reply, self.id, self.now);
             self.operations.insert(number, operation);
             self.ask_again(number, outputs);
         }
@@ -282,7 +284,7 @@ impl Quorum {
 
     /// The cell that an operation writes to a majority after reading from one, and its response.
     fn second_half(&self, operation: &Operation) -> Option<(Cell, Response)> {
-        let Phase::Asking { write, highest } = &operation.phase else {
+        let Phase::Reading { write, highest } = &operation.phase else {
             return None;
         };
         match write {
@@ -320,22 +322,23 @@ impl Quorum {
         let open: Vec<u64> = self.operations.keys().copied().collect();
         for number in open {
             let age = self.now - self.operations[&number].begun;
-            if age >= PATIENCE {
+            if age >= TIMEOUT_TICKS {
                 self.give_up(number, outputs);
-            } else if age.is_multiple_of(AGAIN) {
+            } else if age.is_multiple_of(RETRY_TICKS) {
                 self.ask_again(number, outputs);
             }
         }
     }
 
-    /// A write that was sent to no node will never have an effect.
+    /// Ends an operation that timed out. In the first phase nothing was written, so it is refused.
+    /// In the second its outcome is unknown.
     fn give_up(&mut self, number: u64, outputs: &mut Vec<Output<Self>>) {
         let Some(operation) = self.operations.remove(&number) else {
             return;
         };
         let reply = match operation.phase {
-            Phase::Asking { .. } => Reply::Refused("no majority answers".to_owned()),
-            Phase::Telling { .. } => Reply::Uncertain,
+            Phase::Reading { .. } => Reply::Refused("no majority answers".to_owned()),
+            Phase::Writing { .. } => Reply::Uncertain,
         };
         let ticket = operation.ticket;
         outputs.push(Output::Reply { ticket, reply });

@@ -24,7 +24,7 @@ use crate::replica::{
 // The names of earlier releases.
 pub use self::{SingleMessage as Message, SingleRecord as Record};
 
-/// One node.
+/// One node of the system in which a single node serves.
 pub struct Single<M: StateMachine> {
     id: NodeId,
     /// The node that serves.
@@ -33,7 +33,7 @@ pub struct Single<M: StateMachine> {
     /// Only with [`Bug::RecoveryNeverEnds`].
     is_recovering: bool,
     ledger: Ledger<M>,
-    /// How many updates the disk has next to its base.
+    /// The number of updates on the disk since the last snapshot.
     kept: usize,
 }
 
@@ -143,13 +143,15 @@ impl<M: StateMachine> Single<M> {
                 self.compact(outputs);
                 Reply::Done
             }
-            LedgerRequest::Reform => Reply::Refused("one node serves, always the same".to_owned()),
+            LedgerRequest::Reconfigure => {
+                Reply::Refused("one node serves, always the same".to_owned())
+            }
         }
     }
 
-    /// With a disk, sessions are numbered like updates. A node that forgets how far it came would
-    /// give a session's number to another client, whose commands then looked like repetitions: it
-    /// puts its clock before the number.
+    /// The id of the next session: the number of the next update. A volatile node puts its clock
+    /// before that number. Otherwise it would reuse an id after a crash, and take the new client's
+    /// commands for retries.
     fn next_session(&self, now: Duration) -> u64 {
         let next = self.ledger.applied() + 1;
         if self.durable {

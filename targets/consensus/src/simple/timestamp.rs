@@ -34,55 +34,56 @@ use crate::replica::{
 // The names of earlier releases.
 pub use self::LastWrites as Cells;
 
-/// One node.
+/// One node of the protocol in which the last writer wins.
 pub struct Timestamp {
     id: NodeId,
     others: BTreeSet<NodeId>,
     /// Whether the clients' clocks count, and not the node's own.
     by_clients: bool,
     cells: LastWrites,
-    /// Tells apart what the node took at the same time.
+    /// Counts the node's writes, to order those with equal clock readings.
     taken: u64,
 }
 
-/// A place in the order.
+/// The timestamp that orders a write.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Stamp {
     /// The time on the clock of the node that took the write, or of the client that sent it.
     pub clock: Duration,
-    /// The node that took it.
+    /// The node that received the write.
     pub node: NodeId,
-    /// How many it had taken since its start.
+    /// How many writes that node had received since its start.
     pub taken: u64,
 }
 
-/// The value of a key, and since when. Removed keys stay, as `null`, so that a write from before
-/// the removal does not bring them back.
+/// A timestamped write of one key. Removed keys stay, as `null`, so that a write from before the
+/// removal does not bring them back.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Write {
-    /// Which key.
+    /// The key.
     pub key: String,
-    /// Since when.
+    /// The timestamp of the write.
     pub stamp: Stamp,
     /// Its value.
     pub value: Value,
 }
 
-/// Of each key the last write.
+/// The last write of each key.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct LastWrites(BTreeMap<String, (Stamp, Value)>);
 
 impl LastWrites {
-    fn is_news(&self, write: &Write) -> bool {
+    fn is_newer(&self, write: &Write) -> bool {
         let known = self.0.get(&write.key);
         known.is_none_or(|(stamp, _)| *stamp < write.stamp)
     }
 
-    /// The machine with this key alone.
+    /// A store that holds only `key`, on which a command can be executed.
     fn store(&self, key: &str) -> Store {
         let mut store = Store::default();
         if let Some((_, value)) = self.0.get(key) {
-            let (key, value) = (key.to_owned(), value.clone());
+            let key = key.to_owned();
+            let value = value.clone();
             store.apply(&Command::Write { key, value });
         }
         store
@@ -93,7 +94,7 @@ impl Disk for LastWrites {
     type Record = Write;
 
     fn save(&mut self, write: &Write) {
-        if self.is_news(write) {
+        if self.is_newer(write) {
             let cell = (write.stamp, write.value.clone());
             self.0.insert(write.key.clone(), cell);
         }
@@ -122,7 +123,7 @@ impl Replica for Timestamp {
     fn step(&mut self, now: Duration, input: Input<Self>, outputs: &mut Vec<Output<Self>>) {
         match input {
             Input::Tick => {}
-            Input::Message { message, .. } => self.take(message, outputs),
+            Input::Message { message, .. } => self.save_if_newer(message, outputs),
             Input::Request { ticket, request } => {
                 let reply = self.serve(now, request, outputs);
                 outputs.push(Output::Reply { ticket, reply });
@@ -134,7 +135,7 @@ impl Replica for Timestamp {
         View::default()
     }
 
-    /// Nodes that know of different writes have nothing in common.
+    /// States are not compared, since nodes may have received different writes.
     fn state(&self) -> Option<(u64, &Store)> {
         None
     }
@@ -191,8 +192,9 @@ impl Timestamp {
         let response = store.apply(command);
         if !matches!(response, Response::Mismatch(_) | Response::WrongType(_)) {
             let key = command.key().to_owned();
-            let (stamp, value) = (self.stamp(clock), store.get(&key).clone());
-            self.tell(&Write { key, stamp, value }, outputs);
+            let stamp = self.stamp(clock);
+            let value = store.get(&key).clone();
+            self.broadcast(&Write { key, stamp, value }, outputs);
         }
         Reply::Applied(response)
     }
@@ -206,8 +208,8 @@ impl Timestamp {
         }
     }
 
-    fn tell(&mut self, write: &Write, outputs: &mut Vec<Output<Self>>) {
-        self.take(write.clone(), outputs);
+    fn broadcast(&mut self, write: &Write, outputs: &mut Vec<Output<Self>>) {
+        self.save_if_newer(write.clone(), outputs);
         for to in &self.others {
             outputs.push(Output::Send {
                 to: *to,
@@ -216,8 +218,8 @@ impl Timestamp {
         }
     }
 
-    fn take(&mut self, write: Write, outputs: &mut Vec<Output<Self>>) {
-        if self.cells.is_news(&write) {
+    fn save_if_newer(&mut self, write: Write, outputs: &mut Vec<Output<Self>>) {
+        if self.cells.is_newer(&write) {
             self.cells.save(&write);
             outputs.push(Output::Save(write));
         }

@@ -43,7 +43,7 @@ pub use message::{TwoPhaseMessage, TwoPhaseMessage as Message};
 
 use coordinator::Open;
 
-/// One node.
+/// One node, which is the coordinator or a participant.
 pub struct TwoPhaseCommit<M: StateMachine> {
     id: NodeId,
     coordinator: NodeId,
@@ -52,9 +52,9 @@ pub struct TwoPhaseCommit<M: StateMachine> {
     ledger: Ledger<M>,
     /// The number of the last transaction that was committed here; 0 before the first.
     committed: u64,
-    /// How many updates the disk has next to its base.
+    /// The number of updates on the disk since the last snapshot.
     kept: usize,
-    post: TwoPhaseRole<M::Command>,
+    role: TwoPhaseRole<M::Command>,
     /// Ticks since the start.
     now: u64,
 }
@@ -66,7 +66,7 @@ enum TwoPhaseRole<C> {
         begun: u64,
         /// The transaction that is voted on.
         open: Option<Open<C>>,
-        /// Updates for the next one, with their tickets.
+        /// The updates for the next transaction, with their tickets.
         waiting: Vec<(u64, Update<C>)>,
     },
     Participant {
@@ -97,7 +97,7 @@ impl<M: StateMachine> Replica for TwoPhaseCommit<M> {
             ledger: ledger.map_err(|error| setup.refuse(error.to_string()))?,
             committed: disk.committed(),
             kept: disk.journal().updates().len(),
-            post: if coordinates {
+            role: if coordinates {
                 TwoPhaseRole::Coordinator {
                     begun: disk.begun(),
                     open: None,
@@ -140,7 +140,8 @@ impl<M: StateMachine> Replica for TwoPhaseCommit<M> {
         }
     }
 
-    /// No participant has executed what a coordinator loses in a crash before saving it.
+    /// States can be compared: no participant executes a decision before the coordinator has saved
+    /// it.
     fn state(&self) -> Option<(u64, &M)> {
         Some((self.ledger.applied(), self.ledger.machine()))
     }
@@ -163,7 +164,7 @@ impl<M: StateMachine> TwoPhaseCommit<M> {
                 Reply::Done
             }
             request => {
-                let TwoPhaseRole::Coordinator { waiting, .. } = &mut self.post else {
+                let TwoPhaseRole::Coordinator { waiting, .. } = &mut self.role else {
                     let leader = Some(self.coordinator);
                     let reply = Reply::NotLeader { leader };
                     outputs.push(Output::Reply { ticket, reply });
@@ -175,7 +176,7 @@ impl<M: StateMachine> TwoPhaseCommit<M> {
                         return;
                     }
                     LedgerRequest::Query(query) => self.ledger.query(&query),
-                    LedgerRequest::Snapshot | LedgerRequest::Reform => {
+                    LedgerRequest::Snapshot | LedgerRequest::Reconfigure => {
                         Reply::Refused("all nodes vote, always the same".to_owned())
                     }
                 }
@@ -200,7 +201,7 @@ impl<M: StateMachine> TwoPhaseCommit<M> {
         }
     }
 
-    /// Executes a transaction that is committed. What comes back answers its updates, in order.
+    /// Executes a transaction that is committed. Returns the replies to its updates, in order.
     fn execute(&mut self, transaction: &TwoPhaseTransaction<M::Command>) -> Vec<Reply<M>> {
         self.committed = transaction.number;
         self.kept += transaction.updates.len();

@@ -17,15 +17,16 @@ impl<M: StateMachine> TikvRaft<M> {
             let Some(proposal) = self.proposals.remove(&entry.index) else {
                 continue;
             };
-            let reply = match proposal.term == entry.term {
-                true => reply,
-                false => Reply::Uncertain,
+            let reply = if proposal.term == entry.term {
+                reply
+            } else {
+                Reply::Uncertain
             };
             self.reply(proposal.ticket, reply);
         }
     }
 
-    /// A leader begins its term with an entry that says nothing.
+    /// Applies a committed entry. An empty one is the no-op with which a leader begins its term.
     fn apply(&mut self, entry: &Entry) -> Reply<M> {
         match entry.get_entry_type() {
             EntryType::EntryNormal if entry.data.is_empty() => Reply::Done,
@@ -38,13 +39,13 @@ impl<M: StateMachine> TikvRaft<M> {
         }
     }
 
-    /// The members count from here on, not since the entry is in the log.
+    /// Applies a change of the members. In this crate it takes effect now, not when it is logged.
     fn change_members(&mut self, entry: &Entry) -> Reply<M> {
         let mut change = ConfChange::default();
         let parsed = change.merge_from_bytes(&entry.data).map_err(Into::into);
         match parsed.and_then(|()| self.node.apply_conf_change(&change)) {
             Ok(mut members) => {
-                // They come in the order of a hash map.
+                // The crate returns the voters in the order of a hash map.
                 members.voters.sort_unstable();
                 self.members = members;
                 let names = self.voters().map(|id| id.to_string()).collect::<Vec<_>>();

@@ -9,12 +9,12 @@ use super::wire;
 use crate::raft::{Index, Term};
 use crate::replica::Disk;
 
-/// The sum of everything that was saved.
+/// The durable state that results from all saved records.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct TikvDisk {
     #[serde(with = "wire")]
     hard_state: HardState,
-    /// The newest one; of index 0 if there is none.
+    /// The newest snapshot; of index 0 if there is none.
     #[serde(with = "wire")]
     snapshot: Snapshot,
     /// The entry before those that are kept.
@@ -27,7 +27,8 @@ pub struct TikvDisk {
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub enum TikvRecord {
     /// The state that the crate needs persisted together. Were it saved in parts, a node could come
-    /// back with entries that it does not know to be committed any more, and count members of old.
+    /// back with entries that it does not know to be committed any more, and use an outdated set of
+    /// members.
     Ready {
         /// The term, the vote, and how far entries are committed.
         #[serde(with = "wire")]
@@ -35,13 +36,13 @@ pub enum TikvRecord {
         /// A leader's snapshot, in place of everything; of index 0 if there is none.
         #[serde(with = "wire")]
         snapshot: Snapshot,
-        /// From the first one's index on they replace what is there.
+        /// New entries, which replace the log from the first one's index on.
         #[serde(with = "wire::each")]
         entries: Vec<Entry>,
     },
     /// The node's own snapshot.
     Snapshot {
-        /// It is of entries that are committed.
+        /// The snapshot, which covers only committed entries.
         #[serde(with = "wire")]
         snapshot: Snapshot,
         /// Entries up to here are not kept any more.
@@ -119,7 +120,8 @@ impl TikvDisk {
         self.entries.extend_from_slice(entries);
     }
 
-    /// That the entries are committed may not have been saved when they were.
+    /// Saves the node's own snapshot and drops the entries up to `base`. It also raises the commit
+    /// index, whose saved value may lag behind the snapshot.
     fn compact(&mut self, snapshot: &Snapshot, base: Index) {
         let metadata = snapshot.get_metadata();
         if let Some(term) = self.term_at(base) {
@@ -137,7 +139,7 @@ impl TikvDisk {
     }
 }
 
-/// The same as the crate sees it.
+/// The disk as the crate's `Storage`.
 pub(super) struct TikvLog {
     pub(super) disk: TikvDisk,
     /// The members that the system begins with.
@@ -147,9 +149,10 @@ pub(super) struct TikvLog {
 impl TikvLog {
     /// The members as of the newest snapshot.
     pub(super) fn members(&self) -> &ConfState {
-        match self.disk.snapshot.is_empty() {
-            true => &self.began,
-            false => self.disk.snapshot.get_metadata().get_conf_state(),
+        if self.disk.snapshot.is_empty() {
+            &self.began
+        } else {
+            self.disk.snapshot.get_metadata().get_conf_state()
         }
     }
 }
@@ -179,9 +182,10 @@ impl Storage for TikvLog {
     }
 
     fn term(&self, index: Index) -> raft::Result<Term> {
-        let absent = match index < self.disk.base.index {
-            true => StorageError::Compacted,
-            false => StorageError::Unavailable,
+        let absent = if index < self.disk.base.index {
+            StorageError::Compacted
+        } else {
+            StorageError::Unavailable
         };
         self.disk.term_at(index).ok_or(Error::Store(absent))
     }

@@ -25,10 +25,13 @@ impl TikvMessage {
             (
                 MessageType::MsgRequestVoteResponse | MessageType::MsgRequestPreVoteResponse,
                 refuses,
-            ) => match refuses {
-                true => "refused",
-                false => "granted",
-            },
+            ) => {
+                if refuses {
+                    "refused"
+                } else {
+                    "granted"
+                }
+            }
             (MessageType::MsgSnapshot, _) => "snapshot",
             (MessageType::MsgTimeoutNow, _) => "campaign!",
             (MessageType::MsgReadIndex, _) => "read?",

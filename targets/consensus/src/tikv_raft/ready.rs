@@ -8,7 +8,7 @@ use crate::replica::node_id::NodeId;
 use crate::replica::{Note, Output};
 
 impl<M: StateMachine> TikvRaft<M> {
-    /// Does it, until nothing is left.
+    /// Handles every `Ready` that the crate has, and takes a snapshot if one is due.
     pub(super) fn settle(&mut self) {
         self.ask_for_reads();
         while self.node.has_ready() {
@@ -36,7 +36,7 @@ impl<M: StateMachine> TikvRaft<M> {
         self.answer_reads();
     }
 
-    /// How far entries are committed may be lost with a crash, if nothing else is new.
+    /// Saves the state in a `Ready`. A new commit index alone is not saved, so a crash may lose it.
     fn persist(&mut self, ready: &mut Ready) {
         if !ready.must_sync() {
             return;
@@ -68,12 +68,14 @@ impl<M: StateMachine> TikvRaft<M> {
 
     fn send(&mut self, message: Message) {
         let to = NodeId(message.to);
-        let (kind, term, grants) = (message.get_msg_type(), message.term, !message.reject);
+        let kind = message.get_msg_type();
+        let term = message.term;
+        let grants = !message.reject;
         let message = TikvMessage(message);
         self.outputs.push(Output::Send { to, message });
         match kind {
             MessageType::MsgSnapshot => self.snapshot_is_sent(to),
-            MessageType::MsgTimeoutNow => self.heir_is_told(),
+            MessageType::MsgTimeoutNow => self.note_successor_told(),
             MessageType::MsgRequestVoteResponse if grants => self.tell(Note::Votes(term)),
             _ => {}
         }

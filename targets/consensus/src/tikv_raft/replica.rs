@@ -16,7 +16,7 @@ use crate::raft::{Index, Insight, RaftAudit, Term};
 use crate::replica::node_id::NodeId;
 use crate::replica::{Description, Input, Output, Replica, Role, Setup, StartError, View};
 
-/// A message carries so many bytes of entries at most, as in TiKV.
+/// A message carries this many bytes of entries at most, as in TiKV.
 const MESSAGE_BYTES_MAX: u64 = 1 << 20;
 
 impl<M: StateMachine> Replica for TikvRaft<M> {
@@ -79,7 +79,7 @@ impl<M: StateMachine> Replica for TikvRaft<M> {
         self.settle();
         self.timeout.keep(&mut self.node.raft);
         self.conclude_handover();
-        self.look_around();
+        self.report_role_change();
         outputs.append(&mut self.outputs);
     }
 
@@ -142,7 +142,7 @@ impl<M: StateMachine> Insight for TikvRaft<M> {
 enum Mode {
     /// The leader, once a majority has confirmed that it leads.
     Usual,
-    /// The leader, at once.
+    /// The leader answers from its lease, without asking a majority.
     LeaseReads,
     /// Every node, once its leader has answered.
     FollowerReads,

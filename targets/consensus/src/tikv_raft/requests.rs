@@ -22,12 +22,12 @@ impl<M: StateMachine> TikvRaft<M> {
                 let leader = self.leader();
                 self.reply(ticket, Reply::NotLeader { leader });
             }
-            request => self.order(ticket, request),
+            request => self.serve_as_leader(ticket, request),
         }
     }
 
-    /// A leader's part. The crate proposes nothing while leadership is handed over.
-    fn order(&mut self, ticket: u64, request: Request<M>) {
+    /// Handles a request on the leader. The crate proposes nothing while leadership is handed over.
+    fn serve_as_leader(&mut self, ticket: u64, request: Request<M>) {
         if let Some(handover) = &self.handover {
             let to = handover.to;
             let why = format!("leadership is being handed over to {to}: try again");
@@ -40,7 +40,7 @@ impl<M: StateMachine> TikvRaft<M> {
             // A session has the number of the entry that opens it.
             request => match LedgerRequest::of(request, self.node.raft.raft_log.last_index() + 1) {
                 LedgerRequest::Update(update) => self.propose(ticket, &update),
-                LedgerRequest::Query(_) | LedgerRequest::Snapshot | LedgerRequest::Reform => {}
+                LedgerRequest::Query(_) | LedgerRequest::Snapshot | LedgerRequest::Reconfigure => {}
             },
         }
     }
@@ -57,7 +57,8 @@ impl<M: StateMachine> TikvRaft<M> {
             return self.reply(ticket, Reply::Refused(error.to_string()));
         }
         let raft = &self.node.raft;
-        let (index, term) = (raft.raft_log.last_index(), raft.term);
+        let index = raft.raft_log.last_index();
+        let term = raft.term;
         self.proposals.insert(index, TikvProposal { term, ticket });
     }
 }

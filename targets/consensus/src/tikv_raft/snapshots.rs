@@ -9,19 +9,19 @@ use crate::parts::ledger::Ledger;
 use crate::replica::Note;
 use crate::replica::node_id::NodeId;
 
-/// After so many ticks a snapshot that was sent is taken for lost. The crate sends nothing else to
-/// its receiver until it is told what became of it.
-const PATIENCE: u64 = 50;
+/// After this many ticks a snapshot that was sent is taken for lost. The crate sends nothing else
+/// to its receiver until it is told what became of it.
+const SNAPSHOT_TIMEOUT_TICKS: u64 = 50;
 
 impl<M: StateMachine> TikvRaft<M> {
-    /// A change of the members makes one due as well: a node that was added later than a snapshot
-    /// was taken would refuse to take it over, since it is no member there, and get no other.
+    /// Takes a snapshot after enough entries, or after a change of the members. A node that was
+    /// added later than the newest snapshot would refuse it, since it is no member there.
     pub(super) fn snapshot_if_due(&mut self) {
         let newest = self.node.store().disk.snapshot().get_metadata();
         let since = self.applied - newest.index;
         let is_long_ago = self.snapshot_every > 0 && since >= self.snapshot_every;
-        let is_of_others = newest.index > 0 && *newest.get_conf_state() != self.members;
-        if is_long_ago || is_of_others {
+        let members_changed = newest.index > 0 && *newest.get_conf_state() != self.members;
+        if is_long_ago || members_changed {
             self.take_snapshot();
         }
     }
@@ -31,16 +31,17 @@ impl<M: StateMachine> TikvRaft<M> {
     pub(super) fn take_snapshot(&mut self) {
         let disk = &self.node.store().disk;
         let index = self.applied;
-        let Some(term) = disk
-            .term_at(index)
-            .filter(|_| index > disk.snapshot().get_metadata().index)
-        else {
+        if index <= disk.snapshot().get_metadata().index {
+            return;
+        }
+        let Some(term) = disk.term_at(index) else {
             return;
         };
         let base = index.saturating_sub(self.snapshot_every / 2);
         let base = base.max(disk.base());
         let mut metadata = SnapshotMetadata::default();
-        (metadata.index, metadata.term) = (index, term);
+        metadata.index = index;
+        metadata.term = term;
         metadata.set_conf_state(self.members.clone());
         let mut snapshot = Snapshot::default();
         snapshot.set_metadata(metadata);
@@ -49,7 +50,7 @@ impl<M: StateMachine> TikvRaft<M> {
         self.tell(Note::Says(format!("takes a snapshot up to entry {index}")));
     }
 
-    /// Takes over a leader's.
+    /// Installs a leader's snapshot.
     pub(super) fn install(&mut self, snapshot: &Snapshot) {
         let metadata = snapshot.get_metadata();
         self.ledger = Ledger::decode(&snapshot.data).expect("it was read when it came");
@@ -60,10 +61,12 @@ impl<M: StateMachine> TikvRaft<M> {
     }
 
     pub(super) fn snapshot_is_sent(&mut self, to: NodeId) {
-        self.sent_snapshots.insert(to, self.now + PATIENCE);
+        self.sent_snapshots
+            .insert(to, self.now + SNAPSHOT_TIMEOUT_TICKS);
     }
 
-    /// If it has arrived after all, the crate knows that from its receiver, and this says nothing.
+    /// Reports overdue snapshots to the crate as lost. The report has no effect if the receiver has
+    /// acknowledged the snapshot.
     pub(super) fn tick_snapshots(&mut self) {
         let now = self.now;
         let late = |_: &NodeId, deadline: &mut u64| *deadline <= now;

@@ -7,7 +7,7 @@ use prerequisites::cluster_seeds;
 use super::*;
 use crate::machine::counter::{Counter, CounterQuery};
 use crate::replica::{Replica, Request};
-use crate::testing::{Net, Stirred, add};
+use crate::testing::{Net, RandomRun, add};
 
 type Logs = Net<TikvRaft<Counter>>;
 
@@ -49,7 +49,7 @@ fn a_deposed_leader_tells_those_who_wait() {
     net.depose(session);
 }
 
-/// Also when the snapshot is lost on its way.
+/// The node catches up even though the first snapshot is lost.
 #[test]
 fn logs_are_cut_and_a_lagging_node_gets_a_snapshot() {
     let mut net = Logs::new(3, None, None, 1);
@@ -80,7 +80,7 @@ fn members_come_and_go_also_the_leader_and_all_of_the_first() {
     assert_eq!(net.breaches, []);
 }
 
-/// As a real server has them on its disk and on its wire.
+/// A real server serialises its disk and its messages in this way.
 #[test]
 fn what_is_saved_and_sent_can_be_written_down() {
     let mut net = Logs::new(3, None, None, 1);
@@ -131,7 +131,7 @@ fn leadership_is_handed_over_on_request() {
 #[test]
 fn logs_agree_whatever_is_lost_whoever_crashes_and_whoever_is_a_member() {
     for seed in cluster_seeds(25) {
-        Stirred::<TikvRaft<Counter>>::new(seed, None, seed % 4 < 2).settle(100);
+        RandomRun::<TikvRaft<Counter>>::new(seed, None, seed % 4 < 2).settle(100);
     }
 }
 
@@ -139,8 +139,8 @@ fn logs_agree_whatever_is_lost_whoever_crashes_and_whoever_is_a_member() {
 #[test]
 fn equal_seeds_give_equal_nodes() {
     let run = |seed| {
-        let stirred = Stirred::<TikvRaft<Counter>>::new(seed, None, false);
-        let net = stirred.net;
+        let random_run = RandomRun::<TikvRaft<Counter>>::new(seed, None, false);
+        let net = random_run.net;
         let up = net.nodes.values().flatten();
         let views: Vec<_> = up.map(Replica::view).collect();
         (format!("{:?}", net.wire), net.sent.clone(), views)
@@ -148,6 +148,6 @@ fn equal_seeds_give_equal_nodes() {
     for seed in 0..5 {
         assert_eq!(run(seed), run(seed));
     }
-    let terms: BTreeSet<u64> = (0..5).map(|seed| run(seed).2[0].term).collect();
+    let terms: BTreeSet<u64> = (0..5).map(run).map(|(_, _, views)| views[0].term).collect();
     assert!(terms.len() > 1, "{terms:?}");
 }

@@ -1,9 +1,8 @@
 //! Election timeouts from the seed.
 //!
 //! The crate draws one from the thread's own generator each time it resets: whenever its term
-//! changes, or what it does in it, except that a follower which only asks whether it would be
-//! elected keeps its timeout. It looks at the timeout once per tick, so it is in time to draw it
-//! again after each step.
+//! changes, or its role, except that a pre-candidate keeps its timeout. It looks at the timeout
+//! once per tick, so it is in time to draw it again after each step.
 
 use std::ops::Range;
 
@@ -19,12 +18,12 @@ pub(super) struct Timeout {
     range: Range<usize>,
     chance: ChaCha8Rng,
     ticks: usize,
-    /// When it was drawn.
+    /// The node's term and role after the last step. A change of them causes a new draw.
     drawn_in: (Term, StateRole),
 }
 
 impl Timeout {
-    /// The first one of a node.
+    /// Draws a node's first election timeout, and sets it in `raft`.
     pub(super) fn new<S: Storage>(range: Range<usize>, seed: u64, raft: &mut Raft<S>) -> Self {
         let mut timeout = Timeout {
             range,
@@ -37,7 +36,8 @@ impl Timeout {
         timeout
     }
 
-    /// Puts it in the place of what the crate has drawn since the last step, if it has.
+    /// Overwrites the crate's own timeout with the seeded one, which is drawn again if the crate
+    /// has reset.
     pub(super) fn keep<S: Storage>(&mut self, raft: &mut Raft<S>) {
         let now = (raft.term, raft.state);
         if now != self.drawn_in && raft.state != StateRole::PreCandidate {

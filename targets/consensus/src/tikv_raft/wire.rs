@@ -14,7 +14,7 @@ pub(super) fn deserialize<'de, T: Message, D: Deserializer<'de>>(from: D) -> Res
     T::parse_from_bytes(&hex::deserialize(from)?).map_err(de::Error::custom)
 }
 
-/// Several, one after the other.
+/// Serialises a list of protobuf messages.
 pub(super) mod each {
     use protobuf::Message;
     use serde::{Deserialize, Deserializer, Serialize, Serializer};

@@ -1,8 +1,9 @@
 //! Checks that each position has one value for ever. The runner, which has the states of all nodes,
 //! checks that equal prefixes give equal states.
 //!
-//! A proposer holds for chosen what others accepted after its own disk had it; one that is alone
-//! at once, and forgets it if it dies before its disk is done, so that is not looked at.
+//! A cluster with a single acceptor is not checked. That node considers a value chosen before its
+//! disk has it, and forgets the value if it crashes in between. In a larger cluster, a value is
+//! saved before the other acceptors' answers can choose it.
 
 use super::Paxos;
 use super::message::Batch;

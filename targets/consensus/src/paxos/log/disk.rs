@@ -13,14 +13,14 @@ use crate::replica::Disk;
 pub enum LogRecord<C> {
     /// The durable state of a position's acceptor and proposer.
     Open {
-        /// Which position.
+        /// The position in the log.
         position: Position,
-        /// Its newest state.
+        /// The newest state of the position's instance.
         kept: Kept<Batch<C>>,
     },
     /// The batch chosen for a position.
     Chosen {
-        /// Which one.
+        /// The position in the log.
         position: Position,
         /// The commands.
         batch: Batch<C>,
@@ -29,7 +29,7 @@ pub enum LogRecord<C> {
     Snapshot(PaxosSnapshot),
 }
 
-/// The newest of every position, as far as it is not in the snapshot.
+/// A node's disk: its snapshot, and the newest record of each later position.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct LogDisk<C> {
     pub(super) open: BTreeMap<Position, Kept<Batch<C>>>,

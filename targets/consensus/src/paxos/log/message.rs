@@ -14,28 +14,28 @@ use crate::replica::Description;
 /// audit.
 pub(super) type Batch<C> = Arc<[Entry<C>]>;
 
-/// A message.
+/// A message of the leaderless log.
 #[derive(Serialize, Deserialize)]
 #[serde(bound = "")]
-pub struct LogMessage<M: StateMachine>(pub(super) Said<M>);
+pub struct LogMessage<M: StateMachine>(pub(super) LogBody<M>);
 
 #[derive(Serialize, Deserialize)]
 #[serde(bound = "")]
-pub(super) enum Said<M: StateMachine> {
+pub(super) enum LogBody<M: StateMachine> {
     /// A step of the algorithm for a position.
     Synod(Position, Synod<Batch<M::Command>>),
-    /// This is chosen, from a position on.
+    /// The batches that are chosen at consecutive positions, starting at `first`.
     Log {
         first: Position,
         batches: Vec<Batch<M::Command>>,
     },
     /// Asks for the batches chosen from this position on.
     Missing(Position),
-    /// This, in place of positions that are not kept any more.
+    /// A snapshot, sent instead of positions that were compacted.
     Snapshot(PaxosSnapshot),
     /// Asks for the receiver's answer to a query. Only in mode `quorum-read`.
     Query { ticket: u64, query: M::Query },
-    /// This, and so many positions are in it.
+    /// The answer to a query, with the number of positions that the sender had applied.
     Answer {
         ticket: u64,
         applied: Position,
@@ -46,44 +46,46 @@ pub(super) enum Said<M: StateMachine> {
 impl<M: StateMachine> LogMessage<M> {
     pub(super) fn describe(&self) -> Description {
         let (kind, commands) = match &self.0 {
-            Said::Synod(_, said) => said.describe(|batch| batch.len()),
-            Said::Log { batches, .. } => ("chosen", batches.iter().map(|batch| batch.len()).sum()),
-            Said::Missing(_) => ("missing?", 0),
-            Said::Snapshot(snapshot) => {
+            LogBody::Synod(_, said) => said.describe(|batch| batch.len()),
+            LogBody::Log { batches, .. } => {
+                ("chosen", batches.iter().map(|batch| batch.len()).sum())
+            }
+            LogBody::Missing(_) => ("missing?", 0),
+            LogBody::Snapshot(snapshot) => {
                 let bytes = HEADER_BYTES + snapshot.data.len();
                 return Description {
                     kind: "snapshot",
                     bytes,
                 };
             }
-            Said::Query { .. } => ("query", 1),
-            Said::Answer { .. } => ("answer", 1),
+            LogBody::Query { .. } => ("query", 1),
+            LogBody::Answer { .. } => ("answer", 1),
         };
         let bytes = HEADER_BYTES + commands * COMMAND_BYTES;
         Description { kind, bytes }
     }
 }
 
-// Deriving these would demand them of the machine, of which only its commands are in a message.
+// A derive would require `Clone` and `Debug` of the machine, although no message contains one.
 impl<M: StateMachine> Clone for LogMessage<M> {
     fn clone(&self) -> Self {
         LogMessage(match &self.0 {
-            Said::Synod(position, said) => Said::Synod(*position, said.clone()),
-            Said::Log { first, batches } => Said::Log {
+            LogBody::Synod(position, said) => LogBody::Synod(*position, said.clone()),
+            LogBody::Log { first, batches } => LogBody::Log {
                 first: *first,
                 batches: batches.clone(),
             },
-            Said::Missing(first) => Said::Missing(*first),
-            Said::Snapshot(snapshot) => Said::Snapshot(snapshot.clone()),
-            Said::Query { ticket, query } => Said::Query {
+            LogBody::Missing(first) => LogBody::Missing(*first),
+            LogBody::Snapshot(snapshot) => LogBody::Snapshot(snapshot.clone()),
+            LogBody::Query { ticket, query } => LogBody::Query {
                 ticket: *ticket,
                 query: query.clone(),
             },
-            Said::Answer {
+            LogBody::Answer {
                 ticket,
                 applied,
                 response,
-            } => Said::Answer {
+            } => LogBody::Answer {
                 ticket: *ticket,
                 applied: *applied,
                 response: response.clone(),
@@ -95,12 +97,12 @@ impl<M: StateMachine> Clone for LogMessage<M> {
 impl<M: StateMachine> fmt::Debug for LogMessage<M> {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
         match &self.0 {
-            Said::Synod(position, said) => write!(out, "{said:?} at {position}"),
-            Said::Log { first, batches } => write!(out, "chosen from {first} on: {batches:?}"),
-            Said::Missing(first) => write!(out, "what is chosen from {first} on?"),
-            Said::Snapshot(snapshot) => write!(out, "the state after {}", snapshot.position),
-            Said::Query { ticket, query } => write!(out, "#{ticket}: {query:?}?"),
-            Said::Answer {
+            LogBody::Synod(position, said) => write!(out, "{said:?} at {position}"),
+            LogBody::Log { first, batches } => write!(out, "chosen from {first} on: {batches:?}"),
+            LogBody::Missing(first) => write!(out, "what is chosen from {first} on?"),
+            LogBody::Snapshot(snapshot) => write!(out, "the state after {}", snapshot.position),
+            LogBody::Query { ticket, query } => write!(out, "#{ticket}: {query:?}?"),
+            LogBody::Answer {
                 ticket,
                 applied,
                 response,

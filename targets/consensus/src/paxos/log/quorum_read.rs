@@ -4,14 +4,14 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use super::Paxos;
-use super::message::Said;
+use super::message::LogBody;
 use crate::machine::StateMachine;
 use crate::paxos::Position;
 use crate::replica::Reply;
 use crate::replica::node_id::NodeId;
 
 /// A node that has not answered after this many ticks is asked again.
-const PATIENCE: u64 = 10;
+const RETRY_TICKS: u64 = 10;
 
 /// A read that waits for a majority.
 pub(super) struct Poll<M: StateMachine> {
@@ -31,24 +31,25 @@ impl<M: StateMachine> Paxos<M> {
         self.tick_polls();
     }
 
+    /// Sends each quorum read that is due to all acceptors.
     pub(super) fn tick_polls(&mut self) {
         let mut asked = Vec::new();
         for (ticket, poll) in self.polls.iter_mut() {
             if poll.ask_at <= self.now {
-                poll.ask_at = self.now + PATIENCE;
+                poll.ask_at = self.now + RETRY_TICKS;
                 asked.push((*ticket, poll.query.clone()));
             }
         }
         for (ticket, query) in asked {
             for &to in Arc::clone(&self.acceptors).iter() {
                 let query = query.clone();
-                self.send(to, Said::Query { ticket, query });
+                self.send(to, LogBody::Query { ticket, query });
             }
         }
     }
 
     pub(super) fn on_poll(&mut self, from: NodeId, ticket: u64, query: &M::Query) {
-        let said = Said::Answer {
+        let said = LogBody::Answer {
             ticket,
             applied: self.applied,
             response: self.state.machine.query(query),

@@ -65,7 +65,7 @@ impl<M: StateMachine> Replica for Paxos<M> {
         self.learnt.clear();
         match input {
             Input::Tick => self.tick(),
-            Input::Message { from, message } => self.hear(from, message),
+            Input::Message { from, message } => self.receive(from, message),
             Input::Request { ticket, request } => self.request(ticket, request),
         }
         self.snapshot_if_due();

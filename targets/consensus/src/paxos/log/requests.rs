@@ -8,12 +8,12 @@ use crate::paxos::Action;
 use crate::replica::node_id::NodeId;
 use crate::replica::{Reply, Request};
 
-/// A request's part of the log. Its node and its number tell it apart from all others.
+/// A request as the log stores it. The node and the ticket identify it.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Entry<C> {
-    /// The node that was asked.
+    /// The node that received the request.
     pub node: NodeId,
-    /// In which request.
+    /// The ticket of the client's request.
     pub ticket: u64,
     /// The action to apply.
     pub action: Action<C>,

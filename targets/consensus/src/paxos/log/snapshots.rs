@@ -1,6 +1,6 @@
 //! Takes, sends and installs snapshots, and drops the positions that they cover.
 
-use super::message::Said;
+use super::message::LogBody;
 use super::{LogRecord, Paxos, PaxosSnapshot};
 use crate::machine::StateMachine;
 use crate::replica::node_id::NodeId;
@@ -13,10 +13,10 @@ impl<M: StateMachine> Paxos<M> {
         }
     }
 
-    /// Saves the state, unless it is saved already.
+    /// Takes a snapshot, unless the newest one is current.
     pub(super) fn take_snapshot(&mut self) {
         if let Some(snapshot) = self.snapshots.take(self.applied, &self.state) {
-            self.keep("takes", snapshot);
+            self.save_snapshot("takes", snapshot);
         }
     }
 
@@ -29,12 +29,12 @@ impl<M: StateMachine> Paxos<M> {
         };
         self.state = state;
         self.applied = snapshot.position;
-        self.keep("takes over", snapshot);
+        self.save_snapshot("takes over", snapshot);
         self.apply_chosen();
-        self.send(from, Said::Missing(self.applied + 1));
+        self.send(from, LogBody::Missing(self.applied + 1));
     }
 
-    fn keep(&mut self, how: &str, snapshot: PaxosSnapshot) {
+    fn save_snapshot(&mut self, how: &str, snapshot: PaxosSnapshot) {
         self.snapshots.cut(&mut self.chosen);
         self.open = self.open.split_off(&(self.applied + 1));
         let says = format!("{how} a snapshot up to position {}", snapshot.position);

@@ -64,9 +64,10 @@ fn a_read_through_the_log_sees_what_is_chosen_and_the_majority_read_does_not() {
         let write = net.ask(1, add(session, 1));
         // The write is chosen and acknowledged, but no other node has heard so yet.
         while !net.replies.contains_key(&write) {
-            match net.wire.is_empty() {
-                true => net.tick(1),
-                false => net.deliver(0),
+            if net.wire.is_empty() {
+                net.tick(1);
+            } else {
+                net.deliver(0);
             }
         }
         net.wire.clear();
@@ -82,7 +83,7 @@ fn a_read_through_the_log_sees_what_is_chosen_and_the_majority_read_does_not() {
     }
 }
 
-/// Three nodes that take a snapshot every so many positions.
+/// Three nodes that take a snapshot after each `every` positions.
 fn with_snapshots(every: &str) -> Logs {
     Logs::of(Setup {
         settings: [("snapshot-every".to_owned(), every.to_owned())].into(),
@@ -90,7 +91,7 @@ fn with_snapshots(every: &str) -> Logs {
     })
 }
 
-/// Node 3 misses 150 commands, and node 4 is new; then both have them all.
+/// Lets node 3 miss 150 commands, adds node 4, and asserts that both catch up.
 fn catch_up(mut net: Logs) -> Logs {
     net.crash(3);
     let session = open(&mut net, 1);
@@ -131,13 +132,13 @@ fn logs_are_cut_and_who_is_behind_begins_with_a_snapshot() {
     assert_eq!(net.node(4).state.machine.query(&CounterQuery), 151);
 }
 
-/// Its command is in the snapshot that it takes over, so it proposes it once more.
+/// Node 3 cannot tell that the snapshot it installs contains its command, so it proposes it again.
 #[test]
 fn a_command_that_its_node_finds_in_a_snapshot_is_executed_once() {
     let mut net = with_snapshots("20");
     let session = open(&mut net, 1);
     let lost = net.ask(3, add(session, 1));
-    // It reaches an acceptor, and nothing comes back.
+    // The command reaches an acceptor, and all answers are lost.
     while !net.disks[&NodeId(1)]
         .open
         .values()
@@ -196,7 +197,7 @@ fn logs_agree_whatever_is_lost_and_whoever_crashes() {
                     net.ask(id, add(session, sequence));
                 }
             }
-            net.stir(true);
+            net.random_step(true);
         }
         net.heal();
         let last = net.ask(2, add(session, sequence + 1));

@@ -16,7 +16,7 @@ impl<M: StateMachine> MultiPaxos<M> {
         first: Position,
         forced: bool,
     ) {
-        if ballot >= self.promised && !forced && self.is_loyal() {
+        if ballot >= self.promised && !forced && self.has_live_leader() {
             return;
         }
         self.round = self.round.max(ballot.round);
@@ -31,7 +31,7 @@ impl<M: StateMachine> MultiPaxos<M> {
             if !self.bug(Bug::PaxosForgottenPromise) {
                 self.save(MultiRecord::Promise(ballot));
             }
-            self.wait_for_a_leader();
+            self.reset_election_timer();
         }
         let snapshot = self.snapshots.in_place_of(first).cloned();
         let first = match &snapshot {
@@ -49,15 +49,15 @@ impl<M: StateMachine> MultiPaxos<M> {
         self.tell(Note::Votes(ballot.number()));
     }
 
-    /// Whether a leader was heard so recently that this node supports no candidate. To say nothing
-    /// is always allowed. A leader steps down by itself when it has lost its majority.
-    fn is_loyal(&self) -> bool {
-        let patience = self.settings.election.start;
-        let is_recent = |heard: u64| self.now < heard + patience;
+    /// Whether a leader was heard so recently that this node supports no candidate. Ignoring a
+    /// prepare is always safe. A leader steps down by itself when it has lost its majority.
+    fn has_live_leader(&self) -> bool {
+        let election_timeout = self.settings.election.start;
+        let is_recent = |heard: u64| self.now < heard + election_timeout;
         self.is_leader() || self.heard.is_some_and(is_recent)
     }
 
-    /// Phase 2.
+    /// Phase 2: accepts a leader's actions, applies those that are chosen, and acknowledges them.
     pub(super) fn on_accept(&mut self, from: NodeId, accept: Accept<M::Command>) {
         let Accept {
             ballot,
@@ -66,7 +66,7 @@ impl<M: StateMachine> MultiPaxos<M> {
             commit,
             beat,
         } = accept;
-        if !self.obeys(from, ballot) {
+        if !self.try_follow(from, ballot) {
             return;
         }
         let sent = first + actions.len() as u64 - 1;
@@ -94,34 +94,34 @@ impl<M: StateMachine> MultiPaxos<M> {
         snapshot: PaxosSnapshot,
         beat: u64,
     ) {
-        if self.obeys(from, ballot) {
+        if self.try_follow(from, ballot) {
             let sent = snapshot.position;
             self.install(snapshot);
             self.confirm(from, ballot, sent, beat);
         }
     }
 
-    /// Whether what a leader says is to be done: nothing higher is promised. Then it is followed,
-    /// and its ballot promised.
-    fn obeys(&mut self, from: NodeId, ballot: Ballot) -> bool {
+    /// Follows the leader `from` and promises its ballot, or refuses it if a higher ballot is
+    /// promised. Returns whether this node follows.
+    fn try_follow(&mut self, from: NodeId, ballot: Ballot) -> bool {
         self.round = self.round.max(ballot.round);
         if ballot < self.promised && !self.bug(Bug::PaxosUncheckedAccept) {
             self.refuse(from, ballot);
             return false;
         }
         self.promise(ballot);
-        match self.post {
+        match self.role {
             MultiRole::Leader(_) => self.step_down(Some(from)),
-            MultiRole::Follower | MultiRole::Candidate(_) => self.post = MultiRole::Follower,
+            MultiRole::Follower | MultiRole::Candidate(_) => self.role = MultiRole::Follower,
         }
         self.leader = Some(from);
         self.heard = Some(self.now);
-        self.wait_for_a_leader();
+        self.reset_election_timer();
         self.conclude_handover(from);
         true
     }
 
-    /// Accepts nothing of lower ballots from now on, and saves that.
+    /// Promises durably to accept nothing below `ballot`.
     pub(super) fn promise(&mut self, ballot: Ballot) {
         if self.promised < ballot {
             self.promised = ballot;
@@ -129,18 +129,18 @@ impl<M: StateMachine> MultiPaxos<M> {
         }
     }
 
-    /// Accepts what is not known to be chosen. A ballot has one action for a position, so what was
-    /// accepted in this ballot stays.
+    /// Accepts the actions at positions that are not known to be chosen. A ballot has only one
+    /// action for a position, so an action that was already accepted in this ballot stays.
     fn accept(
         &mut self,
         ballot: Ballot,
         actions: impl Iterator<Item = (Position, Action<M::Command>)>,
     ) {
-        let is_news = |position: &Position| {
+        let is_new = |position: &Position| {
             let slot = self.slots.get(position);
             *position > self.commit && slot.is_none_or(|slot| slot.ballot != ballot)
         };
-        let actions: Vec<_> = actions.filter(|(position, _)| is_news(position)).collect();
+        let actions: Vec<_> = actions.filter(|(position, _)| is_new(position)).collect();
         if actions.is_empty() {
             return;
         }
@@ -150,7 +150,7 @@ impl<M: StateMachine> MultiPaxos<M> {
         self.save(MultiRecord::Accepted { ballot, actions });
     }
 
-    /// All positions up to this one are known to be chosen, or accepted in this ballot.
+    /// The position up to which every position is known to be chosen, or was accepted in `ballot`.
     fn agreed(&self, ballot: Ballot) -> Position {
         let behind = self.slots.range(self.commit + 1..);
         let expected = self.commit + 1..;
@@ -160,6 +160,7 @@ impl<M: StateMachine> MultiPaxos<M> {
         self.commit + agreed.count() as u64
     }
 
+    /// Tells the leader `to` up to which position this acceptor agrees with it.
     fn confirm(&mut self, to: NodeId, ballot: Ballot, sent: Position, beat: u64) {
         let agreed = self.agreed(ballot);
         if self.is_left_alone_by(to, agreed) {

@@ -2,7 +2,8 @@
 //! nodes, checks that equal prefixes give equal states.
 //!
 //! The choices of a sole member are left out, even one that adds another member. It chooses in the
-//! step in which it proposes, and forgets the choice unheard if it dies before its disk has it.
+//! step in which it proposes, and forgets the choice, which no other node has seen, if it crashes
+//! before the save.
 
 use super::MultiPaxos;
 use crate::machine::StateMachine;

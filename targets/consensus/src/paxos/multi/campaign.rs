@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::message::MultiBody;
-use super::office::Office;
+use super::office::MultiLeader;
 use super::{Action, Ballot, MultiPaxos, MultiRecord, MultiRole, PaxosSnapshot, Position, Slot};
 use crate::bug::Bug;
 use crate::machine::StateMachine;
@@ -20,9 +20,9 @@ pub(super) struct MultiCampaign<C> {
     forced: bool,
     /// The nodes that have promised.
     promised: BTreeSet<NodeId>,
-    /// Of what they have accepted, that of the highest ballot, by position.
+    /// For each position, the proposal with the highest ballot that a promise has reported.
     best: BTreeMap<Position, Slot<C>>,
-    /// When to ask the silent nodes again.
+    /// The tick at which the nodes that have not answered are asked again.
     ask_at: u64,
 }
 
@@ -36,10 +36,12 @@ impl<C> MultiCampaign<C> {
 }
 
 impl<M: StateMachine> MultiPaxos<M> {
-    pub(super) fn tick_others(&mut self) {
+    pub(super) fn tick_election(&mut self) {
         if self.now >= self.deadline && self.is_member() {
             self.campaign(false);
-        } else if matches!(&self.post, MultiRole::Candidate(it) if it.ask_at <= self.now) {
+        } else if let MultiRole::Candidate(campaign) = &self.role
+            && campaign.ask_at <= self.now
+        {
             self.ask_for_promises();
         }
     }
@@ -49,16 +51,17 @@ impl<M: StateMachine> MultiPaxos<M> {
         self.leader = None;
         self.elections += 1;
         self.round += 1;
-        self.wait_for_a_leader();
+        self.reset_election_timer();
         let ballot = Ballot {
             round: self.round,
-            node: match self.bug(Bug::PaxosReusedRound) {
-                true => NodeId(0),
-                false => self.id,
+            node: if self.bug(Bug::PaxosReusedRound) {
+                NodeId(0)
+            } else {
+                self.id
             },
         };
         self.save(MultiRecord::Round(self.round));
-        self.post = MultiRole::Candidate(MultiCampaign {
+        self.role = MultiRole::Candidate(MultiCampaign {
             ballot,
             members: self.state.members.clone(),
             forced,
@@ -72,9 +75,10 @@ impl<M: StateMachine> MultiPaxos<M> {
     }
 
     fn ask_for_promises(&mut self) {
-        let (own, first) = (self.id, self.commit + 1);
+        let own = self.id;
+        let first = self.commit + 1;
         let again = self.now + self.settings.heartbeat;
-        let MultiRole::Candidate(campaign) = &mut self.post else {
+        let MultiRole::Candidate(campaign) = &mut self.role else {
             return;
         };
         campaign.ask_at = again;
@@ -98,7 +102,7 @@ impl<M: StateMachine> MultiPaxos<M> {
         snapshot: Option<PaxosSnapshot>,
         accepted: Vec<(Position, Slot<M::Command>)>,
     ) {
-        let MultiRole::Candidate(campaign) = &mut self.post else {
+        let MultiRole::Candidate(campaign) = &mut self.role else {
             return;
         };
         if campaign.ballot != answered {
@@ -118,7 +122,7 @@ impl<M: StateMachine> MultiPaxos<M> {
     /// Leads if a majority has promised, this node included: it promises last, so that until then
     /// it can still follow a leader of a lower ballot.
     fn count_promises(&mut self) {
-        let MultiRole::Candidate(campaign) = &self.post else {
+        let MultiRole::Candidate(campaign) = &self.role else {
             return;
         };
         let MultiCampaign {
@@ -136,10 +140,11 @@ impl<M: StateMachine> MultiPaxos<M> {
             return self.give_up(*members != self.state.members);
         }
         self.promise(ballot);
-        self.take_office();
+        self.become_leader();
     }
 
-    /// Too late, or a snapshot has told of other members: then those are asked, in a new round.
+    /// Abandons the campaign, because a higher ballot was promised or a snapshot named other
+    /// members. With `at_once`, a new campaign starts at the next tick.
     fn give_up(&mut self, at_once: bool) {
         self.step_down(None);
         if at_once {
@@ -147,11 +152,12 @@ impl<M: StateMachine> MultiPaxos<M> {
         }
     }
 
-    /// Proposes again what it was told of, and a no-op where no acceptor has a value. Behind a
-    /// change of the members others decide.
-    fn take_office(&mut self) {
+    /// Becomes the leader. Proposes again the values that the promises reported, and a no-op where
+    /// no acceptor has one. It stops at a change of the members, since the new members decide the
+    /// later positions.
+    fn become_leader(&mut self) {
         let MultiRole::Candidate(mut campaign) =
-            std::mem::replace(&mut self.post, MultiRole::Follower)
+            std::mem::replace(&mut self.role, MultiRole::Follower)
         else {
             return;
         };
@@ -165,8 +171,8 @@ impl<M: StateMachine> MultiPaxos<M> {
         let last = best.last_key_value().map_or(0, |(position, _)| *position);
         let own = self.id;
         let others = self.state.members.iter().copied().filter(|id| *id != own);
-        let office = Office::new(ballot, self.commit, others, self.now);
-        self.post = MultiRole::Leader(Box::new(office));
+        let office = MultiLeader::new(ballot, self.commit, others, self.now);
+        self.role = MultiRole::Leader(Box::new(office));
         for position in self.commit + 1..=last {
             let slot = best.get(&position);
             let action = slot.map_or(Action::Nothing, |slot| slot.action.clone());
@@ -176,17 +182,17 @@ impl<M: StateMachine> MultiPaxos<M> {
                 break;
             }
         }
-        if let Some(office) = self.office_mut() {
+        if let Some(office) = self.leadership_mut() {
             office.began = office.last;
         }
         self.leader = Some(self.id);
         self.tell(Note::Leads(ballot.number()));
     }
 
-    /// An acceptor has promised a higher ballot.
+    /// Handles an acceptor's refusal: steps down if it has promised a ballot above this node's.
     pub(super) fn on_refused(&mut self, ballot: Ballot, promised: Ballot) {
         self.round = self.round.max(promised.round);
-        let own = match &self.post {
+        let own = match &self.role {
             MultiRole::Follower => return,
             MultiRole::Candidate(campaign) => campaign.ballot,
             MultiRole::Leader(office) => office.ballot,

@@ -10,7 +10,7 @@ use crate::replica::Disk;
 /// The proposal accepted at a position.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Slot<C> {
-    /// In which ballot.
+    /// The ballot of the accepted proposal.
     pub ballot: Ballot,
     /// The accepted action.
     pub action: Action<C>,
@@ -19,13 +19,13 @@ pub struct Slot<C> {
 /// A record that is saved atomically.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub enum MultiRecord<C> {
-    /// A round of its own begins.
+    /// This node has begun a round with this number.
     Round(u64),
     /// Nothing of lower ballots is accepted from now on.
     Promise(Ballot),
-    /// Actions are accepted; the ballot is promised by that.
+    /// This node has accepted actions, which also promises their ballot.
     Accepted {
-        /// In which ballot.
+        /// The ballot of the accepted proposal.
         ballot: Ballot,
         /// The actions, with their positions.
         actions: Vec<(Position, Action<C>)>,
@@ -34,7 +34,7 @@ pub enum MultiRecord<C> {
     Snapshot(PaxosSnapshot),
 }
 
-/// The sum of what was saved.
+/// The durable state that results from all saved records.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct MultiDisk<C> {
     pub(super) round: u64,

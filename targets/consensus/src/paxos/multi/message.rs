@@ -6,38 +6,38 @@ use super::{Action, Ballot, PaxosSnapshot, Position, Slot};
 use crate::paxos::{COMMAND_BYTES, HEADER_BYTES};
 use crate::replica::Description;
 
-/// A message.
+/// A message of Multi-Paxos.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct MultiMessage<C>(pub(super) MultiBody<C>);
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(super) enum MultiBody<C> {
-    /// Will you accept nothing of lower ballots, and what have you accepted from a position on?
+    /// Asks for a promise to reject lower ballots, and for the actions accepted from `first` on.
     Prepare {
         ballot: Ballot,
         first: Position,
         /// Whether the leader itself wants to be replaced.
         forced: bool,
     },
-    /// I will not, and this is what I have accepted. The snapshot stands for what is not kept.
+    /// Gives the promise, with the accepted actions. The snapshot replaces compacted positions.
     Promise {
         ballot: Ballot,
         snapshot: Option<PaxosSnapshot>,
         accepted: Vec<(Position, Slot<C>)>,
     },
-    /// Asks to accept these. Without any, it is a heartbeat.
+    /// Asks the receiver to accept actions. Without any, it is a heartbeat.
     Accept(Accept<C>),
-    /// This is chosen, in place of its positions.
+    /// A snapshot, sent instead of the chosen positions that it covers.
     Install {
         ballot: Ballot,
         snapshot: PaxosSnapshot,
         beat: u64,
     },
-    /// I agree up to a position.
+    /// Says up to which position the sender agrees with the leader.
     Accepted(Accepted),
-    /// I have promised more than this ballot.
+    /// Rejects `ballot`, because the sender has promised a higher one.
     Refused { ballot: Ballot, promised: Ballot },
-    /// Campaign, without waiting.
+    /// Asks the receiver to campaign at once.
     Campaign(Ballot),
 }
 
@@ -56,7 +56,7 @@ pub(super) struct Accept<C> {
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
 pub(super) struct Accepted {
     pub(super) ballot: Ballot,
-    /// Up to here.
+    /// The sender's log agrees with the leader's up to this position.
     pub(super) agreed: Position,
     /// The last position of the message that this answers.
     pub(super) sent: Position,

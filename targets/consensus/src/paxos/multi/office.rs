@@ -12,12 +12,12 @@ use crate::machine::StateMachine;
 use crate::replica::node_id::NodeId;
 
 /// A leader's view of its ballot.
-pub(super) struct Office<M: StateMachine> {
+pub(super) struct MultiLeader<M: StateMachine> {
     pub(super) ballot: Ballot,
     pub(super) followers: BTreeMap<NodeId, MultiFollower>,
-    /// The last position that it has proposed, and accepted itself.
+    /// The last position that the leader has proposed, and accepted itself.
     pub(super) last: Position,
-    /// The last position that it proposed again when it began: reads wait for it.
+    /// The last position that the leader proposed again after its election. Reads wait for it.
     pub(super) began: Position,
     /// Whether the last position changes the members: nothing may follow.
     pub(super) is_closed: bool,
@@ -26,10 +26,10 @@ pub(super) struct Office<M: StateMachine> {
     pub(super) reads: VecDeque<MultiRead<M>>,
     /// Heartbeats are numbered, and this is the newest.
     pub(super) beat: u64,
-    /// The newest that a majority has answered.
+    /// The newest heartbeat that a majority has answered.
     pub(super) confirmed: u64,
     /// When the next heartbeat is due.
-    pub(super) speak_at: u64,
+    pub(super) heartbeat_at: u64,
 }
 
 /// A leader's replication state for another member.
@@ -37,35 +37,44 @@ pub(super) struct Office<M: StateMachine> {
 pub(super) struct MultiFollower {
     /// The next position to send.
     pub(super) next: Position,
-    /// It agrees up to here.
+    /// The follower's log agrees with the leader's up to this position.
     pub(super) matched: Position,
     /// The unanswered message: its last position, and when it was sent.
-    pub(super) flight: Option<(Position, u64)>,
-    /// When it was last heard.
+    pub(super) flight: Option<MultiFlight>,
+    /// The tick of the follower's last answer.
     pub(super) heard: u64,
-    /// The newest heartbeat that it answered.
+    /// The newest heartbeat that the follower has answered.
     pub(super) beat: u64,
 }
 
-/// A read that waits.
+/// Actions or a snapshot that a follower was sent and has not answered yet.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) struct MultiFlight {
+    /// The last position in the message.
+    last: Position,
+    /// The tick at which the message was sent.
+    sent_at: u64,
+}
+
+/// A read that waits until the leader is confirmed and the state has caught up.
 pub(super) struct MultiRead<M: StateMachine> {
     pub(super) ticket: u64,
     pub(super) query: M::Query,
-    /// The state must have this position.
+    /// The read may be answered once this position is applied.
     pub(super) position: Position,
-    /// A majority must have answered this message, which was sent after the read came.
+    /// A majority must have answered this heartbeat, which was sent after the read came.
     pub(super) beat: u64,
 }
 
-impl<M: StateMachine> Office<M> {
-    /// Of a leader that knows everything up to `commit` to be chosen.
+impl<M: StateMachine> MultiLeader<M> {
+    /// The state of a new leader that knows every position up to `commit` to be chosen.
     pub(super) fn new(
         ballot: Ballot,
         commit: Position,
         others: impl Iterator<Item = NodeId>,
         now: u64,
     ) -> Self {
-        let mut office = Office {
+        let mut office = MultiLeader {
             ballot,
             followers: BTreeMap::new(),
             last: commit,
@@ -75,13 +84,18 @@ impl<M: StateMachine> Office<M> {
             reads: VecDeque::new(),
             beat: 0,
             confirmed: 0,
-            speak_at: now,
+            heartbeat_at: now,
         };
-        office.enlist(others, commit, now);
+        office.track_followers(others, commit, now);
         office
     }
 
-    fn enlist(&mut self, others: impl Iterator<Item = NodeId>, commit: Position, now: u64) {
+    fn track_followers(
+        &mut self,
+        others: impl Iterator<Item = NodeId>,
+        commit: Position,
+        now: u64,
+    ) {
         for id in others {
             let follower = MultiFollower {
                 next: commit + 1,
@@ -96,11 +110,12 @@ impl<M: StateMachine> Office<M> {
 }
 
 impl MultiFollower {
-    /// It agrees up to a position, in answer to a message whose last position was `sent`. That may
-    /// be less than before: what it knew to be chosen it does not know after a restart.
+    /// Records that the follower agrees up to `agreed`, in answer to a message that ended at
+    /// `sent`. `agreed` may be lower than before, because a restart forgets which positions are
+    /// chosen.
     pub(super) fn accept(&mut self, agreed: Position, sent: Position) {
         self.matched = self.matched.max(agreed);
-        let is_answered = |(last, _): (Position, u64)| last <= agreed || last == sent;
+        let is_answered = |flight: MultiFlight| flight.last <= agreed || flight.last == sent;
         if self.flight.is_some_and(is_answered) {
             self.flight = None;
         }
@@ -116,15 +131,19 @@ mod tests {
 
     #[test]
     fn what_is_missing_is_sent_again_when_the_answer_says_so() {
+        let flight = MultiFlight {
+            last: 9,
+            sent_at: 0,
+        };
         let mut follower = MultiFollower {
             next: 8,
             matched: 0,
-            flight: Some((9, 0)),
+            flight: Some(flight),
             heard: 0,
             beat: 0,
         };
         follower.accept(4, 7);
-        assert_eq!((follower.flight, follower.next), (Some((9, 0)), 8));
+        assert_eq!((follower.flight, follower.next), (Some(flight), 8));
         follower.accept(4, 9);
         assert_eq!((follower.flight, follower.next), (None, 5));
         follower.accept(9, 9);

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use super::{MultiAudit, MultiDisk, MultiMessage, MultiPaxos, MultiRecord, MultiRole};
 use crate::machine::StateMachine;
-use crate::parts::patience::Patience;
+use crate::parts::election_timeout::ElectionTimeout;
 use crate::parts::settings::Settings;
 use crate::paxos::snapshots::Snapshots;
 use crate::replica::node_id::NodeId;
@@ -33,7 +33,7 @@ impl<M: StateMachine> Replica for MultiPaxos<M> {
         let state = snapshots.state(setup)?;
         let mut node = MultiPaxos {
             id: setup.id,
-            patience: Patience::new(setup.seed, setup.id, &settings.election),
+            election_timeout: ElectionTimeout::new(setup.seed, setup.id, &settings.election),
             settings,
             now: 0,
             round: round.max(promised.round),
@@ -42,7 +42,7 @@ impl<M: StateMachine> Replica for MultiPaxos<M> {
             commit: snapshots.position(),
             snapshots,
             state,
-            post: MultiRole::Follower,
+            role: MultiRole::Follower,
             leader: None,
             heard: None,
             deadline: 0,
@@ -52,7 +52,7 @@ impl<M: StateMachine> Replica for MultiPaxos<M> {
             outputs: Vec::new(),
             fresh: Vec::new(),
         };
-        node.wait_for_a_leader();
+        node.reset_election_timer();
         Ok(node)
     }
 
@@ -68,7 +68,7 @@ impl<M: StateMachine> Replica for MultiPaxos<M> {
     }
 
     fn view(&self) -> View {
-        let (role, ballot) = match &self.post {
+        let (role, ballot) = match &self.role {
             MultiRole::Follower => (Role::Follower, self.promised),
             MultiRole::Candidate(campaign) => (Role::Candidate, campaign.ballot),
             MultiRole::Leader(office) => (Role::Leader, office.ballot),

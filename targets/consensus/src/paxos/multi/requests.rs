@@ -14,13 +14,13 @@ impl<M: StateMachine> MultiPaxos<M> {
                 self.reply(ticket, Reply::Done);
             }
             _ if !self.is_leader() => self.reply(ticket, Reply::NotLeader { leader }),
-            request => self.order(ticket, request),
+            request => self.serve_as_leader(ticket, request),
         }
     }
 
-    /// A leader's part. Nothing is ordered while leadership is handed over, since the heir must
-    /// catch up, nor behind a change of the members.
-    fn order(&mut self, ticket: u64, request: Request<M>) {
+    /// Handles a request on the leader. It refuses all requests during a handover, since the
+    /// successor must catch up, and while a change of the members is pending.
+    fn serve_as_leader(&mut self, ticket: u64, request: Request<M>) {
         if let Some(handover) = &self.handover {
             let why = format!(
                 "leadership is being handed over to {}: try again",
@@ -28,7 +28,7 @@ impl<M: StateMachine> MultiPaxos<M> {
             );
             return self.reply(ticket, Reply::Refused(why));
         }
-        if self.office().is_some_and(|office| office.is_closed) {
+        if self.leadership().is_some_and(|office| office.is_closed) {
             let why = "the members are changing: try again".to_owned();
             return self.reply(ticket, Reply::Refused(why));
         }
@@ -56,7 +56,7 @@ impl<M: StateMachine> MultiPaxos<M> {
     /// Proposes an action. Its ticket is answered when it is chosen, or when leadership is lost.
     pub(super) fn order_action(&mut self, ticket: u64, action: Action<M::Command>) {
         let position = self.propose(action);
-        if let Some(office) = self.office_mut() {
+        if let Some(office) = self.leadership_mut() {
             office.waiting.insert(position, ticket);
         }
     }

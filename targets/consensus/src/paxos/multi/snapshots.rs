@@ -11,10 +11,10 @@ impl<M: StateMachine> MultiPaxos<M> {
         }
     }
 
-    /// Saves the state, unless it is saved already.
+    /// Takes a snapshot, unless the newest one is current.
     pub(super) fn take_snapshot(&mut self) {
         if let Some(snapshot) = self.snapshots.take(self.commit, &self.state) {
-            self.keep("takes", snapshot);
+            self.save_snapshot("takes", snapshot);
         }
     }
 
@@ -23,11 +23,11 @@ impl<M: StateMachine> MultiPaxos<M> {
         if let Some(state) = self.snapshots.take_over(&snapshot, self.commit) {
             self.state = state;
             self.commit = snapshot.position;
-            self.keep("takes over", snapshot);
+            self.save_snapshot("takes over", snapshot);
         }
     }
 
-    fn keep(&mut self, how: &str, snapshot: PaxosSnapshot) {
+    fn save_snapshot(&mut self, how: &str, snapshot: PaxosSnapshot) {
         self.snapshots.cut(&mut self.slots);
         let says = format!("{how} a snapshot up to position {}", snapshot.position);
         self.save(MultiRecord::Snapshot(snapshot));

@@ -8,7 +8,7 @@ use super::*;
 use crate::machine::counter::{Counter, CounterCommand, CounterQuery};
 use crate::paxos::Paxos;
 use crate::replica::{Input, Replica, Request, Setup};
-use crate::testing::{Net, Stirred, add};
+use crate::testing::{Net, RandomRun, add};
 
 type Logs = Net<MultiPaxos<Counter>>;
 
@@ -55,7 +55,8 @@ fn messages<R: Replica<Machine = Counter>>(mut net: Net<R>) -> usize {
 fn a_command_takes_half_the_messages_of_the_log_without_a_leader() {
     let with = messages(Logs::new(5, None, None, 1));
     let without = messages(Net::<Paxos<Counter>>::new(5, None, None, 1));
-    // Two round trips to four others, and the news; one round trip, on which the news rides.
+    // Without a leader, each of four peers costs two round trips and a notice of the choice. With
+    // one, it costs one round trip, which also carries that notice.
     assert_eq!((without, with), (50 * 20, 50 * 8));
 }
 
@@ -139,7 +140,8 @@ fn logs_are_cut_and_a_lagging_node_gets_a_snapshot() {
     net.pass(50);
     assert_eq!(net.sum(away), 100);
     assert!(net.sent.contains_key("snapshot"));
-    // And one that must learn it from the promises, since it is needed to lead.
+    // Another node falls behind. It is needed for the next majority, so it may have to catch up
+    // from the promises.
     let behind = (1..=3).find(|other| *other != id && *other != away);
     net.crash(behind.unwrap());
     for sequence in 101..=150 {
@@ -213,16 +215,15 @@ fn the_last_of_two_members_serves_once_the_removal_of_the_other_is_confirmed() {
 
 #[test]
 fn the_last_of_two_members_also_takes_a_removal_that_waited_for_a_snapshot() {
-    let (leader, members) = (NodeId(1), [NodeId(1), NodeId(2)]);
+    let leader = NodeId(1);
+    let members = [NodeId(1), NodeId(2)];
     let setup = Setup::new(NodeId(2), members.into());
     let mut last = MultiPaxos::<Counter>::start(&setup, &MultiDisk::default()).unwrap();
-    let (ballot, beat) = (
-        Ballot {
-            round: 1,
-            node: leader,
-        },
-        0,
-    );
+    let ballot = Ballot {
+        round: 1,
+        node: leader,
+    };
+    let beat = 0;
     let removal = message::Accept {
         ballot,
         first: 2,
@@ -283,7 +284,8 @@ fn a_candidate_that_took_over_a_snapshot_does_not_agree_with_an_older_leader() {
 fn a_sole_member_may_forget_an_addition_that_its_disk_never_had() {
     let mut net = Logs::new(1, None, None, 1);
     let session = net.session();
-    let (ticket, request) = (1_000, Request::AddNode(NodeId(2)));
+    let ticket = 1_000;
+    let request = Request::AddNode(NodeId(2));
     net.step(1, Input::Request { ticket, request }, Some(0));
     net.start(1);
     let id = net.leader();
@@ -302,8 +304,8 @@ fn leadership_is_handed_over_on_request() {
 #[test]
 fn logs_agree_whatever_is_lost_whoever_crashes_and_whoever_is_a_member() {
     for seed in cluster_seeds(25) {
-        let stirred = Stirred::<MultiPaxos<Counter>>::new(seed, None, seed % 4 < 2);
-        let net = stirred.settle(50);
+        let random_run = RandomRun::<MultiPaxos<Counter>>::new(seed, None, seed % 4 < 2);
+        let net = random_run.settle(50);
         assert!(net.audit.agreement.len() > 3, "seed {seed}");
     }
 }
@@ -312,8 +314,8 @@ fn logs_agree_whatever_is_lost_whoever_crashes_and_whoever_is_a_member() {
 fn every_planted_bug_breaks_agreement_in_some_schedule() {
     for bug in Bug::of("multi-paxos") {
         let found = (0..1_000).find(|seed| {
-            let stirred = Stirred::<MultiPaxos<Counter>>::new(*seed, Some(bug), false);
-            !stirred.net.breaches.is_empty()
+            let random_run = RandomRun::<MultiPaxos<Counter>>::new(*seed, Some(bug), false);
+            !random_run.net.breaches.is_empty()
         });
         assert!(found.is_some(), "{bug}");
     }

@@ -1,7 +1,8 @@
 //! Checks that each key has one value for ever.
 //!
-//! A proposer holds for chosen what others accepted after its own disk had it; one that is alone
-//! at once, and forgets it if it dies before its disk is done, so that is not looked at.
+//! A cluster with a single acceptor is not checked. That node considers a value chosen before its
+//! disk has it, and forgets the value if it crashes in between. In a larger cluster, a value is
+//! saved before the other acceptors' answers can choose it.
 
 use super::{PaxosRegister, Proposal};
 use crate::paxos::agreement::Agreement;

@@ -15,7 +15,8 @@ pub struct RegisterRecord {
     pub(super) kept: Kept<Proposal>,
 }
 
-/// The newest state of every key. That a key is chosen is not kept: another round tells it.
+/// The newest state of every key. The disk does not record that a value is chosen, since another
+/// round finds that out.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct RegisterDisk {
     pub(super) keys: BTreeMap<String, Kept<Proposal>>,

@@ -17,16 +17,16 @@ pub struct RegisterMessage {
 pub(super) enum RegisterBody {
     /// A step of the algorithm.
     Synod(Synod<Proposal>),
-    /// This is chosen.
+    /// Announces the proposal that was chosen.
     Chosen(Proposal),
 }
 
-/// A value, and whose.
+/// A proposed value, with the request that proposed it.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Proposal {
-    /// The node that was asked to propose it.
+    /// The node that received the request.
     pub node: NodeId,
-    /// In which request.
+    /// The ticket of the client's request.
     pub ticket: u64,
     /// The proposed value.
     pub value: Value,

@@ -54,7 +54,7 @@ impl Replica for PaxosRegister {
         self.learnt.clear();
         match input {
             Input::Tick => self.tick(),
-            Input::Message { from, message } => self.hear(from, message),
+            Input::Message { from, message } => self.receive(from, message),
             Input::Request { ticket, request } => self.request(ticket, request),
         }
         outputs.append(&mut self.outputs);

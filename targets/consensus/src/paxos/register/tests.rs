@@ -119,7 +119,7 @@ fn one_value_is_chosen_whatever_is_lost_and_whoever_crashes() {
                 };
                 net.ask(id, request);
             }
-            net.stir(true);
+            net.random_step(true);
         }
         net.heal();
         let last = net.ask(1, propose(1_000));

@@ -12,7 +12,7 @@ pub struct Config {
     /// The id of this node.
     pub id: NodeId,
     /// The members that the cluster begins with; empty for a node that is added later. What the log
-    /// or a snapshot says goes before this.
+    /// or a snapshot says overrides this.
     pub voters: BTreeSet<NodeId>,
     /// A follower that hears no leader campaigns after a number of ticks drawn from this. A node
     /// that heard its leader more recently than the start of the range supports no candidate.
@@ -26,15 +26,15 @@ pub struct Config {
     /// Answer reads from a lease instead of a round of messages (dissertation section 6.4.1). Only
     /// as good as the clocks: ticks must come at the same rate everywhere.
     pub lease_reads: bool,
-    /// Take a snapshot when so many entries were applied since the last one; 0: only on request.
+    /// Take a snapshot when this many entries were applied since the last one; 0: only on request.
     pub snapshot_every: u64,
-    /// A message carries so many entries at most; at least 1.
+    /// A message carries this many entries at most; at least 1.
     pub entries_per_message: usize,
-    /// So many sessions are kept; the one that was used least recently goes first.
+    /// This many sessions are kept; the one that was used least recently goes first.
     pub sessions_max: usize,
     /// Election timeouts are drawn from this and from the node's id.
     pub seed: u64,
-    /// The mistake to make.
+    /// The planted bug that is turned on, if any.
     pub bug: Option<Bug>,
 }
 
@@ -55,10 +55,10 @@ pub enum ConfigError {
         /// The shortest election timeout.
         election: u32,
     },
-    /// Nothing could be replicated.
+    /// `entries_per_message` is 0, so nothing could be replicated.
     #[error("a message must carry at least 1 entry")]
     EntriesPerMessage,
-    /// Nothing could be written.
+    /// `sessions_max` is 0, so no client could write.
     #[error("at least 1 session must be kept")]
     SessionsMax,
 }
@@ -86,7 +86,7 @@ impl Config {
     /// Whether the settings can work.
     ///
     /// # Errors
-    /// The first setting that cannot.
+    /// Names the first invalid setting.
     pub fn check(&self) -> Result<(), ConfigError> {
         let election = self.election_ticks.start;
         if self.election_ticks.is_empty() {

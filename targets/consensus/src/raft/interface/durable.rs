@@ -8,7 +8,7 @@ use crate::raft::log::entry::{Index, Position, RaftEntry, Term};
 use crate::raft::log::snapshot::Snapshot;
 use crate::replica::node_id::NodeId;
 
-/// The sum of everything that was saved.
+/// The durable state that results from all saved records.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Durable<C> {
     /// The term.
@@ -17,12 +17,12 @@ pub struct Durable<C> {
     pub vote: Option<NodeId>,
     /// The newest snapshot.
     pub snapshot: Option<Snapshot>,
-    /// The entries behind it.
+    /// The entries after the snapshot.
     pub entries: Vec<RaftEntry<C>>,
 }
 
 impl<C> Default for Durable<C> {
-    /// Of a node that never ran.
+    /// The state of a node that has never run.
     fn default() -> Self {
         Durable {
             term: 0,
@@ -44,13 +44,13 @@ pub enum RaftStartError {
     Snapshot {
         /// The snapshot's last entry.
         index: Index,
-        /// Why.
+        /// Why the snapshot cannot be decoded.
         source: MalformedSnapshot,
     },
     /// Entries are missing, or out of order.
     #[error("entry {found} follows entry {after} in the log: some are missing or out of order")]
     Gap {
-        /// The entry before.
+        /// The index of the preceding entry.
         after: Index,
         /// The index found.
         found: Index,
@@ -58,9 +58,9 @@ pub enum RaftStartError {
     /// An entry is of a term that the node does not know of.
     #[error("entry {index} is of term {found}, between the terms {after} and {term}: impossible")]
     Terms {
-        /// The entry.
+        /// The entry's index.
         index: Index,
-        /// Its term.
+        /// The entry's term.
         found: Term,
         /// The term of the entry before.
         after: Term,
@@ -79,7 +79,7 @@ impl<C> Durable<C> {
         self.snapshot.as_ref().map(position).unwrap_or_default()
     }
 
-    /// Whether entries follow each other.
+    /// Checks that the indexes of the entries are consecutive.
     pub(in crate::raft) fn check_order(&self) -> Result<(), RaftStartError> {
         let mut after = self.base().index;
         for entry in &self.entries {
@@ -92,17 +92,16 @@ impl<C> Durable<C> {
         Ok(())
     }
 
-    /// Whether terms never fall. Planted bugs leave logs behind in which they do.
+    /// Checks that the terms of the entries never decrease or exceed the node's term. Planted bugs
+    /// can leave such logs.
     pub(in crate::raft) fn check_terms(&self) -> Result<(), RaftStartError> {
-        let (mut after, term) = (self.base().term, self.term);
-        for RaftEntry {
-            index, term: found, ..
-        } in &self.entries
-        {
-            let (index, found) = (*index, *found);
+        let mut after = self.base().term;
+        let term = self.term;
+        for entry in &self.entries {
+            let found = entry.term;
             if found < after || found > term {
                 return Err(RaftStartError::Terms {
-                    index,
+                    index: entry.index,
                     found,
                     after,
                     term,

@@ -4,7 +4,7 @@ use super::message::Envelope;
 use crate::machine::StateMachine;
 use crate::replica::Request;
 
-/// One input.
+/// An input of the Raft core.
 #[derive(Clone, Debug, PartialEq)]
 pub enum RaftInput<M: StateMachine> {
     /// A unit of time has passed.

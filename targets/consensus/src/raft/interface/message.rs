@@ -22,7 +22,7 @@ pub struct Envelope<C> {
 pub struct RaftMessage<C> {
     /// The sender's term; in a pre-vote and in its grant the term that the sender would start.
     pub term: Term,
-    /// The rest.
+    /// The content of the message.
     pub body: Body<C>,
 }
 
@@ -32,14 +32,14 @@ pub struct RaftMessage<C> {
 pub enum Body<C> {
     /// Asks for a vote.
     RequestVote {
-        /// Whether it only asks if the vote would be given.
+        /// Whether this is a pre-vote, which only asks if the vote would be given.
         pre: bool,
-        /// Whether the leader itself wants it replaced.
+        /// Whether the leader asked for this election, to hand over its leadership.
         forced: bool,
         /// The candidate's last entry.
         last: Position,
     },
-    /// Answers that.
+    /// Answers a request for a vote.
     Vote {
         /// Whether it answers a pre-vote.
         pre: bool,
@@ -68,14 +68,14 @@ pub enum Body<C> {
     Rejected {
         /// The previous index of that append.
         previous: Index,
-        /// Where the logs may agree: no later than this.
+        /// The last position at which the two logs may agree.
         hint: Position,
         /// The round of the message that this answers.
         round: u64,
     },
     /// Replaces the log up to an entry.
     InstallSnapshot {
-        /// All of it.
+        /// The whole snapshot.
         snapshot: Snapshot,
         /// The newest round of the leader; the answer repeats it.
         round: u64,

@@ -7,9 +7,9 @@ use crate::raft::log::snapshot::Snapshot;
 use crate::replica::Reply;
 use crate::replica::node_id::NodeId;
 
-/// One output. They are executed in order, and what is saved must be durable before any later
-/// message or reply leaves. Several steps may share one write: save everything, wait for the disk,
-/// then send.
+/// An output of the Raft core. Outputs are executed in order, and what is saved must be durable
+/// before any later message or reply leaves. Several steps may share one write: save everything,
+/// wait for the disk, then send.
 #[derive(Clone, Debug, PartialEq)]
 pub enum RaftOutput<M: StateMachine> {
     /// Save the term and the vote.
@@ -21,7 +21,7 @@ pub enum RaftOutput<M: StateMachine> {
     },
     /// Save entries: from the first one's index on they replace what is there.
     AppendEntries {
-        /// At least one, without gaps.
+        /// At least one entry, with consecutive indexes.
         entries: Vec<RaftEntry<M::Command>>,
     },
     /// Save a snapshot and drop the log up to it; all of the log, if it does not continue the
@@ -31,9 +31,9 @@ pub enum RaftOutput<M: StateMachine> {
     Send(Envelope<M::Command>),
     /// Answer a request.
     Reply {
-        /// Which one.
+        /// The ticket of the request.
         ticket: u64,
-        /// With what.
+        /// The reply to send.
         reply: Reply<M>,
     },
     /// Something to tell the operator.
@@ -45,12 +45,12 @@ pub enum RaftOutput<M: StateMachine> {
 pub enum Event {
     /// This node leads.
     BecameLeader {
-        /// From this term on.
+        /// The term that it leads.
         term: Term,
     },
     /// This node has voted for another one.
     Voted {
-        /// In this term.
+        /// The term of the vote.
         term: Term,
     },
     /// This node leads no more.
@@ -60,29 +60,29 @@ pub enum Event {
     },
     /// This node campaigns.
     Campaigning {
-        /// In this term; with a pre-vote it has not begun.
+        /// The term of the election. During a pre-vote, that term has not begun.
         term: Term,
-        /// Whether it only asks so far.
+        /// Whether this is a pre-vote.
         pre: bool,
     },
-    /// These members count from now on.
+    /// The members of the cluster have changed.
     MembersChanged {
-        /// All of them.
+        /// All members after the change.
         voters: Vec<NodeId>,
     },
     /// A snapshot was taken here.
     SnapshotTaken {
-        /// Its last entry.
+        /// The index of the snapshot's last entry.
         index: Index,
     },
     /// A leader's snapshot replaced the state.
     SnapshotInstalled {
-        /// Its last entry.
+        /// The index of the snapshot's last entry.
         index: Index,
     },
     /// Committed entries were overwritten. Only a planted bug does that.
     CommittedLost {
-        /// The first of them.
+        /// The index of the first overwritten entry.
         index: Index,
     },
 }

@@ -9,24 +9,24 @@ use crate::replica::node_id::NodeId;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum RaftRole {
-    /// Orders what happens.
+    /// The node orders the commands and replicates them.
     Leader,
-    /// Takes what the leader orders.
+    /// The node copies the leader's log.
     Follower,
     /// Wants to lead and asks for votes.
     Candidate,
-    /// Asks whether it would get votes.
+    /// The node asks for pre-votes.
     PreCandidate,
 }
 
 /// A node's view at one moment.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Status {
-    /// Which node.
+    /// The id of the node.
     pub id: NodeId,
     /// Its current role.
     pub role: RaftRole,
-    /// In which term.
+    /// The node's current term.
     pub term: Term,
     /// The leader, as far as the node knows.
     pub leader: Option<NodeId>,
@@ -34,9 +34,9 @@ pub struct Status {
     pub vote: Option<NodeId>,
     /// The last entry known to be committed.
     pub commit: Index,
-    /// The last entry that is in the state.
+    /// The last entry that was applied.
     pub applied: Index,
-    /// The first entry of the log that is kept; behind the last one if none is.
+    /// The first entry of the log that is kept; one past the last if none is.
     pub first_index: Index,
     /// The last entry of the log.
     pub last_index: Index,
@@ -44,7 +44,7 @@ pub struct Status {
     pub snapshot_index: Index,
     /// How many elections it has started since it runs.
     pub elections: u64,
-    /// The members that count for it.
+    /// The voters, as the node's log names them.
     pub voters: Vec<NodeId>,
     /// How many sessions are open.
     pub sessions: usize,

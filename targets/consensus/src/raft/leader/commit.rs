@@ -18,9 +18,10 @@ impl<M: StateMachine> Raft<M> {
         }
     }
 
-    /// The last entry that a quorum has, if more can be known than is known already.
+    /// The last entry that a quorum has. `None` if this node does not lead, or its whole log is
+    /// committed.
     fn held_by_quorum(&self) -> Option<Index> {
-        let office = self.office()?;
+        let office = self.leadership()?;
         let last = self.log.last().index;
         if self.commit >= last {
             return None;
@@ -39,13 +40,13 @@ impl<M: StateMachine> Raft<M> {
         self.reached_by_quorum(held.collect())
     }
 
-    /// The largest number that a quorum of these, one for each member, has reached.
+    /// The largest number that a quorum has reached, given one number for each member.
     pub(in crate::raft) fn reached_by_quorum(&self, mut numbers: Vec<u64>) -> Option<u64> {
         numbers.sort_unstable();
         numbers.into_iter().nth_back(self.quorum() - 1)
     }
 
-    /// Applies what is committed. Tells whether entries were added meanwhile.
+    /// Applies what is committed. Returns whether that appended new entries.
     pub(in crate::raft) fn apply_committed(&mut self) -> bool {
         let last = self.log.last();
         while let Some((entry, effect)) = self.apply_next() {
@@ -60,7 +61,10 @@ impl<M: StateMachine> Raft<M> {
     fn apply_next(&mut self) -> Option<(AppliedUpTo, Effect<M>)> {
         let rules = self.rules();
         let next = self.state.applied + 1;
-        let entry = self.log.get(next).filter(|_| next <= self.commit)?;
+        if next > self.commit {
+            return None;
+        }
+        let entry = self.log.get(next)?;
         let RaftEntry { index, term, .. } = *entry;
         Some((AppliedUpTo { index, term }, self.state.apply(entry, rules)))
     }
@@ -70,7 +74,7 @@ impl<M: StateMachine> Raft<M> {
         let reply = match effect {
             _ if proposal.term != entry.term => Reply::Uncertain,
             Effect::Reply(reply) => reply,
-            Effect::Second(payload) => {
+            Effect::SecondHalf(payload) => {
                 let index = self.append(payload);
                 self.proposals.insert(
                     index,
@@ -86,21 +90,21 @@ impl<M: StateMachine> Raft<M> {
     }
 
     /// A leader that is no member any more leads until that is committed (dissertation section
-    /// 4.2.2). It lets the one with the longest log follow at once.
+    /// 4.2.2). It then asks the follower with the longest log to campaign at once.
     fn retire_if_removed(&mut self) {
         if !self.is_leader() || self.is_voter() || self.members.since() > self.commit {
             return;
         }
         self.begin_round();
-        let RoleState::Leader(office) = &self.post else {
+        let RoleState::Leader(office) = &self.role else {
             return;
         };
-        let heir = office
+        let successor = office
             .followers
             .iter()
             .max_by_key(|(_, follower)| follower.matched);
-        if let Some(heir) = heir.map(|(id, _)| *id) {
-            self.send(heir, Body::TimeoutNow);
+        if let Some(successor) = successor.map(|(id, _)| *id) {
+            self.send(successor, Body::TimeoutNow);
         }
         self.step_down(None);
     }
@@ -113,8 +117,8 @@ impl<M: StateMachine> Raft<M> {
             self.state = self.state_at(kept);
         }
         self.commit = kept;
-        if let Some(office) = self.office_mut() {
-            office.forget_behind(kept);
+        if let Some(office) = self.leadership_mut() {
+            office.truncate_after(kept);
         }
         for proposal in self.proposals.split_off(&first).into_values() {
             self.reply(proposal.ticket, Reply::Uncertain);

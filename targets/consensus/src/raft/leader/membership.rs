@@ -46,9 +46,9 @@ impl<M: StateMachine> Raft<M> {
         self.tell(event);
     }
 
-    /// With the bug a leader that has lost its majority makes one of those that it still hears: it
-    /// removes all others, in one change that no majority of the old members agrees to.
-    pub(in crate::raft) fn go_on_without_the_others(&mut self, mut heard: BTreeSet<NodeId>) {
+    /// The planted bug `UnsafeMembership`: a leader that has lost its majority removes every node
+    /// that it does not hear, in one change that no majority of the old members agrees to.
+    pub(in crate::raft) fn remove_silent_members(&mut self, mut heard: BTreeSet<NodeId>) {
         heard.insert(self.config.id);
         let voters = heard.iter().copied().collect();
         self.append(Payload::Members(heard));
@@ -102,16 +102,14 @@ mod tests {
                 },
             );
         }
-        for from in [2, 3].into_iter().filter(|_| committed) {
-            hear(
-                &mut node,
-                from,
-                1,
-                Body::Accepted {
+        if committed {
+            for from in [2, 3] {
+                let accepted = Body::Accepted {
                     matched: 1,
                     round: 0,
-                },
-            );
+                };
+                hear(&mut node, from, 1, accepted);
+            }
         }
         assert_eq!(
             (node.status().role, node.status().commit),

@@ -15,15 +15,16 @@ impl<M: StateMachine> Raft<M> {
             .machine
             .prepare_query(&mut query, self.config.bug);
         let skips_quorum = self.bug(Bug::TxnStaleRead) && M::is_transaction(&query);
-        let is_careless = (self.bug(Bug::StaleLeaderRead) || skips_quorum) && self.is_leader();
-        if self.bug(Bug::LocalReads) || is_careless || M::may_lag(&query) {
+        let skips_confirmation =
+            (self.bug(Bug::StaleLeaderRead) || skips_quorum) && self.is_leader();
+        if self.bug(Bug::LocalReads) || skips_confirmation || M::may_lag(&query) {
             let response = self.state.machine.query(&query);
             return self.reply(ticket, Reply::Answer(response));
         }
         let is_leased = self.is_leased();
         let commit = self.commit;
         let leader = self.leader;
-        let Some(office) = self.office_mut() else {
+        let Some(office) = self.leadership_mut() else {
             return self.reply(ticket, Reply::NotLeader { leader });
         };
         // All entries that earlier leaders committed are before the one that began the term.
@@ -41,18 +42,19 @@ impl<M: StateMachine> Raft<M> {
         });
     }
 
-    /// Answers the reads that may be; begins a round if others need one and none is under way.
+    /// Answers the confirmed reads. Begins a round if others need one and none is under way.
     pub(in crate::raft) fn answer_reads(&mut self) {
         self.confirm_rounds();
         self.answer_confirmed();
-        let Some(office) = self.office() else { return };
+        let Some(office) = self.leadership() else {
+            return;
+        };
         let is_under_way = office.rounds.newest > office.rounds.confirmed;
-        if office
+        let needs_round = office
             .reads
             .back()
-            .is_some_and(|read| read.round > office.rounds.newest)
-            && !is_under_way
-        {
+            .is_some_and(|read| read.round > office.rounds.newest);
+        if needs_round && !is_under_way {
             self.begin_round();
             self.confirm_rounds();
             self.answer_confirmed();
@@ -61,7 +63,9 @@ impl<M: StateMachine> Raft<M> {
 
     /// Notes which rounds a quorum has answered.
     fn confirm_rounds(&mut self) {
-        let Some(office) = self.office() else { return };
+        let Some(office) = self.leadership() else {
+            return;
+        };
         let newest = office.rounds.newest;
         if office.rounds.confirmed >= newest {
             return;
@@ -74,14 +78,14 @@ impl<M: StateMachine> Raft<M> {
         let Some(round) = self.reached_by_quorum(answered) else {
             return;
         };
-        if let Some(office) = self.office_mut() {
+        if let Some(office) = self.leadership_mut() {
             office.rounds.confirm(round);
         }
     }
 
     fn answer_confirmed(&mut self) {
         let applied = self.state.applied;
-        while let Some(office) = self.office_mut() {
+        while let Some(office) = self.leadership_mut() {
             let confirmed = office.rounds.confirmed;
             let is_ready =
                 |read: &mut RaftRead<M>| read.round <= confirmed && read.index <= applied;
@@ -98,7 +102,7 @@ impl<M: StateMachine> Raft<M> {
     /// began, less a margin for ticks that fall between and for clocks that drift. A node that was
     /// told to campaign at once does not keep that promise.
     fn is_leased(&self) -> bool {
-        let Some(office) = self.office() else {
+        let Some(office) = self.leadership() else {
             return false;
         };
         let promised = u64::from(self.config.election_ticks.start);

@@ -7,35 +7,37 @@ use crate::raft::follower::Rejection;
 use crate::raft::{Body, Index, Leader, Payload, Position, Raft, RaftEntry, RoleState, Term};
 use crate::replica::node_id::NodeId;
 
-/// Entries that are not answered within so many heartbeats are sent again.
-const PATIENCE: u64 = 2;
+/// Entries that are not answered within this many heartbeats are sent again.
+const RESEND_HEARTBEATS: u64 = 2;
 
 impl<M: StateMachine> Raft<M> {
-    pub(in crate::raft) fn office(&self) -> Option<&Leader<M>> {
-        match &self.post {
+    pub(in crate::raft) fn leadership(&self) -> Option<&Leader<M>> {
+        match &self.role {
             RoleState::Leader(office) => Some(office),
             RoleState::Follower | RoleState::Candidate(_) => None,
         }
     }
 
-    pub(in crate::raft) fn office_mut(&mut self) -> Option<&mut Leader<M>> {
-        match &mut self.post {
+    pub(in crate::raft) fn leadership_mut(&mut self) -> Option<&mut Leader<M>> {
+        match &mut self.role {
             RoleState::Leader(office) => Some(office),
             RoleState::Follower | RoleState::Candidate(_) => None,
         }
     }
 
     fn follower_mut(&mut self, id: NodeId) -> Option<&mut Follower> {
-        self.office_mut()?.followers.get_mut(&id)
+        self.leadership_mut()?.followers.get_mut(&id)
     }
 
     pub(in crate::raft) fn tick_leader(&mut self) {
         let now = self.now;
-        let patience = u64::from(self.config.election_ticks.end);
-        let Some(office) = self.office() else { return };
+        let election_timeout = u64::from(self.config.election_ticks.end);
+        let Some(office) = self.leadership() else {
+            return;
+        };
         let is_heard = |id: NodeId| {
             let heard = office.followers.get(&id).map(|follower| follower.heard);
-            id == self.config.id || heard.is_some_and(|heard| now < heard + patience)
+            id == self.config.id || heard.is_some_and(|heard| now < heard + election_timeout)
         };
         if self.checks_quorum() && !self.is_quorum(is_heard) {
             if !self.bug(Bug::UnsafeMembership) {
@@ -47,72 +49,76 @@ impl<M: StateMachine> Raft<M> {
                 .copied()
                 .filter(|id| is_heard(*id))
                 .collect();
-            self.go_on_without_the_others(heard);
+            self.remove_silent_members(heard);
         }
-        let Some(office) = self.office() else { return };
-        if now >= office.speak_at {
+        let Some(office) = self.leadership() else {
+            return;
+        };
+        if now >= office.heartbeat_at {
             self.begin_round();
         }
     }
 
-    /// The bugs of a deposed leader come with Raft as in the paper, where it goes on until it hears
-    /// of a later term.
+    /// Whether a leader steps down when it does not hear a majority. The planted bugs that need a
+    /// deposed leader turn this off, so that it leads until it hears of a later term, as in the
+    /// paper.
     pub(in crate::raft) fn checks_quorum(&self) -> bool {
-        let is_self_assured = self.bug(Bug::StaleLeaderRead)
+        let bug_needs_stale_leader = self.bug(Bug::StaleLeaderRead)
             || self.bug(Bug::StaleAppendTruncates)
             || self.bug(Bug::TxnStaleRead);
-        self.config.check_quorum && !is_self_assured
+        self.config.check_quorum && !bug_needs_stale_leader
     }
 
     /// Sends to every follower: heartbeats, and entries where none are under way.
     pub(in crate::raft) fn begin_round(&mut self) {
         let now = self.now;
         let heartbeat = u64::from(self.config.heartbeat_ticks);
-        let Some(office) = self.office_mut() else {
+        let Some(office) = self.leadership_mut() else {
             return;
         };
-        office.speak_at = now + heartbeat;
+        office.heartbeat_at = now + heartbeat;
         office.rounds.begin(now);
         let followers: Vec<NodeId> = office.followers.keys().copied().collect();
-        followers.into_iter().for_each(|id| self.speak(id));
+        followers.into_iter().for_each(|id| self.replicate_to(id));
     }
 
     /// Sends entries to the followers that lack some and have none under way.
     pub(in crate::raft) fn replicate(&mut self) {
         let last = self.log.last().index;
-        let Some(office) = self.office() else { return };
+        let Some(office) = self.leadership() else {
+            return;
+        };
         let lacks = |follower: &Follower| follower.flight.is_none() && follower.next <= last;
         let idle = office
             .followers
             .iter()
             .filter(|(_, follower)| lacks(follower));
         let idle: Vec<NodeId> = idle.map(|(id, _)| *id).collect();
-        idle.into_iter().for_each(|id| self.speak(id));
+        idle.into_iter().for_each(|id| self.replicate_to(id));
     }
 
-    /// Sends what a follower needs next; if that is under way already, a heartbeat.
-    fn speak(&mut self, id: NodeId) {
+    /// Sends a follower its next entries or the snapshot, or a heartbeat if those are in flight.
+    fn replicate_to(&mut self, id: NodeId) {
         let now = self.now;
         let entries_max = self.config.entries_per_message;
-        let Some(office) = self.office() else { return };
+        let Some(office) = self.leadership() else {
+            return;
+        };
         let Some(follower) = office.followers.get(&id).copied() else {
             return;
         };
         let round = office.rounds.newest;
-        if follower
+        let awaits_answer = follower
             .flight
-            .is_some_and(|flight| now < flight.sent + self.patience(flight))
-        {
-            let (previous, entries) = (Position::default(), Vec::new());
-            self.send(
-                id,
-                Body::Append {
-                    previous,
-                    entries,
-                    commit: 0,
-                    round,
-                },
-            );
+            .is_some_and(|flight| now < flight.sent + self.resend_timeout(flight));
+        if awaits_answer {
+            let heartbeat = Body::Append {
+                previous: Position::default(),
+                entries: Vec::new(),
+                commit: 0,
+                round,
+            };
+            self.send(id, heartbeat);
             return;
         }
         let (body, last) = match self.log.position(follower.next - 1) {
@@ -143,11 +149,12 @@ impl<M: StateMachine> Raft<M> {
         }
     }
 
-    /// A snapshot may be long under way.
-    fn patience(&self, flight: Flight) -> u64 {
-        match flight.last <= self.log.base().index {
-            true => u64::from(self.config.election_ticks.end),
-            false => PATIENCE * u64::from(self.config.heartbeat_ticks),
+    /// The ticks to wait for an answer before sending again. A snapshot gets a longer wait.
+    fn resend_timeout(&self, flight: Flight) -> u64 {
+        if flight.last <= self.log.base().index {
+            u64::from(self.config.election_ticks.end)
+        } else {
+            RESEND_HEARTBEATS * u64::from(self.config.heartbeat_ticks)
         }
     }
 
@@ -158,10 +165,11 @@ impl<M: StateMachine> Raft<M> {
         matched: Index,
         round: u64,
     ) {
-        if !self.keep_up(term) {
+        if !self.observe_term(term) {
             return;
         }
-        let (now, last) = (self.now, self.log.last().index);
+        let now = self.now;
+        let last = self.log.last().index;
         if let Some(follower) = self.follower_mut(from) {
             follower.heard = now;
             follower.round = follower.round.max(round);
@@ -170,7 +178,7 @@ impl<M: StateMachine> Raft<M> {
     }
 
     pub(in crate::raft) fn on_rejected(&mut self, from: NodeId, term: Term, rejection: Rejection) {
-        if !self.keep_up(term) {
+        if !self.observe_term(term) {
             return;
         }
         let Rejection {
@@ -178,7 +186,8 @@ impl<M: StateMachine> Raft<M> {
             hint,
             round,
         } = rejection;
-        let (now, next) = (self.now, self.next_after(hint));
+        let now = self.now;
+        let next = self.next_after(hint);
         if let Some(follower) = self.follower_mut(from) {
             follower.heard = now;
             follower.round = follower.round.max(round);
@@ -188,8 +197,8 @@ impl<M: StateMachine> Raft<M> {
         }
     }
 
-    /// Where to go on after a follower's hint. If everything that may agree is not here any more,
-    /// an index whose predecessor is not here either, so that a snapshot is sent.
+    /// The next index to send to a follower that rejected entries with `hint`. If the hint lies in
+    /// the compacted part of the log, the result is an index that makes the leader send a snapshot.
     fn next_after(&self, hint: Position) -> Index {
         let base = self.log.base();
         if hint.index < base.index || hint.term < base.term {
@@ -209,12 +218,13 @@ impl<M: StateMachine> Raft<M> {
         index
     }
 
-    /// Follows a change of the members. New followers get the log from `next` on.
-    pub(in crate::raft) fn enlist(&mut self, next: Index) {
+    /// Adds and drops followers to match the voters. New followers get the log from `next` on.
+    pub(in crate::raft) fn track_followers(&mut self, next: Index) {
         let voters = self.members.voters().clone();
-        let (own, now) = (self.config.id, self.now);
-        if let Some(office) = self.office_mut() {
-            office.enlist(&voters, own, next, now);
+        let own = self.config.id;
+        let now = self.now;
+        if let Some(office) = self.leadership_mut() {
+            office.track_followers(&voters, own, next, now);
         }
     }
 }

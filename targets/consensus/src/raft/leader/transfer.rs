@@ -17,7 +17,7 @@ impl<M: StateMachine> Raft<M> {
         self.handover = Some(Handover::new(to, ticket, deadline));
     }
 
-    /// Tells the heir to campaign as soon as it has everything.
+    /// Tells the successor to campaign as soon as its log has caught up.
     pub(in crate::raft) fn advance_handover(&mut self) {
         let last = self.log.last().index;
         let Some(Handover {
@@ -26,7 +26,7 @@ impl<M: StateMachine> Raft<M> {
         else {
             return;
         };
-        let Some(office) = self.office_mut() else {
+        let Some(office) = self.leadership_mut() else {
             return;
         };
         let has_all = office
@@ -45,12 +45,12 @@ impl<M: StateMachine> Raft<M> {
 
     pub(in crate::raft) fn on_timeout_now(&mut self, from: NodeId, term: Term) {
         let is_leader = self.leader.is_none_or(|leader| leader == from);
-        if self.keep_up(term) && is_leader && self.is_voter() && !self.is_leader() {
+        if self.observe_term(term) && is_leader && self.is_voter() && !self.is_leader() {
             self.campaign(false, true);
         }
     }
 
-    /// Some node leads.
+    /// Answers a pending handover request, now that `leader` leads.
     pub(in crate::raft) fn conclude_handover(&mut self, leader: NodeId) {
         let Some(handover) = self.handover.take() else {
             return;

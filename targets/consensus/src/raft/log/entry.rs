@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::replica::node_id::NodeId;
 
-/// Counts leaders: at most one per term.
+/// The number of an election period. A term has at most one leader.
 pub type Term = u64;
 
 /// The place of an entry in the log, from 1 on; 0 is the place before the first.
@@ -15,7 +15,7 @@ pub type Index = u64;
 /// One entry of the log.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RaftEntry<C> {
-    /// Its place.
+    /// The entry's index in the log.
     pub index: Index,
     /// The term of the leader that made it.
     pub term: Term,
@@ -50,7 +50,7 @@ pub enum Payload<C> {
         /// The whole command.
         command: C,
     },
-    /// The second half.
+    /// The second half of a torn command: the write.
     Set {
         /// The session of the client.
         session: u64,
@@ -61,7 +61,7 @@ pub enum Payload<C> {
     },
 }
 
-/// An entry's place and term; 0 and 0 before the first.
+/// An entry's term and index. Both are 0 before the first entry.
 #[derive(
     Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize,
 )]

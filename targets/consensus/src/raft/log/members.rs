@@ -10,55 +10,75 @@ use crate::replica::node_id::NodeId;
 #[derive(Clone, Debug)]
 pub(in crate::raft) struct Members {
     /// The index of each such entry and the members that it names, in order. Never empty.
-    history: Vec<(Index, BTreeSet<NodeId>)>,
+    history: Vec<Membership>,
+}
+
+/// The voters that one entry of the log names.
+#[derive(Clone, Debug)]
+struct Membership {
+    /// The index of the entry.
+    since: Index,
+    voters: BTreeSet<NodeId>,
 }
 
 impl Members {
-    /// As of an entry.
+    /// Starts with the voters as of the entry `index`.
     pub(in crate::raft) fn new(index: Index, voters: BTreeSet<NodeId>) -> Self {
         Members {
-            history: vec![(index, voters)],
+            history: vec![Membership {
+                since: index,
+                voters,
+            }],
         }
     }
 
     /// The current voters.
     pub(in crate::raft) fn voters(&self) -> &BTreeSet<NodeId> {
-        &self.latest().1
+        &self.latest().voters
     }
 
-    /// Since which entry they count.
+    /// The index of the entry that named the current voters.
     pub(in crate::raft) fn since(&self) -> Index {
-        self.latest().0
+        self.latest().since
     }
 
     /// The voters as of an entry.
     pub(in crate::raft) fn at(&self, index: Index) -> &BTreeSet<NodeId> {
-        let after = self.history.partition_point(|(since, _)| *since <= index);
-        &self.history[after.saturating_sub(1)].1
+        let after = self
+            .history
+            .partition_point(|membership| membership.since <= index);
+        &self.history[after.saturating_sub(1)].voters
     }
 
-    /// Notes what new entries say.
+    /// Records the changes of the members in new entries.
     pub(in crate::raft) fn note<C>(&mut self, entries: &[RaftEntry<C>]) {
         for entry in entries {
             if let Payload::Members(voters) = &entry.payload {
-                self.history.push((entry.index, voters.clone()));
+                self.history.push(Membership {
+                    since: entry.index,
+                    voters: voters.clone(),
+                });
             }
         }
     }
 
-    /// Takes back what entries from an index on said.
+    /// Undoes the changes of the members at index `from` and later.
     pub(in crate::raft) fn truncate(&mut self, from: Index) {
-        let kept = self.history.partition_point(|(since, _)| *since < from);
+        let kept = self
+            .history
+            .partition_point(|membership| membership.since < from);
         self.history.truncate(kept.max(1));
     }
 
-    /// Forgets what was before the members as of an entry.
+    /// Drops the memberships that were already replaced at index `to`.
     pub(in crate::raft) fn compact(&mut self, to: Index) {
-        let after = self.history.partition_point(|(since, _)| *since <= to);
+        let after = self
+            .history
+            .partition_point(|membership| membership.since <= to);
         self.history.drain(..after.saturating_sub(1));
     }
 
-    fn latest(&self) -> &(Index, BTreeSet<NodeId>) {
+    fn latest(&self) -> &Membership {
         self.history.last().expect("never empty")
     }
 }

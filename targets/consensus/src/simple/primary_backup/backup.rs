@@ -5,7 +5,7 @@ use crate::machine::StateMachine;
 use crate::parts::ledger::{Ledger, Update};
 use crate::replica::node_id::NodeId;
 
-/// So many updates are sent again at once.
+/// The maximum number of updates that are resent for one request.
 const RESENT_MAX: usize = 256;
 
 impl<M: StateMachine> PrimaryBackup<M> {
@@ -17,7 +17,7 @@ impl<M: StateMachine> PrimaryBackup<M> {
     ) {
         let epoch = message.epoch();
         if epoch < self.epoch {
-            self.refuse(from, &message, outputs);
+            self.reject_stale_primary(from, &message, outputs);
             return;
         }
         if epoch > self.epoch {
@@ -25,16 +25,16 @@ impl<M: StateMachine> PrimaryBackup<M> {
         }
         match message {
             BackupMessage::Copy { number, update, .. } => {
-                self.quiet = 0;
-                self.copy(from, number, update, outputs);
+                self.silent_ticks = 0;
+                self.on_copy(from, number, update, outputs);
             }
             BackupMessage::Beat { last, .. } => {
-                self.quiet = 0;
+                self.silent_ticks = 0;
                 if !self.current || last > self.ledger.applied() {
-                    self.ask(from, outputs);
+                    self.request_missing(from, outputs);
                 }
             }
-            BackupMessage::State { bytes, .. } => self.replace(&bytes, outputs),
+            BackupMessage::State { bytes, .. } => self.install_state(&bytes, outputs),
             BackupMessage::Missing { first, .. } if self.leads() => {
                 self.resend(from, first, outputs);
             }
@@ -42,8 +42,8 @@ impl<M: StateMachine> PrimaryBackup<M> {
         }
     }
 
-    /// Tells a primary of the past that it is one. No other node needs to know.
-    fn refuse(
+    /// Rejects a stale primary. Messages of stale backups get no answer.
+    fn reject_stale_primary(
         &self,
         to: NodeId,
         message: &BackupMessage<M::Command>,
@@ -56,7 +56,7 @@ impl<M: StateMachine> PrimaryBackup<M> {
         }
     }
 
-    fn copy(
+    fn on_copy(
         &mut self,
         primary: NodeId,
         number: u64,
@@ -70,11 +70,11 @@ impl<M: StateMachine> PrimaryBackup<M> {
         self.early.insert(number, update);
         self.execute_early(outputs);
         if gap_is_new && !self.early.is_empty() {
-            self.ask(primary, outputs);
+            self.request_missing(primary, outputs);
         }
     }
 
-    /// Executes what came early and is no longer too early.
+    /// Executes the buffered updates whose predecessors have now arrived.
     fn execute_early(&mut self, outputs: &mut Vec<Output<Self>>) {
         while self.current {
             let Some(update) = self.early.remove(&(self.ledger.applied() + 1)) else {
@@ -84,7 +84,7 @@ impl<M: StateMachine> PrimaryBackup<M> {
         }
     }
 
-    fn ask(&self, primary: NodeId, outputs: &mut Vec<Output<Self>>) {
+    fn request_missing(&self, primary: NodeId, outputs: &mut Vec<Output<Self>>) {
         let message = BackupMessage::Missing {
             epoch: self.epoch,
             first: self.current.then_some(self.ledger.applied() + 1),
@@ -118,8 +118,8 @@ impl<M: StateMachine> PrimaryBackup<M> {
         }
     }
 
-    /// Takes the primary's state, unless what is here already is of its epoch and later.
-    fn replace(&mut self, bytes: &[u8], outputs: &mut Vec<Output<Self>>) {
+    /// Installs the primary's state, unless this node's state is of this epoch and at least as new.
+    fn install_state(&mut self, bytes: &[u8], outputs: &mut Vec<Output<Self>>) {
         let Ok(ledger) = Ledger::decode(bytes) else {
             return;
         };

@@ -5,21 +5,21 @@ use serde::{Deserialize, Serialize};
 use crate::parts::ledger::Update;
 use crate::replica::Description;
 
-/// A message.
+/// A message between a primary and a backup.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub enum BackupMessage<C> {
-    /// The primary has executed this.
+    /// An update that the primary has executed.
     Copy {
-        /// Its epoch.
+        /// The primary's epoch.
         epoch: u64,
         /// Which update it was, counted from the very first one.
         number: u64,
         /// The update that it executed.
         update: Update<C>,
     },
-    /// The primary lives.
+    /// The primary's heartbeat.
     Beat {
-        /// Its epoch.
+        /// The primary's epoch.
         epoch: u64,
         /// The number of its last update.
         last: u64,
@@ -28,10 +28,10 @@ pub enum BackupMessage<C> {
     Missing {
         /// The epoch.
         epoch: u64,
-        /// The first one; none if it needs the whole state.
+        /// The number of the first missing update; `None` if the backup needs the whole state.
         first: Option<u64>,
     },
-    /// All that led to the state.
+    /// The primary's whole state.
     State {
         /// The primary's epoch.
         epoch: u64,
@@ -39,14 +39,14 @@ pub enum BackupMessage<C> {
         #[serde(with = "crate::parts::hex")]
         bytes: Vec<u8>,
     },
-    /// The receiver is in the past.
+    /// Tells a stale primary that a later epoch has begun.
     Passed {
         /// The sender's epoch.
         epoch: u64,
     },
 }
 
-/// About how many bytes epoch and number take, and an update.
+/// The approximate size of a message's header, and of one update.
 const HEADER_BYTES: usize = 16;
 const UPDATE_BYTES: usize = 80;
 

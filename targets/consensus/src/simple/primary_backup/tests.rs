@@ -1,4 +1,4 @@
-//! Claims about primary and backups.
+//! Tests of primary and backups.
 
 use super::*;
 use crate::machine::counter::{Counter, CounterCommand, CounterQuery};
@@ -24,7 +24,7 @@ fn session(net: &mut Cluster, node: u64) -> u64 {
     }
 }
 
-/// Three nodes, and a session at n1 with so many updates.
+/// Three nodes, and a session at n1 that has made `updates` updates.
 fn cluster(updates: u64) -> (Cluster, u64) {
     let mut net = Cluster::new(3, None, None, 7);
     let session = session(&mut net, 1);

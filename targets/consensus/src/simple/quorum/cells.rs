@@ -30,11 +30,11 @@ pub struct Cell {
 /// A record that is saved atomically.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub enum QuorumRecord {
-    /// The node has started so many times, and tells others something for the first time.
+    /// How often the node has started. It is saved before the first operation after a start.
     Life(u64),
-    /// It keeps this.
+    /// The node has stored a value for a key.
     Cell {
-        /// Which key.
+        /// The key.
         key: String,
         /// The value and its tag.
         cell: Cell,
@@ -49,13 +49,13 @@ pub struct Cells {
 }
 
 impl Tag {
-    /// Lower than that of any write.
+    /// A tag that is lower than the tag of any write.
     pub const NONE: Tag = Tag {
         number: 0,
         node: NodeId(0),
     };
 
-    /// A tag of `node` that is higher.
+    /// The next higher tag, for a write by `node`.
     pub(super) fn next(self, node: NodeId) -> Tag {
         let number = self.number + 1;
         Tag { number, node }
@@ -70,7 +70,7 @@ impl Cell {
 }
 
 impl Cells {
-    /// As they are at a start after this was saved.
+    /// A copy of the saved registers for a restarted node, with one more start counted.
     pub(super) fn next_life(&self) -> Cells {
         Cells {
             life: self.life + 1,
@@ -89,7 +89,7 @@ impl Cells {
         })
     }
 
-    /// Takes a value unless a later one is there; whether it did.
+    /// Stores `cell` if its tag is higher than the key's current one, and returns whether it did.
     pub(super) fn adopt(&mut self, key: &str, cell: &Cell) -> bool {
         match self.cells.get_mut(key) {
             Some(known) if known.tag >= cell.tag => return false,

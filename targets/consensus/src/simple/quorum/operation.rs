@@ -9,28 +9,28 @@ use crate::machine::store::{Response, Store};
 use crate::replica::Reply;
 use crate::replica::node_id::NodeId;
 
-/// One operation.
+/// A read or a write in progress.
 pub(super) struct Operation {
     pub(super) ticket: u64,
     pub(super) key: String,
     pub(super) phase: Phase,
     /// The tick at which the phase began.
     pub(super) begun: u64,
-    /// The nodes that have answered in it.
-    by: BTreeSet<NodeId>,
+    /// The nodes that have answered in the current phase.
+    answered_by: BTreeSet<NodeId>,
 }
 
-/// Its two halves.
+/// The two phases of an operation.
 pub(super) enum Phase {
-    /// It asks what others have.
-    Asking {
+    /// The node reads the cells of a majority.
+    Reading {
         /// The value to write; `None` for a read.
         write: Option<Value>,
-        /// The latest that it was told.
+        /// The cell with the highest tag among the answers so far.
         highest: Cell,
     },
-    /// It tells others what to keep.
-    Telling { cell: Cell, reply: Response },
+    /// The node writes `cell` to a majority, and then answers the client with `reply`.
+    Writing { cell: Cell, reply: Response },
 }
 
 impl Operation {
@@ -41,40 +41,40 @@ impl Operation {
             key,
             phase,
             begun: now,
-            by: [id].into(),
+            answered_by: [id].into(),
         }
     }
 
-    /// Begins the second half.
-    pub(super) fn tell(&mut self, cell: Cell, reply: Response, id: NodeId, now: u64) {
-        self.phase = Phase::Telling { cell, reply };
+    /// Begins the second phase, which writes `cell` to a majority.
+    pub(super) fn begin_writing(&mut self, cell: Cell, reply: Response, id: NodeId, now: u64) {
+        self.phase = Phase::Writing { cell, reply };
         self.begun = now;
-        self.by = [id].into();
+        self.answered_by = [id].into();
     }
 
-    /// How many have answered.
+    /// How many nodes have answered in the current phase.
     pub(super) fn answers(&self) -> usize {
-        self.by.len()
+        self.answered_by.len()
     }
 
     pub(super) fn heard(&self, id: NodeId) -> bool {
-        self.by.contains(&id)
+        self.answered_by.contains(&id)
     }
 
-    /// Notes what a node has.
-    pub(super) fn have(&mut self, from: NodeId, cell: Cell) {
-        if let Phase::Asking { highest, .. } = &mut self.phase {
-            self.by.insert(from);
+    /// Records the cell with which a node answered in the first phase.
+    pub(super) fn on_cell(&mut self, from: NodeId, cell: Cell) {
+        if let Phase::Reading { highest, .. } = &mut self.phase {
+            self.answered_by.insert(from);
             if highest.tag < cell.tag {
                 *highest = cell;
             }
         }
     }
 
-    /// Notes that a node keeps what it was told.
-    pub(super) fn kept(&mut self, from: NodeId) {
-        if let Phase::Telling { .. } = &self.phase {
-            self.by.insert(from);
+    /// Records a node's acknowledgement in the second phase.
+    pub(super) fn on_acknowledgement(&mut self, from: NodeId) {
+        if let Phase::Writing { .. } = &self.phase {
+            self.answered_by.insert(from);
         }
     }
 
@@ -82,8 +82,8 @@ impl Operation {
     pub(super) fn message(&self, round: Round) -> QuorumMessage {
         let key = self.key.clone();
         match &self.phase {
-            Phase::Asking { .. } => QuorumMessage::Ask { round, key },
-            Phase::Telling { cell, .. } => {
+            Phase::Reading { .. } => QuorumMessage::Ask { round, key },
+            Phase::Writing { cell, .. } => {
                 let cell = cell.clone();
                 QuorumMessage::Keep { round, key, cell }
             }
@@ -93,12 +93,12 @@ impl Operation {
     /// The ticket and its reply, once a majority has answered.
     pub(super) fn into_reply(self) -> (u64, Reply<Store>) {
         let reply = match self.phase {
-            Phase::Asking { highest, .. } => Reply::Answer(Response::Value(highest.value)),
-            Phase::Telling {
+            Phase::Reading { highest, .. } => Reply::Answer(Response::Value(highest.value)),
+            Phase::Writing {
                 reply: Response::Done,
                 ..
             } => Reply::Applied(Response::Done),
-            Phase::Telling { reply, .. } => Reply::Answer(reply),
+            Phase::Writing { reply, .. } => Reply::Answer(reply),
         };
         (self.ticket, reply)
     }

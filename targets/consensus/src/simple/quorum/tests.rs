@@ -1,4 +1,4 @@
-//! Claims about registers on majorities.
+//! Tests of registers on majorities.
 
 use serde_json::json;
 
@@ -37,7 +37,7 @@ const DONE: Option<Reply<Store>> = Some(Reply::Applied(Response::Done));
 fn half_written(mode: Option<&str>) -> (Cluster, u64) {
     let mut net = Cluster::new(5, mode, None, 7);
     let ticket = net.ask(1, write(1));
-    // It asks everyone, and then tells n2 alone.
+    // n1 reads from all nodes, and then its write reaches only n2.
     (0..net.wire.len()).for_each(|_| net.deliver(0));
     net.cut_links(&[1], &[3, 4, 5]);
     net.flush();
@@ -64,7 +64,8 @@ fn a_minority_may_be_down_and_a_majority_may_not() {
     net.crash(5);
     assert_eq!(net.call(1, write(1)), DONE);
     net.crash(3);
-    let (reads, writes) = (net.ask(1, read()), net.ask(2, write(2)));
+    let reads = net.ask(1, read());
+    let writes = net.ask(2, write(2));
     net.pass(200);
     let refused = Some(Reply::Refused("no majority answers".to_owned()));
     assert_eq!(net.reply(reads), refused);
@@ -158,12 +159,11 @@ fn an_answer_to_an_earlier_life_does_not_count() {
 fn what_needs_consensus_is_refused() {
     let mut net = Cluster::new(3, None, None, 7);
     let key = || "k".to_owned();
-    let (old, new) = (json!(1), json!(2));
     let commands = [
         Command::Cas {
             key: key(),
-            old,
-            new,
+            old: json!(1),
+            new: json!(2),
         },
         Command::Remove { key: key() },
         Command::Add {

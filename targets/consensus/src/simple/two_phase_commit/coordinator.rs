@@ -12,9 +12,9 @@ use crate::replica::Reply;
 use crate::replica::node_id::NodeId;
 
 /// After this many ticks the participants that have not voted are asked again.
-const AGAIN: u64 = 5;
-/// After so many ticks a transaction without all votes is aborted.
-const PATIENCE: u64 = 15;
+const RETRY_TICKS: u64 = 5;
+/// After this many ticks a transaction without all votes is aborted.
+const VOTE_TIMEOUT_TICKS: u64 = 15;
 
 /// A transaction that is voted on.
 pub(super) struct Open<C> {
@@ -27,13 +27,13 @@ pub(super) struct Open<C> {
 }
 
 impl<M: StateMachine> TwoPhaseCommit<M> {
-    /// Makes a transaction of all that waits, unless one is being voted on.
+    /// Begins a transaction with all waiting updates, unless one is being voted on.
     pub(super) fn begin(&mut self, outputs: &mut Vec<Output<Self>>) {
         let TwoPhaseRole::Coordinator {
             begun,
             open,
             waiting,
-        } = &mut self.post
+        } = &mut self.role
         else {
             return;
         };
@@ -61,7 +61,7 @@ impl<M: StateMachine> TwoPhaseCommit<M> {
     pub(super) fn voted(&mut self, from: NodeId, number: u64, outputs: &mut Vec<Output<Self>>) {
         if let TwoPhaseRole::Coordinator {
             open: Some(open), ..
-        } = &mut self.post
+        } = &mut self.role
             && open.transaction.number == number
         {
             open.votes.insert(from);
@@ -70,7 +70,7 @@ impl<M: StateMachine> TwoPhaseCommit<M> {
     }
 
     fn commit_if_all_voted(&mut self, outputs: &mut Vec<Output<Self>>) {
-        let TwoPhaseRole::Coordinator { open, .. } = &mut self.post else {
+        let TwoPhaseRole::Coordinator { open, .. } = &mut self.role else {
             return;
         };
         let all = |open: &mut Open<M::Command>| open.votes == self.participants;
@@ -91,21 +91,22 @@ impl<M: StateMachine> TwoPhaseCommit<M> {
     pub(super) fn tick_coordinator(&mut self, outputs: &mut Vec<Output<Self>>) {
         let TwoPhaseRole::Coordinator {
             open: Some(open), ..
-        } = &self.post
+        } = &self.role
         else {
             return;
         };
         let age = self.now - open.begun;
-        if age >= PATIENCE {
+        if age >= VOTE_TIMEOUT_TICKS {
             self.abort(outputs);
-        } else if age.is_multiple_of(AGAIN) {
+        } else if age.is_multiple_of(RETRY_TICKS) {
             self.ask_again(outputs);
         }
     }
 
-    /// Nothing need be saved: a transaction without a decision is an aborted one.
+    /// Aborts the open transaction. Nothing is saved, since one without a decision counts as
+    /// aborted.
     fn abort(&mut self, outputs: &mut Vec<Output<Self>>) {
-        let TwoPhaseRole::Coordinator { open, .. } = &mut self.post else {
+        let TwoPhaseRole::Coordinator { open, .. } = &mut self.role else {
             return;
         };
         let Some(open) = open.take() else { return };
@@ -122,7 +123,7 @@ impl<M: StateMachine> TwoPhaseCommit<M> {
     fn ask_again(&self, outputs: &mut Vec<Output<Self>>) {
         let TwoPhaseRole::Coordinator {
             open: Some(open), ..
-        } = &self.post
+        } = &self.role
         else {
             return;
         };
@@ -147,7 +148,7 @@ impl<M: StateMachine> TwoPhaseCommit<M> {
     /// vote, and it does not vote on one before it knows of this: so if this one is not the last
     /// that was committed, and not open, it was aborted.
     pub(super) fn tell_outcome(&self, to: NodeId, number: u64, outputs: &mut Vec<Output<Self>>) {
-        let TwoPhaseRole::Coordinator { open, .. } = &self.post else {
+        let TwoPhaseRole::Coordinator { open, .. } = &self.role else {
             return;
         };
         let undecided = |open: &Open<M::Command>| open.transaction.number == number;

@@ -9,7 +9,7 @@ use crate::replica::Disk;
 /// Updates that are executed together, or not at all.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct TwoPhaseTransaction<C> {
-    /// Grows from one to the next. A number is never used again, also if it was aborted.
+    /// The transaction's number. Numbers increase and are never reused, even after an abort.
     pub number: u64,
     /// The transaction's updates.
     pub updates: Vec<Update<C>>,
@@ -79,9 +79,12 @@ impl<C: Clone> Disk for Logs<C> {
                 self.prepared = Some(transaction.clone());
             }
             TwoPhaseRecord::Ended { commits } => {
-                let Some(transaction) = self.prepared.take().filter(|_| *commits) else {
+                let Some(transaction) = self.prepared.take() else {
                     return;
                 };
+                if !*commits {
+                    return;
+                }
                 self.committed = transaction.number;
                 for update in transaction.updates {
                     self.journal.push(update);

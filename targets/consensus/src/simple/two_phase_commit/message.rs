@@ -5,36 +5,36 @@ use serde::{Deserialize, Serialize};
 use super::TwoPhaseTransaction;
 use crate::replica::Description;
 
-/// A message.
+/// A message of two-phase commit.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub enum TwoPhaseMessage<C> {
     /// The coordinator asks for a vote.
     Prepare {
-        /// On this.
+        /// The transaction to vote on.
         transaction: TwoPhaseTransaction<C>,
-        /// The last number that was committed: all between them were aborted.
+        /// The number of the last committed transaction. All between it and this one were aborted.
         after: u64,
     },
     /// A participant votes yes.
     Prepared {
-        /// For this one.
+        /// The number of the transaction.
         number: u64,
     },
     /// The coordinator has decided.
     Outcome {
-        /// On this one.
+        /// The number of the transaction.
         number: u64,
         /// Whether it is committed.
         commits: bool,
     },
     /// A participant has voted and not heard of a decision.
     Inquiry {
-        /// For this one.
+        /// The number of the transaction.
         number: u64,
     },
 }
 
-/// About how many bytes the numbers take, and an update.
+/// The approximate size of a message's header, and of one update.
 const HEADER_BYTES: usize = 16;
 const UPDATE_BYTES: usize = 80;
 

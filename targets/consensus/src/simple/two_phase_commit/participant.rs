@@ -5,8 +5,8 @@ use super::{
 };
 use crate::machine::StateMachine;
 
-/// Every so many ticks a participant that waits for a decision asks for it.
-const INQUIRY: u64 = 10;
+/// The ticks between two inquiries of a participant that waits for a decision.
+const INQUIRY_TICKS: u64 = 10;
 
 impl<M: StateMachine> TwoPhaseCommit<M> {
     /// Votes for a transaction. `after` says what became of the one that was voted on before.
@@ -20,13 +20,13 @@ impl<M: StateMachine> TwoPhaseCommit<M> {
         match self.waits_for() {
             Some(waiting) if waiting < number => self.end(waiting, waiting == after, outputs),
             Some(waiting) if waiting == number => return self.vote(number, outputs),
-            // An old one that was under way for long.
+            // This is a delayed request for an earlier transaction.
             Some(_) => return,
             None => {}
         }
-        // A transaction was committed here if it was committed at all, so otherwise this is an
-        // old one, too.
-        let TwoPhaseRole::Participant { prepared } = &mut self.post else {
+        // This node has committed every committed transaction by now. So a request whose `after` is
+        // not its last commit is a delayed one too.
+        let TwoPhaseRole::Participant { prepared } = &mut self.role else {
             return;
         };
         if self.committed == after {
@@ -38,7 +38,7 @@ impl<M: StateMachine> TwoPhaseCommit<M> {
 
     /// The transaction that the node has voted for without knowing the decision.
     pub(super) fn waits_for(&self) -> Option<u64> {
-        match &self.post {
+        match &self.role {
             TwoPhaseRole::Participant { prepared } => {
                 prepared.as_ref().map(|waiting| waiting.number)
             }
@@ -53,9 +53,9 @@ impl<M: StateMachine> TwoPhaseCommit<M> {
         });
     }
 
-    /// Hears what was decided.
+    /// Commits or aborts the prepared transaction, as the coordinator has decided.
     pub(super) fn end(&mut self, number: u64, commits: bool, outputs: &mut Vec<Output<Self>>) {
-        let TwoPhaseRole::Participant { prepared } = &mut self.post else {
+        let TwoPhaseRole::Participant { prepared } = &mut self.role else {
             return;
         };
         let Some(transaction) = prepared.take_if(|waiting| waiting.number == number) else {
@@ -71,7 +71,7 @@ impl<M: StateMachine> TwoPhaseCommit<M> {
 
     pub(super) fn tick_participant(&mut self, outputs: &mut Vec<Output<Self>>) {
         if let Some(number) = self.waits_for()
-            && self.now.is_multiple_of(INQUIRY)
+            && self.now.is_multiple_of(INQUIRY_TICKS)
         {
             outputs.push(Output::Send {
                 to: self.coordinator,

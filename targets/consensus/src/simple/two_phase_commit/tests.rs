@@ -1,4 +1,4 @@
-//! Claims about two-phase commit.
+//! Tests of two-phase commit.
 
 use super::*;
 use crate::machine::counter::{Counter, CounterCommand, CounterQuery};
@@ -16,7 +16,7 @@ fn add(sequence: u64) -> Request<Counter> {
     }
 }
 
-/// Three nodes, and session 1 with so many updates.
+/// Three nodes, and session 1, which has made `updates` updates.
 fn cluster(updates: u64) -> Cluster {
     with_bug(updates, None)
 }

@@ -10,10 +10,10 @@ use crate::machine::StateMachine;
 use crate::raft::Index;
 use crate::tikv_raft::TikvRaft;
 
-/// After so many ticks it is asked again: the question to another node may be lost.
-const PATIENCE: u64 = 20;
+/// The ticks after which a read index is requested again, since the request may be lost.
+const RETRY_TICKS: u64 = 20;
 
-/// A read that waits.
+/// A read that waits until the leader is confirmed and the state has caught up.
 pub(in crate::tikv_raft) struct TikvRead<M: StateMachine> {
     query: M::Query,
     /// The read's id for the crate. It is never reused, even after a restart, since the leader may
@@ -21,7 +21,7 @@ pub(in crate::tikv_raft) struct TikvRead<M: StateMachine> {
     name: Vec<u8>,
     /// When the crate is to be asked.
     ask_at: u64,
-    /// The state must have this entry.
+    /// The read may be answered once this entry is applied.
     index: Option<Index>,
 }
 
@@ -38,18 +38,20 @@ impl<M: StateMachine> TikvRaft<M> {
         self.reads.insert(ticket, read);
     }
 
-    /// The crate drops questions until its leader has committed an entry of its own term.
+    /// Requests a read index for each read that is due. It waits until a leader is known, or on the
+    /// leader until an entry of its term is committed, because the crate drops earlier requests.
     pub(in crate::tikv_raft) fn ask_for_reads(&mut self) {
-        let knows = match self.is_leader() {
-            true => self.node.raft.commit_to_current_term(),
-            false => self.leader().is_some(),
+        let knows = if self.is_leader() {
+            self.node.raft.commit_to_current_term()
+        } else {
+            self.leader().is_some()
         };
         if !knows {
             return;
         }
         for read in self.reads.values_mut() {
             if read.index.is_none() && read.ask_at <= self.now {
-                read.ask_at = self.now + PATIENCE;
+                read.ask_at = self.now + RETRY_TICKS;
                 self.node.read_index(read.name.clone());
             }
         }

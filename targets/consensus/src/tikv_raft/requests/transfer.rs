@@ -19,7 +19,7 @@ impl<M: StateMachine> TikvRaft<M> {
         self.node.transfer_leader(to.0);
     }
 
-    pub(in crate::tikv_raft) fn heir_is_told(&mut self) {
+    pub(in crate::tikv_raft) fn note_successor_told(&mut self) {
         if let Some(handover) = &mut self.handover {
             handover.told = true;
         }

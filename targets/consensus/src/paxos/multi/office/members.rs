@@ -33,15 +33,18 @@ impl<M: StateMachine> MultiPaxos<M> {
         self.order_action(ticket, Action::Change { after, members });
     }
 
-    /// The members have changed, so the promises that this node has are of the wrong ones for what
-    /// comes. All former members, a removed one too, hear that the change is chosen. Then the new
-    /// ones are asked.
-    pub(in crate::paxos::multi) fn go_on_among_new_members(&mut self) {
+    /// Steps down after a change of the members, because this leader's promises came from the old
+    /// ones. It first tells all of those, also a removed one, that the change is chosen. If it is
+    /// still a member, it then campaigns among the new ones.
+    pub(in crate::paxos::multi) fn step_down_after_member_change(&mut self) {
         let names: Vec<String> = self.state.members.iter().map(NodeId::to_string).collect();
         let says = format!("counts as members {}", names.join(", "));
         self.tell(Note::Says(says));
-        let Some(office) = self.office() else { return };
-        let (ballot, beat) = (office.ballot, office.beat);
+        let Some(office) = self.leadership() else {
+            return;
+        };
+        let ballot = office.ballot;
+        let beat = office.beat;
         let followers: Vec<NodeId> = office.followers.keys().copied().collect();
         for to in followers {
             let accept = Accept {

@@ -7,8 +7,9 @@ use crate::replica::Reply;
 
 impl<M: StateMachine> MultiPaxos<M> {
     pub(in crate::paxos::multi) fn on_query(&mut self, ticket: u64, query: M::Query) {
-        let (commit, leader) = (self.commit, self.leader);
-        let Some(office) = self.office_mut() else {
+        let commit = self.commit;
+        let leader = self.leader;
+        let Some(office) = self.leadership_mut() else {
             return self.reply(ticket, Reply::NotLeader { leader });
         };
         let position = commit.max(office.began);
@@ -21,13 +22,15 @@ impl<M: StateMachine> MultiPaxos<M> {
         });
     }
 
-    /// Answers the reads that may be; begins a round of messages if others need one and none is
-    /// under way.
+    /// Answers the confirmed reads. Begins a round of messages if others need one and none is under
+    /// way.
     pub(in crate::paxos::multi) fn answer_reads(&mut self) {
         self.answer_confirmed();
-        let Some(office) = self.office() else { return };
-        let needs = |read: &MultiRead<M>| read.beat > office.beat;
-        if office.beat <= office.confirmed && office.reads.back().is_some_and(needs) {
+        let Some(office) = self.leadership() else {
+            return;
+        };
+        let needs_beat = |read: &MultiRead<M>| read.beat > office.beat;
+        if office.beat <= office.confirmed && office.reads.back().is_some_and(needs_beat) {
             self.begin_beat();
             self.answer_confirmed();
         }
@@ -36,14 +39,15 @@ impl<M: StateMachine> MultiPaxos<M> {
     fn answer_confirmed(&mut self) {
         let quorum = self.quorum(self.state.members.len());
         let commit = self.commit;
-        while let Some(office) = self.office_mut() {
+        while let Some(office) = self.leadership_mut() {
             let answered = office.followers.values().map(|follower| follower.beat);
             let mut answered: Vec<u64> = answered.chain([office.beat]).collect();
-            answered.sort_unstable_by(|one, two| two.cmp(one));
+            answered.sort_unstable_by(|left, right| right.cmp(left));
             let confirmed = answered.get(quorum - 1).copied().unwrap_or(0);
             office.confirmed = confirmed;
-            let may = |read: &mut MultiRead<M>| read.beat <= confirmed && read.position <= commit;
-            let Some(read) = office.reads.pop_front_if(may) else {
+            let is_ready =
+                |read: &mut MultiRead<M>| read.beat <= confirmed && read.position <= commit;
+            let Some(read) = office.reads.pop_front_if(is_ready) else {
                 return;
             };
             let response = self.state.machine.query(&read.query);

@@ -19,15 +19,17 @@ impl<M: StateMachine> MultiPaxos<M> {
         self.handover = Some(Handover::new(to, ticket, deadline));
     }
 
-    /// Tells the heir to campaign as soon as it has everything.
+    /// Tells the successor to campaign as soon as its log has caught up.
     pub(in crate::paxos::multi) fn advance_handover(&mut self) {
         let Some(handover) = self.handover.filter(|handover| !handover.told) else {
             return;
         };
-        let Some(office) = self.office() else { return };
+        let Some(office) = self.leadership() else {
+            return;
+        };
         let ballot = office.ballot;
-        let heir = office.followers.get(&handover.to);
-        if heir.is_none_or(|heir| heir.matched < office.last) {
+        let successor = office.followers.get(&handover.to);
+        if successor.is_none_or(|successor| successor.matched < office.last) {
             return;
         }
         self.handover = Some(Handover {
@@ -44,7 +46,7 @@ impl<M: StateMachine> MultiPaxos<M> {
         }
     }
 
-    /// Another node leads.
+    /// Answers a pending handover request, now that `leader` leads.
     pub(in crate::paxos::multi) fn conclude_handover(&mut self, leader: NodeId) {
         let Some(handover) = self.handover.take() else {
             return;

@@ -13,37 +13,43 @@ use crate::replica::node_id::NodeId;
 ///
 /// It depends on the node and the term alone, and not on how many messages came meanwhile. So a run
 /// from which an operation was left out has the same leaders as before.
-pub(crate) struct Patience {
+pub(crate) struct ElectionTimeout {
     chance: ChaCha8Rng,
     ticks: Range<u64>,
     /// The timeout drawn last, with its term.
-    drawn: Option<(u64, u64)>,
+    drawn: Option<DrawnTimeout>,
 }
 
-impl Patience {
-    /// That of a node, within so many ticks.
+#[derive(Clone, Copy)]
+struct DrawnTimeout {
+    term: u64,
+    ticks: u64,
+}
+
+impl ElectionTimeout {
+    /// The election timeouts of node `id`, drawn from the range `ticks`.
     pub(crate) fn new<T>(seed: u64, id: NodeId, ticks: &Range<T>) -> Self
     where
         T: Copy + Into<u64>,
     {
-        Patience {
+        ElectionTimeout {
             chance: ChaCha8Rng::seed_from_u64(seed ^ id.0.rotate_left(32)),
             ticks: ticks.start.into()..ticks.end.into(),
             drawn: None,
         }
     }
 
-    /// For how many ticks it waits in this term.
+    /// The node's election timeout in `term`, in ticks.
     pub(crate) fn in_term(&mut self, term: u64) -> u64 {
-        if let Some((known, ticks)) = self.drawn
-            && known == term
+        if let Some(drawn) = self.drawn
+            && drawn.term == term
         {
-            return ticks;
+            return drawn.ticks;
         }
         self.chance.set_stream(term);
         self.chance.set_word_pos(0);
         let ticks = self.chance.random_range(self.ticks.clone());
-        self.drawn = Some((term, ticks));
+        self.drawn = Some(DrawnTimeout { term, ticks });
         ticks
     }
 }
@@ -54,13 +60,14 @@ mod tests {
 
     use super::*;
 
-    fn of(node: u64) -> Patience {
-        Patience::new(1, NodeId(node), &(15_u64..30))
+    fn of(node: u64) -> ElectionTimeout {
+        ElectionTimeout::new(1, NodeId(node), &(15_u64..30))
     }
 
     #[test]
     fn a_term_has_its_time_whatever_was_asked_before() {
-        let (mut one, mut other) = (of(1), of(1));
+        let mut one = of(1);
+        let mut other = of(1);
         let times: Vec<u64> = (1..=40).map(|term| one.in_term(term)).collect();
         assert_eq!(other.in_term(40), times[39]);
         assert_eq!((other.in_term(7), other.in_term(7)), (times[6], times[6]));
@@ -70,7 +77,8 @@ mod tests {
 
     #[test]
     fn nodes_differ_in_most_terms() {
-        let (mut one, mut other) = (of(1), of(2));
+        let mut one = of(1);
+        let mut other = of(2);
         let alike = (1..=100).filter(|term| one.in_term(*term) == other.in_term(*term));
         assert!(alike.count() < 20);
     }

@@ -1,4 +1,4 @@
-//! Systems with an elected leader that replicate a counter, and what is true of all of them.
+//! Test steps and assertions for every protocol that replicates a counter with an elected leader.
 
 use std::collections::BTreeSet;
 
@@ -22,7 +22,7 @@ pub(crate) fn add(session: u64, sequence: u64) -> Request<Counter> {
 }
 
 /// The cluster after a random schedule.
-pub(crate) struct Stirred<R: Replica> {
+pub(crate) struct RandomRun<R: Replica> {
     pub(crate) net: Net<R>,
     pub(crate) session: u64,
     /// How many commands were sent.
@@ -55,7 +55,7 @@ impl<R: Replica<Machine = Counter>> Net<R> {
         panic!("nobody leads");
     }
 
-    /// Asks, and lets time pass until there is an answer.
+    /// Sends a request to node `id`, and lets time pass until it replies.
     pub(crate) fn done(&mut self, id: u64, request: Request<Counter>) -> Reply<Counter> {
         let ticket = self.ask(id, request);
         for _ in 0..200 {
@@ -85,8 +85,8 @@ impl<R: Replica<Machine = Counter>> Net<R> {
         counter.query(&CounterQuery)
     }
 
-    /// Cuts the leader off. Alone it answers nothing, and in the end it fails the waiting requests.
-    /// It, and its successor.
+    /// Isolates the leader, and asserts that it fails its pending write and read. Returns the old
+    /// leader and the new one.
     pub(crate) fn depose(&mut self, session: u64) -> (u64, u64) {
         let old = self.leader();
         self.isolate(old);
@@ -103,16 +103,19 @@ impl<R: Replica<Machine = Counter>> Net<R> {
     /// Hands leadership over on request, but only to a member.
     pub(crate) fn hand_over(&mut self, session: u64) {
         let id = self.leader();
-        let heir = id % 5 + 1;
-        assert_eq!(self.done(id, Request::Transfer(NodeId(heir))), Reply::Done);
-        assert_eq!(self.leaders(), [heir]);
-        assert_eq!(self.done(heir, add(session, 1)), Reply::Applied(1));
-        let reply = self.done(heir, Request::Transfer(NodeId(9)));
+        let successor = id % 5 + 1;
+        assert_eq!(
+            self.done(id, Request::Transfer(NodeId(successor))),
+            Reply::Done
+        );
+        assert_eq!(self.leaders(), [successor]);
+        assert_eq!(self.done(successor, add(session, 1)), Reply::Applied(1));
+        let reply = self.done(successor, Request::Transfer(NodeId(9)));
         assert!(matches!(reply, Reply::Refused(_)));
     }
 
-    /// Lets one of three nodes miss a hundred commands, of which the logs forget most, and come
-    /// back. The leader, and that node.
+    /// Crashes one of three nodes for a hundred commands, most of which the logs compact, and
+    /// restarts it. Returns the leader and that node.
     pub(crate) fn fall_behind(&mut self, session: u64) -> (u64, u64) {
         let id = self.leader();
         let away = id % 3 + 1;
@@ -127,7 +130,7 @@ impl<R: Replica<Machine = Counter>> Net<R> {
     }
 
     /// Puts nodes 4, 5 and 6 into the places of 1, 2 and 3, one after the other, with six commands
-    /// on the way, and `pause` ticks after each change. The leader that they then have.
+    /// on the way, and `pause` ticks after each change. Returns the final leader.
     pub(crate) fn replace_all(&mut self, session: u64, pause: u32) -> u64 {
         (4..=6).for_each(|id| self.start(id));
         let mut sequence = 0;
@@ -153,8 +156,9 @@ impl<R: Replica<Machine = Counter>> Net<R> {
     }
 }
 
-impl<R: Replica<Machine = Counter>> Stirred<R> {
-    /// A random schedule with clients that send commands to every leader; `members` come and go.
+impl<R: Replica<Machine = Counter>> RandomRun<R> {
+    /// A random schedule with clients that send commands to every leader; with `members`, nodes are
+    /// also added and removed.
     pub(crate) fn new(seed: u64, bug: Option<Bug>, members: bool) -> Self {
         let nodes = if seed.is_multiple_of(2) { 3 } else { 5 };
         let mut net = Net::<R>::new(nodes, None, bug, seed);
@@ -187,19 +191,20 @@ impl<R: Replica<Machine = Counter>> Stirred<R> {
                 10 => net.cut.clear(),
                 _ => {}
             }
-            net.stir(true);
+            net.random_step(true);
         }
-        Stirred {
+        RandomRun {
             net,
             session,
             sequence,
         }
     }
 
-    /// Mends everything. Then a command is executed, none was executed twice, and within so many
-    /// ticks all members have the same sum.
+    /// Heals all faults. Then asserts that a command is executed, that none was executed twice, and
+    /// that all members have the same sum after `within` ticks.
     pub(crate) fn settle(self, within: u32) -> Net<R> {
-        let (mut net, sent) = (self.net, self.sequence + 1);
+        let mut net = self.net;
+        let sent = self.sequence + 1;
         let seed = net.setup.seed;
         net.heal();
         net.pass(200);
