@@ -1,37 +1,36 @@
-//! Each planted bug of the core is seen by clients in some run; the same run without it is in
-//! order.
+//! Clients observe each planted bug of the core in some run, and the same run passes without it.
 
 use testimony_consensus::bug::{Bug, Layer};
 
 use crate::nemesis::{Profile, Run};
 
-/// So many seeds are tried for each bug at most.
+/// This many seeds are tried for each bug at most.
 const SEEDS: u64 = 2000;
 
-/// The seed to try first. One in a thousand shows that leaders count entries of earlier terms, and
-/// to look for it again takes minutes. Where the core has changed, the others are tried as well.
-fn likely(bug: Bug) -> u64 {
+/// The seed to try first. Only one seed in a thousand shows `CommitEarlierTerm`, and searching for
+/// it takes minutes. If a change of the core spoils it, the other seeds are tried as well.
+fn first_seed(bug: Bug) -> u64 {
     match bug {
         Bug::CommitEarlierTerm => 847,
         _ => 0,
     }
 }
 
-/// Makes the trouble likelier in which a bug shows.
-fn sharpened(seed: u64, bug: Bug) -> Profile {
+/// Draws a profile, and makes the faults more likely that expose `bug`.
+fn profile_for(seed: u64, bug: Bug) -> Profile {
     let mut profile = Profile::draw(seed);
     match bug {
         Bug::VoteNotPersisted => {
-            profile = restless(profile);
+            profile = with_unstable_leaders(profile);
             profile.crashes = 40;
             profile.disorder = 3;
             profile.config.pre_vote = true;
             profile.config.election_ticks = 10..12;
         }
         Bug::CommitEarlierTerm => {
-            profile = restless(profile);
+            profile = with_unstable_leaders(profile);
             profile.clients = 2;
-            profile.brief = 100;
+            profile.isolate_leader_within = 100;
         }
         Bug::TermNotPersisted => profile.crashes = profile.crashes.max(2),
         Bug::StaleAppendTruncates => profile.partitions = profile.partitions.max(2),
@@ -46,14 +45,12 @@ fn sharpened(seed: u64, bug: Bug) -> Profile {
 }
 
 /// Three nodes whose leaders change often, and nothing else that happens.
-fn restless(mut profile: Profile) -> Profile {
+fn with_unstable_leaders(mut profile: Profile) -> Profile {
     profile.voters = 3;
-    [
-        profile.crashes,
-        profile.partitions,
-        profile.changes,
-        profile.transfers,
-    ] = [0; 4];
+    profile.crashes = 0;
+    profile.partitions = 0;
+    profile.changes = 0;
+    profile.transfers = 0;
     profile.leases = false;
     profile.config.lease_reads = false;
     profile.config.check_quorum = false;
@@ -62,23 +59,27 @@ fn restless(mut profile: Profile) -> Profile {
 }
 
 /// The violation that clients observe in one run with a bug.
-fn seen(seed: u64, bug: Option<Bug>, profile: Profile) -> Option<String> {
+fn observed_violation(seed: u64, bug: Option<Bug>, profile: Profile) -> Option<String> {
     let mut run = Run::new(profile, bug);
-    let rests = run.run();
-    assert!(rests || bug.is_some(), "seed {seed} comes to no rest");
+    let has_recovered = run.run();
+    assert!(
+        has_recovered || bug.is_some(),
+        "seed {seed} comes to no rest"
+    );
     run.clients.violation
 }
 
-/// Some seed shows the bug, and with that seed nothing but the bug is wrong.
+/// Asserts that some seed shows the bug, and that the same seed passes without it.
 fn shows(bug: Bug) {
     assert_eq!(bug.layer(), Layer::Core);
-    let mut seeds = (likely(bug)..SEEDS).chain(0..likely(bug));
-    let shown = seeds.find(|seed| seen(*seed, Some(bug), sharpened(*seed, bug)).is_some());
+    let mut seeds = (first_seed(bug)..SEEDS).chain(0..first_seed(bug));
+    let shown =
+        seeds.find(|seed| observed_violation(*seed, Some(bug), profile_for(*seed, bug)).is_some());
     let Some(seed) = shown else {
         panic!("{bug} shows in none of {SEEDS} seeds")
     };
     assert_eq!(
-        seen(seed, None, sharpened(seed, bug)),
+        observed_violation(seed, None, profile_for(seed, bug)),
         None,
         "seed {seed} without {bug}"
     );

@@ -15,19 +15,19 @@ use crate::world::World;
 pub(crate) struct Clients {
     clients: Vec<Client>,
     ids: u64,
-    /// Where each acknowledged number was said to be.
+    /// For each acknowledged number, its index in the list and its command.
     places: BTreeMap<u64, (usize, Push)>,
     /// Numbers that certainly were never written.
     never: BTreeSet<u64>,
     /// The longest list that a client saw.
     longest: Vec<u64>,
-    /// The list is at least so long, by what clients were told.
-    least: usize,
+    /// The minimum length of the list, given the replies so far.
+    min_length: usize,
     /// An observation that no linearizable list allows, if there was one.
     pub(crate) violation: Option<String>,
     pub(crate) reads: u64,
     pub(crate) writes: u64,
-    /// Whether clients give up numbers that certainly failed, and begin new commands.
+    /// Whether idle clients begin new operations.
     pub(crate) is_open: bool,
 }
 
@@ -36,9 +36,9 @@ struct Client {
     session: Option<u64>,
     sequence: u64,
     doing: Doing,
-    /// The attempt under way: its ticket, its node, and how long it is waited for.
+    /// The request in flight: its ticket, and how long the client still waits for it.
     attempt: Option<Attempt>,
-    /// Where to go.
+    /// The node that gets the next attempt; a random one if `None`.
     node: Option<NodeId>,
 }
 
@@ -54,14 +54,14 @@ enum Doing {
     Opening,
     Writing {
         push: Push,
-        /// The list was at least so long when it began.
-        least: usize,
+        /// The minimum length of the list when the write began.
+        min_length: usize,
         /// Whether an attempt may have taken effect.
         uncertain: bool,
     },
     Reading {
-        /// The list is at least so long; and the entries committed when it was asked for.
-        least: usize,
+        /// The minimum length of the list when the read began.
+        min_length: usize,
         committed: u64,
     },
 }
@@ -74,7 +74,7 @@ impl Clients {
             places: BTreeMap::new(),
             never: BTreeSet::new(),
             longest: Vec::new(),
-            least: 0,
+            min_length: 0,
             violation: None,
             reads: 0,
             writes: 0,
@@ -89,7 +89,7 @@ impl Clients {
             .all(|client| matches!(client.doing, Doing::Nothing))
     }
 
-    /// Some client does something.
+    /// Lets a random client wait, retry or begin an operation.
     pub(crate) fn act(&mut self, world: &mut World, chance: &mut impl Rng) {
         self.take_replies(world);
         let place = chance.random_range(0..self.clients.len());
@@ -117,7 +117,7 @@ impl Clients {
         } else if chance.random_bool(0.4) {
             let committed = world.properties.committed();
             Doing::Reading {
-                least: self.least,
+                min_length: self.min_length,
                 committed,
             }
         } else {
@@ -130,7 +130,7 @@ impl Clients {
             };
             Doing::Writing {
                 push,
-                least: self.least,
+                min_length: self.min_length,
                 uncertain: false,
             }
         };
@@ -160,7 +160,7 @@ impl Clients {
         self.take_replies(world);
     }
 
-    /// The attempt is not waited for any more.
+    /// Abandons a client's attempt, which makes the outcome of a write unknown.
     fn lost(&mut self, place: usize) {
         let client = &mut self.clients[place];
         client.attempt = None;
@@ -206,7 +206,7 @@ impl Clients {
         }
     }
 
-    /// The attempt had no effect. Some give up then.
+    /// Handles an attempt that had no effect. A third of the certainly failed writes are given up.
     fn failed(&mut self, place: usize) {
         let client = &mut self.clients[place];
         if let Doing::Writing {
@@ -238,15 +238,18 @@ impl Clients {
 
     fn written(&mut self, place: usize, response: &Response) {
         let doing = std::mem::take(&mut self.clients[place].doing);
-        let Doing::Writing { push, least, .. } = doing else {
+        let Doing::Writing {
+            push, min_length, ..
+        } = doing
+        else {
             unreachable!("nothing was written")
         };
         match *response {
             Response::Pushed(at) => {
                 self.writes += 1;
-                self.least = self.least.max(at + 1);
-                if at < least {
-                    self.violated(format!("{} is at {at} of a list of {least}", push.id));
+                self.min_length = self.min_length.max(at + 1);
+                if at < min_length {
+                    self.violated(format!("{} is at {at} of a list of {min_length}", push.id));
                 }
                 self.places.insert(push.id, (at, push));
             }
@@ -257,7 +260,11 @@ impl Clients {
 
     fn read(&mut self, place: usize, list: &[u64], world: &World) {
         let doing = std::mem::take(&mut self.clients[place].doing);
-        let Doing::Reading { least, committed } = doing else {
+        let Doing::Reading {
+            min_length,
+            committed,
+        } = doing
+        else {
             unreachable!("nothing was read")
         };
         self.reads += 1;
@@ -270,13 +277,13 @@ impl Clients {
                 list.len()
             );
         }
-        if list.len() < least {
+        if list.len() < min_length {
             self.violated(format!(
-                "a list of {least} was seen, and then one of {}",
+                "a list of {min_length} was seen, and then one of {}",
                 list.len()
             ));
         }
-        self.least = self.least.max(list.len());
+        self.min_length = self.min_length.max(list.len());
         self.saw(list);
     }
 
@@ -293,10 +300,10 @@ impl Clients {
 
     /// Compares the list at the end with everything that was said.
     pub(crate) fn conclude(&mut self, list: &[u64]) {
-        if list.len() < self.least {
+        if list.len() < self.min_length {
             self.violated(format!(
                 "a list of {} was seen; {list:?} is left",
-                self.least
+                self.min_length
             ));
         }
         self.saw(list);

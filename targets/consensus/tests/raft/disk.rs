@@ -1,10 +1,10 @@
 //! A disk that keeps exactly what was saved on it.
 
-use testimony_consensus::raft::{Durable, Entry, Index, Output, Snapshot, Term};
+use testimony_consensus::raft::{Durable, Entry, Index, Output, Position, Snapshot, Term};
 
 use crate::journal::{Journal, Push};
 
-/// One node's.
+/// The disk of one node.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Disk {
     pub(crate) durable: Durable<Push>,
@@ -15,7 +15,8 @@ impl Disk {
     pub(crate) fn execute(&mut self, output: &Output<Journal>) {
         match output {
             Output::SaveHardState { term, vote } => {
-                (self.durable.term, self.durable.vote) = (*term, *vote);
+                self.durable.term = *term;
+                self.durable.vote = *vote;
             }
             Output::AppendEntries { entries } => self.append(entries),
             Output::SaveSnapshot(snapshot) => self.save(snapshot),
@@ -25,7 +26,7 @@ impl Disk {
 
     /// The term of an entry that is on the disk, or of the last one in the snapshot.
     pub(crate) fn term_at(&self, index: Index) -> Option<Term> {
-        let (base, term) = self.base();
+        let Position { term, index: base } = self.base();
         if index == base {
             return Some(term);
         }
@@ -34,17 +35,21 @@ impl Disk {
     }
 
     pub(crate) fn last_index(&self) -> Index {
-        self.base().0 + self.durable.entries.len() as u64
+        self.base().index + self.durable.entries.len() as u64
     }
 
-    pub(crate) fn base(&self) -> (Index, Term) {
+    /// The last entry of the snapshot, which the saved entries follow.
+    pub(crate) fn base(&self) -> Position {
         let snapshot = self.durable.snapshot.as_ref();
-        snapshot.map_or((0, 0), |snapshot| (snapshot.index, snapshot.term))
+        snapshot.map_or(Position::default(), |snapshot| Position {
+            term: snapshot.term,
+            index: snapshot.index,
+        })
     }
 
     fn append(&mut self, entries: &[Entry<Push>]) {
         let first = entries.first().expect("at least one entry is saved").index;
-        let base = self.base().0;
+        let base = self.base().index;
         assert!(
             base < first && first <= self.last_index() + 1,
             "a gap before entry {first}"
@@ -61,9 +66,10 @@ impl Disk {
     fn save(&mut self, snapshot: &Snapshot) {
         let continues = self.term_at(snapshot.index) == Some(snapshot.term);
         let entries = &mut self.durable.entries;
-        match continues {
-            true => entries.retain(|entry| entry.index > snapshot.index),
-            false => entries.clear(),
+        if continues {
+            entries.retain(|entry| entry.index > snapshot.index);
+        } else {
+            entries.clear();
         }
         self.durable.snapshot = Some(snapshot.clone());
     }

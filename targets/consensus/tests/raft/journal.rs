@@ -14,7 +14,7 @@ pub(crate) struct Journal {
 pub(crate) struct Push {
     /// Unique in a test.
     pub(crate) id: u64,
-    /// Only if the list ends with this; 0: only if it is empty.
+    /// If set, the push happens only if the list ends with this number; 0 stands for an empty list.
     pub(crate) after: Option<u64>,
 }
 
@@ -27,7 +27,7 @@ pub(crate) struct Read;
 pub(crate) enum Response {
     /// The list, to a read.
     List(Vec<u64>),
-    /// The number is here in the list.
+    /// The index at which the number was appended.
     Pushed(usize),
     /// The list ends with something else.
     Mismatch(u64),

@@ -1,5 +1,7 @@
 //! Injects random faults into a cluster from a seed, and then heals them all.
 
+use std::collections::BTreeSet;
+
 use rand::seq::{IndexedRandom, IteratorRandom};
 use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
@@ -12,12 +14,12 @@ use crate::journal::{Journal, Read, Response};
 use crate::properties::Properties;
 use crate::world::World;
 
-/// So many steps of chaos; ticks of calm are as many at most.
+/// The number of random steps with faults, and the most ticks that recovery may take afterwards.
 const STEPS: usize = 30_000;
-const CALM: usize = 1000;
-/// The clocks wait while more messages are under way.
+const RECOVERY_TICKS: usize = 1000;
+/// With more messages than this in flight, a run only delivers messages.
 const CROWDED: usize = 60;
-/// So many deliveries between two ticks of calm at most.
+/// The most deliveries between two ticks during recovery.
 const BURST: usize = 10_000;
 
 /// The parameters of a run. Each run leaves some kinds of trouble out.
@@ -29,17 +31,17 @@ pub(crate) struct Profile {
     /// How probable it is that a message is lost, or delivered twice.
     pub(crate) loss: f64,
     pub(crate) twice: f64,
-    /// A message is overtaken by so many others at most.
+    /// A message is overtaken by this many others at most.
     pub(crate) disorder: usize,
     pub(crate) clients: usize,
-    /// How often something of this kind happens.
+    /// The weights with which a random step picks each kind of fault.
     pub(crate) crashes: u32,
     pub(crate) partitions: u32,
     pub(crate) changes: u32,
     pub(crate) transfers: u32,
     pub(crate) snapshots: u32,
-    /// New leaders are cut off one after the other, after so many steps at most; 0: they are not.
-    pub(crate) brief: u32,
+    /// The most steps after which a new leader is isolated; 0 turns this fault off.
+    pub(crate) isolate_leader_within: u32,
     /// All clocks tick at once, and reads rely on that.
     pub(crate) leases: bool,
     pub(crate) config: Config,
@@ -50,10 +52,13 @@ impl Profile {
     pub(crate) fn draw(seed: u64) -> Self {
         let mut chance = ChaCha8Rng::seed_from_u64(seed);
         let mut often = || *[0, 1, 2, 5].choose(&mut chance).unwrap();
-        let [crashes, partitions, changes] = [often(), often(), often()];
-        let [transfers, snapshots] = [often(), often()];
+        let crashes = often();
+        let partitions = often();
+        let changes = often();
+        let transfers = often();
+        let snapshots = often();
         let leases = chance.random_ratio(1, 3);
-        let brief = if chance.random_ratio(1, 4) { 100 } else { 0 };
+        let isolate_leader_within = if chance.random_ratio(1, 4) { 100 } else { 0 };
         let mut config = Config::new(NodeId(0), []);
         config.election_ticks = 10..20;
         config.heartbeat_ticks = 3;
@@ -76,29 +81,29 @@ impl Profile {
             changes,
             transfers,
             snapshots,
-            brief,
+            isolate_leader_within,
             leases,
             config,
         }
     }
 
     fn configs(&self) -> impl Iterator<Item = Config> {
-        let voters: Vec<NodeId> = (1..=self.voters).map(NodeId).collect();
+        let voters: BTreeSet<NodeId> = (1..=self.voters).map(NodeId).collect();
         (1..=self.voters + self.spares)
             .map(NodeId)
             .map(move |id| Config {
                 id,
-                voters: voters
-                    .iter()
-                    .copied()
-                    .filter(|_| voters.contains(&id))
-                    .collect(),
+                voters: if voters.contains(&id) {
+                    voters.clone()
+                } else {
+                    BTreeSet::new()
+                },
                 ..self.config.clone()
             })
     }
 }
 
-/// Something that happens.
+/// One kind of random step.
 type Action = fn(&mut Run);
 
 /// One run.
@@ -108,7 +113,7 @@ pub(crate) struct Run {
     pub(crate) clients: Clients,
     chance: ChaCha8Rng,
     /// The leader that is cut off next, and after how many steps.
-    doomed: Option<(NodeId, u32)>,
+    next_isolation: Option<(NodeId, u32)>,
 }
 
 impl Run {
@@ -125,24 +130,24 @@ impl Run {
             clients: Clients::new(profile.clients),
             chance,
             profile,
-            doomed: None,
+            next_isolation: None,
         }
     }
 
-    /// Chaos, calm, and the question what is left. Whether the cluster came to rest.
+    /// Injects faults, heals them, and checks a final read. Returns whether the cluster recovered.
     pub(crate) fn run(&mut self) -> bool {
         for _ in 0..STEPS {
-            self.chaos();
-            self.cut_brief_leaders();
+            self.random_step();
+            self.isolate_new_leaders();
         }
-        let rests = self.calm();
+        let has_recovered = self.recover();
         if let Some(list) = self.last_read() {
             self.clients.conclude(&list);
         }
-        rests
+        has_recovered
     }
 
-    fn chaos(&mut self) {
+    fn random_step(&mut self) {
         if self.world.wire.len() > CROWDED {
             return self.deliver();
         }
@@ -191,7 +196,7 @@ impl Run {
     fn tick(&mut self) {
         let running = self.world.running();
         if self.profile.leases {
-            // The others tick as often, too, but not at once.
+            // All nodes tick together, so they do it less often to keep the same rate.
             if self.chance.random_ratio(1, 5) {
                 running.into_iter().for_each(|id| self.world.tick(id));
             }
@@ -217,12 +222,15 @@ impl Run {
         }
     }
 
-    /// Ends a node, often the leader, often in the middle of what it does. Sometimes it is back at
-    /// once.
+    /// Crashes a node, often the leader, and often in the middle of a step. Sometimes restarts it
+    /// at once.
     fn crash(&mut self) {
         let running = self.world.running();
-        let leader = self.world.leader().filter(|_| self.chance.random_bool(0.4));
-        let Some(id) = leader.or_else(|| running.choose(&mut self.chance).copied()) else {
+        let victim = match self.world.leader() {
+            Some(leader) if self.chance.random_bool(0.4) => Some(leader),
+            _ => running.choose(&mut self.chance).copied(),
+        };
+        let Some(id) = victim else {
             return;
         };
         let survive = Some(self.chance.random_range(0..6));
@@ -275,17 +283,21 @@ impl Run {
     }
 
     /// Cuts the newest leader off, some time after its election, and lets the others talk again.
-    fn cut_brief_leaders(&mut self) {
+    fn isolate_new_leaders(&mut self) {
         for (id, event) in std::mem::take(&mut self.world.events) {
             let is_new = matches!(event, Event::BecameLeader { .. });
-            if is_new && self.profile.brief > 0 && self.chance.random_bool(0.7) {
-                self.doomed = Some((id, self.chance.random_range(0..=self.profile.brief)));
+            if is_new && self.profile.isolate_leader_within > 0 && self.chance.random_bool(0.7) {
+                self.next_isolation = Some((
+                    id,
+                    self.chance
+                        .random_range(0..=self.profile.isolate_leader_within),
+                ));
             }
         }
-        match &mut self.doomed {
+        match &mut self.next_isolation {
             Some((id, 0)) => {
                 let id = *id;
-                self.doomed = None;
+                self.next_isolation = None;
                 self.world.cut.clear();
                 self.cut_off(&[id], false);
             }
@@ -294,7 +306,7 @@ impl Run {
         }
     }
 
-    /// Cuts what goes from some nodes to the others, and what comes back.
+    /// Cuts the links from `side` to the other nodes, and those back unless `is_one_way`.
     fn cut_off(&mut self, side: &[NodeId], is_one_way: bool) {
         for &from in side {
             for to in self.world.ids().into_iter().filter(|id| !side.contains(id)) {
@@ -307,30 +319,32 @@ impl Run {
     }
 
     /// A node that believes it leads, which is not always the right one.
-    fn believer(&mut self) -> Option<NodeId> {
+    fn any_leader(&mut self) -> Option<NodeId> {
         let running = self.world.running().into_iter();
         let leads = |id: &NodeId| self.world.status(*id).role == Role::Leader;
         running.filter(leads).choose(&mut self.chance)
     }
 
     fn change_members(&mut self) {
-        let Some(leader) = self.believer() else {
+        let Some(leader) = self.any_leader() else {
             return;
         };
         let Some(id) = self.world.ids().choose(&mut self.chance).copied() else {
             return;
         };
         let voters = self.world.status(leader).voters;
-        let request = match voters.contains(&id) {
-            true if voters.len() > 3 => Request::RemoveNode(id),
-            true => return,
-            false => Request::AddNode(id),
+        let request = if !voters.contains(&id) {
+            Request::AddNode(id)
+        } else if voters.len() > 3 {
+            Request::RemoveNode(id)
+        } else {
+            return;
         };
         self.world.request(leader, request);
     }
 
     fn transfer(&mut self) {
-        let Some(leader) = self.believer() else {
+        let Some(leader) = self.any_leader() else {
             return;
         };
         let Some(id) = self.world.ids().choose(&mut self.chance).copied() else {
@@ -345,9 +359,8 @@ impl Run {
         }
     }
 
-    /// Nothing bad happens any more. Whether every client is answered and all members agree in
-    /// time.
-    fn calm(&mut self) -> bool {
+    /// Heals all faults. Returns whether every client is answered and all members agree in time.
+    fn recover(&mut self) -> bool {
         self.world.cut.clear();
         self.clients.is_open = false;
         for id in self.world.ids() {
@@ -355,7 +368,7 @@ impl Run {
                 self.world.start(id);
             }
         }
-        (0..CALM).any(|_| {
+        (0..RECOVERY_TICKS).any(|_| {
             self.settle();
             self.world
                 .ids()

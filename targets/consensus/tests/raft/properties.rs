@@ -67,8 +67,8 @@ impl Properties {
         assert!(self.is_off || !is_lost, "{id}: {event:?}");
     }
 
-    /// Nothing is said that a crash could make untrue.
-    pub(crate) fn said(&self, disk: &Disk, envelope: &Envelope<Push>) {
+    /// Asserts that a message claims no term, vote or entry that its sender has not saved.
+    pub(crate) fn check_message(&self, disk: &Disk, envelope: &Envelope<Push>) {
         if self.is_off {
             return;
         }
@@ -120,7 +120,8 @@ impl Properties {
         }
     }
 
-    /// The others: a node has done a step; these are all that run.
+    /// Checks Election Safety, Leader Completeness and State Machine Safety after a step of `raft`.
+    /// `running` yields all nodes that are up.
     pub(crate) fn observe<'a>(
         &mut self,
         raft: &Raft<Journal>,

@@ -11,9 +11,9 @@ fn seeds() -> u64 {
 /// Runs one seed, and returns how many reads and writes were answered.
 fn run(seed: u64) -> (u64, u64) {
     let mut run = Run::new(Profile::draw(seed), None);
-    let rests = run.run();
+    let has_recovered = run.run();
     assert!(
-        rests,
+        has_recovered,
         "no rest: {:?} {:?}",
         run.profile, run.world.unanswered
     );
@@ -23,12 +23,13 @@ fn run(seed: u64) -> (u64, u64) {
 
 #[test]
 fn the_five_properties_hold_and_clients_see_one_list_whatever_happens() {
-    let (mut reads, mut writes) = (0, 0);
+    let mut reads = 0;
+    let mut writes = 0;
     for seed in 0..seeds() {
         match catch_unwind(AssertUnwindSafe(|| run(seed))) {
-            Ok(answered) => {
-                reads += answered.0;
-                writes += answered.1;
+            Ok((answered_reads, answered_writes)) => {
+                reads += answered_reads;
+                writes += answered_writes;
             }
             Err(_) => panic!("seed {seed} fails"),
         }

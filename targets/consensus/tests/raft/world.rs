@@ -11,7 +11,7 @@ use crate::disk::Disk;
 use crate::journal::{Journal, Push};
 use crate::properties::Properties;
 
-/// So many deliveries without a tick are too many.
+/// A cluster that causes this many deliveries without a tick fails the test.
 const BURST: usize = 10_000;
 
 /// A cluster.
@@ -101,7 +101,7 @@ impl World {
         self.observe(id);
     }
 
-    /// Lets only these talk with each other.
+    /// Cuts all links except those between the nodes of `side`.
     pub(crate) fn only(&mut self, side: &[NodeId]) {
         let ids = self.ids();
         let pairs = ids
@@ -175,7 +175,7 @@ impl World {
         }
     }
 
-    /// Hands a request to a node; its ticket.
+    /// Hands a request to a node, and returns its ticket.
     pub(crate) fn request(&mut self, id: NodeId, request: Request<Journal>) -> u64 {
         self.tickets += 1;
         let ticket = self.tickets;
@@ -184,12 +184,12 @@ impl World {
         ticket
     }
 
-    /// Steps a node and does all that it wants done.
+    /// Steps a node, and carries out all of its outputs.
     pub(crate) fn step(&mut self, id: NodeId, input: Input<Journal>) {
         self.step_and_crash(id, input, None);
     }
 
-    /// Steps a node; it ends when so many outputs are executed.
+    /// Steps a node. With `survive`, the node crashes after that many outputs.
     pub(crate) fn step_and_crash(
         &mut self,
         id: NodeId,
@@ -217,7 +217,8 @@ impl World {
         node.disk.execute(&output);
         match output {
             Output::Send(envelope) => {
-                self.properties.said(&self.nodes[&id].disk, &envelope);
+                self.properties
+                    .check_message(&self.nodes[&id].disk, &envelope);
                 self.wire.push(envelope);
             }
             Output::Event(event) => {

@@ -22,10 +22,10 @@ fn figure_8(bug: Option<Bug>) -> (Option<i64>, Option<i64>) {
     let session = script.open(1);
     script.tick(&[1], 3);
     script.talk(&ALL);
-    assert_eq!(script.add(1, (session, 1), &[1, 2]), None);
+    assert_eq!(script.add(1, session, 1, &[1, 2]), None);
     // (b) Node 5 leads term 2 with the votes of 3 and 4. Another entry is at that place in its log
     // only.
-    script.elect_but(5, &[3, 4, 5], |letter| {
+    script.elect_dropping(5, &[3, 4, 5], |letter| {
         matches!(letter.message.body, Body::Append { .. })
     });
     script.request(5, Request::OpenSession);
@@ -37,27 +37,28 @@ fn figure_8(bug: Option<Bug>) -> (Option<i64>, Option<i64>) {
     // (c) Node 1 hears of that, and leads a later term with the votes of 2 and 3. Its entry of term
     // 1 reaches node 3 and so a majority; no entry of its present term gets that far.
     let place = session + 1;
-    let has_it = Cell::new(false);
-    let is_too_much = |letter: &Letter| {
+    let has_old_entry = Cell::new(false);
+    let is_dropped = |letter: &Letter| {
         let Body::Append { entries, .. } = &letter.message.body else {
             return false;
         };
         let is_own = entries.iter().any(|entry| entry.term > 1);
-        let is_lost = letter.to.0 == 3 && is_own && has_it.get();
-        has_it.set(has_it.get() || letter.to.0 == 3 && !is_own && !entries.is_empty());
+        let is_lost = letter.to.0 == 3 && is_own && has_old_entry.get();
+        has_old_entry
+            .set(has_old_entry.get() || letter.to.0 == 3 && !is_own && !entries.is_empty());
         is_lost
     };
     script.tick(&[1], 3);
-    script.talk_but(&[1, 2, 3], is_too_much);
-    script.elect_but(1, &[1, 2, 3], is_too_much);
+    script.talk_dropping(&[1, 2, 3], is_dropped);
+    script.elect_dropping(1, &[1, 2, 3], is_dropped);
     script.tick(&[1], 1);
-    script.talk_but(&[1, 2, 3], is_too_much);
+    script.talk_dropping(&[1, 2, 3], is_dropped);
     assert_eq!(
         [1, 2, 3].map(|id| script.status(id).last_index >= place),
         [true; 3]
     );
     let before = script.ask(1);
-    script.talk_but(&[1, 2, 3], is_too_much);
+    script.talk_dropping(&[1, 2, 3], is_dropped);
     let before = script.answer(before);
     // (d) Node 5 hears of that in turn, leads again, with the votes of 2, 3 and 4, and overwrites
     // the entry.

@@ -16,7 +16,7 @@ fn led_by_1() -> (Script, u64) {
     script.tick(&[1], 3);
     script.talk(&ALL);
     let session = script.open(1);
-    assert_eq!(script.add(1, (session, 1), &ALL), Some(1));
+    assert_eq!(script.add(1, session, 1, &ALL), Some(1));
     (script, session)
 }
 
@@ -71,7 +71,7 @@ fn a_follower_that_learns_of_a_later_term_keeps_its_promise() {
     script.tick(&ALL, 3);
     script.wire.retain(|letter| letter.from != NodeId(1));
     script.talk(&[3, 4, 5]);
-    let elsewhere = script.add(3, (session, 2), &[3, 4, 5]);
+    let elsewhere = script.add(3, session, 2, &[3, 4, 5]);
     let here = read_at_once(&mut script, 1);
     assert!(
         elsewhere.is_none() || here.is_none_or(|sum| sum == 2),

@@ -10,7 +10,7 @@ use testimony_consensus::raft::{
 
 pub(crate) type Letter = Envelope<Command>;
 
-/// So many members, with a counter. Nothing is delivered unless the test says so.
+/// A cluster that replicates a counter. Nothing is delivered unless the test says so.
 pub(crate) struct Script {
     nodes: BTreeMap<u64, Raft<Counter>>,
     configs: BTreeMap<u64, Config>,
@@ -53,7 +53,10 @@ impl Script {
         let disk = self.disks.get_mut(&id).unwrap();
         for output in self.nodes.get_mut(&id).unwrap().step(input) {
             match output {
-                Output::SaveHardState { term, vote } => (disk.term, disk.vote) = (term, vote),
+                Output::SaveHardState { term, vote } => {
+                    disk.term = term;
+                    disk.vote = vote;
+                }
                 Output::AppendEntries { entries } => {
                     disk.entries.retain(|entry| entry.index < entries[0].index);
                     disk.entries.extend(entries);
@@ -74,7 +77,7 @@ impl Script {
 
     /// Takes the letters of one link off the wire.
     pub(crate) fn take(&mut self, from: u64, to: u64) -> Vec<Letter> {
-        let is_meant = |letter: &mut Letter| (letter.from.0, letter.to.0) == (from, to);
+        let is_meant = |letter: &mut Letter| letter.from == NodeId(from) && letter.to == NodeId(to);
         self.wire.extract_if(.., is_meant).collect()
     }
 
@@ -86,11 +89,11 @@ impl Script {
 
     /// Lets these nodes talk until they have nothing more to say; what others are told is lost.
     pub(crate) fn talk(&mut self, ids: &[u64]) {
-        self.talk_but(ids, |_| false);
+        self.talk_dropping(ids, |_| false);
     }
 
-    /// The same, and what is `lost` is lost.
-    pub(crate) fn talk_but(&mut self, ids: &[u64], lost: impl Fn(&Letter) -> bool) {
+    /// Like `talk`, but also drops the messages for which `lost` returns true.
+    pub(crate) fn talk_dropping(&mut self, ids: &[u64], lost: impl Fn(&Letter) -> bool) {
         let passes = |letter: &Letter| {
             ids.contains(&letter.from.0) && ids.contains(&letter.to.0) && !lost(letter)
         };
@@ -102,17 +105,22 @@ impl Script {
 
     /// Lets a node campaign, with these voters, until it leads.
     pub(crate) fn elect(&mut self, id: u64, voters: &[u64]) {
-        self.elect_but(id, voters, |_| false);
+        self.elect_dropping(id, voters, |_| false);
     }
 
-    /// The same, and what is `lost` is lost.
-    pub(crate) fn elect_but(&mut self, id: u64, voters: &[u64], lost: impl Fn(&Letter) -> bool) {
+    /// Like `elect`, but drops the messages for which `lost` returns true.
+    pub(crate) fn elect_dropping(
+        &mut self,
+        id: u64,
+        voters: &[u64],
+        lost: impl Fn(&Letter) -> bool,
+    ) {
         for _ in 0..200 {
             if self.role(id) == Role::Leader {
                 return;
             }
             self.tick(&[id], 1);
-            self.talk_but(voters, &lost);
+            self.talk_dropping(voters, &lost);
         }
         panic!("n{id} does not win: {:?}", self.status(id));
     }
@@ -134,9 +142,15 @@ impl Script {
         }
     }
 
-    /// Adds 1 with the help of these nodes. The sum, if it is told.
-    pub(crate) fn add(&mut self, id: u64, at: (u64, u64), among: &[u64]) -> Option<i64> {
-        let (session, sequence) = at;
+    /// Adds 1 at node `id` while only the nodes `among` communicate. Returns the sum, if it
+    /// replies.
+    pub(crate) fn add(
+        &mut self,
+        id: u64,
+        session: u64,
+        sequence: u64,
+        among: &[u64],
+    ) -> Option<i64> {
         let command = Command(1);
         let ticket = self.request(
             id,
@@ -153,7 +167,7 @@ impl Script {
         }
     }
 
-    /// Asks for the sum. The ticket.
+    /// Sends a read to node `id`, and returns its ticket.
     pub(crate) fn ask(&mut self, id: u64) -> u64 {
         self.request(id, Request::Query(Query))
     }

@@ -7,14 +7,15 @@ use testimony_consensus::raft::Role;
 use super::script::Script;
 
 /// Nodes 1 and 2 campaign in the same term. Node 3 votes for the first, is started again, and is
-/// asked by the second. What the two are then.
+/// asked by the second. Returns the roles of nodes 1 and 2.
 fn asked_twice(bug: Option<Bug>) -> [Role; 2] {
     let mut script = Script::new(3, |config| {
         config.pre_vote = false;
         config.bug = bug;
     });
     script.tick(&[1, 2], 20);
-    let (first, second) = (script.take(1, 3), script.take(2, 3));
+    let first = script.take(1, 3);
+    let second = script.take(2, 3);
     script.wire.clear();
     script.deliver(first);
     let vote = script.take(3, 1);

@@ -1,4 +1,4 @@
-//! Single rules, each in the situation that it is for.
+//! Tests each rule of Raft in the situation that needs it.
 
 use std::collections::BTreeSet;
 
@@ -15,10 +15,12 @@ const N3: NodeId = NodeId(3);
 const N4: NodeId = NodeId(4);
 const N5: NodeId = NodeId(5);
 
-/// A cluster of `voters` members and a spare node behind them.
+/// A cluster of `voters` members and one spare node.
 fn world(voters: u64, adjust: impl Fn(&mut Config)) -> World {
     let configs = (1..=voters + 1).map(|id| {
-        let members = (1..=voters).map(NodeId).filter(|_| id <= voters);
+        // The spare node starts without members.
+        let known_members = if id <= voters { voters } else { 0 };
+        let members = (1..=known_members).map(NodeId);
         let mut config = Config::new(NodeId(id), members);
         config.election_ticks = 10..20;
         config.heartbeat_ticks = 3;
@@ -29,7 +31,7 @@ fn world(voters: u64, adjust: impl Fn(&mut Config)) -> World {
 }
 
 /// A cluster of three that `n1` leads, and a session.
-fn led(adjust: impl Fn(&mut Config)) -> (World, u64) {
+fn led_by_n1(adjust: impl Fn(&mut Config)) -> (World, u64) {
     let mut world = world(3, adjust);
     world.elect(N1);
     world.settle();
@@ -71,7 +73,7 @@ fn pushed(place: usize) -> Option<Reply<Journal>> {
 
 #[test]
 fn a_retry_is_answered_as_the_first_attempt_was_even_by_another_leader() {
-    let (mut world, session) = led(|_| {});
+    let (mut world, session) = led_by_n1(|_| {});
     assert_eq!(answer(&mut world, N1, push(session, 1, 7)), pushed(0));
     assert_eq!(answer(&mut world, N1, push(session, 2, 8)), pushed(1));
     assert_eq!(answer(&mut world, N1, push(session, 2, 8)), pushed(1));
@@ -91,7 +93,7 @@ fn a_retry_is_answered_as_the_first_attempt_was_even_by_another_leader() {
 
 #[test]
 fn one_session_too_many_ends_the_one_that_was_not_used_for_longest() {
-    let (mut world, first) = led(|config| config.sessions_max = 2);
+    let (mut world, first) = led_by_n1(|config| config.sessions_max = 2);
     let second = session(&mut world, N1);
     assert_eq!(answer(&mut world, N1, push(first, 1, 7)), pushed(0));
     session(&mut world, N1);
@@ -108,7 +110,7 @@ fn one_session_too_many_ends_the_one_that_was_not_used_for_longest() {
 
 #[test]
 fn a_leader_that_is_cut_off_answers_no_read_and_steps_down() {
-    let (mut world, session) = led(|_| {});
+    let (mut world, session) = led_by_n1(|_| {});
     world.only(&[N2, N3]);
     let read = world.request(N1, Request::Query(Read));
     let write = world.request(N1, push(session, 1, 7));
@@ -136,7 +138,7 @@ fn a_leader_that_is_cut_off_answers_no_read_and_steps_down() {
 
 #[test]
 fn a_round_that_began_before_a_read_does_not_confirm_it() {
-    let (mut world, _) = led(|_| {});
+    let (mut world, _) = led_by_n1(|_| {});
     (0..3).for_each(|_| world.tick(N1));
     let heartbeats = std::mem::take(&mut world.wire);
     let first = world.request(N1, Request::Query(Read));
@@ -159,13 +161,13 @@ fn a_round_that_began_before_a_read_does_not_confirm_it() {
 /// A leader is replaced and leads again, and only then is a message of its earlier term answered.
 #[test]
 fn a_round_of_an_earlier_term_does_not_confirm_a_read() {
-    let (mut world, _) = led(|_| {});
+    let (mut world, _) = led_by_n1(|_| {});
     world.pass(30);
     (0..3).for_each(|_| world.tick(N1));
     let late = std::mem::take(&mut world.wire);
-    for (leader, heir) in [(N1, N2), (N2, N1)] {
+    for (leader, successor) in [(N1, N2), (N2, N1)] {
         assert_eq!(
-            answer(&mut world, leader, Request::Transfer(heir)),
+            answer(&mut world, leader, Request::Transfer(successor)),
             Some(Reply::Done)
         );
     }
@@ -180,7 +182,7 @@ fn a_round_of_an_earlier_term_does_not_confirm_a_read() {
 
 #[test]
 fn a_node_that_comes_back_deposes_nobody() {
-    let (mut world, _) = led(|_| {});
+    let (mut world, _) = led_by_n1(|_| {});
     world.only(&[N1, N2]);
     world.pass(100);
     assert_eq!(world.status(N3).role, Role::PreCandidate);
@@ -194,7 +196,7 @@ fn a_node_that_comes_back_deposes_nobody() {
 
 #[test]
 fn votes_for_another_are_not_asked_of_those_who_hear_the_leader() {
-    let (mut world, _) = led(|config| config.pre_vote = false);
+    let (mut world, _) = led_by_n1(|config| config.pre_vote = false);
     world.cut.insert((N1, N3));
     let term = world.status(N1).term;
     for _ in 0..100 {
@@ -210,7 +212,7 @@ fn votes_for_another_are_not_asked_of_those_who_hear_the_leader() {
 
 #[test]
 fn a_new_node_is_added_by_snapshot_and_log_and_does_not_campaign_before() {
-    let (mut world, session) = led(|config| config.snapshot_every = 4);
+    let (mut world, session) = led_by_n1(|config| config.snapshot_every = 4);
     for sequence in 1..10 {
         answer(&mut world, N1, push(session, sequence, sequence));
     }
@@ -232,7 +234,7 @@ fn a_new_node_is_added_by_snapshot_and_log_and_does_not_campaign_before() {
 
 #[test]
 fn one_change_of_the_members_at_a_time() {
-    let (mut world, _) = led(|_| {});
+    let (mut world, _) = led_by_n1(|_| {});
     world.only(&[N1]);
     let first = world.request(N1, Request::AddNode(N4));
     let second = world.request(N1, Request::RemoveNode(N2));
@@ -266,7 +268,7 @@ fn members_do_not_change_before_an_entry_of_the_leaders_term_is_committed() {
 
 #[test]
 fn a_change_that_is_overwritten_is_taken_back() {
-    let (mut world, _) = led(|_| {});
+    let (mut world, _) = led_by_n1(|_| {});
     world.only(&[N2, N3]);
     let change = world.request(N1, Request::RemoveNode(N2));
     assert_eq!(world.status(N1).voters, [N1, N3]);
@@ -279,7 +281,7 @@ fn a_change_that_is_overwritten_is_taken_back() {
 
 #[test]
 fn a_removed_leader_steps_down_when_that_is_committed() {
-    let (mut world, _) = led(|_| {});
+    let (mut world, _) = led_by_n1(|_| {});
     assert_eq!(
         answer(&mut world, N1, Request::RemoveNode(N1)),
         Some(Reply::Done)
@@ -296,7 +298,7 @@ fn a_removed_leader_steps_down_when_that_is_committed() {
 
 #[test]
 fn the_last_member_stays_and_is_a_majority() {
-    let (mut world, session) = led(|_| {});
+    let (mut world, session) = led_by_n1(|_| {});
     for id in [N2, N3] {
         assert_eq!(
             answer(&mut world, N1, Request::RemoveNode(id)),
@@ -315,7 +317,7 @@ fn the_last_member_stays_and_is_a_majority() {
 
 #[test]
 fn leadership_is_handed_over_without_waiting_for_a_timeout() {
-    let (mut world, session) = led(|_| {});
+    let (mut world, session) = led_by_n1(|_| {});
     let transfer = world.request(N1, Request::Transfer(N3));
     let refused = world.request(N1, push(session, 1, 7));
     assert!(matches!(world.reply(refused), Some(Reply::Refused(_))));
@@ -327,7 +329,7 @@ fn leadership_is_handed_over_without_waiting_for_a_timeout() {
 
 #[test]
 fn a_hand_over_to_a_node_that_is_down_ends_in_time() {
-    let (mut world, session) = led(|_| {});
+    let (mut world, session) = led_by_n1(|_| {});
     world.crash(N3);
     answer(&mut world, N1, push(session, 1, 7));
     let transfer = world.request(N1, Request::Transfer(N3));
@@ -393,7 +395,7 @@ fn a_node_that_is_started_again_keeps_its_promise_to_a_leader() {
 
 #[test]
 fn a_leader_that_is_about_to_be_removed_may_still_be_needed() {
-    let (mut world, _) = led(|_| {});
+    let (mut world, _) = led_by_n1(|_| {});
     assert_eq!(
         answer(&mut world, N1, Request::RemoveNode(N3)),
         Some(Reply::Done)
@@ -413,7 +415,7 @@ fn a_leader_that_is_about_to_be_removed_may_still_be_needed() {
 
 #[test]
 fn no_ticket_is_left_when_a_cluster_has_gone_through_much() {
-    let (mut world, session) = led(|_| {});
+    let (mut world, session) = led_by_n1(|_| {});
     for sequence in 1..5 {
         world.request(N1, push(session, sequence, sequence));
         world.request(N1, Request::Query(Read));

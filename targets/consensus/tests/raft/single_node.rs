@@ -177,13 +177,11 @@ fn a_vote_goes_to_one_candidate_of_a_term_and_only_to_a_log_as_good() {
     assert_eq!(node.status().vote, None);
     assert_eq!(told(&mut node, 3, ask(at(2, 2))), answer(true));
     assert_eq!(told(&mut node, 3, ask(at(2, 2))), answer(true));
-    let (from, message) = (
-        NodeId(3),
-        Message {
-            term: 3,
-            body: ask(at(2, 2)),
-        },
-    );
+    let from = NodeId(3);
+    let message = Message {
+        term: 3,
+        body: ask(at(2, 2)),
+    };
     let outputs = node.step(Input::Message(Envelope {
         from,
         to: OWN,
