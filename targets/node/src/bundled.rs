@@ -12,7 +12,7 @@ use crate::server::process::serve;
 /// A server that runs until SIGTERM.
 type Server = BoxFuture<'static, Result<(), NodeError>>;
 
-/// The server that `options` describe; `None` if no protocol is called so.
+/// The server that `options` describe; `None` if no protocol has that name.
 pub fn serve_bundled(options: NodeOptions) -> Option<Server> {
     #[cfg(feature = "systems")]
     if options.protocol == "openraft" {

@@ -41,7 +41,7 @@ pub enum NodeError {
         /// The reason that the core gave.
         reason: String,
     },
-    /// A protocol that others wrote has ended by itself, as it does when the disk fails.
+    /// A third-party protocol has stopped by itself, as it does when the disk fails.
     #[error("node {id} has stopped: {reason}")]
     Stopped {
         /// The node.
@@ -66,7 +66,7 @@ pub enum NodeError {
 }
 
 impl NodeError {
-    /// For `map_err`: what the system refused.
+    /// A function for `map_err` that wraps an operating system's error with the failed action.
     pub(crate) fn system(what: &'static str) -> impl FnOnce(io::Error) -> Self {
         move |source| NodeError::System { what, source }
     }

@@ -51,7 +51,7 @@ mod operation;
 
 pub(crate) use answer::Answer;
 
-use answer::{Outcome, Standing};
+use answer::{Outcome, Progress};
 use operation::Malformed;
 
 /// The handlers' shared state: the service that answers, and the addresses that they may name.
@@ -59,12 +59,12 @@ pub(crate) struct HttpState {
     id: NodeId,
     bug: Option<Bug>,
     /// Where clients reach the other nodes.
-    book: BTreeMap<NodeId, SocketAddr>,
-    patience: Duration,
+    peer_addresses: BTreeMap<NodeId, SocketAddr>,
+    request_timeout: Duration,
     service: Box<dyn AnyService>,
 }
 
-/// Small enough for a full batch of entries to fit into one frame between nodes.
+/// The limit on a request's body, small enough for a full batch of entries to fit into one frame.
 const BODY_BYTES_MAX: usize = 128 * 1024;
 
 type Shared = State<Arc<HttpState>>;
@@ -89,33 +89,33 @@ pub(crate) fn router(state: Arc<HttpState>) -> Router {
 }
 
 async fn session(State(state): Shared, uri: Uri) -> Answer {
-    state.settle(Request::OpenSession, uri.path()).await
+    state.handle(Request::OpenSession, uri.path()).await
 }
 
 async fn operate(State(state): Shared, uri: Uri, body: Body) -> Answer {
     let has_sessions = state.service.has_sessions();
-    match understood(body, |body| operation::operation(body, has_sessions)) {
-        Ok(request) => state.settle(request, uri.path()).await,
+    match parse_body(body, |body| operation::operation(body, has_sessions)) {
+        Ok(request) => state.handle(request, uri.path()).await,
         Err(answer) => answer,
     }
 }
 
 async fn members(State(state): Shared, uri: Uri, body: Body) -> Answer {
-    match understood(body, operation::members) {
-        Ok((request, node)) => state.settle_about(node, request, uri.path()).await,
+    match parse_body(body, operation::members) {
+        Ok((request, node)) => state.handle_for_member(node, request, uri.path()).await,
         Err(answer) => answer,
     }
 }
 
 async fn transfer(State(state): Shared, uri: Uri, body: Body) -> Answer {
-    match understood(body, operation::transfer) {
-        Ok((request, node)) => state.settle_about(node, request, uri.path()).await,
+    match parse_body(body, operation::transfer) {
+        Ok((request, node)) => state.handle_for_member(node, request, uri.path()).await,
         Err(answer) => answer,
     }
 }
 
 async fn snapshot(State(state): Shared, uri: Uri) -> Answer {
-    state.settle(Request::Snapshot, uri.path()).await
+    state.handle(Request::Snapshot, uri.path()).await
 }
 
 async fn status(State(state): Shared) -> Answer {
@@ -130,7 +130,7 @@ async fn status(State(state): Shared) -> Answer {
 }
 
 async fn digest(State(state): Shared) -> Answer {
-    match timeout(state.patience, state.service.state()).await {
+    match timeout(state.request_timeout, state.service.state()).await {
         Ok(Some((applied, bytes))) => {
             let digest = format!("{:08x}", crc32fast::hash(&bytes));
             Answer::done(json!({"applied": applied, "digest": digest}))
@@ -139,7 +139,7 @@ async fn digest(State(state): Shared) -> Answer {
     }
 }
 
-fn understood<T>(body: Body, parse: impl Fn(&[u8]) -> Result<T, Malformed>) -> Result<T, Answer> {
+fn parse_body<T>(body: Body, parse: impl Fn(&[u8]) -> Result<T, Malformed>) -> Result<T, Answer> {
     let body = body.map_err(|rejection| refused(rejection.status(), &rejection.body_text()))?;
     parse(&body).map_err(|error| refused(StatusCode::BAD_REQUEST, &error.to_string()))
 }
@@ -154,43 +154,44 @@ impl HttpState {
         HttpState {
             id: options.id,
             bug: options.bug,
-            book: peers.map(|(&peer, address)| (peer, address.http)).collect(),
-            patience: options.request_timeout,
+            peer_addresses: peers.map(|(&peer, address)| (peer, address.http)).collect(),
+            request_timeout: options.request_timeout,
             service,
         }
     }
 
     /// Asks the service, and turns what it says into an answer. `path` is where a redirect leads.
-    async fn settle(&self, request: Request<Store>, path: &str) -> Answer {
+    async fn handle(&self, request: Request<Store>, path: &str) -> Answer {
         let is_read = matches!(request, Request::Query(_));
-        let asked = timeout(self.patience, self.service.ask(request)).await;
+        let asked = timeout(self.request_timeout, self.service.ask(request)).await;
         match asked.unwrap_or(Err(Silence::Timeout)) {
             Ok(Reply::NotLeader { leader }) => self.redirect(leader, path),
             Ok(reply) => {
-                let standing = Standing {
+                let progress = Progress {
                     term: self.service.view().term,
                     applied: self.service.applied(),
                 };
-                answer::of_reply(reply, is_read, standing)
+                answer::of_reply(reply, is_read, progress)
             }
             Err(silence) => answer::of_silence(silence, is_read),
         }
     }
 
-    /// The same for a request about a member, which must be in the address book.
-    async fn settle_about(&self, node: NodeId, request: Request<Store>, path: &str) -> Answer {
-        if node == self.id || self.book.contains_key(&node) {
-            return self.settle(request, path).await;
+    /// Handles a request that names the member `node`, or refuses it if that node's address is
+    /// unknown.
+    async fn handle_for_member(&self, node: NodeId, request: Request<Store>, path: &str) -> Answer {
+        if node == self.id || self.peer_addresses.contains_key(&node) {
+            return self.handle(request, path).await;
         }
         let why = format!("{node} is not in the address book of {}", self.id);
         refused(StatusCode::UNPROCESSABLE_ENTITY, &why)
     }
 
     fn redirect(&self, leader: Option<NodeId>, path: &str) -> Answer {
-        let address = leader.and_then(|leader| Some((leader, self.book.get(&leader)?)));
+        let address = leader.and_then(|leader| Some((leader, self.peer_addresses.get(&leader)?)));
         match address {
             Some((leader, address)) => {
-                Answer::elsewhere(&leader.to_string(), format!("http://{address}{path}"))
+                Answer::redirect(&leader.to_string(), format!("http://{address}{path}"))
             }
             None => refused(StatusCode::SERVICE_UNAVAILABLE, "no-leader"),
         }

@@ -9,8 +9,8 @@
 //! connects them: one thread steps the core, saves what it wants saved, and only then lets
 //! messages and answers leave.
 //!
-//! The interface for clients talks to a [`Service`]. A system that is no replica of ours can be one
-//! too: [`serve_service`].
+//! The interface for clients talks to a [`Service`]. A system that does not implement `Replica` can
+//! implement that, and run under [`serve_service`].
 
 mod bundled;
 mod error;

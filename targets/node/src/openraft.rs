@@ -22,7 +22,7 @@ use crate::listen::listen;
 use crate::options::NodeOptions;
 use crate::peers::{Deliver, Transport, decode};
 use crate::server::process::serve_service;
-use crate::server::protocol::{on_the_disk, open_log};
+use crate::server::protocol::{open_log, run_blocking};
 use crate::storage::Opened;
 use log_store::LogStore;
 use machine::Machine;
@@ -47,7 +47,7 @@ pub async fn serve_openraft(
 ) -> Result<(), NodeError> {
     options.check()?;
     let config = config(&options)?;
-    let Opened { log, identity } = on_the_disk(&options, open_log).await?;
+    let Opened { log, identity } = run_blocking(&options, open_log).await?;
     let listener = listen(options.peer_listen, "peers")?;
     let address = listener
         .local_addr()
@@ -88,7 +88,7 @@ fn config(options: &NodeOptions) -> Result<Config, NodeError> {
     Config::build(&words.collect::<Vec<_>>()).map_err(|error| NodeError::Options(error.to_string()))
 }
 
-/// Lets openraft go on from what was saved; at the very first start, with these members.
+/// Starts openraft from the saved state. `members` count only at the very first start.
 async fn start(
     options: &NodeOptions,
     config: Config,

@@ -14,16 +14,16 @@ use crate::error::NodeError;
 /// Where another node is reached.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct PeerAddress {
-    /// Takes messages of the protocol. A proxy may stand in front of it.
+    /// The address for the protocol's messages. A proxy may stand in front of it.
     pub peer: SocketAddr,
-    /// Serves clients; redirects name it.
+    /// The address for clients, to which redirects point.
     pub http: SocketAddr,
 }
 
 /// Everything that a node is told at its start.
 #[derive(Clone, Debug)]
 pub struct NodeOptions {
-    /// The name of what it runs. Its data directory remembers it and refuses another.
+    /// The name of the node's protocol. Its data directory remembers it and refuses another.
     pub protocol: String,
     /// The id of this node. Its data directory remembers it and refuses another.
     pub id: NodeId,
@@ -33,7 +33,7 @@ pub struct NodeOptions {
     pub peer_listen: SocketAddr,
     /// Where clients are served. Bound with `SO_REUSEPORT`.
     pub http_listen: SocketAddr,
-    /// The address book: every other node that takes part or may come to.
+    /// The address book: every other node that takes part or may be added later.
     pub peers: BTreeMap<NodeId, PeerAddress>,
     /// The nodes that the system begins with; without this one if it is added later. It counts only
     /// when the data directory is made.
@@ -46,9 +46,9 @@ pub struct NodeOptions {
     pub seed: u64,
     /// How long a client waits at most before it is told that the outcome is unknown.
     pub request_timeout: Duration,
-    /// The log is written anew when it has doubled, but not before it has grown by so many bytes.
+    /// The log is written anew when it has doubled, but not before it has grown by this many bytes.
     pub log_spare: usize,
-    /// The mistake to make on purpose; `None` in any serious use.
+    /// The planted bug that is turned on; `None` in any serious use.
     pub bug: Option<Bug>,
 }
 
@@ -89,13 +89,13 @@ impl NodeOptions {
         }
     }
 
-    /// Where messages to the others go.
+    /// The address at which each peer receives messages.
     pub(crate) fn routes(&self) -> BTreeMap<NodeId, SocketAddr> {
         let peers = self.peers.iter();
         peers.map(|(&peer, address)| (peer, address.peer)).collect()
     }
 
-    /// Refuses what contradicts itself, before anything is touched.
+    /// Checks that every member has an address, and that the node is not its own peer.
     pub(crate) fn check(&self) -> Result<(), NodeError> {
         let complain = |text: String| Err(NodeError::Options(text));
         let is_known = |node: &&NodeId| **node == self.id || self.peers.contains_key(node);

@@ -53,7 +53,8 @@ impl Sender {
         self.outboxes.values().for_each(|outbox| outbox.flush());
     }
 
-    /// Keeps a message for the next [`flush`](Self::flush). What has no way is dropped.
+    /// Keeps a message for the next [`flush`](Self::flush). It is dropped if the peer is unknown or
+    /// the message is too large.
     pub(crate) fn queue<M: Serialize>(&self, to: NodeId, message: &M) {
         let Some(outbox) = self.outboxes.get(&to) else {
             tracing::debug!(%to, "no address for a member");
@@ -90,7 +91,8 @@ impl Transport {
         let mut tasks = JoinSet::new();
         let receiver = Receiver::new(me, counters.received.clone(), decode, deliver);
         tasks.spawn(Arc::new(receiver).run(listener));
-        let (mut outboxes, began) = (BTreeMap::new(), Instant::now());
+        let mut outboxes = BTreeMap::new();
+        let began = Instant::now();
         for (&to, &address) in peers {
             let outbox = Arc::new(Outbox::new(counters.sent[&to].clone()));
             outboxes.insert(to, Arc::clone(&outbox));

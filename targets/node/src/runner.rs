@@ -20,17 +20,17 @@ use tokio::sync::{oneshot, watch};
 use crate::peers::Sender;
 use crate::storage::{DurableLog, StorageError};
 
-mod forgetfulness;
 mod handle;
 mod ticker;
 mod waiting;
+mod write_delay;
 
-pub(crate) use forgetfulness::Forgetfulness;
 pub(crate) use handle::Handle;
 pub(crate) use ticker::Ticker;
 pub(crate) use waiting::Waiting;
+pub(crate) use write_delay::WriteDelay;
 
-/// So many inputs share a commit at most.
+/// The maximum number of inputs that share one write to the disk.
 const BATCH_MAX: usize = 512;
 
 /// A message of the protocol that the core runs.
@@ -48,10 +48,10 @@ pub(crate) enum Work {
 
 /// A node's role and members, as it sees them.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Seen {
+pub(crate) struct CoreStatus {
     pub(crate) view: View,
     pub(crate) members: BTreeSet<NodeId>,
-    /// How many commands led to its state, where that says which state it is.
+    /// How many commands the node has applied, if that number determines its state.
     pub(crate) applied: Option<u64>,
 }
 
@@ -61,16 +61,16 @@ pub(crate) struct Runner<R: Servable> {
     pub(crate) log: DurableLog<R::Disk>,
     pub(crate) work: Receiver<Work>,
     pub(crate) sender: Sender,
-    pub(crate) seen: watch::Sender<Seen>,
+    pub(crate) status: watch::Sender<CoreStatus>,
     pub(crate) ticker: Ticker,
     pub(crate) stop: Arc<AtomicBool>,
     pub(crate) waiting: Waiting,
-    pub(crate) forgetfulness: Option<Forgetfulness>,
+    pub(crate) write_delay: Option<WriteDelay>,
 }
 
-impl Seen {
+impl CoreStatus {
     pub(crate) fn of<R: Servable>(core: &R) -> Self {
-        Seen {
+        CoreStatus {
             view: core.view(),
             members: core.members(),
             applied: core.state().map(|(applied, _)| applied),
@@ -104,7 +104,8 @@ impl<R: Servable> Runner<R> {
     /// Steps the core with a tick first, if one is due: an input that has waited while the process
     /// was stopped must not be handled at the time before the stop.
     fn step(&mut self, batch: &mut Vec<Work>) -> Vec<Output<R>> {
-        let (clock, mut outputs) = (clock(), Vec::new());
+        let clock = clock();
+        let mut outputs = Vec::new();
         if self.ticker.is_due(now()) {
             self.core.step(clock, Input::Tick, &mut outputs);
         }
@@ -131,8 +132,8 @@ impl<R: Servable> Runner<R> {
         outputs
     }
 
-    /// Saves first; what leaves the node leaves afterwards. Between the two others may see how far
-    /// it is: an answer says so, and must not say less than it knows.
+    /// Saves all records, publishes the node's status, and only then releases messages and replies.
+    /// An HTTP answer quotes that status, which must not be older than the reply.
     fn execute(&mut self, outputs: Vec<Output<R>>) -> Result<(), StorageError> {
         let mut leaving = Vec::new();
         for output in outputs {
@@ -142,15 +143,15 @@ impl<R: Servable> Runner<R> {
             }
         }
         self.commit()?;
-        self.seen.send_replace(Seen::of(&self.core));
+        self.status.send_replace(CoreStatus::of(&self.core));
         leaving.into_iter().for_each(|output| self.release(output));
         self.sender.flush();
         Ok(())
     }
 
     fn commit(&mut self) -> Result<(), StorageError> {
-        if let Some(forgetfulness) = &mut self.forgetfulness
-            && !forgetfulness.is_over(self.log.has_staged(), now())
+        if let Some(write_delay) = &mut self.write_delay
+            && !write_delay.is_over(self.log.has_staged(), now())
         {
             return Ok(());
         }
@@ -161,13 +162,13 @@ impl<R: Servable> Runner<R> {
         match output {
             Output::Send { to, message } => self.sender.queue(to, &message),
             Output::Reply { ticket, reply } => self.waiting.answer(ticket, reply),
-            Output::Note(note) => tell(&note),
+            Output::Note(note) => log_note(&note),
             Output::Save(_) => {}
         }
     }
 }
 
-fn tell(note: &Note) {
+fn log_note(note: &Note) {
     match note {
         Note::Leads(term) => tracing::info!(term, "leads"),
         Note::StepsDown => tracing::info!("leads no more"),
@@ -208,8 +209,10 @@ mod tests {
 
     type Node = Raft<Store>;
 
-    /// The runner of a cluster of one, and the way to it.
-    fn alone(folder: &TempDir) -> (Runner<Node>, SyncSender<Work>, watch::Receiver<Seen>) {
+    /// The runner of a one-node cluster, with the channels for its work and its status.
+    fn single_node(
+        folder: &TempDir,
+    ) -> (Runner<Node>, SyncSender<Work>, watch::Receiver<CoreStatus>) {
         let id = NodeId(1);
         let identity = Identity {
             id,
@@ -220,17 +223,17 @@ mod tests {
         let setup = Setup::new(id, identity.nodes);
         let core = <Node as testimony_consensus::Replica>::start(&setup, log.disk()).unwrap();
         let (sender, work) = sync_channel(8);
-        let (seen, watched) = watch::channel(Seen::of(&core));
+        let (status, watched) = watch::channel(CoreStatus::of(&core));
         let runner = Runner {
             core,
             log,
             work,
             sender: Sender::default(),
-            seen,
+            status,
             ticker: Ticker::new(Duration::from_millis(1), now()),
             stop: Arc::default(),
             waiting: Waiting::default(),
-            forgetfulness: None,
+            write_delay: None,
         };
         (runner, sender, watched)
     }
@@ -252,7 +255,7 @@ mod tests {
     #[test]
     fn a_request_is_answered_when_the_disk_has_it() {
         let folder = TempDir::new().unwrap();
-        let (mut runner, work, _) = alone(&folder);
+        let (mut runner, work, _) = single_node(&folder);
         elect(&mut runner);
         let (sender, reply) = oneshot::channel();
         work.send(Work::Request(Request::OpenSession, sender))
@@ -265,9 +268,9 @@ mod tests {
     #[test]
     fn nothing_is_answered_when_the_disk_fails() {
         let folder = TempDir::new().unwrap();
-        let (mut runner, work, seen) = alone(&folder);
+        let (mut runner, work, status) = single_node(&folder);
         elect(&mut runner);
-        let before = seen.borrow().view.commit;
+        let before = status.borrow().view.commit;
         runner.log.fill_disk();
         let (sender, reply) = oneshot::channel();
         work.send(Work::Request(Request::OpenSession, sender))
@@ -278,6 +281,6 @@ mod tests {
             reply.blocking_recv().is_err(),
             "nobody is told what may be lost"
         );
-        assert_eq!(seen.borrow().view.commit, before);
+        assert_eq!(status.borrow().view.commit, before);
     }
 }

@@ -8,18 +8,18 @@ use testimony_consensus::machine::store::Store;
 use testimony_consensus::replica::{Reply, Request, View};
 
 /// A node of a replicated map as the HTTP interface sees it. Every
-/// [`Replica`](testimony_consensus::Replica) that [`serve`](crate::serve) runs is one; what is none
-/// can be one too, and is served by [`serve_service`](crate::serve_service).
+/// [`Replica`](testimony_consensus::Replica) that [`serve`](crate::serve) runs is one; any other
+/// system can implement it too, and be served by [`serve_service`](crate::serve_service).
 pub trait Service: Send + Sync + 'static {
     /// Whether updates carry a session and a number, so that one that is sent again is executed
     /// once.
     const SESSIONS: bool;
 
-    /// Asks for something on behalf of a client or an operator. The interface waits only so long,
-    /// and drops the future then.
+    /// Handles a request of a client or an operator. The HTTP interface drops the future when the
+    /// request times out.
     ///
     /// # Errors
-    /// If there is no reply, and why: it says what is known of the request.
+    /// If there is no reply. The error says whether the request may have had an effect.
     fn ask(
         &self,
         request: Request<Store>,
@@ -28,19 +28,19 @@ pub trait Service: Send + Sync + 'static {
     /// The node's own view of its role and progress.
     fn view(&self) -> View;
 
-    /// The members that count for the node at present; none in a system in which they never change.
+    /// The current members as the node knows them. Empty in a system whose members never change.
     fn members(&self) -> BTreeSet<NodeId> {
         BTreeSet::new()
     }
 
-    /// How many commands led to the state that answers come from, at least as many as the last
-    /// answer knew of. `None` where two nodes with the same number may have different states.
+    /// How many commands the node has applied, including all that its last reply depended on.
+    /// `None` if two nodes with the same number may have different states.
     fn applied(&self) -> Option<u64> {
         None
     }
 
     /// The state as bytes, and how many commands led to it. Nodes with the same number must have
-    /// the same bytes. `None` where no number says that much.
+    /// the same bytes. `None` if no such number determines the state.
     fn state(&self) -> Option<(u64, Vec<u8>)> {
         None
     }
@@ -60,16 +60,16 @@ pub enum Silence {
     Stopping,
     /// The node ended before it answered.
     Stopped,
-    /// It did not answer in time.
+    /// The node did not answer in time.
     Timeout,
 }
 
 /// Messages by peer. A tester sees from them that a link is cut.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Traffic {
-    /// So many went to each.
+    /// The number of messages sent to each peer.
     pub sent: BTreeMap<NodeId, u64>,
-    /// So many came from each.
+    /// The number of messages received from each peer.
     pub received: BTreeMap<NodeId, u64>,
 }
 

@@ -1,7 +1,7 @@
 //! Stores a node's durable state, whatever its protocol.
 //!
-//! `frame` and `content` are pure: bytes to records and back. `steps` makes changes of files data.
-//! `directory` and `durable_log` touch the disk.
+//! `frame` and `content` are pure: bytes to records and back. `steps` describes changes of files as
+//! data. `directory` and `durable_log` touch the disk.
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -46,7 +46,7 @@ pub enum StorageError {
     Foreign {
         /// The directory.
         path: PathBuf,
-        /// Whose it is.
+        /// The node or protocol that owns the directory.
         found: String,
         /// The owner that was expected.
         expected: String,
@@ -59,7 +59,7 @@ pub enum StorageError {
         /// A description of the problem.
         reason: String,
     },
-    /// There is a log, but nothing says whose.
+    /// The directory has a log but no identity file.
     #[error("{} holds a log but no identity.json; {ADVICE}", path.display())]
     NoIdentity {
         /// The directory.
@@ -76,9 +76,9 @@ pub enum StorageError {
     Corrupt {
         /// The log.
         path: PathBuf,
-        /// Where.
+        /// The byte offset of the damage.
         offset: usize,
-        /// How.
+        /// A description of the damage.
         reason: String,
     },
     /// The state, or what is saved at once, is larger than what a file can hold.
@@ -86,7 +86,7 @@ pub enum StorageError {
     TooLarge(String),
 }
 
-/// The advice for a damaged log. A copy from yesterday is no cure: it has forgotten votes.
+/// The advice for a damaged log. Restoring a backup is unsafe, because it lacks later votes.
 const ADVICE: &str = "acknowledged writes may be lost, so the node does not start: \
      remove the node from the cluster, empty the directory, and add the node anew";
 

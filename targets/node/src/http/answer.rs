@@ -18,9 +18,9 @@ pub(crate) struct Answer {
     pub(crate) body: Value,
 }
 
-/// Where a node stood when it answered.
+/// A node's term and progress when it answered.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Standing {
+pub(crate) struct Progress {
     pub(crate) term: u64,
     /// See [`Service::applied`](crate::Service::applied).
     pub(crate) applied: Option<u64>,
@@ -36,7 +36,7 @@ pub(crate) enum Outcome {
 }
 
 impl Answer {
-    /// It was done; here is the result.
+    /// The answer to a request that succeeded.
     pub(crate) fn done(body: Value) -> Self {
         Answer {
             status: StatusCode::OK,
@@ -45,7 +45,7 @@ impl Answer {
         }
     }
 
-    /// There is no result.
+    /// An error answer, which says whether the request may have had an effect.
     pub(crate) fn error(status: StatusCode, error: &str, outcome: Outcome) -> Self {
         let outcome = match outcome {
             Outcome::Failed => "failed",
@@ -59,8 +59,8 @@ impl Answer {
         }
     }
 
-    /// Another node answers this.
-    pub(crate) fn elsewhere(leader: &str, location: String) -> Self {
+    /// A redirect to the leader.
+    pub(crate) fn redirect(leader: &str, location: String) -> Self {
         let body = json!({ "error": "not-leader", "leader": leader, "outcome": "failed" });
         Answer {
             status: StatusCode::TEMPORARY_REDIRECT,
@@ -81,13 +81,13 @@ impl IntoResponse for Answer {
 }
 
 /// Turns the service's reply into an answer.
-pub(crate) fn of_reply(reply: Reply<Store>, is_read: bool, standing: Standing) -> Answer {
+pub(crate) fn of_reply(reply: Reply<Store>, is_read: bool, progress: Progress) -> Answer {
     let unavailable = StatusCode::SERVICE_UNAVAILABLE;
     match reply {
         Reply::Session(session) => {
-            Answer::done(json!({ "session": session, "term": standing.term }))
+            Answer::done(json!({ "session": session, "term": progress.term }))
         }
-        Reply::Applied(response) | Reply::Answer(response) => of_response(response, standing),
+        Reply::Applied(response) | Reply::Answer(response) => of_response(response, progress),
         Reply::Done => Answer::done(json!({})),
         Reply::SessionExpired => {
             Answer::error(StatusCode::CONFLICT, "session-expired", Outcome::Failed)
@@ -115,7 +115,7 @@ pub(crate) fn of_silence(silence: Silence, is_read: bool) -> Answer {
     Answer::error(StatusCode::SERVICE_UNAVAILABLE, error, outcome)
 }
 
-fn of_response(response: Response, standing: Standing) -> Answer {
+fn of_response(response: Response, progress: Progress) -> Answer {
     let mut body = match response {
         Response::Value(value) => json!({ "value": value }),
         Response::Done => json!({}),
@@ -130,8 +130,8 @@ fn of_response(response: Response, standing: Standing) -> Answer {
             return Answer::error(StatusCode::UNPROCESSABLE_ENTITY, &why, Outcome::Failed);
         }
     };
-    body["term"] = json!(standing.term);
-    if let Some(applied) = standing.applied {
+    body["term"] = json!(progress.term);
+    if let Some(applied) = progress.applied {
         body["applied"] = json!(applied);
     }
     Answer::done(body)

@@ -56,23 +56,23 @@ pub(crate) fn operation(body: &[u8], sessions: bool) -> Result<Request<Store>, M
     let command = match f.as_str() {
         "read" => return Ok(Request::Query(Query::Read { key })),
         "contains" => return Ok(Request::Query(Query::Contains { key })),
-        "watch" => match some(value)?.as_u64() {
+        "watch" => match required(value)?.as_u64() {
             Some(from) => return Ok(Request::Query(Query::Watch(Watch::new(key, from)))),
             None => return malformed("the value of a watch must be its first revision"),
         },
-        "batch" => match some(value)? {
+        "batch" => match required(value)? {
             Value::Object(changes) => Command::Batch(changes.into_iter().collect()),
             _ => return malformed("the value of a batch must be a map from keys to values"),
         },
         "write" => Command::Write {
             key,
-            value: some(value)?,
+            value: required(value)?,
         },
-        "cas" => cas(key, some(value)?)?,
+        "cas" => cas(key, required(value)?)?,
         "remove" => Command::Remove { key },
-        "append" => append(key, &some(value)?)?,
-        "add" => add(key, &some(value)?)?,
-        "txn" => match Box::new(Transaction::from_json(some(value)?).map_err(Malformed)?) {
+        "append" => append(key, &required(value)?)?,
+        "add" => add(key, &required(value)?)?,
+        "txn" => match Box::new(Transaction::from_json(required(value)?).map_err(Malformed)?) {
             reads if reads.is_read_only() => return Ok(Request::Query(Query::Transact(reads))),
             updates => Command::Transact(updates),
         },
@@ -116,8 +116,8 @@ fn parse<'a, T: Deserialize<'a>>(body: &'a [u8]) -> Result<T, Malformed> {
     serde_json::from_slice(body).map_err(|error| Malformed(error.to_string()))
 }
 
-/// `null` is what an absent key reads as, so nothing can be set to it.
-fn some(value: Option<Value>) -> Result<Value, Malformed> {
+/// Rejects a missing or null value. An absent key reads as `null`, so no key can be set to it.
+fn required(value: Option<Value>) -> Result<Value, Malformed> {
     match value {
         None | Some(Value::Null) => malformed("`value` is missing, or null"),
         Some(value) => Ok(value),
@@ -131,7 +131,7 @@ fn cas(key: String, value: Value) -> Result<Command, Malformed> {
     Ok(Command::Cas {
         key,
         old,
-        new: some(Some(new))?,
+        new: required(Some(new))?,
     })
 }
 

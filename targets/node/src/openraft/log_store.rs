@@ -14,7 +14,7 @@ use super::types::{Entry, LogId, StorageError, Types, Vote};
 #[derive(Clone, Debug)]
 pub(crate) struct LogStore {
     pub(crate) storage: Storage,
-    /// Whether it is saved which entry was committed last.
+    /// Whether the id of the last committed entry is saved.
     pub(crate) saves_commits: bool,
 }
 
@@ -47,7 +47,7 @@ impl RaftLogStorage<Types> for LogStore {
     }
 
     /// openraft calls this optional. It is not: a leader that restarts before the others notice
-    /// goes on leading, and without this it answers reads from a state that it had long left.
+    /// goes on leading, and without this it answers reads from an outdated state.
     async fn save_committed(&mut self, committed: Option<LogId>) -> Result<(), StorageError> {
         if self.saves_commits {
             self.storage.save(Record::Committed(committed)).await?;

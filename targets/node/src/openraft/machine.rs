@@ -35,7 +35,7 @@ impl Machine {
     /// The state of the newest snapshot; without one, that in which every node begins.
     ///
     /// # Errors
-    /// If the snapshot is none of this machine.
+    /// If the snapshot cannot be decoded.
     pub(crate) fn new(storage: Storage) -> Result<Self, MalformedSnapshot> {
         let snapshot = storage.saved().snapshot.clone();
         let state = match snapshot {
@@ -58,7 +58,7 @@ impl Machine {
         self.state().applied.map_or(0, |entry| entry.index)
     }
 
-    /// That index, and the state at it.
+    /// The index of the last applied entry, and the encoded state after it.
     pub(crate) fn encoded(&self) -> (u64, Vec<u8>) {
         let state = self.state();
         (
@@ -67,7 +67,7 @@ impl Machine {
         )
     }
 
-    /// Whole at every step, so a panic elsewhere does not spoil it.
+    /// Takes the lock even if it is poisoned, because no panic leaves the data half changed.
     fn state(&self) -> MutexGuard<'_, State> {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
@@ -110,7 +110,7 @@ impl State {
     }
 }
 
-/// A session is called after the entry that opens it: no other has that number.
+/// Gives a new session the index of the entry that opens it as its unique id.
 fn numbered(update: Update<Command>, index: u64) -> Update<Command> {
     match update {
         Update::Open { .. } => Update::Open { session: index },
@@ -154,7 +154,8 @@ impl RaftStateMachine<Types> for Machine {
         let state = State::restore(meta, &data).map_err(|error| {
             StorageIOError::read_snapshot(Some(meta.signature()), AnyError::new(&error))
         })?;
-        let (meta, data) = (meta.clone(), *data);
+        let meta = meta.clone();
+        let data = *data;
         self.storage
             .save(Record::Snapshot(SavedSnapshot { meta, data }))
             .await?;

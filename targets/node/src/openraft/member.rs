@@ -126,7 +126,7 @@ impl Member {
         }
     }
 
-    /// openraft takes snapshots of its own accord as well.
+    /// Triggers a snapshot, in addition to those that openraft takes by itself.
     async fn snapshot(&self) -> Reply<Store> {
         match self.raft.trigger().snapshot().await {
             Ok(()) => Reply::Done,
@@ -134,7 +134,7 @@ impl Member {
         }
     }
 
-    /// A node becomes a voter once it has the log.
+    /// Adds a node as a learner, and makes it a voter once it has the log.
     async fn add(&self, node: NodeId) -> Reply<Store> {
         match self.raft.add_learner(node.0, EmptyNode {}, true).await {
             Ok(_) => {

@@ -26,7 +26,7 @@ use super::saved::SavedSnapshot;
 use super::types::{Raft, Snapshot, Types, Vote};
 use crate::peers::Sender;
 
-/// A life of a node has room for so many questions.
+/// The low bits of a request's number count requests, and the high bits identify the node's start.
 const LIFE_BITS: u32 = 32;
 
 /// A message between nodes.
@@ -54,7 +54,7 @@ pub(crate) enum RpcAnswer {
     Install(SnapshotResponse<u64>),
 }
 
-/// The way from this node to the others, and the questions of this node that wait for an answer.
+/// Sends this node's requests to its peers, and matches the answers to them.
 #[derive(Debug)]
 pub(crate) struct Calls {
     sender: Sender,
@@ -63,8 +63,8 @@ pub(crate) struct Calls {
 }
 
 impl Calls {
-    /// No question of this life of the node has the number of one of a former life: the transport
-    /// of a peer may still carry the answer to that.
+    /// `life` identifies this start of the node. It keeps request numbers unique across restarts,
+    /// since a peer may still deliver the answer to an older request.
     pub(crate) fn new(sender: Sender, life: u64) -> Self {
         Calls {
             sender,
@@ -78,7 +78,7 @@ impl Calls {
         let number = self.next.fetch_add(1, Ordering::Relaxed);
         let (sender, answer) = oneshot::channel();
         self.waiting().insert(number, sender);
-        let _forgotten = Forgotten {
+        let _guard = PendingGuard {
             calls: self,
             number,
         };
@@ -94,19 +94,19 @@ impl Calls {
         }
     }
 
-    /// Whole at every step, so a panic elsewhere does not spoil it.
+    /// Takes the lock even if it is poisoned, because no panic leaves the data half changed.
     fn waiting(&self) -> MutexGuard<'_, HashMap<u64, oneshot::Sender<RpcAnswer>>> {
         self.waiting.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
 /// Forgets a question when it is answered, and when openraft does not wait any longer.
-struct Forgotten<'a> {
+struct PendingGuard<'a> {
     calls: &'a Calls,
     number: u64,
 }
 
-impl Drop for Forgotten<'_> {
+impl Drop for PendingGuard<'_> {
     fn drop(&mut self) {
         self.calls.waiting().remove(&self.number);
     }
@@ -118,7 +118,8 @@ pub(crate) async fn listen(raft: Raft, calls: Arc<Calls>, mut inbox: Receiver<(N
         match message {
             Message::Answer(number, answer) => calls.take(number, answer),
             Message::Question(number, question) => {
-                let (raft, calls) = (raft.clone(), Arc::clone(&calls));
+                let raft = raft.clone();
+                let calls = Arc::clone(&calls);
                 tokio::spawn(async move {
                     if let Ok(answer) = answer(&raft, question).await {
                         calls.sender.send(from, &Message::Answer(number, answer));
@@ -144,15 +145,15 @@ async fn answer(raft: &Raft, question: Question) -> Result<RpcAnswer, RaftError<
     })
 }
 
-/// Makes the ways to single nodes.
+/// Creates openraft's client for each peer.
 #[derive(Clone, Debug)]
 pub(crate) struct Network {
     pub(crate) calls: Arc<Calls>,
 }
 
-/// The way to one node.
+/// The client through which openraft calls one peer.
 #[derive(Clone, Debug)]
-pub(crate) struct Way {
+pub(crate) struct PeerClient {
     calls: Arc<Calls>,
     to: u64,
 }
@@ -163,17 +164,17 @@ pub(crate) struct Way {
 struct Unanswered;
 
 impl RaftNetworkFactory<Types> for Network {
-    type Network = Way;
+    type Network = PeerClient;
 
-    async fn new_client(&mut self, to: u64, _: &EmptyNode) -> Way {
+    async fn new_client(&mut self, to: u64, _: &EmptyNode) -> PeerClient {
         let calls = Arc::clone(&self.calls);
-        Way { calls, to }
+        PeerClient { calls, to }
     }
 }
 
 type CallError = RPCError<u64, EmptyNode, RaftError<u64>>;
 
-impl RaftNetwork<Types> for Way {
+impl RaftNetwork<Types> for PeerClient {
     async fn append_entries(
         &mut self,
         entries: AppendEntriesRequest<Types>,

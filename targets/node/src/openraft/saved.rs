@@ -9,7 +9,7 @@ use testimony_consensus::replica::Disk;
 
 use super::types::{Entry, LogId, Snapshot, SnapshotMeta, Types, Vote};
 
-/// The sum of everything that was saved.
+/// The durable state that results from all saved records.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub(crate) struct Saved {
     pub(crate) vote: Option<Vote>,
@@ -18,7 +18,7 @@ pub(crate) struct Saved {
     pub(crate) snapshot: Option<SavedSnapshot>,
     /// The last entry that was removed because a snapshot contains it.
     purged: Option<LogId>,
-    /// The entries behind it, without gaps.
+    /// The entries after `purged`, without gaps.
     entries: VecDeque<Entry>,
 }
 
@@ -29,7 +29,7 @@ pub(crate) struct SavedSnapshot {
     pub(crate) data: String,
 }
 
-/// One change of it.
+/// One change of the durable state.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(crate) enum Record {
     Vote(Vote),
@@ -83,12 +83,13 @@ impl Saved {
             Bound::Excluded(behind) => *behind,
             Bound::Unbounded => u64::MAX,
         };
-        let (start, end) = (self.position(start), self.position(end));
+        let start = self.position(start);
+        let end = self.position(end);
         self.entries.range(start..end.max(start)).cloned().collect()
     }
 
-    /// One that was built slowly may come behind a newer one of the leader's, whose entries are
-    /// gone from the log.
+    /// Saves a snapshot unless a newer one is saved. A slowly built local snapshot may finish after
+    /// the leader has installed a newer one, whose entries are gone from the log.
     fn replace_snapshot(&mut self, snapshot: &SavedSnapshot) {
         let last = |snapshot: &SavedSnapshot| snapshot.meta.last_log_id;
         if self.snapshot.as_ref().map(last) <= Some(last(snapshot)) {

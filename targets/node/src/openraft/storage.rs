@@ -41,7 +41,7 @@ impl Storage {
         lock(&self.shared.saved)
     }
 
-    /// Returns when the disk has it.
+    /// Saves a record, and returns when it is durable.
     ///
     /// # Errors
     /// If the disk fails. Its content is then unknown, and openraft stops the node.
@@ -69,7 +69,7 @@ fn failed(error: &(impl Error + 'static)) -> StorageError {
     StorageIOError::write(AnyError::new(error)).into()
 }
 
-/// Both are whole at every step, so a panic elsewhere does not spoil them.
+/// Takes the lock even if it is poisoned, because no panic leaves the data half changed.
 fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }

@@ -6,8 +6,8 @@ use testimony_consensus::machine::store::{Command, Store};
 use testimony_consensus::replica::Reply;
 
 openraft::declare_raft_types!(
-    /// Entries carry what changes a ledger, and are answered with what its client is told. Where a
-    /// node is reached is the transport's business. A snapshot is text.
+    /// An entry carries an update of the ledger, and yields the client's reply. Nodes have no
+    /// addresses here, since the transport knows them. A snapshot is text.
     pub(crate) Types:
         D = Update<Command>,
         R = Reply<Store>,

@@ -10,7 +10,7 @@ use tokio::net::tcp::{OwnedReadHalf, OwnedWriteHalf};
 
 use super::wire::{Frame, FrameReader, VERSION, encode_small};
 
-/// An open connection, its hello on the way.
+/// An open connection, on which the hello frame was sent.
 #[derive(Debug)]
 pub(crate) struct Connection {
     reader: FrameReader<OwnedReadHalf>,
@@ -59,7 +59,7 @@ impl Connection {
         Ok(connection)
     }
 
-    /// Adds a ping behind whatever is to be written.
+    /// Queues a ping after the bytes that are not written yet.
     pub(crate) fn ping(&self) -> io::Result<()> {
         self.writer.write(&encode_small(&Frame::Ping)).map(drop)
     }

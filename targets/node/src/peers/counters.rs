@@ -23,7 +23,7 @@ impl Counter {
     }
 }
 
-/// Messages by peer; hellos, pings and pongs are none.
+/// The number of messages to and from each peer, without hellos, pings and pongs.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Counters {
     pub(crate) sent: BTreeMap<NodeId, Counter>,

@@ -21,10 +21,10 @@ use super::outbox::Outbox;
 const RETRY: Duration = Duration::from_millis(50);
 /// How long one attempt may take; several may be under way.
 const ATTEMPT: Duration = Duration::from_millis(500);
-/// A connection is asked so often whether it lives.
+/// The interval between two pings on a connection.
 const PING_EVERY: Duration = Duration::from_millis(100);
-/// Without an answer for so long, a challenger is opened, and another one each time it passes
-/// again.
+/// How long a ping may stay unanswered before another connection is opened beside this one. That
+/// repeats at the same interval.
 const SILENCE: Duration = Duration::from_millis(150);
 
 type Attempts = FuturesUnordered<BoxFuture<'static, io::Result<Connection>>>;
@@ -59,7 +59,7 @@ impl Link {
         }
     }
 
-    /// Tries until a connection stands.
+    /// Tries to connect at every tick of `retry`, until an attempt succeeds.
     async fn connect(&self, retry: &mut Interval) -> Connection {
         let mut attempts = Attempts::new();
         loop {
@@ -107,7 +107,7 @@ fn attempt(
     Box::pin(async move { timeout(ATTEMPT, opening).await? })
 }
 
-/// Since when a connection owes an answer.
+/// Tracks how long a connection's ping has been unanswered.
 #[derive(Debug, Default)]
 struct SilentSince {
     asked: Option<Instant>,

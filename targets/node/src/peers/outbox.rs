@@ -13,7 +13,7 @@ use super::counters::Counter;
 
 const FRAMES_MAX: usize = 1024;
 const BYTES_MAX: usize = 16 * 1024 * 1024;
-/// So much is handed to the socket at once.
+/// About this many bytes are handed to the socket at once.
 const BATCH_BYTES: usize = 64 * 1024;
 
 /// A bounded queue of encoded frames, and the connection that they leave by.
@@ -57,20 +57,27 @@ impl Outbox {
     /// does not take at once is left to the link, and so is an error.
     pub(crate) fn flush(&self) {
         let mut queue = self.lock();
-        let writer = queue.writer.upgrade().filter(|_| !queue.frames.is_empty());
-        if writer.is_some_and(|writer| !self.write(&mut queue, &writer).unwrap_or(false)) {
+        if queue.frames.is_empty() {
+            return;
+        }
+        let Some(writer) = queue.writer.upgrade() else {
+            return;
+        };
+        let is_written = self.write(&mut queue, &writer).unwrap_or(false);
+        if !is_written {
             self.stuck.notify_one();
         }
     }
 
-    /// Lets the frames leave by this connection, until it breaks. Dropping the future loses none.
+    /// Writes queued frames to this connection until it breaks. Dropping the future loses none.
     pub(crate) async fn feed(&self, writer: &Arc<Writer>) -> io::Result<Infallible> {
         self.lock().writer = Arc::downgrade(writer);
         loop {
             let is_written = self.write(&mut self.lock(), writer)?;
-            match is_written {
-                true => self.stuck.notified().await,
-                false => writer.flush().await?,
+            if is_written {
+                self.stuck.notified().await;
+            } else {
+                writer.flush().await?;
             }
         }
     }
@@ -86,7 +93,7 @@ impl Outbox {
         Ok(has_room)
     }
 
-    /// The queue stays whole at every step, so a panic elsewhere does not spoil it.
+    /// Takes the lock even if it is poisoned, because no panic leaves the queue half changed.
     fn lock(&self) -> MutexGuard<'_, Queue> {
         self.queue.lock().unwrap_or_else(PoisonError::into_inner)
     }

@@ -18,14 +18,14 @@ use super::wire::{Decode, Frame, FrameReader, VERSION, encode_small};
 
 /// A connection that does not name its node within this time is closed.
 const HELLO_DEADLINE: Duration = Duration::from_secs(5);
-/// A living connection carries a ping far more often.
+/// A connection that is idle for this long is closed. A live one carries pings far more often.
 const IDLE_MAX: Duration = Duration::from_secs(30);
 /// How long a pong may wait for room in the socket's buffer.
 const PONG_DEADLINE: Duration = Duration::from_secs(2);
 /// Pause after the system refused to accept, for instance because no descriptor is free.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(50);
 
-/// Where messages go. It must not block; what it cannot take is lost.
+/// The callback for received messages. It must not block, and drops those that it cannot take.
 pub(crate) type Deliver<M> = Arc<dyn Fn(NodeId, M) + Send + Sync>;
 
 /// Takes the connections of other nodes.
@@ -34,12 +34,12 @@ pub(crate) struct Receiver<M> {
     received: BTreeMap<NodeId, Counter>,
     decode: Decode<M>,
     deliver: Deliver<M>,
-    /// The connection that speaks for each peer, by the order of acceptance.
-    speakers: Mutex<BTreeMap<NodeId, Speaker>>,
+    /// Each peer's active connection: the newest one that has carried a message.
+    active: Mutex<BTreeMap<NodeId, ActiveConnection>>,
 }
 
 #[derive(Debug)]
-struct Speaker {
+struct ActiveConnection {
     serial: u64,
     /// Dropped to close the connection.
     _close: oneshot::Sender<()>,
@@ -57,7 +57,7 @@ impl<M: Send + 'static> Receiver<M> {
             received,
             decode,
             deliver,
-            speakers: Mutex::default(),
+            active: Mutex::default(),
         }
     }
 
@@ -83,12 +83,12 @@ impl<M: Send + 'static> Receiver<M> {
     }
 
     async fn serve(self: Arc<Self>, stream: TcpStream, serial: u64) {
-        if let Err(error) = self.converse(stream, serial).await {
+        if let Err(error) = self.read_frames(stream, serial).await {
             tracing::debug!(%error, "the connection of a peer has ended");
         }
     }
 
-    async fn converse(&self, stream: TcpStream, serial: u64) -> io::Result<()> {
+    async fn read_frames(&self, stream: TcpStream, serial: u64) -> io::Result<()> {
         stream.set_nodelay(true)?;
         let (reader, mut writer) = stream.into_split();
         let mut reader = FrameReader::new(reader);
@@ -106,7 +106,7 @@ impl<M: Send + 'static> Receiver<M> {
                     if let Some(close) = close.take() {
                         self.take_over(
                             from,
-                            Speaker {
+                            ActiveConnection {
                                 serial,
                                 _close: close,
                             },
@@ -143,14 +143,15 @@ impl<M: Send + 'static> Receiver<M> {
         (self.deliver)(from, message);
     }
 
-    /// From its first message on, a connection speaks for its peer, and an older one is closed.
-    fn take_over(&self, from: NodeId, speaker: Speaker) {
-        let mut speakers = self.speakers.lock().unwrap_or_else(PoisonError::into_inner);
-        if speakers
+    /// Makes a connection its peer's active one, unless that is newer. The older of the two is
+    /// closed.
+    fn take_over(&self, from: NodeId, connection: ActiveConnection) {
+        let mut active = self.active.lock().unwrap_or_else(PoisonError::into_inner);
+        if active
             .get(&from)
-            .is_none_or(|current| current.serial < speaker.serial)
+            .is_none_or(|current| current.serial < connection.serial)
         {
-            speakers.insert(from, speaker);
+            active.insert(from, connection);
         }
     }
 }

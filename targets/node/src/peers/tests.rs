@@ -43,22 +43,21 @@ fn start(me: NodeId, listener: TcpListener, peer: NodeId, address: SocketAddr) -
 
 impl End {
     async fn hear(&mut self) -> String {
-        timeout(DEADLINE, self.inbox.recv())
-            .await
-            .expect("a message within the deadline")
-            .unwrap()
-            .1
+        let heard = timeout(DEADLINE, self.inbox.recv()).await;
+        let (_, message) = heard.expect("a message within the deadline").unwrap();
+        message
     }
 
-    /// For a while, in which late ones of other messages may still come.
+    /// Asserts that `text` does not arrive for 150 ms. Other messages are ignored.
     async fn hears_none_of(&mut self, text: &str) {
         let deadline = Instant::now() + Duration::from_millis(150);
         while let Ok(heard) = timeout_at(deadline, self.inbox.recv()).await {
-            assert_ne!(heard.unwrap().1, text);
+            let (_, message) = heard.unwrap();
+            assert_ne!(message, text);
         }
     }
 
-    /// Sends until the other end hears it; says how long that took.
+    /// Sends `text` repeatedly until the other end receives it, and returns how long that took.
     async fn reach(&self, to: NodeId, other: &mut End, text: &str) -> Duration {
         let since = Instant::now();
         let mut again = interval(Duration::from_millis(10));
@@ -66,8 +65,11 @@ impl End {
             loop {
                 tokio::select! {
                     _ = again.tick() => self.transport.sender.send(to, &text),
-                    heard = other.inbox.recv() => if heard.unwrap().1 == text {
-                        return since.elapsed();
+                    heard = other.inbox.recv() => {
+                        let (_, message) = heard.unwrap();
+                        if message == text {
+                            return since.elapsed();
+                        }
                     }
                 }
             }
@@ -79,67 +81,76 @@ impl End {
 
 /// How a proxy treats its current connections.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Way {
+enum ProxyMode {
     Open,
     /// Carries nothing back.
     NothingBack,
-    /// Carries nothing, and closes nothing: a connection that was seen so is dead for ever.
+    /// Carries nothing and closes nothing. A connection that was used in this mode stays dead.
     Dead,
 }
 
 /// A network between a sender and `destination`.
-async fn network(destination: SocketAddr) -> (SocketAddr, Arc<watch::Sender<Way>>, JoinSet<()>) {
+async fn network(
+    destination: SocketAddr,
+) -> (SocketAddr, Arc<watch::Sender<ProxyMode>>, JoinSet<()>) {
     let (listener, address) = listen().await;
-    let way = Arc::new(watch::Sender::new(Way::Open));
+    let mode = Arc::new(watch::Sender::new(ProxyMode::Open));
     let mut tasks = JoinSet::new();
-    let ways = Arc::clone(&way);
+    let modes = Arc::clone(&mode);
     tasks.spawn(async move {
         let mut connections = JoinSet::new();
         loop {
             let (inbound, _) = listener.accept().await.unwrap();
-            let ways = Arc::clone(&ways);
+            let modes = Arc::clone(&modes);
             connections.spawn(async move {
                 let outbound = TcpStream::connect(destination).await.unwrap();
-                let (mut here, mut there) = (inbound.into_split(), outbound.into_split());
+                let (mut from_sender, mut to_sender) = inbound.into_split();
+                let (mut from_receiver, mut to_receiver) = outbound.into_split();
                 let dead = Arc::new(AtomicBool::new(false));
                 tokio::join!(
-                    carry(&mut here.0, &mut there.1, &ways, &dead, &[Way::Dead]),
                     carry(
-                        &mut there.0,
-                        &mut here.1,
-                        &ways,
+                        &mut from_sender,
+                        &mut to_receiver,
+                        &modes,
                         &dead,
-                        &[Way::Dead, Way::NothingBack]
+                        &[ProxyMode::Dead]
+                    ),
+                    carry(
+                        &mut from_receiver,
+                        &mut to_sender,
+                        &modes,
+                        &dead,
+                        &[ProxyMode::Dead, ProxyMode::NothingBack]
                     ),
                 );
             });
         }
     });
-    (address, way, tasks)
+    (address, mode, tasks)
 }
 
-/// Carries bytes one way while the way is none of `blocking`.
+/// Copies bytes in one direction, and holds them while the proxy's mode is one of `blocking`.
 async fn carry(
     from: &mut (impl AsyncReadExt + Unpin),
     to: &mut (impl AsyncWriteExt + Unpin),
-    ways: &watch::Sender<Way>,
+    modes: &watch::Sender<ProxyMode>,
     dead: &AtomicBool,
-    blocking: &[Way],
+    blocking: &[ProxyMode],
 ) {
     let mut bytes = [0; 4096];
-    let mut changes = ways.subscribe();
+    let mut changes = modes.subscribe();
     loop {
         let Ok(count @ 1..) = from.read(&mut bytes).await else {
             return;
         };
-        if *ways.borrow() == Way::Dead {
+        if *modes.borrow() == ProxyMode::Dead {
             dead.store(true, Ordering::SeqCst);
         }
         if dead.load(Ordering::SeqCst) {
             std::future::pending::<()>().await;
         }
         changes
-            .wait_for(|way| !blocking.contains(way))
+            .wait_for(|mode| !blocking.contains(mode))
             .await
             .unwrap();
         if to.write_all(&bytes[..count]).await.is_err() {
@@ -150,9 +161,10 @@ async fn carry(
 
 #[tokio::test]
 async fn messages_arrive_in_order_and_are_counted() {
-    let ((one, at_one), (two, at_two)) = (listen().await, listen().await);
-    let first = start(ONE, one, TWO, at_two);
-    let mut second = start(TWO, two, ONE, at_one);
+    let (first_listener, first_address) = listen().await;
+    let (second_listener, second_address) = listen().await;
+    let first = start(ONE, first_listener, TWO, second_address);
+    let mut second = start(TWO, second_listener, ONE, first_address);
     for number in 0..100 {
         first.transport.sender.send(TWO, &number.to_string());
     }
@@ -166,51 +178,54 @@ async fn messages_arrive_in_order_and_are_counted() {
 
 #[tokio::test]
 async fn a_restarted_peer_is_reached_again() {
-    let ((one, at_one), (two, at_two)) = (listen().await, listen().await);
-    let first = start(ONE, one, TWO, at_two);
-    let mut second = start(TWO, two, ONE, at_one);
+    let (first_listener, first_address) = listen().await;
+    let (second_listener, second_address) = listen().await;
+    let first = start(ONE, first_listener, TWO, second_address);
+    let mut second = start(TWO, second_listener, ONE, first_address);
     first.reach(TWO, &mut second, "before").await;
     drop(second);
     let again = timeout(DEADLINE, async {
         loop {
-            if let Ok(listener) = TcpListener::bind(at_two).await {
+            if let Ok(listener) = TcpListener::bind(second_address).await {
                 return listener;
             }
             tokio::task::yield_now().await;
         }
     });
-    let mut second = start(TWO, again.await.unwrap(), ONE, at_one);
+    let mut second = start(TWO, again.await.unwrap(), ONE, first_address);
     let took = first.reach(TWO, &mut second, "after").await;
     assert!(took < Duration::from_secs(2), "{took:?}");
 }
 
 #[tokio::test]
 async fn a_silently_dead_connection_is_noticed_and_replaced() {
-    let ((one, at_one), (two, at_two)) = (listen().await, listen().await);
-    let (proxy, way, _network) = network(at_two).await;
-    let first = start(ONE, one, TWO, proxy);
-    let mut second = start(TWO, two, ONE, at_one);
+    let (first_listener, first_address) = listen().await;
+    let (second_listener, second_address) = listen().await;
+    let (proxy, mode, _network) = network(second_address).await;
+    let first = start(ONE, first_listener, TWO, proxy);
+    let mut second = start(TWO, second_listener, ONE, first_address);
     first.reach(TWO, &mut second, "before").await;
-    way.send_replace(Way::Dead);
+    mode.send_replace(ProxyMode::Dead);
     // The network is healed only when it has swallowed something, so that the connection is dead.
     for _ in 0..3 {
         first.transport.sender.send(TWO, &"swallowed");
         second.hears_none_of("swallowed").await;
     }
-    way.send_replace(Way::Open);
+    mode.send_replace(ProxyMode::Open);
     let took = first.reach(TWO, &mut second, "after").await;
     assert!(took < Duration::from_secs(2), "{took:?}");
 }
 
 #[tokio::test]
 async fn messages_flow_although_nothing_comes_back() {
-    let ((one, at_one), (two, at_two)) = (listen().await, listen().await);
-    let (proxy, way, _network) = network(at_two).await;
-    way.send_replace(Way::NothingBack);
-    let first = start(ONE, one, TWO, proxy);
-    let mut second = start(TWO, two, ONE, at_one);
+    let (first_listener, first_address) = listen().await;
+    let (second_listener, second_address) = listen().await;
+    let (proxy, mode, _network) = network(second_address).await;
+    mode.send_replace(ProxyMode::NothingBack);
+    let first = start(ONE, first_listener, TWO, proxy);
+    let mut second = start(TWO, second_listener, ONE, first_address);
     first.reach(TWO, &mut second, "first").await;
-    // Several times as long as a connection may be silent.
+    // Keep sending for several times as long as a connection may be silent.
     let mut pace = interval(Duration::from_millis(10));
     for number in 0..100 {
         pace.tick().await;
@@ -224,10 +239,12 @@ async fn messages_flow_although_nothing_comes_back() {
 
 #[tokio::test]
 async fn a_peer_that_never_reads_does_not_block_the_sender() {
-    let ((one, _), (_deaf, at_two)) = (listen().await, listen().await);
-    let first = start(ONE, one, TWO, at_two);
+    let (first_listener, _) = listen().await;
+    let (_deaf, second_address) = listen().await;
+    let first = start(ONE, first_listener, TWO, second_address);
     // More than the outbox and the socket's buffers hold.
-    let (text, count) = ("x".repeat(100_000), 400);
+    let text = "x".repeat(100_000);
+    let count = 400;
     for _ in 0..count {
         first.transport.sender.send(TWO, &text);
         tokio::task::yield_now().await;
@@ -238,15 +255,16 @@ async fn a_peer_that_never_reads_does_not_block_the_sender() {
 
 #[tokio::test]
 async fn a_connection_for_somebody_else_is_closed() {
-    let ((two, at_two), (_one, at_one)) = (listen().await, listen().await);
-    let _second = start(TWO, two, ONE, at_one);
+    let (second_listener, second_address) = listen().await;
+    let (_one, first_address) = listen().await;
+    let _second = start(TWO, second_listener, ONE, first_address);
     let hellos = [
         (ONE, NodeId(3), wire::VERSION),
         (NodeId(9), TWO, wire::VERSION),
         (ONE, TWO, 99),
     ];
     for (from, to, version) in hellos {
-        let mut stream = TcpStream::connect(at_two).await.unwrap();
+        let mut stream = TcpStream::connect(second_address).await.unwrap();
         let hello = wire::encode_small(&Frame::Hello { from, to, version });
         stream.write_all(&hello).await.unwrap();
         let read = timeout(DEADLINE, stream.read(&mut [0; 16])).await.unwrap();
@@ -259,21 +277,22 @@ async fn a_connection_for_somebody_else_is_closed() {
 
 #[tokio::test]
 async fn a_newer_connection_closes_the_older_one_at_its_first_message() {
-    let ((two, at_two), (_one, at_one)) = (listen().await, listen().await);
-    let mut second = start(TWO, two, ONE, at_one);
+    let (second_listener, second_address) = listen().await;
+    let (_one, first_address) = listen().await;
+    let mut second = start(TWO, second_listener, ONE, first_address);
     let hello = Frame::Hello {
         from: ONE,
         to: TWO,
         version: wire::VERSION,
     };
-    let mut older = TcpStream::connect(at_two).await.unwrap();
+    let mut older = TcpStream::connect(second_address).await.unwrap();
     older.write_all(&wire::encode_small(&hello)).await.unwrap();
     older
         .write_all(&wire::encode(&Frame::Message("old")).unwrap())
         .await
         .unwrap();
     assert_eq!(second.hear().await, "old");
-    let mut newer = TcpStream::connect(at_two).await.unwrap();
+    let mut newer = TcpStream::connect(second_address).await.unwrap();
     newer.write_all(&wire::encode_small(&hello)).await.unwrap();
     newer
         .write_all(&wire::encode_small(&Frame::Ping))

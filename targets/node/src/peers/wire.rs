@@ -1,8 +1,8 @@
-//! Encodes the messages between nodes as frames of JSON behind their length.
+//! Encodes the messages between nodes as frames of JSON with a length prefix.
 //!
 //! The node that opens a connection sends hello, messages and pings on it; the other one sends only
-//! pongs back. So each direction of a pair of nodes is a connection of its own, and a cut of one
-//! direction is a cut of one direction.
+//! pongs back. So each direction of a pair of nodes is a connection of its own, and one direction
+//! can be cut without the other.
 
 use std::io;
 
@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 use testimony_consensus::NodeId;
 use tokio::io::{AsyncRead, AsyncReadExt};
 
-/// No frame is longer: what claims to be is no node of ours.
+/// The maximum size of a frame. A connection that announces a longer one is closed.
 pub(crate) const FRAME_BYTES_MAX: usize = 256 * 1024 * 1024;
 /// The version of this protocol, told in the hello.
 pub(crate) const VERSION: u32 = 1;
@@ -52,12 +52,12 @@ impl<M> Frame<M> {
 /// Reads the payload of a frame.
 pub(crate) type Decode<M> = fn(&[u8]) -> serde_json::Result<Frame<M>>;
 
-/// The frame that a payload is.
+/// Decodes the JSON payload of a frame.
 pub(crate) fn decode<M: DeserializeOwned>(payload: &[u8]) -> serde_json::Result<Frame<M>> {
     serde_json::from_slice(payload)
 }
 
-/// A message that no connection would take.
+/// The error for a message that exceeds the size of a frame.
 #[derive(Debug, thiserror::Error)]
 #[error("a message of {bytes} bytes is larger than a frame (at most {FRAME_BYTES_MAX})")]
 pub(crate) struct MessageTooLarge {

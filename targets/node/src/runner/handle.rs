@@ -9,14 +9,14 @@ use testimony_consensus::machine::store::Store;
 use testimony_consensus::replica::{Request, View};
 use tokio::sync::{oneshot, watch};
 
-use super::{Seen, Work};
+use super::{CoreStatus, Work};
 use crate::peers::Counters;
 use crate::service::{AnyService, Asked, Silence, Traffic};
 
-/// Hands requests to a core that runs, and says what it takes itself for.
+/// Hands requests to a core that runs, and reports its role and progress.
 pub(crate) struct Handle {
     pub(crate) work: SyncSender<Work>,
-    pub(crate) seen: watch::Receiver<Seen>,
+    pub(crate) status: watch::Receiver<CoreStatus>,
     pub(crate) counters: Counters,
     pub(crate) has_sessions: bool,
 }
@@ -38,15 +38,15 @@ impl AnyService for Handle {
     }
 
     fn view(&self) -> View {
-        self.seen.borrow().view
+        self.status.borrow().view
     }
 
     fn members(&self) -> BTreeSet<NodeId> {
-        self.seen.borrow().members.clone()
+        self.status.borrow().members.clone()
     }
 
     fn applied(&self) -> Option<u64> {
-        self.seen.borrow().applied
+        self.status.borrow().applied
     }
 
     fn state(&self) -> BoxFuture<'_, Option<(u64, Vec<u8>)>> {

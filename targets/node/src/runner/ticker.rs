@@ -22,12 +22,12 @@ impl Ticker {
         }
     }
 
-    /// When there is something to do next.
+    /// When the next tick is due.
     pub(crate) fn next(&self) -> Instant {
         self.next
     }
 
-    /// Whether a tick is due. The next one is later.
+    /// Whether a tick is due. If so, the next one is scheduled after `now`.
     pub(crate) fn is_due(&mut self, now: Instant) -> bool {
         let is_due = self.next <= now;
         if is_due {

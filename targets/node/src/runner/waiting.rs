@@ -8,10 +8,10 @@ use tokio::sync::oneshot;
 
 /// Requests whose clients have left are swept out after this many were added.
 const SWEEP_EVERY: usize = 1024;
-/// A life of a node has room for so many tickets.
+/// The low bits of a ticket count requests, and the high bits identify the node's start.
 const LIFE_BITS: u32 = 32;
 
-/// The clients whose requests the core has.
+/// The reply channels of the requests that the core has not answered yet.
 #[derive(Default)]
 pub(crate) struct Waiting {
     replies: HashMap<u64, oneshot::Sender<Reply<Store>>>,
@@ -20,8 +20,8 @@ pub(crate) struct Waiting {
 }
 
 impl Waiting {
-    /// Starts empty, in this life of the node. A protocol may know requests by their tickets when
-    /// it comes back from a crash, so no life has those of another.
+    /// An empty table for the start numbered `life`. No two starts share a ticket, because a
+    /// protocol may still know a request by its ticket after a crash.
     pub(crate) fn in_life(life: u64) -> Self {
         Waiting {
             tickets: life << LIFE_BITS,
@@ -29,7 +29,7 @@ impl Waiting {
         }
     }
 
-    /// The ticket of one more.
+    /// Registers the reply channel of a request, and returns its new ticket.
     pub(crate) fn add(&mut self, reply: oneshot::Sender<Reply<Store>>) -> u64 {
         if self.replies.len() >= self.swept + SWEEP_EVERY {
             self.replies.retain(|_, reply| !reply.is_closed());
@@ -40,7 +40,7 @@ impl Waiting {
         self.tickets
     }
 
-    /// A client that no longer waits is not told.
+    /// Sends the reply for `ticket`, if its client still waits.
     pub(crate) fn answer(&mut self, ticket: u64, reply: Reply<Store>) {
         if let Some(waiting) = self.replies.remove(&ticket) {
             drop(waiting.send(reply));
@@ -69,7 +69,10 @@ mod tests {
 
     #[test]
     fn no_ticket_is_given_in_two_lives() {
-        let add = |life| Waiting::in_life(life).add(oneshot::channel().0);
+        let add = |life| {
+            let (sender, _) = oneshot::channel();
+            Waiting::in_life(life).add(sender)
+        };
         assert!(add(1) + (1 << 31) < add(2));
     }
 }

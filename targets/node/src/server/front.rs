@@ -47,7 +47,7 @@ impl Front {
         self.address
     }
 
-    /// Serves until `over` resolves; then finishes what is under way, if that is soon.
+    /// Serves until `over` resolves, and then gives the requests in flight a short time to finish.
     pub(crate) async fn run(self, over: impl Future<Output = ()>) {
         let (drain, drained) = oneshot::channel();
         let mut task = self.start(drained);

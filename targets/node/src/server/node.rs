@@ -14,7 +14,7 @@ use tokio::net::TcpListener;
 use tokio::sync::{oneshot, watch};
 
 use super::front::Front;
-use super::protocol::{Protocol, StartedCore, Wiring, on_the_disk};
+use super::protocol::{Protocol, StartedCore, Wiring, run_blocking};
 use crate::error::NodeError;
 use crate::listen::listen;
 use crate::options::NodeOptions;
@@ -44,9 +44,9 @@ pub(crate) struct Running {
 /// Where a node listens.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Addresses {
-    /// For other nodes.
+    /// The address for other nodes.
     pub peer: SocketAddr,
-    /// For clients.
+    /// The address for clients.
     pub http: SocketAddr,
 }
 
@@ -81,17 +81,17 @@ impl<R: Servable> Node<R> {
 impl Running {
     pub(crate) async fn start(protocol: Protocol, options: NodeOptions) -> Result<Self, NodeError> {
         options.check()?;
-        let StartedCore { seen, run } = on_the_disk(&options, protocol.recover).await?;
+        let StartedCore { status, run } = run_blocking(&options, protocol.recover).await?;
         let listener = listen(options.peer_listen, "peers")?;
         let peer = listener
             .local_addr()
             .map_err(NodeError::system("cannot learn the address of a socket"))?;
         let (work, inbox) = sync_channel(WORK_MAX);
         let transport = transport(protocol, &options, listener, work.clone());
-        let (seen, watched) = watch::channel(seen);
+        let (status, watched) = watch::channel(status);
         let handle = Handle {
             work,
-            seen: watched,
+            status: watched,
             counters: transport.counters.clone(),
             has_sessions: protocol.has_sessions,
         };
@@ -100,7 +100,7 @@ impl Running {
         let wiring = Wiring {
             work: inbox,
             sender: transport.sender.clone(),
-            seen,
+            status,
             stop: Arc::clone(&stop),
         };
         Ok(Running {
@@ -168,7 +168,7 @@ fn transport(
     work: SyncSender<Work>,
 ) -> Transport {
     let deliver: Deliver<AnyMessage> = Arc::new(move |from, message| {
-        // A core that cannot follow loses messages, as a network would.
+        // A core that cannot keep up loses messages, as a network would.
         drop(work.try_send(Work::Message { from, message }));
     });
     Transport::start(

@@ -33,18 +33,18 @@ async fn serve_protocol(
     options: NodeOptions,
     shutdown: impl Future<Output = ()>,
 ) -> Result<(), NodeError> {
-    let told = told(shutdown)?;
+    let stop = shutdown_or_signal(shutdown)?;
     warn_of(options.bug)?;
     let id = options.id;
     let node = Running::start(protocol, options).await?;
     announce(id, node.addresses())?;
-    node.run(told).await
+    node.run(stop).await
 }
 
 /// Serves clients through something that runs already and is no
 /// [`Replica`](testimony_consensus::Replica), until `shutdown` resolves or the process is told to
-/// end. `peer` is where it listens for other nodes. Data and peers are its own business; it is
-/// dropped before this returns.
+/// end. `peer` is where it listens for other nodes. The service handles its own storage and peers,
+/// and is dropped before this returns.
 ///
 /// # Errors
 /// If the address for clients is taken.
@@ -54,17 +54,19 @@ pub async fn serve_service<S: Service>(
     service: S,
     shutdown: impl Future<Output = ()>,
 ) -> Result<(), NodeError> {
-    let told = told(shutdown)?;
+    let stop = shutdown_or_signal(shutdown)?;
     warn_of(options.bug)?;
     let front = Front::open(options, Box::new(service))?;
     let http = front.address();
     announce(options.id, Addresses { peer, http })?;
-    front.run(told).await;
+    front.run(stop).await;
     Ok(())
 }
 
 /// Resolves when the process is to end.
-fn told(shutdown: impl Future<Output = ()>) -> Result<impl Future<Output = ()>, NodeError> {
+fn shutdown_or_signal(
+    shutdown: impl Future<Output = ()>,
+) -> Result<impl Future<Output = ()>, NodeError> {
     let listen = |kind, what| signal(kind).map_err(NodeError::system(what));
     let mut terminate = listen(SignalKind::terminate(), "cannot listen for SIGTERM")?;
     let mut interrupt = listen(SignalKind::interrupt(), "cannot listen for SIGINT")?;
@@ -90,7 +92,8 @@ fn announce(id: NodeId, Addresses { peer, http }: Addresses) -> Result<(), NodeE
 fn warn_of(bug: Option<Bug>) -> Result<(), NodeError> {
     let Some(bug) = bug else { return Ok(()) };
     tracing::warn!(%bug, "this node is wrong on purpose: {}", bug.summary());
-    let (name, summary) = (bug.name(), bug.summary());
+    let name = bug.name();
+    let summary = bug.summary();
     let line = "!".repeat(78);
     let text = format!(
         "{line}\n!! PLANTED BUG `{name}`: {summary}.\n!! This node is WRONG ON PURPOSE. \

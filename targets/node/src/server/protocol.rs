@@ -14,7 +14,7 @@ use tokio::sync::watch;
 use crate::error::NodeError;
 use crate::options::NodeOptions;
 use crate::peers::{Decode, Sender, decode};
-use crate::runner::{AnyMessage, Forgetfulness, Runner, Seen, Ticker, Waiting, Work, now};
+use crate::runner::{AnyMessage, CoreStatus, Runner, Ticker, Waiting, Work, WriteDelay, now};
 use crate::storage::{DurableLog, Identity, Opened, StorageError};
 
 /// A protocol that can be served.
@@ -28,8 +28,8 @@ pub(crate) struct Protocol {
 
 /// A core that has started, and has not been stepped yet.
 pub(crate) struct StartedCore {
-    pub(crate) seen: Seen,
-    /// Runs it to its end. Blocks.
+    pub(crate) status: CoreStatus,
+    /// Runs the core until it stops. Blocks.
     pub(crate) run: Box<dyn FnOnce(Wiring) -> Result<(), StorageError> + Send>,
 }
 
@@ -37,7 +37,7 @@ pub(crate) struct StartedCore {
 pub(crate) struct Wiring {
     pub(crate) work: Receiver<Work>,
     pub(crate) sender: Sender,
-    pub(crate) seen: watch::Sender<Seen>,
+    pub(crate) status: watch::Sender<CoreStatus>,
     pub(crate) stop: Arc<AtomicBool>,
 }
 
@@ -62,7 +62,7 @@ fn recover<R: Servable>(options: &NodeOptions) -> Result<StartedCore, NodeError>
     log.syncs = options.bug != Some(Bug::WriteWithoutSync);
     let core = R::start(&options.setup(identity.nodes), log.disk()).map_err(refused)?;
     let forgets = options.bug == Some(Bug::AckBeforeFsync);
-    let seen = Seen::of(&core);
+    let status = CoreStatus::of(&core);
     let run = Box::new(move |wiring: Wiring| {
         let runner = Runner {
             core,
@@ -70,14 +70,14 @@ fn recover<R: Servable>(options: &NodeOptions) -> Result<StartedCore, NodeError>
             log,
             work: wiring.work,
             sender: wiring.sender,
-            seen: wiring.seen,
+            status: wiring.status,
             ticker: Ticker::new(TICK, now()),
             stop: wiring.stop,
-            forgetfulness: forgets.then(Forgetfulness::default),
+            write_delay: forgets.then(WriteDelay::default),
         };
         runner.run()
     });
-    Ok(StartedCore { seen, run })
+    Ok(StartedCore { status, run })
 }
 
 fn refused(StartError { id, reason }: StartError) -> NodeError {
@@ -99,12 +99,13 @@ where
     opened.map_err(|source| NodeError::Storage { id, source })
 }
 
-/// Does what waits for the disk on a thread that may block.
-pub(crate) async fn on_the_disk<T: Send + 'static>(
+/// Runs `work`, which waits for the disk, on a thread that may block.
+pub(crate) async fn run_blocking<T: Send + 'static>(
     options: &NodeOptions,
     work: fn(&NodeOptions) -> Result<T, NodeError>,
 ) -> Result<T, NodeError> {
-    let (id, options) = (options.id, options.clone());
+    let id = options.id;
+    let options = options.clone();
     let working = tokio::task::spawn_blocking(move || work(&options));
     working.await.map_err(|_| NodeError::Lost { id })?
 }

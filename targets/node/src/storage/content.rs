@@ -1,7 +1,7 @@
 //! Encodes the records of a log file, and recovers them from its bytes. Pure.
 //!
-//! The first frame is the sum of everything that was saved before; each further one is what was
-//! saved together.
+//! The first frame is a checkpoint of everything that was saved before. Each further frame holds
+//! the records of one commit.
 
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
@@ -17,20 +17,20 @@ const FORMAT: u32 = 2;
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Base<D> {
     format: u32,
-    /// Whose log it is.
+    /// The node that owns the log.
     pub(crate) id: NodeId,
-    /// Counts the files of a node.
+    /// The number of this log file among those of the node.
     pub(crate) generation: u64,
-    /// The sum of what earlier files said.
+    /// The checkpoint: the state that the earlier files led to.
     pub(crate) disk: D,
 }
 
 /// A log that was read back.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Recovered<D> {
-    /// Its beginning, with the sum of everything in the file.
+    /// The file's first record, with all later records applied to its state.
     pub(crate) base: Base<D>,
-    /// So many bytes of the file are whole frames.
+    /// The length of the file's prefix that consists of whole frames.
     pub(crate) valid: usize,
     /// The damage in any bytes after them, left by an interrupted write.
     pub(crate) torn: Option<Damage>,
@@ -97,14 +97,14 @@ where
     let at_start = |reason| Corruption { offset: 0, reason };
     let (payload, mut valid) =
         frame::decode(bytes, 0).map_err(|damage| at_start(Reason::First(damage)))?;
-    let mut base: Base<D> = beginning(payload).map_err(at_start)?;
+    let mut base: Base<D> = parse_base(payload).map_err(at_start)?;
     let mut torn = None;
     while valid < bytes.len() && torn.is_none() {
         let offset = valid;
         let corrupt = |reason| Corruption { offset, reason };
         match frame::decode(bytes, offset) {
             Ok((payload, next)) => {
-                let records: Vec<D::Record> = content(payload).map_err(corrupt)?;
+                let records: Vec<D::Record> = parse(payload).map_err(corrupt)?;
                 records.iter().for_each(|record| base.disk.save(record));
                 valid = next;
             }
@@ -117,7 +117,7 @@ where
     Ok(Recovered { base, valid, torn })
 }
 
-fn beginning<D: DeserializeOwned>(payload: &[u8]) -> Result<Base<D>, Reason> {
+fn parse_base<D: DeserializeOwned>(payload: &[u8]) -> Result<Base<D>, Reason> {
     /// The prefix that every version of the format shares.
     #[derive(Deserialize)]
     struct Version {
@@ -127,10 +127,10 @@ fn beginning<D: DeserializeOwned>(payload: &[u8]) -> Result<Base<D>, Reason> {
         Ok(Version { format }) if format != FORMAT => Reason::Format(format),
         _ => reason,
     };
-    content(payload).map_err(version)
+    parse(payload).map_err(version)
 }
 
-fn content<T: DeserializeOwned>(payload: &[u8]) -> Result<T, Reason> {
+fn parse<T: DeserializeOwned>(payload: &[u8]) -> Result<T, Reason> {
     serde_json::from_slice(payload).map_err(|error| Reason::Content(error.to_string()))
 }
 
@@ -139,7 +139,7 @@ mod tests {
     use proptest::prelude::*;
 
     use super::*;
-    use crate::storage::example::{Sum, batches, written};
+    use crate::storage::example::{RecordList, batches, written};
 
     fn boundaries(frames: &[Vec<u8>]) -> Vec<usize> {
         let mut ends = vec![0];
@@ -154,12 +154,13 @@ mod tests {
 
         #[test]
         fn every_cut_gives_what_was_committed_before_it(batches in batches()) {
-            let (frames, sums) = written(&batches);
-            let (bytes, ends) = (frames.concat(), boundaries(&frames));
+            let (frames, states) = written(&batches);
+            let bytes = frames.concat();
+            let ends = boundaries(&frames);
             for cut in ends[1]..=bytes.len() {
                 let whole = ends.iter().rposition(|end| *end <= cut).unwrap();
-                let recovered = recover::<Sum>(&bytes[..cut]).unwrap();
-                prop_assert_eq!(&recovered.base.disk, &sums[whole - 1], "cut at {}", cut);
+                let recovered = recover::<RecordList>(&bytes[..cut]).unwrap();
+                prop_assert_eq!(&recovered.base.disk, &states[whole - 1], "cut at {}", cut);
                 prop_assert_eq!(recovered.valid, ends[whole]);
                 prop_assert_eq!(recovered.torn.is_some(), ends[whole] != cut);
             }
@@ -169,7 +170,7 @@ mod tests {
         fn a_cut_within_the_first_frame_is_refused(batches in batches()) {
             let (frames, _) = written(&batches);
             for cut in 0..frames[0].len() {
-                prop_assert_eq!(recover::<Sum>(&frames[0][..cut]).unwrap_err().offset, 0);
+                prop_assert_eq!(recover::<RecordList>(&frames[0][..cut]).unwrap_err().offset, 0);
             }
         }
 
@@ -177,17 +178,18 @@ mod tests {
         fn a_flipped_bit_is_refused_unless_it_is_in_the_last_frame(
             batches in batches(), place in any::<prop::sample::Index>(), bit in 0..8_u32,
         ) {
-            let (frames, sums) = written(&batches);
-            let (mut bytes, ends) = (frames.concat(), boundaries(&frames));
+            let (frames, states) = written(&batches);
+            let mut bytes = frames.concat();
+            let ends = boundaries(&frames);
             let place = place.index(bytes.len());
             bytes[place] ^= 1 << bit;
             let frame = ends.iter().rposition(|end| *end <= place).unwrap();
-            match recover::<Sum>(&bytes) {
+            match recover::<RecordList>(&bytes) {
                 Err(found) => prop_assert_eq!(found.offset, ends[frame]),
                 Ok(recovered) => {
                     prop_assert_eq!(frame, frames.len() - 1);
                     prop_assert!(frame > 0 && recovered.torn.is_some());
-                    prop_assert_eq!(&recovered.base.disk, &sums[frame - 1]);
+                    prop_assert_eq!(&recovered.base.disk, &states[frame - 1]);
                 }
             }
         }
@@ -196,18 +198,18 @@ mod tests {
         fn a_torn_tail_may_be_anything(
             batches in batches(), tail in prop::collection::vec(any::<u8>(), 1..200),
         ) {
-            let (frames, sums) = written(&batches);
+            let (frames, states) = written(&batches);
             let bytes = [frames.concat(), tail].concat();
-            let recovered = recover::<Sum>(&bytes).unwrap();
-            prop_assert_eq!(&recovered.base.disk, sums.last().unwrap());
+            let recovered = recover::<RecordList>(&bytes).unwrap();
+            prop_assert_eq!(&recovered.base.disk, states.last().unwrap());
             prop_assert!(recovered.torn.is_some());
         }
 
         #[test]
         fn a_file_that_begins_with_the_sum_amounts_to_it(batches in batches()) {
-            let (_, sums) = written(&batches);
-            let base = Base::new(NodeId(1), 2, sums.last().unwrap().clone());
-            prop_assert_eq!(recover::<Sum>(&base.encode().unwrap()).unwrap().base, base);
+            let (_, states) = written(&batches);
+            let base = Base::new(NodeId(1), 2, states.last().unwrap().clone());
+            prop_assert_eq!(recover::<RecordList>(&base.encode().unwrap()).unwrap().base, base);
         }
     }
 
@@ -217,7 +219,7 @@ mod tests {
         let mut bytes = frames.concat();
         let offset = bytes.len();
         frame::encode(br#"[{"unheard-of":1}]"#, &mut bytes).unwrap();
-        let found = recover::<Sum>(&bytes).unwrap_err();
+        let found = recover::<RecordList>(&bytes).unwrap_err();
         assert_eq!(found.offset, offset);
         assert!(matches!(found.reason, Reason::Content(_)), "{found:?}");
     }
@@ -226,7 +228,7 @@ mod tests {
     fn a_file_of_a_later_version_says_so() {
         let mut bytes = Vec::new();
         frame::encode(br#"{"format":9,"news":[]}"#, &mut bytes).unwrap();
-        let found = recover::<Sum>(&bytes).unwrap_err();
+        let found = recover::<RecordList>(&bytes).unwrap_err();
         assert_eq!(found.reason, Reason::Format(9));
     }
 }

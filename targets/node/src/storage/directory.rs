@@ -21,14 +21,15 @@ const LOG: &str = "log-";
 #[serde(deny_unknown_fields)]
 pub(crate) struct Identity {
     pub(crate) id: NodeId,
-    /// The name of what it runs.
+    /// The name of the node's protocol.
     pub(crate) protocol: String,
-    /// The nodes that the system began with: the ground on which the log stands.
+    /// The initial members, to which the changes in the log apply.
     pub(crate) nodes: BTreeSet<NodeId>,
 }
 
 impl Identity {
-    /// Whether a node that takes itself for this may use the data of `stored`, which is at `path`.
+    /// Checks that the directory at `path`, whose identity is `stored`, belongs to this node and
+    /// protocol.
     pub(crate) fn check(&self, stored: &Identity, path: &Path) -> Result<(), StorageError> {
         let foreign = |found: String, expected: String| StorageError::Foreign {
             path: path.to_owned(),
@@ -42,7 +43,8 @@ impl Identity {
             return Err(foreign(stored.protocol.clone(), self.protocol.clone()));
         }
         if stored.nodes != self.nodes {
-            let (stored, given) = (&stored.nodes, &self.nodes);
+            let stored = &stored.nodes;
+            let given = &self.nodes;
             tracing::warn!(
                 ?stored,
                 ?given,
@@ -81,7 +83,7 @@ impl DataDirectory {
         &self.path
     }
 
-    /// Whose directory this is; `None` if its making was not completed.
+    /// The stored identity; `None` if the directory's creation was not completed.
     pub(crate) fn identity(&self) -> Result<Option<Identity>, StorageError> {
         let path = self.path.join(IDENTITY);
         let bytes = match fs::read(&path) {
@@ -134,7 +136,7 @@ impl DataDirectory {
     }
 }
 
-/// The steps that say whose directory this is. The last ones of its making.
+/// The steps that write the identity file, which complete the creation of a directory.
 pub(crate) fn publish_identity(identity: &Identity) -> [Step; 3] {
     let bytes = serde_json::to_vec(identity).expect("an identity is plain data");
     publish(IDENTITY, bytes)

@@ -1,9 +1,10 @@
 //! The node's durable state in files: what is committed here survives the process and the machine.
 //!
-//! One log file holds everything: first the sum of what was saved before it, then a frame for each
-//! commit. When it has outgrown that sum, and at each start, a new *generation* begins: a file with
-//! the new sum is written under another name, forced to the disk, and renamed. The newest log
-//! counts, so a crash between any two steps leaves either the old generation or the new one, whole.
+//! One log file holds everything: first a checkpoint of what was saved before it, then a frame for
+//! each commit. When it has outgrown that checkpoint, and at each start, a new *generation* begins:
+//! a file with the new checkpoint is written under another name, forced to the disk, and renamed.
+//! The newest log counts, so a crash between any two steps leaves either the old generation or the
+//! new one, whole.
 //!
 //! At most one frame is not yet on the disk at any time, so only the last one can be torn.
 
@@ -21,7 +22,7 @@ use super::content::{self, Base, Recovered, recover};
 use super::directory::{DataDirectory, Identity, log_name, publish_identity};
 use super::steps::{Step, publish};
 
-/// The log of one node. Dropping it gives the directory free.
+/// The log of one node. Dropping it unlocks the directory.
 #[derive(Debug)]
 pub(crate) struct DurableLog<D: Disk> {
     directory: DataDirectory,
@@ -31,19 +32,19 @@ pub(crate) struct DurableLog<D: Disk> {
     life: u64,
     file: File,
     /// How many bytes the file began with, and how many it has got since.
-    began: usize,
-    grown: usize,
-    /// So many bytes may follow however small the sum is.
+    checkpoint_bytes: usize,
+    appended_bytes: usize,
+    /// The file may grow by this many bytes before a rewrite, however small its checkpoint is.
     spare: usize,
-    /// The sum of what is in the file and of what is staged.
+    /// The state that results from the file and the staged records.
     disk: D,
-    /// Not written yet.
+    /// The records that wait for the next commit.
     staged: Vec<D::Record>,
     /// False only with the planted bug `write-without-sync`.
     pub(crate) syncs: bool,
 }
 
-/// A log that was opened, and whose it is.
+/// An open log, with the identity that its directory stores.
 pub(crate) struct Opened<D: Disk> {
     pub(crate) log: DurableLog<D>,
     pub(crate) identity: Identity,
@@ -53,8 +54,8 @@ impl<D> DurableLog<D>
 where
     D: Disk<Record: Serialize + DeserializeOwned> + Serialize + DeserializeOwned,
 {
-    /// Opens the data directory of a node, or makes it. A torn tail is left behind, with a warning.
-    /// The log is written anew when it has grown by `spare` bytes and has doubled.
+    /// Opens the data directory of a node, or makes it. A torn tail is dropped, with a warning. The
+    /// log is written anew when it has grown by `spare` bytes and has doubled.
     ///
     /// # Errors
     /// If another process uses the directory, if it is another node's, and if anything but the tail
@@ -72,13 +73,13 @@ where
                 identity.check(stored, path)?;
                 read_newest(&directory, id)?
             }
-            None => unmade(&directory, id)?,
+            None => initial_state(&directory, id)?,
         };
         let life = generation + 1;
-        let (file, began) = begin(&directory, id, life, &disk)?;
+        let (file, checkpoint_bytes) = begin_generation(&directory, id, life, &disk)?;
         let identity = match stored {
             Some(stored) => stored,
-            None => complete(&directory, identity)?,
+            None => finish_creation(&directory, identity)?,
         };
         let log = DurableLog {
             directory,
@@ -86,8 +87,8 @@ where
             generation: life,
             life,
             file,
-            began,
-            grown: 0,
+            checkpoint_bytes,
+            appended_bytes: 0,
             spare,
             disk,
             staged: Vec::new(),
@@ -96,12 +97,12 @@ where
         Ok(Opened { log, identity })
     }
 
-    /// The sum of everything that was saved.
+    /// The state that results from all saved and staged records.
     pub(crate) fn disk(&self) -> &D {
         &self.disk
     }
 
-    /// A number that no other start from this directory has or had; they grow.
+    /// Identifies this start of the node. Each start from this directory has a higher number.
     pub(crate) fn life(&self) -> u64 {
         self.life
     }
@@ -127,34 +128,39 @@ where
         }
         let bytes = content::encode_records(&self.staged)?;
         self.staged.clear();
-        let written = self.file.write_all(&bytes).and_then(|()| match self.syncs {
-            true => self.file.sync_data(),
-            false => Ok(()),
+        let written = self.file.write_all(&bytes).and_then(|()| {
+            if self.syncs {
+                self.file.sync_data()
+            } else {
+                Ok(())
+            }
         });
         written.map_err(|source| {
             let path = self.directory.path().join(log_name(self.generation));
             StorageError::io("append to", &path)(source)
         })?;
-        self.grown += bytes.len();
-        if self.grown > self.spare.max(self.began) {
-            self.begin_anew()?;
+        self.appended_bytes += bytes.len();
+        if self.appended_bytes > self.spare.max(self.checkpoint_bytes) {
+            self.compact()?;
         }
         Ok(())
     }
 
-    /// Puts the sum in place of what led to it. Linear in its size; since the log has doubled each
-    /// time, all of this together costs no more than twice what was written.
-    fn begin_anew(&mut self) -> Result<(), StorageError> {
+    /// Replaces the log with a checkpoint, in time linear in its size. The log has doubled before
+    /// each rewrite, so all rewrites together cost at most twice what was written.
+    fn compact(&mut self) -> Result<(), StorageError> {
         let next = self.generation + 1;
-        (self.file, self.began) = begin(&self.directory, self.id, next, &self.disk)?;
-        (self.generation, self.grown) = (next, 0);
+        (self.file, self.checkpoint_bytes) =
+            begin_generation(&self.directory, self.id, next, &self.disk)?;
+        self.generation = next;
+        self.appended_bytes = 0;
         Ok(())
     }
 }
 
 #[cfg(test)]
 impl<D: Disk> DurableLog<D> {
-    /// From now on the disk is full.
+    /// Makes every later write fail as on a full disk.
     pub(crate) fn fill_disk(&mut self) {
         self.file = OpenOptions::new()
             .write(true)
@@ -163,21 +169,23 @@ impl<D: Disk> DurableLog<D> {
     }
 }
 
-/// Begins a generation with this sum, and removes what was before it.
-fn begin<D: Serialize>(
+/// Writes a new log file with `disk` as its checkpoint, and removes the older ones. Returns the
+/// open file and its length.
+fn begin_generation<D: Serialize>(
     directory: &DataDirectory,
     id: NodeId,
     generation: u64,
     disk: &D,
 ) -> Result<(File, usize), StorageError> {
     let bytes = Base::new(id, generation, disk).encode()?;
-    let (name, length) = (log_name(generation), bytes.len());
+    let name = log_name(generation);
+    let length = bytes.len();
     directory.execute(&publish(&name, bytes))?;
     directory.execute(&directory.leftovers(generation)?)?;
     Ok((open_for_append(&directory.path().join(name))?, length))
 }
 
-/// The newest generation and the sum of what it says, except for a torn tail.
+/// Reads the newest log file, without a torn tail. Returns its generation and its state.
 fn read_newest<D>(directory: &DataDirectory, id: NodeId) -> Result<(u64, D), StorageError>
 where
     D: Disk<Record: DeserializeOwned> + DeserializeOwned,
@@ -196,8 +204,10 @@ where
     let Recovered { base, valid, torn } =
         recover::<D>(&bytes).map_err(|found| corrupt(found.offset, found.reason.to_string()))?;
     if (base.id, base.generation) != (id, generation) {
-        let (id, generation) = (base.id, base.generation);
-        let reason = format!("its header names generation {generation} of {id}");
+        let reason = format!(
+            "its header names generation {} of {}",
+            base.generation, base.id
+        );
         return Err(corrupt(0, reason));
     }
     if let Some(damage) = torn {
@@ -210,9 +220,9 @@ where
     Ok((generation, base.disk))
 }
 
-/// A directory without an identity is new, or its making was interrupted: then there is at most
-/// an empty first log.
-fn unmade<D>(directory: &DataDirectory, id: NodeId) -> Result<(u64, D), StorageError>
+/// The generation and the empty state of a directory without an identity. It is new or its creation
+/// was interrupted, so anything but an empty first log in it is an error.
+fn initial_state<D>(directory: &DataDirectory, id: NodeId) -> Result<(u64, D), StorageError>
 where
     D: Default + Serialize,
 {
@@ -232,7 +242,10 @@ where
 const FIRST_GENERATION: u64 = 1;
 
 /// The last step of making a directory: it gets its identity.
-fn complete(directory: &DataDirectory, identity: Identity) -> Result<Identity, StorageError> {
+fn finish_creation(
+    directory: &DataDirectory,
+    identity: Identity,
+) -> Result<Identity, StorageError> {
     directory.execute(&publish_identity(&identity))?;
     let parent = directory.path().parent();
     if let Some(parent) = parent.filter(|parent| !parent.as_os_str().is_empty()) {

@@ -9,13 +9,16 @@ use super::content::{Base, encode_records};
 
 /// A disk that keeps what it was given, in order: nothing may be missing, doubled or moved.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(super) struct Sum(pub(super) Vec<String>);
+#[serde(transparent)]
+pub(super) struct RecordList {
+    pub(super) records: Vec<String>,
+}
 
-impl Disk for Sum {
+impl Disk for RecordList {
     type Record = String;
 
     fn save(&mut self, record: &String) {
-        self.0.push(record.clone());
+        self.records.push(record.clone());
     }
 }
 
@@ -24,17 +27,18 @@ pub(super) fn batches() -> impl Strategy<Value = Vec<Vec<String>>> {
     prop::collection::vec(prop::collection::vec("[a-z\"é\u{1}]{0,12}", 1..4), 0..6)
 }
 
-/// The frames of a file, and the sum after each of them.
-pub(super) fn written(batches: &[Vec<String>]) -> (Vec<Vec<u8>>, Vec<Sum>) {
-    let mut sum = Sum::default();
-    let base = Base::new(NodeId(1), 1, sum.clone());
-    let (mut frames, mut sums) = (vec![base.encode().unwrap()], vec![sum.clone()]);
+/// The frames of a file, and the state after each of them.
+pub(super) fn written(batches: &[Vec<String>]) -> (Vec<Vec<u8>>, Vec<RecordList>) {
+    let mut state = RecordList::default();
+    let base = Base::new(NodeId(1), 1, state.clone());
+    let mut frames = vec![base.encode().unwrap()];
+    let mut states = vec![state.clone()];
     for batch in batches {
-        batch.iter().for_each(|record| sum.save(record));
+        batch.iter().for_each(|record| state.save(record));
         frames.push(encode_records(batch).unwrap());
-        sums.push(sum.clone());
+        states.push(state.clone());
     }
-    (frames, sums)
+    (frames, states)
 }
 
 /// Records with these numbers.

@@ -12,7 +12,7 @@ const MARK: [u8; 4] = [0xFF, b'T', b'L', 0xFE];
 /// Mark, length and checksum.
 const HEADER_BYTES: usize = 12;
 
-/// More than a frame can hold.
+/// The error for a payload that is too large for one frame.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error(
     "{bytes} bytes do not fit into one frame of the log (at most {})",

@@ -1,7 +1,7 @@
 //! Changes of a directory that must survive a crash between any two of them, as data.
 //!
-//! A plan of steps is made purely and executed here. Tests execute every beginning of a plan, which
-//! is what a crash does.
+//! A plan of steps is made purely and executed here. Tests execute every prefix of a plan, which is
+//! what a crash does.
 
 use std::fs::{self, File};
 use std::io::{self, Write};
@@ -22,7 +22,7 @@ pub(crate) enum Step {
 }
 
 impl Step {
-    /// Does it.
+    /// Carries out the step in `directory`.
     pub(crate) fn execute(&self, directory: &Path) -> io::Result<()> {
         match self {
             Step::Create { name, bytes } => create(&directory.join(name), bytes),

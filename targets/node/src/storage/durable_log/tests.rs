@@ -5,11 +5,11 @@ use std::path::PathBuf;
 use tempfile::TempDir;
 
 use super::*;
-use crate::storage::example::{Sum, records};
+use crate::storage::example::{RecordList, records};
 use crate::storage::frame;
 use crate::storage::steps::TEMPORARY;
 
-type Log = DurableLog<Sum>;
+type Log = DurableLog<RecordList>;
 
 /// More than any of these tests writes.
 const SPARE: usize = 1 << 20;
@@ -36,11 +36,13 @@ fn refused_as(path: &Path, identity: Identity) -> StorageError {
 }
 
 fn save(log: &mut Log, range: std::ops::Range<u64>) {
-    records(range).into_iter().for_each(|it| log.stage(it));
+    records(range)
+        .into_iter()
+        .for_each(|record| log.stage(record));
     log.commit().unwrap();
 }
 
-/// Five records, committed.
+/// A log with five committed records.
 fn filled(path: &Path) -> Log {
     let mut log = open(path);
     save(&mut log, 1..6);
@@ -67,19 +69,21 @@ fn what_is_committed_comes_back() {
     let path = folder.path().join("a/b");
     drop(filled(&path));
     let mut log = open(&path);
-    assert_eq!(log.disk().0, records(1..6));
+    assert_eq!(log.disk().records, records(1..6));
     save(&mut log, 6..8);
     drop(log);
-    assert_eq!(open(&path).disk().0, records(1..8));
+    assert_eq!(open(&path).disk().records, records(1..8));
 }
 
 #[test]
 fn what_is_only_staged_is_lost() {
     let folder = TempDir::new().unwrap();
     let mut log = filled(folder.path());
-    records(6..9).into_iter().for_each(|it| log.stage(it));
+    records(6..9)
+        .into_iter()
+        .for_each(|record| log.stage(record));
     drop(log);
-    assert_eq!(open(folder.path()).disk().0, records(1..6));
+    assert_eq!(open(folder.path()).disk().records, records(1..6));
 }
 
 #[test]
@@ -92,7 +96,10 @@ fn no_two_starts_have_the_same_number() {
         (0..20).for_each(|number| save(&mut log, number..number + 1));
         assert_eq!(log.life(), *lives.last().unwrap());
     }
-    assert!(lives.is_sorted_by(|one, two| one < two), "{lives:?}");
+    assert!(
+        lives.is_sorted_by(|earlier, later| earlier < later),
+        "{lives:?}"
+    );
 }
 
 #[test]
@@ -101,14 +108,14 @@ fn a_log_that_has_outgrown_its_sum_begins_anew() {
     let mut log = Log::open(folder.path(), identity(), 100).unwrap().log;
     for number in 0..200 {
         save(&mut log, number..number + 1);
-        let sum = Base::new(NodeId(1), 1, log.disk()).encode().unwrap();
+        let state = Base::new(NodeId(1), 1, log.disk()).encode().unwrap();
         let length = fs::metadata(log_file(folder.path())).unwrap().len();
-        let most = 2 * sum.len() + 200;
+        let most = 2 * state.len() + 200;
         assert!(usize::try_from(length).unwrap() <= most, "{length} {most}");
     }
     assert!(log.generation < 20, "{} generations", log.generation);
     drop(log);
-    assert_eq!(open(folder.path()).disk().0, records(0..200));
+    assert_eq!(open(folder.path()).disk().records, records(0..200));
     assert_eq!(names(folder.path()).len(), 3, "lock, identity and log");
 }
 
@@ -122,10 +129,10 @@ fn a_torn_tail_is_cut_and_the_log_goes_on() {
     let whole = fs::read(&path).unwrap();
     fs::write(&path, &whole[..whole.len() - 1]).unwrap();
     let mut log = open(folder.path());
-    assert_eq!(log.disk().0, records(1..6));
+    assert_eq!(log.disk().records, records(1..6));
     save(&mut log, 6..7);
     drop(log);
-    assert_eq!(open(folder.path()).disk().0, records(1..7));
+    assert_eq!(open(folder.path()).disk().records, records(1..7));
 }
 
 /// A disk writes sectors in any order, and a crash may come between any two.
@@ -148,7 +155,11 @@ fn a_last_frame_of_which_any_sector_is_missing_is_cut() {
         let end = whole.len().min(sector + SECTOR);
         torn[sector..end].fill(0);
         fs::write(log_file(folder.path()), &torn).unwrap();
-        assert_eq!(open(folder.path()).disk().0, records(1..6), "{sector}");
+        assert_eq!(
+            open(folder.path()).disk().records,
+            records(1..6),
+            "{sector}"
+        );
     }
 }
 
@@ -224,7 +235,7 @@ fn a_lost_log_or_identity_is_refused_not_forgotten() {
 
 #[test]
 fn a_making_that_was_interrupted_is_completed() {
-    let empty = Base::new(NodeId(1), FIRST_GENERATION, Sum::default());
+    let empty = Base::new(NodeId(1), FIRST_GENERATION, RecordList::default());
     let name = log_name(FIRST_GENERATION);
     let mut steps = Vec::from(publish(&name, empty.encode().unwrap()));
     steps.extend(publish_identity(&identity()));
@@ -234,12 +245,16 @@ fn a_making_that_was_interrupted_is_completed() {
             .iter()
             .for_each(|step| step.execute(folder.path()).unwrap());
         drop(filled(folder.path()));
-        assert_eq!(open(folder.path()).disk().0, records(1..6), "after {done}");
+        assert_eq!(
+            open(folder.path()).disk().records,
+            records(1..6),
+            "after {done}"
+        );
     }
 }
 
-/// Where a crash leaves a directory: some steps done, the next one perhaps in part, and of the
-/// changes of names since the last `SyncDirectory` any may be missing.
+/// A directory as a crash leaves it after `done` steps. With `half`, the next file is written in
+/// part. The bits of `lost` select which renames and removals since the last sync are missing.
 fn crashed(steps: &[Step], done: usize, lost: u32, half: bool) -> TempDir {
     let folder = TempDir::new().unwrap();
     drop(filled(folder.path()));
@@ -257,7 +272,7 @@ fn crashed(steps: &[Step], done: usize, lost: u32, half: bool) -> TempDir {
             step.execute(folder.path()).unwrap();
         }
     }
-    if let (true, Some(Step::Create { name, bytes })) = (half, steps.get(done)) {
+    if half && let Some(Step::Create { name, bytes }) = steps.get(done) {
         assert!(name.ends_with(TEMPORARY));
         fs::write(folder.path().join(name), &bytes[..bytes.len() / 2]).unwrap();
     }
@@ -266,7 +281,13 @@ fn crashed(steps: &[Step], done: usize, lost: u32, half: bool) -> TempDir {
 
 #[test]
 fn a_crash_at_any_point_of_a_new_generation_loses_nothing() {
-    let next = Base::new(NodeId(1), 2, Sum(records(1..6)));
+    let next = Base::new(
+        NodeId(1),
+        2,
+        RecordList {
+            records: records(1..6),
+        },
+    );
     let mut steps = Vec::from(publish(&log_name(2), next.encode().unwrap()));
     steps.push(Step::Remove { name: log_name(1) });
     for done in 0..=steps.len() {
@@ -274,10 +295,10 @@ fn a_crash_at_any_point_of_a_new_generation_loses_nothing() {
             let place = format!("{done} steps, lost {lost:b}, half {half}");
             let folder = crashed(&steps, done, lost, half);
             let mut log = open(folder.path());
-            assert_eq!(log.disk().0, records(1..6), "{place}");
+            assert_eq!(log.disk().records, records(1..6), "{place}");
             save(&mut log, 6..7);
             drop(log);
-            assert_eq!(open(folder.path()).disk().0, records(1..7), "{place}");
+            assert_eq!(open(folder.path()).disk().records, records(1..7), "{place}");
             assert_eq!(names(folder.path()).len(), 3, "leftovers after {place}");
         }
     }

@@ -2,16 +2,16 @@
 
 use std::time::{Duration, Instant};
 
-/// How long it keeps data from the disk.
+/// How long staged records are held back from the disk.
 const PERIOD: Duration = Duration::from_millis(800);
 
 /// Keeps data that should be durable in memory for a while, so that a kill loses it.
 #[derive(Debug, Default)]
-pub(crate) struct Forgetfulness {
+pub(crate) struct WriteDelay {
     since: Option<Instant>,
 }
 
-impl Forgetfulness {
+impl WriteDelay {
     /// Whether what is staged has been kept back long enough.
     pub(super) fn is_over(&mut self, has_staged: bool, now: Instant) -> bool {
         if !has_staged {
@@ -34,12 +34,13 @@ mod tests {
 
     #[test]
     fn it_holds_back_for_its_period_and_begins_anew() {
-        let (start, mut forgetfulness) = (now(), Forgetfulness::default());
-        assert!(!forgetfulness.is_over(false, start));
-        assert!(!forgetfulness.is_over(true, start + PERIOD));
-        assert!(!forgetfulness.is_over(true, start + PERIOD * 3 / 2));
-        assert!(forgetfulness.is_over(true, start + PERIOD * 2));
-        assert!(!forgetfulness.is_over(true, start + PERIOD * 5 / 2));
-        assert!(!forgetfulness.is_over(false, start + PERIOD * 9));
+        let start = now();
+        let mut write_delay = WriteDelay::default();
+        assert!(!write_delay.is_over(false, start));
+        assert!(!write_delay.is_over(true, start + PERIOD));
+        assert!(!write_delay.is_over(true, start + PERIOD * 3 / 2));
+        assert!(write_delay.is_over(true, start + PERIOD * 2));
+        assert!(!write_delay.is_over(true, start + PERIOD * 5 / 2));
+        assert!(!write_delay.is_over(false, start + PERIOD * 9));
     }
 }
