@@ -11,7 +11,7 @@ use testimony_node::{NodeOptions, PeerAddress};
 use tokio::net::TcpSocket;
 use tokio::time::{Instant, sleep, timeout_at};
 
-/// Nothing that a healthy cluster does takes longer, on however busy a machine.
+/// The timeout for anything that a healthy cluster does, even on a busy machine.
 pub(crate) const DEADLINE: Duration = Duration::from_secs(20);
 const PAUSE: Duration = Duration::from_millis(10);
 
@@ -37,13 +37,13 @@ impl Reservation {
 
 /// The addresses of a cluster.
 #[derive(Debug)]
-pub(crate) struct Book(BTreeMap<NodeId, [Reservation; 2]>);
+pub(crate) struct AddressBook(BTreeMap<NodeId, [Reservation; 2]>);
 
-impl Book {
+impl AddressBook {
     /// Addresses for the nodes n1 to n`nodes`.
     pub(crate) fn new(nodes: u64) -> Self {
         let reserve = |id| (NodeId(id), [Reservation::new(), Reservation::new()]);
-        Book((1..=nodes).map(reserve).collect())
+        AddressBook((1..=nodes).map(reserve).collect())
     }
 
     pub(crate) fn ids(&self) -> Vec<NodeId> {
@@ -51,7 +51,8 @@ impl Book {
     }
 
     pub(crate) fn http(&self, id: NodeId) -> SocketAddr {
-        self.0[&id][1].address
+        let [_, http] = &self.0[&id];
+        http.address
     }
 
     /// The options of node `id`; `members` are the initial members.
@@ -81,7 +82,11 @@ impl Book {
 }
 
 /// An answer: its status and its body.
-pub(crate) type Answer = (u16, Value);
+#[derive(Debug)]
+pub(crate) struct Answer {
+    pub(crate) status: u16,
+    pub(crate) body: Value,
+}
 
 /// Asks nodes over HTTP. Follows redirects.
 #[derive(Clone, Debug)]
@@ -91,12 +96,12 @@ pub(crate) struct Client {
 }
 
 impl Client {
-    /// Asks all nodes.
-    pub(crate) fn new(book: &Book) -> Self {
+    /// A client of all nodes in `book`.
+    pub(crate) fn new(book: &AddressBook) -> Self {
         Client::of(book.ids().into_iter().map(|id| book.http(id)).collect())
     }
 
-    /// Asks these nodes, and those that they redirect to.
+    /// A client of these nodes, and of those that they redirect to.
     pub(crate) fn of(nodes: Vec<SocketAddr>) -> Self {
         let http = reqwest::Client::builder().no_proxy().build().unwrap();
         Client { http, nodes }
@@ -107,11 +112,12 @@ impl Client {
         let request = self.http.post(format!("http://{node}{path}")).json(body);
         let response = request.timeout(Duration::from_secs(5)).send().await.ok()?;
         let status = response.status().as_u16();
-        Some((status, response.json().await.ok()?))
+        let body = response.json().await.ok()?;
+        Some(Answer { status, body })
     }
 
     /// Asks one node after the other until one answers with success.
-    pub(crate) async fn insist(&self, path: &str, body: &Value) -> Value {
+    pub(crate) async fn post_until_ok(&self, path: &str, body: &Value) -> Value {
         let deadline = Instant::now() + DEADLINE;
         let mut last = None;
         for node in self.nodes.iter().cycle() {
@@ -120,7 +126,7 @@ impl Client {
                 "{path} {body}: last answer {last:?}"
             );
             match self.post(*node, path, body).await {
-                Some((200, answer)) => return answer,
+                Some(answer) if answer.status == 200 => return answer.body,
                 other => last = other,
             }
             sleep(PAUSE).await;
@@ -130,7 +136,7 @@ impl Client {
 
     pub(crate) async fn read(&self, key: &str) -> Value {
         let body = json!({"f": "read", "key": key});
-        self.insist("/v1/operation", &body).await["value"].clone()
+        self.post_until_ok("/v1/operation", &body).await["value"].clone()
     }
 
     /// The status that a node reports; `None` if it does not answer.
@@ -163,7 +169,7 @@ impl Client {
         }
     }
 
-    /// Waits until some node leads and serves; its address.
+    /// Waits until a node reports that it leads, and returns its address.
     pub(crate) async fn leader(&self) -> SocketAddr {
         let deadline = Instant::now() + DEADLINE;
         loop {
@@ -189,7 +195,7 @@ pub(crate) struct Session {
 
 impl Session {
     pub(crate) async fn open(client: &Client) -> Self {
-        let id = client.insist("/v1/session", &json!({})).await["session"].clone();
+        let id = client.post_until_ok("/v1/session", &json!({})).await["session"].clone();
         assert!(id.is_u64(), "a session is a number, not {id}");
         Session {
             client: client.clone(),
@@ -201,13 +207,14 @@ impl Session {
     /// The body of the next update.
     pub(crate) fn body(&mut self, f: &str, key: &str, value: &Value) -> Value {
         self.sequence += 1;
-        let (session, sequence) = (&self.id, self.sequence);
+        let session = &self.id;
+        let sequence = self.sequence;
         json!({"session": session, "sequence": sequence, "f": f, "key": key, "value": value})
     }
 
     /// Updates, with as many attempts as it takes.
     pub(crate) async fn update(&mut self, f: &str, key: &str, value: Value) -> Value {
         let body = self.body(f, key, &value);
-        self.client.insist("/v1/operation", &body).await
+        self.client.post_until_ok("/v1/operation", &body).await
     }
 }

@@ -27,7 +27,8 @@ fn main() -> ExitCode {
         .skip(1)
         .filter(|word| !word.starts_with('-'))
         .collect();
-    // On this very thread the nodes are started, and when it ends they die.
+    // The nodes are started from this thread, because they are killed when their parent thread
+    // ends.
     let runtime = tokio::runtime::Builder::new_current_thread()
         .enable_all()
         .build()

@@ -18,15 +18,15 @@ pub(crate) const NODE: &str = "TESTIMONY_TEST_NODE";
 
 /// Runs the node that `text` describes.
 pub(crate) fn run_node(text: &str) -> ExitCode {
-    let told: Value = serde_json::from_str(text).unwrap();
+    let description: Value = serde_json::from_str(text).unwrap();
     #[cfg(target_os = "linux")]
     rustix::process::set_parent_process_death_signal(Some(Signal::KILL)).unwrap();
     let parent = getppid().map(Pid::as_raw_nonzero).map(i32::from);
-    if parent.map(i64::from) != told["parent"].as_i64() {
+    if parent.map(i64::from) != description["parent"].as_i64() {
         return ExitCode::FAILURE;
     }
     let runtime = tokio::runtime::Runtime::new().unwrap();
-    match runtime.block_on(served(options(&told))) {
+    match runtime.block_on(served(options(&description))) {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => {
             eprintln!("error: {error}");
@@ -44,25 +44,30 @@ async fn served(options: NodeOptions) -> Result<(), NodeError> {
     }
 }
 
-fn options(told: &Value) -> NodeOptions {
+fn options(description: &Value) -> NodeOptions {
     let id = |value: &Value| value.as_str().unwrap().parse::<NodeId>().unwrap();
     let address = |value: &Value| value.as_str().unwrap().parse().unwrap();
-    let data = told["data"].as_str().unwrap();
-    let (peer, http) = (address(&told["peer"]), address(&told["http"]));
-    let protocol = told["protocol"].as_str().unwrap();
-    let mut options = NodeOptions::new(protocol, id(&told["id"]), data, peer, http);
-    options.nodes = told["nodes"].as_array().unwrap().iter().map(id).collect();
-    for (peer, addresses) in told["peers"].as_object().unwrap() {
-        let [peer_address, http] = [0, 1].map(|at| address(&addresses[at]));
+    let data = description["data"].as_str().unwrap();
+    let peer = address(&description["peer"]);
+    let http = address(&description["http"]);
+    let protocol = description["protocol"].as_str().unwrap();
+    let mut options = NodeOptions::new(protocol, id(&description["id"]), data, peer, http);
+    options.nodes = description["nodes"]
+        .as_array()
+        .unwrap()
+        .iter()
+        .map(id)
+        .collect();
+    for (peer, addresses) in description["peers"].as_object().unwrap() {
         let addresses = PeerAddress {
-            peer: peer_address,
-            http,
+            peer: address(&addresses[0]),
+            http: address(&addresses[1]),
         };
         options.peers.insert(peer.parse().unwrap(), addresses);
     }
-    options.settings = serde_json::from_value(told["settings"].clone()).unwrap();
-    options.log_spare = serde_json::from_value(told["log_spare"].clone()).unwrap();
-    options.bug = told["bug"]
+    options.settings = serde_json::from_value(description["settings"].clone()).unwrap();
+    options.log_spare = serde_json::from_value(description["log_spare"].clone()).unwrap();
+    options.bug = description["bug"]
         .as_str()
         .map(|name| Bug::from_name(name).unwrap());
     options
@@ -107,7 +112,7 @@ impl Process {
     }
 
     /// Starts a node that is expected not to start; its exit status and what it said.
-    pub(crate) fn refuse(options: &NodeOptions, errors: &Path) -> (ExitStatus, String) {
+    pub(crate) fn start_failing(options: &NodeOptions, errors: &Path) -> (ExitStatus, String) {
         let mut child = spawn(options, errors);
         let mut said = String::new();
         child
@@ -121,23 +126,23 @@ impl Process {
         (status, said)
     }
 
-    /// Kills it; returns when it is gone.
+    /// Kills the node, and waits until it is gone.
     pub(crate) fn kill(&mut self) {
         drop(self.child.kill());
         self.child.wait().unwrap();
     }
 
-    /// Stops it where it is.
+    /// Pauses the node with SIGSTOP.
     pub(crate) fn pause(&self) {
         kill_process(Pid::from_child(&self.child), Signal::STOP).unwrap();
     }
 
-    /// Lets it go on.
+    /// Resumes the node with SIGCONT.
     pub(crate) fn resume(&self) {
         kill_process(Pid::from_child(&self.child), Signal::CONT).unwrap();
     }
 
-    /// Asks it to stop, and waits until it has.
+    /// Sends SIGTERM, and waits until the node has exited.
     pub(crate) fn terminate(&mut self) -> ExitStatus {
         let pid = Pid::from_child(&self.child);
         kill_process(pid, Signal::TERM).unwrap();

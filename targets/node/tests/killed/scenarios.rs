@@ -15,10 +15,10 @@ use testimony_consensus::bug::Bug;
 use testimony_node::NodeOptions;
 use tokio::time::{Instant, sleep};
 
-use crate::cluster::{Book, Client, DEADLINE, Session};
+use crate::cluster::{AddressBook, Answer, Client, DEADLINE, Session};
 use crate::process::Process;
 
-/// A test, and the claim that it makes.
+/// A test's name and its body.
 type Scenario = (&'static str, fn() -> LocalBoxFuture<'static, ()>);
 
 macro_rules! scenarios {
@@ -27,7 +27,7 @@ macro_rules! scenarios {
     };
 }
 
-/// All of them.
+/// All tests of this program.
 pub(crate) const ALL: &[Scenario] = scenarios![
     a_terminated_node_exits_cleanly_and_keeps_everything,
     acknowledged_writes_survive_kills_at_any_moment,
@@ -42,7 +42,7 @@ pub(crate) const ALL: &[Scenario] = scenarios![
 /// Nodes as processes. All are dead when this is dropped.
 struct Cluster {
     folder: TempDir,
-    book: Book,
+    book: AddressBook,
     client: Client,
     processes: BTreeMap<NodeId, Process>,
     adjust: fn(&mut NodeOptions),
@@ -50,7 +50,7 @@ struct Cluster {
 
 impl Cluster {
     fn start(nodes: u64, adjust: fn(&mut NodeOptions)) -> Self {
-        let book = Book::new(nodes);
+        let book = AddressBook::new(nodes);
         let client = Client::new(&book);
         let folder = TempDir::new().unwrap();
         let processes = BTreeMap::new();
@@ -72,7 +72,7 @@ impl Cluster {
     fn options(&self, id: NodeId) -> NodeOptions {
         let mut options = self.book.options(id, self.folder.path(), &self.book.ids());
         set(&mut options, "snapshot-every", "40");
-        // So the log is written anew all the time, and kills strike then, too.
+        // The log is then rewritten all the time, so that some kills hit a rewrite.
         options.log_spare = 2_000;
         (self.adjust)(&mut options);
         options
@@ -107,7 +107,7 @@ impl Cluster {
     }
 }
 
-fn as_it_is(_: &mut NodeOptions) {}
+fn unchanged(_: &mut NodeOptions) {}
 
 fn set(options: &mut NodeOptions, name: &str, value: &str) {
     options.settings.insert(name.to_owned(), value.to_owned());
@@ -135,7 +135,7 @@ impl Writers {
         }
     }
 
-    /// Waits until so many more writes were acknowledged.
+    /// Waits until `more` further writes were acknowledged.
     async fn progress(&self, more: u64) {
         let enough = self.count.load(Ordering::SeqCst) + more;
         let deadline = Instant::now() + DEADLINE;
@@ -147,7 +147,7 @@ impl Writers {
 }
 
 async fn acknowledged_writes_survive_kills_at_any_moment() {
-    kill_while_writing(as_it_is).await;
+    kill_while_writing(unchanged).await;
 }
 
 #[cfg(feature = "systems")]
@@ -161,7 +161,8 @@ async fn openraft_keeps_acknowledged_writes_through_kills() {
     .await;
 }
 
-/// Kills some of three nodes, or all, again and again, and misses nothing afterwards.
+/// Repeatedly kills one or all of three nodes under load, and asserts that no acknowledged write is
+/// lost.
 async fn kill_while_writing(adjust: fn(&mut NodeOptions)) {
     let mut cluster = Cluster::start(3, adjust);
     let ids = cluster.book.ids();
@@ -216,7 +217,7 @@ async fn lost_when_all_are_killed(adjust: fn(&mut NodeOptions)) -> (usize, Clust
 }
 
 async fn a_planted_bug_is_announced_and_really_loses_writes() {
-    let (lost, cluster) = lost_when_all_are_killed(as_it_is).await;
+    let (lost, cluster) = lost_when_all_are_killed(unchanged).await;
     assert_eq!(lost, 0, "a correct node loses nothing");
     let said = fs::read_to_string(cluster.errors(NodeId(1))).unwrap();
     assert!(!said.contains("BUG"), "{said}");
@@ -237,11 +238,12 @@ async fn a_planted_bug_is_announced_and_really_loses_writes() {
 }
 
 async fn a_terminated_node_exits_cleanly_and_keeps_everything() {
-    let mut cluster = Cluster::start(1, as_it_is);
+    let mut cluster = Cluster::start(1, unchanged);
     let id = NodeId(1);
     let ready = cluster.processes[&id].ready.clone();
     let options = cluster.options(id);
-    let (peer, http) = (options.peer_listen, options.http_listen);
+    let peer = options.peer_listen;
+    let http = options.http_listen;
     assert_eq!(
         ready,
         json!({"ready": true, "id": "n1", "peer": peer, "http": http})
@@ -249,7 +251,7 @@ async fn a_terminated_node_exits_cleanly_and_keeps_everything() {
     let mut session = Session::open(&cluster.client).await;
     session.update("write", "x", json!(1)).await;
     let errors = cluster.folder.path().join("second");
-    let (status, said) = Process::refuse(&options, &errors);
+    let (status, said) = Process::start_failing(&options, &errors);
     assert!(
         !status.success() && said.contains("locked"),
         "a second process: {said}"
@@ -264,7 +266,7 @@ async fn a_terminated_node_exits_cleanly_and_keeps_everything() {
     assert_eq!(cluster.client.read("x").await, json!(1));
 }
 
-/// Stops the leader, and waits until another node leads.
+/// Pauses the leader, and waits until another node leads. Returns the old leader and the new one.
 async fn stop_leader(cluster: &Cluster) -> (NodeId, NodeId) {
     let leader = cluster.client.leader().await;
     let ids = cluster.book.ids();
@@ -285,7 +287,7 @@ async fn stop_leader(cluster: &Cluster) -> (NodeId, NodeId) {
 }
 
 async fn a_stopped_leader_is_replaced_and_follows_when_it_goes_on() {
-    let cluster = Cluster::start(3, as_it_is);
+    let cluster = Cluster::start(3, unchanged);
     let mut session = Session::open(&cluster.client).await;
     session.update("write", "x", json!(1)).await;
     let (stopped, next) = stop_leader(&cluster).await;
@@ -305,7 +307,7 @@ async fn a_stopped_leader_is_replaced_and_follows_when_it_goes_on() {
     assert_eq!(cluster.client.read("x").await, json!(1));
 }
 
-/// A stopped process feels no time pass; its lease must not outlast it all the same.
+/// A paused process gets no ticks, but its lease must expire all the same.
 async fn a_lease_does_not_survive_a_stop_of_its_leader() {
     let cluster = Cluster::start(3, |options| set(options, "lease-reads", "true"));
     for round in 0..6 {
@@ -314,7 +316,7 @@ async fn a_lease_does_not_survive_a_stop_of_its_leader() {
         let (stopped, next) = stop_leader(&cluster).await;
         let mut session = Session::open(&Client::of(vec![cluster.book.http(next)])).await;
         session.update("write", "x", json!(round)).await;
-        // Asked while it still sleeps, it answers as soon as it wakes.
+        // The read reaches the paused node, which answers as soon as it resumes.
         let read = json!({"f": "read", "key": "x"});
         let asked = cluster
             .client
@@ -324,27 +326,28 @@ async fn a_lease_does_not_survive_a_stop_of_its_leader() {
             cluster.processes[&stopped].resume();
         };
         let (answer, ()) = tokio::join!(asked, woken);
-        if let Some((200, body)) = answer {
+        if let Some(Answer { status: 200, body }) = answer {
             assert_eq!(body["value"], json!(round), "a lease outlived its time");
         }
     }
 }
 
 async fn damaged_data_is_refused_and_a_torn_tail_is_not() {
-    let mut cluster = Cluster::start(1, as_it_is);
+    let mut cluster = Cluster::start(1, unchanged);
     let id = NodeId(1);
     let mut session = Session::open(&cluster.client).await;
     for number in 0..5 {
         session.update("write", "x", json!(number)).await;
     }
     cluster.kill(&[id]);
-    let (log, options) = (cluster.log(id), cluster.options(id));
+    let log = cluster.log(id);
+    let options = cluster.options(id);
     let whole = fs::read(&log).unwrap();
     let mut damaged = whole.clone();
     let middle = damaged.len() / 2;
     damaged[middle] ^= 0x40;
     fs::write(&log, &damaged).unwrap();
-    let (status, said) = Process::refuse(&options, &cluster.folder.path().join("damaged"));
+    let (status, said) = Process::start_failing(&options, &cluster.folder.path().join("damaged"));
     let name = log.file_name().unwrap().to_string_lossy();
     assert!(!status.success(), "{said}");
     assert!(

@@ -19,12 +19,12 @@ use tokio::time::timeout;
 
 mod cluster;
 
-use cluster::{Book, Client, DEADLINE, Session};
+use cluster::{AddressBook, Answer, Client, DEADLINE, Session};
 
 /// Nodes as tasks. They stop when this is dropped, their threads with them.
 struct Cluster {
     folder: TempDir,
-    book: Book,
+    book: AddressBook,
     voters: Vec<NodeId>,
     running: BTreeMap<NodeId, Running>,
     client: Client,
@@ -39,7 +39,7 @@ struct Running {
 impl Cluster {
     /// A cluster of `voters` nodes, with addresses for `nodes`.
     async fn start(voters: u64, nodes: u64, adjust: impl Fn(&mut NodeOptions) + 'static) -> Self {
-        let book = Book::new(nodes);
+        let book = AddressBook::new(nodes);
         let client = Client::new(&book);
         let voters = (1..=voters).map(NodeId).collect();
         let folder = TempDir::new().unwrap();
@@ -103,7 +103,7 @@ impl Cluster {
     }
 }
 
-fn as_given(_: &mut NodeOptions) {}
+fn unchanged(_: &mut NodeOptions) {}
 
 fn set(options: &mut NodeOptions, name: &str, value: &str) {
     options.settings.insert(name.to_owned(), value.to_owned());
@@ -115,7 +115,7 @@ fn read(key: &str) -> Value {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn every_operation_is_served_as_documented() {
-    let cluster = Cluster::start(3, 3, as_given).await;
+    let cluster = Cluster::start(3, 3, unchanged).await;
     let client = &cluster.client;
     let mut session = Session::open(client).await;
     let mut before = 0;
@@ -150,7 +150,7 @@ async fn every_operation_is_served_as_documented() {
     assert_eq!(update("add", "n", json!(-7)).await, json!({"result": -2}));
     let contains = json!({"f": "contains", "key": "x"});
     assert_eq!(
-        client.insist("/v1/operation", &contains).await["result"],
+        client.post_until_ok("/v1/operation", &contains).await["result"],
         json!(true)
     );
     assert_eq!(
@@ -162,15 +162,16 @@ async fn every_operation_is_served_as_documented() {
         json!({"result": false})
     );
     assert_eq!(
-        client.insist("/v1/operation", &contains).await["result"],
+        client.post_until_ok("/v1/operation", &contains).await["result"],
         json!(false)
     );
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn what_cannot_be_done_is_refused_with_outcome_failed() {
-    let cluster = Cluster::start(1, 1, as_given).await;
-    let (client, node) = (&cluster.client, cluster.http(NodeId(1)));
+    let cluster = Cluster::start(1, 1, unchanged).await;
+    let client = &cluster.client;
+    let node = cluster.http(NodeId(1));
     let mut session = Session::open(client).await;
     session.update("write", "x", json!(1)).await;
     session.update("write", "text", json!("t")).await;
@@ -192,13 +193,13 @@ async fn what_cannot_be_done_is_refused_with_outcome_failed() {
     wrong.push((413, session.body("write", "x", &json!("x".repeat(200_000)))));
     for (status, body) in wrong {
         let answer = client.post(node, "/v1/operation", &body).await.unwrap();
-        assert_eq!(answer.0, status, "{body} was answered {answer:?}");
+        assert_eq!(answer.status, status, "{body} was answered {answer:?}");
         assert_eq!(
-            answer.1["outcome"], "failed",
+            answer.body["outcome"], "failed",
             "{body} was answered {answer:?}"
         );
         assert!(
-            answer.1["error"].is_string(),
+            answer.body["error"].is_string(),
             "{body} was answered {answer:?}"
         );
     }
@@ -207,7 +208,7 @@ async fn what_cannot_be_done_is_refused_with_outcome_failed() {
     for (path, status) in [("/nowhere", 404), ("/status", 405)] {
         let answer = client.post(node, path, &json!({})).await.unwrap();
         assert_eq!(
-            (answer.0, &answer.1["outcome"]),
+            (answer.status, &answer.body["outcome"]),
             (status, &json!("failed")),
             "{path}"
         );
@@ -216,9 +217,10 @@ async fn what_cannot_be_done_is_refused_with_outcome_failed() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_follower_redirects_to_the_leader() {
-    let cluster = Cluster::start(3, 3, as_given).await;
+    let cluster = Cluster::start(3, 3, unchanged).await;
     cluster.client.read("x").await;
-    let (leader, follower) = (cluster.leader().await, cluster.follower().await);
+    let leader = cluster.leader().await;
+    let follower = cluster.follower().await;
     let address = cluster.http(follower);
     cluster
         .client
@@ -249,7 +251,7 @@ async fn a_follower_redirects_to_the_leader() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn without_a_majority_nothing_is_acknowledged() {
-    let mut cluster = Cluster::start(3, 3, as_given).await;
+    let mut cluster = Cluster::start(3, 3, unchanged).await;
     let mut session = Session::open(&cluster.client).await;
     session.update("write", "x", json!(1)).await;
     let leader = cluster.leader().await;
@@ -262,18 +264,25 @@ async fn without_a_majority_nothing_is_acknowledged() {
     for id in others {
         cluster.stop_node(id).await;
     }
-    let (client, node) = (&cluster.client, cluster.http(leader));
+    let client = &cluster.client;
+    let node = cluster.http(leader);
     let write = session.body("write", "x", &json!(2));
-    let (status, answer) = client.post(node, "/v1/operation", &write).await.unwrap();
+    let Answer {
+        status,
+        body: answer,
+    } = client.post(node, "/v1/operation", &write).await.unwrap();
     assert_eq!(status, 503, "{answer}");
-    // Whether the leader had stepped down already is a race; an untold outcome is not.
+    // The leader may or may not have stepped down yet, but the outcome must match the error.
     let expected = match answer["error"].as_str() {
         Some("no-leader") => "failed",
         Some("timeout" | "uncertain") => "unknown",
         _ => panic!("{answer}"),
     };
     assert_eq!(answer["outcome"], expected, "{answer}");
-    let (status, answer) = client
+    let Answer {
+        status,
+        body: answer,
+    } = client
         .post(node, "/v1/operation", &read("x"))
         .await
         .unwrap();
@@ -286,19 +295,19 @@ async fn without_a_majority_nothing_is_acknowledged() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_repeated_request_is_applied_once() {
-    let cluster = Cluster::start(3, 3, as_given).await;
+    let cluster = Cluster::start(3, 3, unchanged).await;
     let client = &cluster.client;
     let mut session = Session::open(client).await;
     let body = session.body("append", "x", &json!("a"));
-    let first = client.insist("/v1/operation", &body).await;
+    let first = client.post_until_ok("/v1/operation", &body).await;
     for _ in 0..3 {
-        let again = client.insist("/v1/operation", &body).await;
+        let again = client.post_until_ok("/v1/operation", &body).await;
         assert_eq!(again["error"], first["error"]);
     }
     let add = session.body("add", "n", &json!(1));
     for _ in 0..3 {
         assert_eq!(
-            client.insist("/v1/operation", &add).await["result"],
+            client.post_until_ok("/v1/operation", &add).await["result"],
             json!(1)
         );
     }
@@ -307,7 +316,7 @@ async fn a_repeated_request_is_applied_once() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_restart_of_all_five_keeps_everything() {
-    let mut cluster = Cluster::start(5, 5, as_given).await;
+    let mut cluster = Cluster::start(5, 5, unchanged).await;
     let mut session = Session::open(&cluster.client).await;
     for number in 0..20 {
         session
@@ -315,7 +324,7 @@ async fn a_restart_of_all_five_keeps_everything() {
             .await;
     }
     let add = session.body("add", "n", &json!(1));
-    cluster.client.insist("/v1/operation", &add).await;
+    cluster.client.post_until_ok("/v1/operation", &add).await;
     for id in cluster.voters.clone() {
         cluster.stop_node(id).await;
     }
@@ -328,7 +337,7 @@ async fn a_restart_of_all_five_keeps_everything() {
             json!(number)
         );
     }
-    let again = cluster.client.insist("/v1/operation", &add).await;
+    let again = cluster.client.post_until_ok("/v1/operation", &add).await;
     assert_eq!(
         again["result"],
         json!(1),
@@ -359,7 +368,10 @@ async fn a_node_that_was_away_catches_up_from_a_snapshot() {
         .await;
     assert!(status["snapshot"].as_u64().unwrap() >= 20, "{status}");
     let transfer = json!({"to": away});
-    cluster.client.insist("/admin/transfer", &transfer).await;
+    cluster
+        .client
+        .post_until_ok("/admin/transfer", &transfer)
+        .await;
     let leads = |status: &Value| status["role"] == "leader";
     cluster
         .client
@@ -385,7 +397,7 @@ async fn a_snapshot_is_taken_on_request_by_any_node() {
             .post(node, "/admin/snapshot", &json!({}))
             .await
             .unwrap();
-        assert_eq!(answer.0, 200, "{answer:?}");
+        assert_eq!(answer.status, 200, "{answer:?}");
         let taken = |status: &Value| status["snapshot"].as_u64().is_some_and(|at| at > 10);
         cluster.client.wait(node, "compacted", taken).await;
         cluster.stop_node(id).await;
@@ -396,10 +408,11 @@ async fn a_snapshot_is_taken_on_request_by_any_node() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_node_is_added_removed_and_added_again() {
-    let mut cluster = Cluster::start(3, 4, as_given).await;
+    let mut cluster = Cluster::start(3, 4, unchanged).await;
     let mut session = Session::open(&cluster.client).await;
     session.update("write", "x", json!(1)).await;
-    let (fourth, client) = (NodeId(4), cluster.client.clone());
+    let fourth = NodeId(4);
+    let client = cluster.client.clone();
     cluster.start_node(fourth).await;
     let is_member = |expected: bool| {
         move |status: &Value| {
@@ -409,19 +422,19 @@ async fn a_node_is_added_removed_and_added_again() {
     };
     for _ in 0..2 {
         client
-            .insist("/admin/members", &json!({"add": fourth}))
+            .post_until_ok("/admin/members", &json!({"add": fourth}))
             .await;
         client
             .wait(cluster.http(fourth), "a member", is_member(true))
             .await;
         client
-            .insist("/admin/transfer", &json!({"to": fourth}))
+            .post_until_ok("/admin/transfer", &json!({"to": fourth}))
             .await;
         let leads = |status: &Value| status["role"] == "leader";
         client.wait(cluster.http(fourth), "leader", leads).await;
         assert_eq!(client.read("x").await, json!(1));
         client
-            .insist("/admin/members", &json!({"remove": fourth}))
+            .post_until_ok("/admin/members", &json!({"remove": fourth}))
             .await;
         for id in cluster.voters.clone() {
             client
@@ -434,7 +447,7 @@ async fn a_node_is_added_removed_and_added_again() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_node_that_is_not_in_the_address_book_is_refused() {
-    let cluster = Cluster::start(1, 1, as_given).await;
+    let cluster = Cluster::start(1, 1, unchanged).await;
     cluster.client.read("x").await;
     let node = cluster.http(NodeId(1));
     for (path, body) in [
@@ -445,14 +458,20 @@ async fn a_node_that_is_not_in_the_address_book_is_refused() {
         ("/admin/transfer", json!({"to": 5})),
     ] {
         let answer = cluster.client.post(node, path, &body).await.unwrap();
-        assert!((400..500).contains(&answer.0), "{path} {body}: {answer:?}");
-        assert_eq!(answer.1["outcome"], "failed", "{path} {body}: {answer:?}");
+        assert!(
+            (400..500).contains(&answer.status),
+            "{path} {body}: {answer:?}"
+        );
+        assert_eq!(
+            answer.body["outcome"], "failed",
+            "{path} {body}: {answer:?}"
+        );
     }
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn the_status_tells_roles_counters_and_the_bug() {
-    let cluster = Cluster::start(3, 3, as_given).await;
+    let cluster = Cluster::start(3, 3, unchanged).await;
     let leader = cluster.leader().await;
     for id in cluster.voters.clone() {
         let others: Vec<String> = cluster
@@ -523,7 +542,7 @@ async fn every_planted_bug_leaves_a_cluster_that_serves_and_restarts() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn options_that_contradict_each_other_are_refused() {
     let folder = TempDir::new().unwrap();
-    let book = Book::new(2);
+    let book = AddressBook::new(2);
     let check = async |adjust: fn(&mut NodeOptions), expected: &str| {
         let mut options = book.options(NodeId(1), folder.path(), &book.ids());
         adjust(&mut options);
@@ -549,7 +568,7 @@ async fn options_that_contradict_each_other_are_refused() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn an_address_that_is_taken_is_named() {
     let folder = TempDir::new().unwrap();
-    let book = Book::new(1);
+    let book = AddressBook::new(1);
     let taken = tokio::net::TcpListener::bind(("127.0.0.1", 0))
         .await
         .unwrap();
