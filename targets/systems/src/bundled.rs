@@ -61,7 +61,7 @@ pub fn all() -> Vec<TargetInfo> {
     all
 }
 
-/// A replicated map, put under nothing, without bugs.
+/// Describes a replicated map without any fault or planted bug yet.
 fn of(name: &str, summary: &str) -> TargetInfo {
     use testimony_engine::FaultKind::{Lie, WipeDisk};
     TargetInfo {
@@ -83,7 +83,7 @@ fn of(name: &str, summary: &str) -> TargetInfo {
     }
 }
 
-/// The same for a log whose leader is elected, and hands over, and whose members change.
+/// Describes a replicated log with elections, leadership transfers and changes of the members.
 fn with_elections(name: &str, summary: &str) -> TargetInfo {
     TargetInfo {
         settings: settings::with(&[
@@ -160,7 +160,8 @@ impl Target for BundledTarget {
             self.connections.clone()
         };
         let exchange = Exchange::new(connections, cluster);
-        let (options, settings) = (options.clone(), &self.settings);
+        let options = options.clone();
+        let settings = &self.settings;
         Box::new(MapClient::new(process, exchange, options, settings))
     }
 
@@ -169,7 +170,7 @@ impl Target for BundledTarget {
             name if testimony_consensus::protocols::catches_up(name) => {
                 Some(Convergence::Eventually)
             }
-            // A node of these may learn of a decision only with the next call.
+            // In these protocols a node may learn of a decision only with the next call.
             "paxos" | "two-phase-commit" | openraft::NAME | TIKV_RAFT => {
                 Some(Convergence::AtEqualPositions)
             }

@@ -5,7 +5,7 @@ use thiserror::Error;
 /// Why there is no such target.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 pub enum TargetError {
-    /// Nothing is called that.
+    /// No target has this name.
     #[error("no target is called `{name}`; there are {known}")]
     UnknownTarget {
         /// The name that was given.
@@ -38,7 +38,7 @@ pub enum TargetError {
     NotBuilt {
         /// The target.
         target: String,
-        /// The feature that has it built.
+        /// The Cargo feature that adds the target to a build.
         feature: &'static str,
     },
     /// The system is not on this machine.

@@ -13,6 +13,7 @@ use crate::third_party::{etcd, postgres, redis};
 /// Isolations, the default first, each with its level if the system promises one.
 type Promises = &'static [(&'static str, Option<Level>)];
 
+/// The isolations of a target in a mode, and the level that each promises.
 /// `docs/results/systems.md` links the sources.
 fn promises(target: &str, mode: Option<&str>) -> Option<Promises> {
     Some(match (target, mode) {
@@ -58,12 +59,15 @@ pub fn settle_isolation(plan: &mut Plan) -> Result<(), PlanError> {
     };
     let (isolation, promised) = match promises(&spec.target, spec.mode.as_deref()) {
         Some(promises) => requested(&spec, promises).map(|(name, level)| (Some(name), level))?,
-        None => (
-            spec.isolation(),
-            named.filter(|_| spec.isolation().is_none()),
-        ),
+        // For a system without a row, no level follows from a requested isolation.
+        None if spec.isolation().is_some() => (spec.isolation(), None),
+        None => (None, named),
     };
-    let level = named.filter(|_| spec.names_its_level()).or(promised);
+    let level = if spec.names_its_level() {
+        named.or(promised)
+    } else {
+        promised
+    };
     let level = level.ok_or_else(|| {
         PlanError::Isolation(format!(
             "no level follows from isolation `{}` for this target: name one with --level",
@@ -75,19 +79,24 @@ pub fn settle_isolation(plan: &mut Plan) -> Result<(), PlanError> {
     Ok(())
 }
 
-/// SQL's spelling, `REPEATABLE READ`, is accepted too.
+/// The isolation that the plan requests, or the default, with its level. SQL's spelling,
+/// `REPEATABLE READ`, is accepted too.
 fn requested(
     plan: &RunSpec,
     promises: Promises,
 ) -> Result<(&'static str, Option<Level>), PlanError> {
-    let word = plan.isolation().unwrap_or(promises[0].0);
+    let (default_isolation, _) = promises[0];
+    let word = plan.isolation().unwrap_or(default_isolation);
     let name = word.to_ascii_lowercase().replace([' ', '_'], "-");
-    let row = promises.iter().find(|row| row.0 == name);
+    let row = promises.iter().find(|(isolation, _)| *isolation == name);
     row.copied().ok_or_else(|| PlanError::Unknown {
         target: plan.target.clone(),
         what: ISOLATION,
         word: word.to_owned(),
-        known_words: promises.iter().map(|row| row.0.to_owned()).collect(),
+        known_words: promises
+            .iter()
+            .map(|&(isolation, _)| isolation.to_owned())
+            .collect(),
     })
 }
 

@@ -28,29 +28,33 @@ const SYSTEMS: &[System] = &[
         info: etcd::info,
         choices: etcd::CHOICES,
         server: Some((etcd::find, installed::version)),
-        build: |options, _, chosen| Ok(Arc::new(etcd::EtcdTarget::running(&options, chosen)?)),
+        build: |options, _, chosen| Ok(Arc::new(etcd::EtcdTarget::with_program(&options, chosen)?)),
     },
     System {
         info: nats::info,
         choices: nats::CHOICES,
         server: Some((nats::find, installed::version)),
         build: |options, demands, chosen| {
-            let target = nats::NatsTarget::running(&options, chosen)?;
-            Ok(Arc::new(target.under(demands)))
+            let target = nats::NatsTarget::with_program(&options, chosen)?;
+            Ok(Arc::new(target.for_demands(demands)))
         },
     },
     System {
         info: redis::info,
         choices: redis::CHOICES,
         server: Some((redis::find, installed::version)),
-        build: |options, _, chosen| Ok(Arc::new(redis::RedisTarget::running(&options, chosen)?)),
+        build: |options, _, chosen| {
+            Ok(Arc::new(redis::RedisTarget::with_program(
+                &options, chosen,
+            )?))
+        },
     },
     System {
         info: zookeeper::info,
         choices: zookeeper::CHOICES,
         server: Some((zookeeper::find, zookeeper::version)),
         build: |options, _, chosen| {
-            let target = zookeeper::ZooKeeperTarget::running(&options, chosen)?;
+            let target = zookeeper::ZooKeeperTarget::with_program(&options, chosen)?;
             Ok(Arc::new(target))
         },
     },
@@ -59,8 +63,8 @@ const SYSTEMS: &[System] = &[
         choices: postgres::CHOICES,
         server: Some((postgres::find, installed::version)),
         build: |options, demands, chosen| {
-            let target = postgres::PostgresTarget::running(&options, chosen)?;
-            Ok(Arc::new(target.under(demands)))
+            let target = postgres::PostgresTarget::with_program(&options, chosen)?;
+            Ok(Arc::new(target.for_demands(demands)))
         },
     },
 ];
@@ -71,7 +75,7 @@ struct System {
     choices: HuntChoices,
     /// How its program is found, and asked for its version. Absent if this program contains it.
     server: Option<(Find, Version)>,
-    /// The path is that of the chosen program.
+    /// Builds the target. The path is that of the server program, if the user chose one.
     build: fn(TargetOptions, &Demands, Option<&Path>) -> Built,
 }
 
@@ -110,7 +114,9 @@ pub fn target_of(plan: &Plan, program: PathBuf) -> Result<Arc<dyn Target>, Targe
     let spec = RunSpec::of(plan);
     let mut settings = spec.target_settings();
     // The other systems have one isolation, which needs no request.
-    if let Some(isolation) = spec.isolation().filter(|_| plan.target == postgres::NAME) {
+    if plan.target == postgres::NAME
+        && let Some(isolation) = spec.isolation()
+    {
         settings.insert(ISOLATION.to_owned(), isolation.to_owned());
     }
     let options = TargetOptions {
@@ -173,7 +179,7 @@ fn build(name: &str, options: TargetOptions, demands: &Demands, chosen: Option<&
     }
 }
 
-/// Why [`targets`] has none of that name.
+/// The error for a name that [`targets`] does not list.
 pub fn unknown(name: &str) -> TargetError {
     if name == bundled::TIKV_RAFT {
         return TargetError::NotBuilt {
@@ -210,7 +216,7 @@ mod tests {
             }
             let plan = Plan::resolve(draft, &info);
             assert_eq!(plan.is_ok(), system.server.is_some(), "{}", info.name);
-            assert!(!plan.is_ok_and(|it| it.settings.contains_key(TargetInfo::ANY_OPTION)));
+            assert!(!plan.is_ok_and(|plan| plan.settings.contains_key(TargetInfo::ANY_OPTION)));
         }
     }
 
@@ -232,7 +238,7 @@ mod tests {
                 Err(error) => panic!("{name}: {error}"),
             };
             assert_eq!(built, name);
-            assert_eq!(targets().iter().filter(|it| it.name == name).count(), 1);
+            assert_eq!(targets().iter().filter(|info| info.name == name).count(), 1);
         }
     }
 }

@@ -8,7 +8,7 @@ use testimony_engine::{Cluster, ClusterNode, NodeName};
 use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufStream};
 use tokio::net::TcpStream;
 
-/// A cluster whose nodes listen there.
+/// A cluster with one node at each of `addresses`.
 pub(crate) fn cluster(addresses: &[SocketAddr]) -> Cluster {
     let node = |(number, http): (u32, &SocketAddr)| ClusterNode {
         name: NodeName::numbered(number),
@@ -23,7 +23,7 @@ pub(crate) fn cluster(addresses: &[SocketAddr]) -> Cluster {
     }
 }
 
-/// A cluster of so many nodes with an address of their own each, which listen on these ports.
+/// A cluster of `nodes` nodes, each with its own IP address and with these two ports.
 pub(crate) fn apart(nodes: u8, peers: u16, clients: u16) -> Cluster {
     let node = |number: u8| ClusterNode {
         name: NodeName::numbered(u32::from(number)),

@@ -9,14 +9,14 @@ use tokio::time::{Instant, interval, timeout};
 
 use super::status::{self, ServerStatus};
 
-/// How long a request may go round before it counts as refused by everyone.
-const ASKING: Duration = Duration::from_secs(2);
+/// How long a refused request is retried.
+const RETRY_TIMEOUT: Duration = Duration::from_secs(2);
 /// How long one answer may take.
-const ANSWER: Duration = Duration::from_secs(2);
+const ANSWER_TIMEOUT: Duration = Duration::from_secs(2);
 /// How long the effect may take to show.
-const SHOWING: Duration = Duration::from_secs(3);
-/// Time between two looks at the cluster.
-const BETWEEN_LOOKS: Duration = Duration::from_millis(20);
+const EFFECT_TIMEOUT: Duration = Duration::from_secs(3);
+/// The interval at which the cluster's status is polled.
+const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
 /// Carries out `action`; ends when its effect was seen.
 ///
@@ -32,15 +32,18 @@ pub(crate) async fn carry_out(
         _ => 0,
     };
     ask_until_taken(http, cluster, action).await?;
-    let deadline = Instant::now() + SHOWING;
-    let mut looks = interval(BETWEEN_LOOKS);
+    let deadline = Instant::now() + EFFECT_TIMEOUT;
+    let mut polls = interval(POLL_INTERVAL);
     while Instant::now() < deadline {
-        looks.tick().await;
-        if has_come_true(http, cluster, action, snapshot_before).await {
+        polls.tick().await;
+        if has_taken_effect(http, cluster, action, snapshot_before).await {
             return Ok(());
         }
     }
-    let reason = format!("the request had no effect within {} s", SHOWING.as_secs());
+    let reason = format!(
+        "the request had no effect within {} s",
+        EFFECT_TIMEOUT.as_secs()
+    );
     Err(AdminError::Uncertain { reason })
 }
 
@@ -63,18 +66,18 @@ async fn ask_until_taken(
     action: &AdminAction,
 ) -> Result<(), AdminError> {
     let (path, body) = request(action);
-    let deadline = Instant::now() + ASKING;
-    let mut looks = interval(BETWEEN_LOOKS);
+    let deadline = Instant::now() + RETRY_TIMEOUT;
+    let mut polls = interval(POLL_INTERVAL);
     let mut last = AdminError::Unreachable {
         reason: "no node leads".to_owned(),
     };
     while Instant::now() < deadline {
-        looks.tick().await;
+        polls.tick().await;
         let Some(node) = addressee(http, cluster, action).await else {
             continue;
         };
         match post(http, cluster, &node, path, &body).await {
-            // It may be on its way: whether it comes true is what is looked at next.
+            // An uncertain request may have arrived, so the caller checks next for its effect.
             Ok(()) | Err(AdminError::Uncertain { .. }) => return Ok(()),
             Err(error) => last = error,
         }
@@ -102,7 +105,7 @@ async fn addressee(
     leader(http, cluster).await.map(|(node, _)| node)
 }
 
-/// Of the nodes that take themselves for the leader, that of the highest term.
+/// The node with the highest term among those that claim to lead.
 async fn leader(http: &reqwest::Client, cluster: &Cluster) -> Option<(NodeName, ServerStatus)> {
     let asked = cluster.nodes.iter().map(|node| async move {
         Some((
@@ -114,8 +117,8 @@ async fn leader(http: &reqwest::Client, cluster: &Cluster) -> Option<(NodeName, 
     let leaders = answers
         .into_iter()
         .flatten()
-        .filter(|(_, said)| said.view.role == Role::Leader);
-    leaders.max_by_key(|(_, said)| said.view.term)
+        .filter(|(_, reported)| reported.view.role == Role::Leader);
+    leaders.max_by_key(|(_, reported)| reported.view.term)
 }
 
 async fn post(
@@ -135,7 +138,7 @@ async fn post(
         let response = request.send().await?;
         Ok((response.status(), response.bytes().await?))
     };
-    let (status, answer) = match timeout(ANSWER, exchange).await {
+    let (status, answer) = match timeout(ANSWER_TIMEOUT, exchange).await {
         Ok(Ok(answer)) => answer,
         Ok(Err(error)) if reqwest::Error::is_connect(&error) => {
             return Err(unreachable(format!("{node} refused the connection")));
@@ -170,30 +173,32 @@ fn refusal(node: &NodeName, status: u16, answer: &[u8]) -> AdminError {
     }
 }
 
-async fn has_come_true(
+async fn has_taken_effect(
     http: &reqwest::Client,
     cluster: &Cluster,
     action: &AdminAction,
     snapshot_before: u64,
 ) -> bool {
     if let AdminAction::Snapshot(node) = action {
-        // A snapshot of everything may be there already.
-        let newer = |said: ServerStatus| {
-            said.view.snapshot > snapshot_before || said.view.snapshot == said.view.applied
+        // The newest snapshot may already cover all that was applied.
+        let newer = |reported: ServerStatus| {
+            reported.view.snapshot > snapshot_before
+                || reported.view.snapshot == reported.view.applied
         };
         return status::of(http, cluster, node).await.is_some_and(newer);
     }
-    let Some((leader, said)) = leader(http, cluster).await else {
+    let Some((leader, reported)) = leader(http, cluster).await else {
         return false;
     };
-    let votes = |node: &NodeName| {
-        said.members
+    let is_member = |node: &NodeName| {
+        reported
+            .members
             .iter()
             .any(|id| id.to_string() == node.as_str())
     };
     match action {
-        AdminAction::AddMember(node) => votes(node),
-        AdminAction::RemoveMember(node) => !votes(node),
+        AdminAction::AddMember(node) => is_member(node),
+        AdminAction::RemoveMember(node) => !is_member(node),
         AdminAction::Transfer(node) => leader == *node,
         AdminAction::Snapshot(_) => false,
     }

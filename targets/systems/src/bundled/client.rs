@@ -10,7 +10,7 @@ use testimony_engine::{BoxFuture, Client, ClientOptions, NodeName, ProcessId};
 use testimony_history::{Call, Ending, Reply};
 
 use super::errors::Certainty;
-use super::exchange::{Exchange, ExchangeResult, NodeRequest, Patience, Unanswered};
+use super::exchange::{Exchange, ExchangeResult, NodeRequest, TimeLimits, Unanswered};
 use super::settings::BundledSettings;
 use super::wire;
 
@@ -20,9 +20,8 @@ const OPERATION_PATH: &str = "/v1/operation";
 /// The server has forgotten the session; a new one has to be opened.
 const SESSION_EXPIRED: &str = "session-expired";
 
-/// Sequential; updates run in a session of the client's own, which is opened with the first of
-/// them. In a system without sessions an update is never sent again once it may have been carried
-/// out.
+/// A client of a bundled cluster, with one call at a time. Its first update opens its session. In a
+/// system without sessions an update is never sent again once it may have been carried out.
 #[derive(Debug)]
 pub(crate) struct MapClient {
     process: ProcessId,
@@ -58,24 +57,24 @@ impl MapClient {
     }
 
     async fn perform(&mut self, node: &NodeName, call: &Call) -> Reply {
-        let patience = Patience::new(self.options.timeout, self.attempt);
+        let limits = TimeLimits::new(self.options.timeout, self.attempt);
         match map_lock::first_step(call) {
-            Some(step) => self.lock(node, call, step, patience).await,
-            None => self.ask(node, call, patience).await,
+            Some(step) => self.lock(node, call, step, limits).await,
+            None => self.ask(node, call, limits).await,
         }
     }
 
-    /// A call on a lock, which is a key of the map: it is read, then compared and set. A read that
-    /// came to nothing has changed nothing; the compare-and-set ends as any does.
+    /// Performs a call on a lock, which is a key of the map: a read, and then a compare-and-set. If
+    /// either gets no answer, its outcome is that of the whole call.
     async fn lock(
         &mut self,
         node: &NodeName,
         call: &Call,
         mut step: Call,
-        patience: Patience,
+        limits: TimeLimits,
     ) -> Reply {
         loop {
-            let mut reply = self.ask(node, &step, patience).await;
+            let mut reply = self.ask(node, &step, limits).await;
             let Ending::Ok(answer) = &reply.ending else {
                 return reply;
             };
@@ -91,37 +90,37 @@ impl MapClient {
         }
     }
 
-    async fn ask(&mut self, node: &NodeName, call: &Call, patience: Patience) -> Reply {
+    async fn ask(&mut self, node: &NodeName, call: &Call, limits: TimeLimits) -> Reply {
         let mut body = match wire::request(call, self.options.model) {
             Ok(body) => body,
             Err(error) => return failed(node, &error),
         };
-        let is_pure = only_reads(call);
-        if !is_pure && self.has_sessions {
-            let (session, sequence) = match self.next_in_session(node, patience).await {
+        let is_read_only = only_reads(call);
+        if !is_read_only && self.has_sessions {
+            let (session, sequence) = match self.next_in_session(node, limits).await {
                 Ok(number) => number,
                 Err(reply) => return reply,
             };
             body.insert("session".to_owned(), session.into());
             body.insert("sequence".to_owned(), sequence.into());
-        } else if !is_pure {
+        } else if !is_read_only {
             body.insert("sequence".to_owned(), clock().into());
         }
         let question = NodeRequest {
             path: OPERATION_PATH,
             body: &Json::Object(body),
-            is_repeatable: is_pure || self.has_sessions,
+            is_repeatable: is_read_only || self.has_sessions,
         };
-        let asked = self.exchange.ask(node, question, patience).await;
+        let asked = self.exchange.ask(node, question, limits).await;
         self.reply(call, asked)
     }
 
-    /// The session, opened if need be, and the next number in it. Without a session nothing of the
-    /// operation was sent, so it has failed.
+    /// Opens the session if need be, and returns its id and the next sequence number. If it cannot
+    /// be opened, nothing of the operation was sent, so the error is a failed reply.
     async fn next_in_session(
         &mut self,
         node: &NodeName,
-        patience: Patience,
+        limits: TimeLimits,
     ) -> Result<(u64, u64), Reply> {
         if self.session.is_none() {
             // An unused open session does no harm.
@@ -130,7 +129,7 @@ impl MapClient {
                 body: &json!({}),
                 is_repeatable: true,
             };
-            let asked = self.exchange.ask(node, question, patience).await;
+            let asked = self.exchange.ask(node, question, limits).await;
             let opened = asked
                 .result
                 .map_err(|unanswered| unanswered.error)
@@ -161,7 +160,7 @@ impl MapClient {
         };
         let answer = result.and_then(|body| {
             let answer = wire::answer(call, self.options.model, &body).map_err(unknown)?;
-            Ok((answer, wire::inside(&body)))
+            Ok((answer, wire::internals(&body)))
         });
         let (ending, extra) = match answer {
             Ok((answer, extra)) => (Ending::Ok(answer), extra),

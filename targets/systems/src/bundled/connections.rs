@@ -9,15 +9,15 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use serde_json::Value as Json;
 
-use crate::client::wire::{Nonsense, Parsed, Wire};
+use crate::client::wire::{Malformed, Parsed, Wire};
 
 /// The connections on which no request is open; clones share them.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Connections(Arc<Mutex<Vec<(SocketAddr, Wire)>>>);
 
-/// An answer, whatever it says.
+/// An HTTP response, with any status.
 #[derive(Debug, PartialEq)]
-pub(super) struct Heard {
+pub(super) struct HttpResponse {
     pub(super) status: u16,
     /// Where a redirect leads.
     pub(super) place: Option<SocketAddr>,
@@ -28,7 +28,7 @@ pub(super) struct Heard {
 /// Why a request has no answer.
 #[derive(Debug)]
 pub(super) enum Silence {
-    /// No byte of it was sent.
+    /// No byte of the request was sent.
     NotConnected,
     Lost,
 }
@@ -52,8 +52,13 @@ pub(super) fn request(path: &str, body: &Json) -> Vec<u8> {
 impl Connections {
     /// Sends a request once. If the caller stops waiting, the connection closes, so that no other
     /// request gets the late answer.
-    pub(super) async fn post(&self, address: SocketAddr, request: &[u8]) -> Result<Heard, Silence> {
-        // On a connection that a killed server left, a certain failure would become unknown.
+    pub(super) async fn post(
+        &self,
+        address: SocketAddr,
+        request: &[u8],
+    ) -> Result<HttpResponse, Silence> {
+        // Skip the connections that a killed server has closed. A request on one would have an
+        // unknown outcome, while a refused connection is a certain failure.
         let mut wire = match std::iter::from_fn(|| self.take(address)).find(Wire::is_idle) {
             Some(wire) => wire,
             None => Wire::connect(address)
@@ -72,7 +77,8 @@ impl Connections {
     fn take(&self, address: SocketAddr) -> Option<Wire> {
         let mut idle = self.idle();
         let at = idle.iter().rposition(|(to, _)| *to == address)?;
-        Some(idle.swap_remove(at).1)
+        let (_, wire) = idle.swap_remove(at);
+        Some(wire)
     }
 
     fn idle(&self) -> MutexGuard<'_, Vec<(SocketAddr, Wire)>> {
@@ -80,11 +86,11 @@ impl Connections {
     }
 }
 
-fn parse(bytes: &[u8]) -> Parsed<Heard> {
+fn parse(bytes: &[u8]) -> Parsed<HttpResponse> {
     let mut headers = [httparse::EMPTY_HEADER; 16];
     let mut response = httparse::Response::new(&mut headers);
     let httparse::Status::Complete(head) =
-        response.parse(bytes).map_err(|_| Nonsense("not HTTP"))?
+        response.parse(bytes).map_err(|_| Malformed("not HTTP"))?
     else {
         return Ok(None);
     };
@@ -92,16 +98,16 @@ fn parse(bytes: &[u8]) -> Parsed<Heard> {
         let found = response
             .headers
             .iter()
-            .find(|it| it.name.eq_ignore_ascii_case(name));
+            .find(|header| header.name.eq_ignore_ascii_case(name));
         str::from_utf8(found?.value).ok()
     };
     let length = header("content-length").and_then(|length| length.parse().ok());
-    let length: usize = length.ok_or(Nonsense("an answer without a length"))?;
-    let heard = |body| Heard {
+    let length: usize = length.ok_or(Malformed("an answer without a length"))?;
+    let heard = |body| HttpResponse {
         status: response.code.unwrap_or_default(),
         place: header("location").and_then(|url| url.split('/').nth(2)?.parse().ok()),
         body: serde_json::from_slice(body).ok(),
-        closes: header("connection").is_some_and(|it| it.eq_ignore_ascii_case("close")),
+        closes: header("connection").is_some_and(|value| value.eq_ignore_ascii_case("close")),
     };
     Ok(bytes[head..]
         .get(..length)
@@ -138,14 +144,16 @@ mod tests {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let address = listener.local_addr().unwrap();
         let server = tokio::spawn(async move {
-            let mut stream = BufStream::new(listener.accept().await.unwrap().0);
+            let (stream, _) = listener.accept().await.unwrap();
+            let mut stream = BufStream::new(stream);
             for _ in 0..2 {
                 read_request(&mut stream).await.unwrap();
                 stream.write_all(REDIRECT).await.unwrap();
                 stream.flush().await.unwrap();
             }
         });
-        let (connections, request) = (Connections::default(), request("/", &Json::Null));
+        let connections = Connections::default();
+        let request = request("/", &Json::Null);
         for _ in 0..2 {
             assert_eq!(
                 connections.post(address, &request).await.unwrap().status,
@@ -153,7 +161,7 @@ mod tests {
             );
         }
         server.await.unwrap();
-        while connections.idle()[0].1.is_idle() {
+        while connections.idle().iter().any(|(_, wire)| wire.is_idle()) {
             tokio::task::yield_now().await;
         }
         assert!(matches!(

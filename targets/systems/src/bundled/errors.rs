@@ -6,10 +6,8 @@
 //!
 //! | what the client met | certainty | then |
 //! |---|---|---|
-//! | no connection (refused, or not made in time) | certainly not applied: nothing was sent | next
-//! node |
-//! | 307 `not-leader` with a place to go | certainly not applied | goes there, at most 5 times in a
-//! row, then next node |
+//! | no connection (refused, or not made in time) | certainly not applied: nothing was sent | next node |
+//! | 307 `not-leader` with a place to go | certainly not applied | goes there, at most 5 times in a row, then next node |
 //! | 503 `no-leader`, outcome `failed` | certainly not applied | next node |
 //! | 503 with outcome `unknown` (`uncertain`, `timeout`) | unknown | next node |
 //! | 409 `session-expired`, outcome `failed` | certainly not applied | ends |
@@ -23,10 +21,9 @@
 //! "Next node" repeats the request under the same session and sequence number, so that the target
 //! applies it once, as long as the operation's time lasts. Over all requests of an operation: if
 //! one is answered, that is the answer. Otherwise, if every one was certainly not applied, the
-//! operation
-//! *failed*. Otherwise its outcome is *unknown*: a later "certainly not applied" speaks only of the
-//! repetition, not of what was sent before. An operation that changes nothing (read, contains) and
-//! got no answer has *failed*, whatever happened: it may be dropped from a history.
+//! operation *failed*. Otherwise its outcome is *unknown*: a later "certainly not applied" speaks
+//! only of the repetition, not of what was sent before. An operation that changes nothing (read,
+//! contains) and got no answer has *failed*, whatever happened: it may be dropped from a history.
 //!
 //! Some systems have no sessions and would execute a repeated update again. There an update ends
 //! with the first request whose outcome is unknown.
@@ -34,7 +31,7 @@
 /// Whether a request may have been, or may yet be, applied.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Certainty {
-    /// It was not, and never will be.
+    /// The request was not applied, and never will be.
     NotApplied,
     /// The outcome is unknown.
     Unknown,
@@ -47,7 +44,7 @@ pub(crate) enum Next {
     Follow,
     /// Asks the next node.
     Elsewhere,
-    /// Nothing: asking again would be answered the same.
+    /// Gives up, since a retry would get the same answer.
     End,
 }
 
@@ -56,11 +53,11 @@ pub(crate) enum Next {
 pub(crate) struct RequestError {
     pub(crate) certainty: Certainty,
     pub(crate) next: Next,
-    /// The word for it in the history.
+    /// The error as the history records it.
     pub(crate) error: String,
 }
 
-/// The rows about answers that carry a status and an outcome.
+/// For each HTTP status and `outcome` field: the certainty, and the client's next step.
 const ANSWERS: [(u16, &str, Certainty, Next); 6] = [
     (307, "failed", Certainty::NotApplied, Next::Follow),
     (503, "failed", Certainty::NotApplied, Next::Elsewhere),
@@ -76,10 +73,14 @@ impl RequestError {
         let text = |key: &str| body.get(key).and_then(serde_json::Value::as_str);
         let outcome = text("outcome").unwrap_or_default();
         let row = ANSWERS
-            .iter()
-            .find(|row| row.0 == status && row.1 == outcome);
-        let (certainty, next) =
-            row.map_or((Certainty::Unknown, Next::Elsewhere), |row| (row.2, row.3));
+            .into_iter()
+            .find(|&(listed_status, listed_outcome, ..)| {
+                listed_status == status && listed_outcome == outcome
+            });
+        let (certainty, next) = match row {
+            Some((_, _, certainty, next)) => (certainty, next),
+            None => (Certainty::Unknown, Next::Elsewhere),
+        };
         let error = text("error").map_or_else(|| format!("status-{status}"), ToOwned::to_owned);
         RequestError {
             certainty,

@@ -7,7 +7,7 @@ use serde_json::Value as Json;
 use testimony_engine::{Cluster, NodeName};
 use tokio::time::{Instant, sleep, timeout_at};
 
-use super::connections::{self, Connections, Heard, Silence};
+use super::connections::{self, Connections, HttpResponse, Silence};
 use super::errors::{Certainty, Next, RequestError};
 
 /// How many answers in a row may name another node; an election can make two nodes name each other.
@@ -15,30 +15,30 @@ const REDIRECTS_MAX: u32 = 5;
 /// How long to wait before the next node is asked.
 const PAUSE: Duration = Duration::from_millis(25);
 
-/// How long to try.
+/// The time limits of one operation and of its requests.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Patience {
+pub(crate) struct TimeLimits {
     /// When to give up.
     deadline: Instant,
     /// How long one request may take.
     attempt: Duration,
     /// A request is not begun with less time than this: it would be cut off, and leave an operation
     /// unknown that has certainly failed so far.
-    least: Duration,
+    min_attempt: Duration,
 }
 
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct NodeRequest<'a> {
     pub(crate) path: &'a str,
     pub(crate) body: &'a Json,
-    /// Whether it may be asked again when it may have been carried out already.
+    /// Whether the request may be retried even though it may have been applied.
     pub(crate) is_repeatable: bool,
 }
 
 /// The result of an exchange, over all the requests that it sent.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) struct ExchangeResult {
-    /// How many requests reached a node that did not just name another one, or may have.
+    /// The number of requests, without those that were answered with a redirect.
     pub(crate) attempts: u32,
     /// The node that was asked last.
     pub(crate) node: NodeName,
@@ -49,32 +49,32 @@ pub(crate) struct ExchangeResult {
 /// No request was answered.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Unanswered {
-    /// Over all requests, not only the last.
+    /// Whether any of the requests may have been applied.
     pub(crate) certainty: Certainty,
-    /// The error that decided: the last one of those that leave it open, or the last.
+    /// The last error with an unknown outcome, or else the last error.
     pub(crate) error: String,
 }
 
-/// A way to the nodes of a cluster. Connections are pooled.
+/// Sends requests to the nodes of a cluster, over pooled connections.
 #[derive(Clone, Debug)]
 pub(crate) struct Exchange {
     connections: Connections,
     nodes: Vec<(NodeName, SocketAddr)>,
 }
 
-impl Patience {
-    /// From now on.
+impl TimeLimits {
+    /// The limits of an operation that begins now.
     pub(crate) fn new(operation: Duration, attempt: Duration) -> Self {
         let attempt = attempt.min(operation);
-        Patience {
+        TimeLimits {
             deadline: Instant::now() + operation,
             attempt,
-            least: attempt / 4,
+            min_attempt: attempt / 4,
         }
     }
 
     fn has_time(&self) -> bool {
-        Instant::now() + self.least <= self.deadline
+        Instant::now() + self.min_attempt <= self.deadline
     }
 }
 
@@ -94,63 +94,64 @@ impl Exchange {
         &self,
         first: &NodeName,
         question: NodeRequest<'_>,
-        patience: Patience,
+        limits: TimeLimits,
     ) -> ExchangeResult {
         let mut at = self
             .nodes
             .iter()
             .position(|(name, _)| name == first)
             .unwrap_or(0);
-        let mut known = Known::default();
+        let mut known = AttemptLog::default();
         let mut redirects = 0;
         let request = connections::request(question.path, question.body);
         loop {
             let (node, address) = &self.nodes[at];
-            if !patience.has_time() {
-                return known.asked(node, Err(()));
+            if !limits.has_time() {
+                return known.into_result(node, Err(()));
             }
-            let (request_error, place) = match self.post(*address, &request, patience).await {
-                Ok(answer) => return known.asked(node, Ok(answer)),
-                Err(met) => met,
+            let (request_error, place) = match self.post(*address, &request, limits).await {
+                Ok(answer) => return known.into_result(node, Ok(answer)),
+                Err(error) => error,
             };
             tracing::trace!(%node, path = question.path, error = request_error.error, "no answer");
-            known.learn(&request_error);
-            let place =
-                place.filter(|_| request_error.next == Next::Follow && redirects < REDIRECTS_MAX);
-            if let Some(place) = place.and_then(|place| self.position(place)) {
-                (at, redirects) = (place, redirects + 1);
+            known.record(&request_error);
+            let may_follow = request_error.next == Next::Follow && redirects < REDIRECTS_MAX;
+            if may_follow && let Some(place) = place.and_then(|place| self.position(place)) {
+                at = place;
+                redirects += 1;
                 continue;
             }
-            let is_open = request_error.certainty == Certainty::Unknown;
-            if request_error.next == Next::End || (is_open && !question.is_repeatable) {
-                return known.asked(node, Err(()));
+            let may_have_applied = request_error.certainty == Certainty::Unknown;
+            if request_error.next == Next::End || (may_have_applied && !question.is_repeatable) {
+                return known.into_result(node, Err(()));
             }
             sleep(PAUSE).await;
-            (at, redirects) = ((at + 1) % self.nodes.len(), 0);
+            at = (at + 1) % self.nodes.len();
+            redirects = 0;
         }
     }
 
-    /// One request to one node; with an error comes the place that a redirect named.
+    /// Sends one request to one node. An error comes with the target address of a redirect, if any.
     async fn post(
         &self,
         address: SocketAddr,
         request: &[u8],
-        patience: Patience,
+        limits: TimeLimits,
     ) -> Result<Json, (RequestError, Option<SocketAddr>)> {
-        let until = patience.deadline.min(Instant::now() + patience.attempt);
+        let until = limits.deadline.min(Instant::now() + limits.attempt);
         let answered = timeout_at(until, self.connections.post(address, request)).await;
         match answered {
-            Ok(Ok(Heard {
+            Ok(Ok(HttpResponse {
                 status: 200,
                 body: Some(body),
                 ..
             })) => Ok(body),
-            Ok(Ok(Heard {
+            Ok(Ok(HttpResponse {
                 status: 200,
                 body: None,
                 ..
             })) => Err((RequestError::not_understood("the answer is not JSON"), None)),
-            Ok(Ok(Heard {
+            Ok(Ok(HttpResponse {
                 status,
                 place,
                 body,
@@ -172,14 +173,14 @@ impl Exchange {
 
 /// The combined result of the requests so far.
 #[derive(Default)]
-struct Known {
+struct AttemptLog {
     attempts: u32,
     undecided: Option<String>,
     last: Option<String>,
 }
 
-impl Known {
-    fn learn(&mut self, request_error: &RequestError) {
+impl AttemptLog {
+    fn record(&mut self, request_error: &RequestError) {
         self.last = Some(request_error.error.clone());
         if request_error.certainty == Certainty::Unknown {
             self.undecided = Some(request_error.error.clone());
@@ -187,7 +188,7 @@ impl Known {
         self.attempts += u32::from(request_error.next != Next::Follow);
     }
 
-    fn asked(self, node: &NodeName, answer: Result<Json, ()>) -> ExchangeResult {
+    fn into_result(self, node: &NodeName, answer: Result<Json, ()>) -> ExchangeResult {
         let attempts = self.attempts + u32::from(answer.is_ok());
         let result = answer.map_err(|()| match self.undecided {
             Some(error) => Unanswered {

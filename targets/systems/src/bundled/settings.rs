@@ -13,8 +13,7 @@ use testimony_engine::{TargetInfo, span};
 use crate::error::{NO_SUCH_SETTING, TargetError};
 use crate::options::TargetOptions;
 
-/// The one setting that is the clients': how long one waits for an answer before it repeats the
-/// request elsewhere.
+/// The only setting for clients: how long one waits for an answer before it retries elsewhere.
 const ATTEMPT_TIMEOUT: &str = "attempt-timeout";
 const LEASE_READS: &str = "lease-reads";
 
@@ -28,7 +27,7 @@ pub(super) struct BundledSettings {
     pub(super) sessions: bool,
 }
 
-/// The settings of a protocol with their defaults, and what all have.
+/// A protocol's own settings with their defaults, plus the client setting that all protocols have.
 pub(super) fn with(own: &[(&str, &str)]) -> BTreeMap<String, String> {
     let all = own.iter().chain(&[(ATTEMPT_TIMEOUT, "400ms")]);
     all.map(|(name, value)| ((*name).to_owned(), (*value).to_owned()))
@@ -63,7 +62,7 @@ pub fn setting_choices(info: &TargetInfo) -> Choices {
 /// What a target promises beyond its faults. All bundled protocols but openraft share one storage.
 pub fn promises(info: &TargetInfo) -> Promises {
     let mut promises = Promises::default();
-    promises.survives_posix_disk = super::all().iter().any(|it| it.name == info.name);
+    promises.survives_posix_disk = super::all().iter().any(|bundled| bundled.name == info.name);
     promises.settings_that_need_clocks = vec![LEASE_READS.to_owned()];
     promises.locks_expire = info.settings.contains_key("lock-lease");
     promises
@@ -100,7 +99,7 @@ impl BundledSettings {
         })
     }
 
-    /// Without any of servers.
+    /// Settings for clients only.
     #[cfg(test)]
     pub(super) fn of_clients(attempt: Duration, sessions: bool) -> Self {
         BundledSettings {

@@ -11,18 +11,18 @@ use testimony_engine::{Cluster, NodeName, NodeStatus};
 use tokio::time::timeout;
 
 /// How long a server may take to answer before it counts as silent.
-const PATIENCE: Duration = Duration::from_millis(500);
+const STATUS_TIMEOUT: Duration = Duration::from_millis(500);
 
 /// The part of the answer that a lab needs.
 #[derive(Clone, Debug, Deserialize)]
 pub(super) struct ServerStatus {
     #[serde(flatten)]
     pub(super) view: View,
-    /// Those that count at present; none if they never change.
+    /// The current members; empty if they never change.
     pub(super) members: BTreeSet<NodeId>,
 }
 
-/// Asks `node`; `None` if it does not answer soon, or not in these words.
+/// Asks `node` for its status; `None` if the answer is late or malformed.
 pub(super) async fn of(
     http: &reqwest::Client,
     cluster: &Cluster,
@@ -30,7 +30,7 @@ pub(super) async fn of(
 ) -> Option<ServerStatus> {
     let url = format!("http://{}/status", cluster.node(node)?.client_listen);
     let answer = async { http.get(url).send().await?.json().await };
-    timeout(PATIENCE, answer).await.ok()?.ok()
+    timeout(STATUS_TIMEOUT, answer).await.ok()?.ok()
 }
 
 /// The answer to `/digest`.
@@ -52,7 +52,7 @@ pub(super) async fn replica(
 }
 
 impl ServerStatus {
-    /// The part that every system can tell.
+    /// Converts to the status that all systems have in common.
     pub(super) fn into_node_status(self) -> NodeStatus {
         let view = self.view;
         let role = match view.role {

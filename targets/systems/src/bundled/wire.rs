@@ -81,17 +81,20 @@ pub(crate) fn answer(call: &Call, model: Model, body: &Json) -> Result<Answer, S
                 ..none
             })
         }
-        Function::Cas => match truth("swapped")? {
-            true => Ok(Answer {
-                swapped: Some(true),
-                ..none
-            }),
-            false => Ok(Answer {
-                swapped: Some(false),
-                actual: part("actual"),
-                ..none
-            }),
-        },
+        Function::Cas => {
+            if truth("swapped")? {
+                Ok(Answer {
+                    swapped: Some(true),
+                    ..none
+                })
+            } else {
+                Ok(Answer {
+                    swapped: Some(false),
+                    actual: part("actual"),
+                    ..none
+                })
+            }
+        }
         Function::Contains | Function::Remove => Ok(Answer {
             result: Some(truth("result")?.into()),
             ..none
@@ -109,7 +112,7 @@ pub(crate) fn answer(call: &Call, model: Model, body: &Json) -> Result<Answer, S
 }
 
 /// The internals that the target reports: its term, and how many commands it had applied.
-pub(crate) fn inside(body: &Json) -> Vec<(Arc<str>, Value)> {
+pub(crate) fn internals(body: &Json) -> Vec<(Arc<str>, Value)> {
     let number = |name: &str| body.get(name)?.as_u64();
     let term = number("term").map(|term| ("term".into(), Value::from(term)));
     let reach = number("applied").map(|applied| Reach::new("index", applied).to_entry());
@@ -218,7 +221,7 @@ mod tests {
 
     #[test]
     fn term_and_reach_are_kept_where_they_are_told() {
-        let extra = inside(&json!({"value": 1, "applied": 9, "term": 2}));
+        let extra = internals(&json!({"value": 1, "applied": 9, "term": 2}));
         assert_eq!(
             extra,
             [
@@ -226,6 +229,6 @@ mod tests {
                 Reach::new("index", 9).to_entry()
             ]
         );
-        assert!(inside(&json!({"applied": null})).is_empty());
+        assert!(internals(&json!({"applied": null})).is_empty());
     }
 }

@@ -9,7 +9,7 @@ pub(crate) fn encode(value: &Value) -> String {
     match value {
         Value::List(elements) => elements
             .iter()
-            .flat_map(|it| [",".to_owned(), it.to_string()])
+            .flat_map(|element| [",".to_owned(), element.to_string()])
             .collect(),
         number => number.to_string(),
     }
@@ -20,7 +20,8 @@ pub(crate) fn suffix(element: i64) -> String {
     format!(",{element}")
 }
 
-/// Damaged text becomes a value that no client wrote, which the checker reports.
+/// Decodes a list or a number. Damaged text becomes a value that no client wrote, which the checker
+/// reports.
 pub(crate) fn decode(cell: Option<&str>) -> Value {
     match cell.and_then(|cell| cell.strip_prefix(',')) {
         Some(elements) => Value::list(elements.split(',').map(text::decode)),

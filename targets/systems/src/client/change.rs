@@ -4,10 +4,10 @@ use testimony_history::Value;
 
 use super::errors::CallError;
 
-/// The text that was there, with more at its end.
+/// Appends `more` to the old text, which is empty if absent.
 ///
 /// # Errors
-/// If one of them is no text; nothing was changed then.
+/// If either value is not a string; nothing was changed then.
 pub(crate) fn joined(old: Option<&Value>, more: &Value) -> Result<Value, CallError> {
     match (old, more) {
         (None, Value::Str(more)) => Ok(Value::str(more)),
@@ -16,10 +16,11 @@ pub(crate) fn joined(old: Option<&Value>, more: &Value) -> Result<Value, CallErr
     }
 }
 
-/// The number that was there, or 0, with another added.
+/// Adds `by` to the old number, which is 0 if absent.
 ///
 /// # Errors
-/// If one of them is no whole number, or the sum does not fit 64 bits; nothing was changed then.
+/// If either value is not a whole number, or the sum does not fit 64 bits; nothing was changed
+/// then.
 pub(crate) fn sum(old: Option<&Value>, by: &Value) -> Result<Value, CallError> {
     let sum = match (old.unwrap_or(&Value::Int(0)), by) {
         (Value::Int(old), Value::Int(by)) => old.checked_add(*by),

@@ -9,7 +9,7 @@ use testimony_history::{Answer, Call, Ending, Reply, Value};
 /// Why a call has no answer. Each system's table says which it is; what no table lists is unknown.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum CallError {
-    /// It did not take effect, and never will.
+    /// The call did not take effect, and never will.
     NotApplied(String),
     /// The outcome is unknown.
     Unknown(String),
@@ -23,7 +23,7 @@ pub(crate) struct Answered {
 }
 
 impl CallError {
-    /// Certain whatever became of it, since nothing of the call was sent.
+    /// Makes the error a certain failure, because it came before the call's update was sent.
     pub(crate) fn before_sending(self) -> Self {
         let (CallError::NotApplied(error) | CallError::Unknown(error)) = self;
         CallError::NotApplied(error)
@@ -41,8 +41,8 @@ impl From<Answer> for Answered {
 
 /// The reply to a call for which `node` was asked. A call that changes nothing and got no answer
 /// has failed, whatever happened: it may be dropped from a history.
-pub(crate) fn reply(node: &NodeName, call: &Call, became: Result<Answered, CallError>) -> Reply {
-    let (ending, extra) = match became {
+pub(crate) fn reply(node: &NodeName, call: &Call, outcome: Result<Answered, CallError>) -> Reply {
+    let (ending, extra) = match outcome {
         Ok(answered) => (Ending::Ok(answered.answer), answered.extra),
         Err(CallError::Unknown(error)) if !only_reads(call) => (Ending::Info(error.into()), vec![]),
         Err(CallError::Unknown(error) | CallError::NotApplied(error)) => {

@@ -10,7 +10,7 @@ pub(crate) fn client(connect_timeout: Duration) -> reqwest::Client {
     plain(connect_timeout).build().unwrap_or_default()
 }
 
-/// The builder of such a client.
+/// The builder of a client for plain HTTP, which loads no certificates.
 pub(crate) fn plain(connect_timeout: Duration) -> reqwest::ClientBuilder {
     let builder = builder(connect_timeout);
     // Loading the machine's authorities takes time, and fails in a container that has none.
@@ -19,7 +19,7 @@ pub(crate) fn plain(connect_timeout: Duration) -> reqwest::ClientBuilder {
     builder
 }
 
-/// The same for a client that may use TLS.
+/// The builder of a client that may use TLS, and that neither retries nor follows redirects.
 pub(crate) fn builder(connect_timeout: Duration) -> reqwest::ClientBuilder {
     // An error says that a provider is installed already.
     #[cfg(feature = "https")]

@@ -10,17 +10,17 @@ use tokio::time::timeout;
 
 /// How long a server may take to accept. On one machine it accepts at once or never.
 pub(crate) const CONNECT_TIMEOUT: Duration = Duration::from_millis(300);
-/// No server's answer here is longer; a length beyond it is nonsense.
+/// The maximum size of a server's answer. A longer one counts as malformed.
 pub(crate) const ANSWER_MAX: usize = 16 << 20;
 
-/// A message, and how many bytes of what was heard it takes; `None` while it is not all there.
-pub(crate) type Parsed<T> = Result<Option<(T, usize)>, Nonsense>;
+/// A parsed message and its length in bytes; `None` while it is incomplete.
+pub(crate) type Parsed<T> = Result<Option<(T, usize)>, Malformed>;
 
 /// Bytes that are no message of the protocol, with the reason.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Nonsense(pub(crate) &'static str);
+pub(crate) struct Malformed(pub(crate) &'static str);
 
-/// A connection, and what was heard and not yet understood.
+/// A TCP connection, with the received bytes that are not parsed yet.
 #[derive(Debug)]
 pub(crate) struct Wire {
     stream: TcpStream,
@@ -28,7 +28,7 @@ pub(crate) struct Wire {
 }
 
 impl Wire {
-    /// Connects, or says soon that it cannot.
+    /// Connects, or fails within [`CONNECT_TIMEOUT`].
     pub(crate) async fn connect(address: SocketAddr) -> io::Result<Self> {
         let late = |_| io::Error::from(io::ErrorKind::TimedOut);
         let connecting = TcpStream::connect(address);
@@ -60,7 +60,7 @@ impl Wire {
                 return Ok(message);
             }
             if self.heard.len() > ANSWER_MAX {
-                return Err(Nonsense("an oversized answer").into());
+                return Err(Malformed("an oversized answer").into());
             }
             if self.stream.read_buf(&mut self.heard).await? == 0 {
                 return Err(io::ErrorKind::UnexpectedEof.into());
@@ -69,13 +69,13 @@ impl Wire {
     }
 }
 
-impl From<Nonsense> for io::Error {
-    fn from(nonsense: Nonsense) -> Self {
-        io::Error::new(io::ErrorKind::InvalidData, nonsense.0)
+impl From<Malformed> for io::Error {
+    fn from(malformed: Malformed) -> Self {
+        io::Error::new(io::ErrorKind::InvalidData, malformed.0)
     }
 }
 
-/// The word for a broken connection in a history: the same for the same cause.
+/// Names a connection's error for the history, with one name for each cause.
 pub(crate) fn word(error: &io::Error) -> String {
     match error.kind() {
         io::ErrorKind::ConnectionRefused => "connection-refused".to_owned(),

@@ -11,9 +11,9 @@ use super::address::Address;
 /// The extra ports of each node.
 pub(crate) type ExtraPorts = BTreeMap<NodeName, [u16; 3]>;
 
-/// Which start of a node it is.
+/// Whether a node starts for the first time, restarts, or restarts after an upgrade.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Life {
+pub(crate) enum StartKind {
     First,
     Later,
     Upgraded,
@@ -22,7 +22,7 @@ pub(crate) enum Life {
 /// The values of a run's variables.
 #[derive(Default)]
 pub(crate) struct Variables {
-    /// With the secrets.
+    /// The values of all variables, including the secrets.
     pub(crate) all: BTreeMap<String, String>,
     pub(crate) secrets: Secrets,
 }
@@ -39,10 +39,15 @@ pub(crate) struct Layout<'a> {
 
 impl Layout<'_> {
     pub(crate) fn address(&self, this: &ClusterNode) -> Address {
-        let (node, listen) = (this.name.clone(), this.client_listen);
-        let is_secure = self.system.connection.as_ref().is_some_and(|it| it.https);
+        let node = this.name.clone();
+        let listen = this.client_listen;
+        let is_secure = self
+            .system
+            .connection
+            .as_ref()
+            .is_some_and(|connection| connection.https);
         let scheme = if is_secure { "https" } else { "http" };
-        let (host, port, url) = match self.external.and_then(|it| it.nodes.get(&node)) {
+        let (host, port, url) = match self.external.and_then(|external| external.nodes.get(&node)) {
             Some(endpoint) => {
                 let host = endpoint.host().trim_matches(['[', ']']);
                 let url = endpoint.url_with(&self.variables.secrets);
@@ -72,20 +77,27 @@ impl Layout<'_> {
         self.serving().map(|node| self.address(node)).collect()
     }
 
-    pub(crate) fn spec(&self, node: &NodeName, life: Life) -> NodeSpec {
+    /// The files, preparations and command with which a node is started.
+    pub(crate) fn spec(&self, node: &NodeName, start_kind: StartKind) -> NodeSpec {
         let (Some(start), Some(this)) = (&self.system.start, self.cluster.node(node)) else {
             return NodeSpec::default();
         };
-        let is_first = life == Life::First && self.cluster.nodes[0].name == *node;
-        let variations = [
-            self.system.role(node).map(|(_, role)| role),
-            self.system.first.as_ref().filter(|_| is_first),
-            self.system
-                .upgrade
-                .as_ref()
-                .filter(|_| life == Life::Upgraded),
-        ];
-        let (mut command, mut env) = (start.command.clone(), start.env.clone());
+        let is_first = start_kind == StartKind::First && self.cluster.nodes[0].name == *node;
+        let role = self.system.role(node).map(|(_, role)| role);
+        let first = if is_first {
+            self.system.first.as_ref()
+        } else {
+            None
+        };
+        let upgrade = if start_kind == StartKind::Upgraded {
+            self.system.upgrade.as_ref()
+        } else {
+            None
+        };
+        // A later variation overrides the command and the environment of an earlier one.
+        let variations = [role, first, upgrade];
+        let mut command = start.command.clone();
+        let mut env = start.env.clone();
         let mut args = Vec::new();
         for variation in variations.into_iter().flatten() {
             if !variation.command.is_empty() {
@@ -97,7 +109,8 @@ impl Layout<'_> {
             args.extend_from_slice(&variation.args);
             env.extend(variation.env.clone());
         }
-        let (variables, word) = (&self.variables.all, |word: &str| self.word(word, this));
+        let variables = &self.variables.all;
+        let word = |word: &str| self.word(word, this);
         let fill = |text: &Template<InStart>| text.filled_text(variables, word);
         command.extend(args);
         let mut words = Template::filled_command(&command, variables, word).into_iter();
@@ -146,6 +159,7 @@ impl Layout<'_> {
         })
     }
 
+    /// The value of the placeholder `word` for the node `this`.
     pub(crate) fn word(&self, word: &str, this: &ClusterNode) -> String {
         let first = &self.cluster.nodes[0];
         let ports = self.ports.and_then(|ports| ports.get(&this.name));
@@ -156,7 +170,7 @@ impl Layout<'_> {
             "role" => self
                 .system
                 .role(&this.name)
-                .map(|it| it.0.clone())
+                .map(|(name, _)| name.clone())
                 .unwrap_or_default(),
             "service" => {
                 let mut services = self.cluster.nodes.iter().zip(self.services);
@@ -186,15 +200,19 @@ impl Layout<'_> {
         }
     }
 
-    /// The other nodes as this one reaches them, by way of the lab; itself where it listens.
+    /// The list for `{peers}` or `{members}`: the other nodes at the addresses that the lab routes
+    /// for `this`, and with `with_itself` also its own listening address.
     fn others(&self, this: &ClusterNode, with_itself: bool) -> String {
         let format = self.system.start.as_ref().map(|start| start.peer.clone());
         let format = format.unwrap_or_default();
         let peer = |node: &ClusterNode| {
-            let address = match node.name == this.name {
-                true => with_itself.then_some(this.peer_listen),
-                false => this.routes.get(&node.name).copied(),
-            }?;
+            let address = if node.name != this.name {
+                *this.routes.get(&node.name)?
+            } else if with_itself {
+                this.peer_listen
+            } else {
+                return None;
+            };
             Some(format.each.filled(|word, _| match word {
                 "ip" => address.ip().to_string(),
                 "port" => address.port().to_string(),

@@ -41,7 +41,7 @@ pub fn info(system: &OwnSystem, external: Option<&External>) -> TargetInfo {
     info_in(&system.clone().into(), external, None)
 }
 
-/// The same of a whole `[system]`, in the lab that a scenario names.
+/// Describes the target that a whole `[system]` defines, in the named lab.
 pub fn info_in(system: &Description, external: Option<&External>, lab: Option<&str>) -> TargetInfo {
     offer(
         system,
@@ -50,7 +50,8 @@ pub fn info_in(system: &Description, external: Option<&External>, lab: Option<&s
     )
 }
 
-/// The same in the lab of a scenario, which may ask for addresses there.
+/// Describes the target that `system` defines in the scenario's lab, where `clients_at` may give
+/// the nodes addresses of their own.
 pub fn info_of(system: &Description, scenario: &Draft) -> TargetInfo {
     let about = about();
     let lab = about.lab_for(scenario).unwrap_or_default();
@@ -119,7 +120,7 @@ fn usual_workload(system: &Description) -> WorkloadDraft {
     };
     let mix = name.default_mix();
     let weight = |f: Function, weight: u32| {
-        let has_it = match (name, &f) {
+        let is_described = match (name, &f) {
             (WorkloadKind::Stream, Function::Write) => has("commit-offset"),
             (WorkloadKind::Stream, Function::Contains) => has("committed-offset"),
             (WorkloadKind::Watch, Function::Read) => true,
@@ -127,7 +128,7 @@ fn usual_workload(system: &Description) -> WorkloadDraft {
             (WorkloadKind::Stream | WorkloadKind::UniqueIds, _) => true,
             _ => name.is_transactional() || has(f.name()),
         };
-        if has_it { weight } else { 0 }
+        if is_described { weight } else { 0 }
     };
     let mix = Mix {
         read: weight(Function::Read, mix.read),

@@ -19,16 +19,17 @@ impl Layout<'_> {
     pub(crate) fn formation(&self, setup: &Setup) -> Vec<Step> {
         let first = &self.cluster.nodes[0];
         let step = |node: &ClusterNode| {
-            let (name, text) = match node.name == first.name {
-                true => ("bootstrap", &setup.bootstrap),
-                false => ("join", &setup.join),
+            let (name, text) = if node.name == first.name {
+                ("bootstrap", &setup.bootstrap)
+            } else {
+                ("join", &setup.join)
             };
             Some((name, self.command(text.as_ref()?, node, first)))
         };
         self.cluster.nodes.iter().filter_map(step).collect()
     }
 
-    /// The command for a cluster that serves.
+    /// The set-up command that runs once the cluster serves, if there is one.
     pub(crate) fn completion(&self, setup: &Setup, leader: &ClusterNode) -> Vec<Step> {
         let step = |text| ("command", self.command(text, leader, leader));
         setup.command.iter().map(step).collect()
@@ -74,12 +75,10 @@ impl Membership {
         node: &ClusterNode,
         via: &ClusterNode,
     ) -> Self {
-        let texts = [&members.leave, &members.join, &members.verify];
-        let [leave, join, verify] = texts.map(|text| layout.command(text, node, via));
         Membership {
-            leave,
-            join,
-            verify,
+            leave: layout.command(&members.leave, node, via),
+            join: layout.command(&members.join, node, via),
+            verify: layout.command(&members.verify, node, via),
         }
     }
 

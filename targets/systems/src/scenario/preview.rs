@@ -16,11 +16,14 @@ use super::question::Question;
 const CALLS: usize = 2_000;
 const PROCESS: ProcessId = ProcessId(0);
 
-/// Nodes with addresses of their own all have the same ports.
+/// Sample extra ports for a preview. Only nodes on loopback need different ones.
 pub(crate) fn ports(cluster: &Cluster) -> ExtraPorts {
-    let ports = |(node, port): (&ClusterNode, u16)| match node.ip.is_loopback() {
-        true => (node.name.clone(), [port, port + 100, port + 200]),
-        false => (node.name.clone(), [9_000, 9_001, 9_002]),
+    let ports = |(node, port): (&ClusterNode, u16)| {
+        if node.ip.is_loopback() {
+            (node.name.clone(), [port, port + 100, port + 200])
+        } else {
+            (node.name.clone(), [9_000, 9_001, 9_002])
+        }
     };
     cluster.nodes.iter().zip(9_001..).map(ports).collect()
 }
@@ -45,9 +48,17 @@ pub(crate) fn of(layout: &Layout<'_>, plan: &RunSpec, prefix: &str) -> Vec<(Stri
         lines.extend([("leave", leave), ("rejoin", join), ("verify", verify)]);
     }
     let get = |path: &str| format!("GET {}{path}", to.url);
-    lines.extend(system.ready.iter().map(|it| ("ready", get(&it.path))));
-    lines.extend(system.leader.iter().map(|it| ("leader", get(&it.path))));
-    let headers = system.connection.iter().flat_map(|it| &it.headers);
+    lines.extend(system.ready.iter().map(|ready| ("ready", get(&ready.path))));
+    lines.extend(
+        system
+            .leader
+            .iter()
+            .map(|lookup| ("leader", get(&lookup.path))),
+    );
+    let headers = system
+        .connection
+        .iter()
+        .flat_map(|connection| &connection.headers);
     lines.extend(headers.map(|(name, value)| ("header", format!("{name}: {value}"))));
     if system.client.is_some() {
         lines.push(("init", protocol::numbered(protocol::init(plan), 0)));
@@ -71,7 +82,8 @@ fn asked(layout: &Layout<'_>, question: &Question<'_>, to: &Address, id: u64) ->
     let question = super::http::encoding::encoded(question.clone(), system);
     match request(&system.http, &question, &layout.variables.all) {
         Ok(request) => {
-            let (method, body) = (request.operation.method, request.body.unwrap_or_default());
+            let method = request.operation.method;
+            let body = request.body.unwrap_or_default();
             format!("{method} {}{} {body}", to.url, request.path)
         }
         Err(why) => format!("not sent: {why}"),
@@ -82,7 +94,10 @@ fn asked(layout: &Layout<'_>, question: &Question<'_>, to: &Address, id: u64) ->
 fn samples(plan: &RunSpec) -> BTreeMap<String, Call> {
     let mut workload = plan.generator();
     let mut samples = BTreeMap::new();
-    for _ in 0..plan.workload_program().map_or(CALLS, |_| 0) {
+    if plan.workload_program().is_some() {
+        return samples;
+    }
+    for _ in 0..CALLS {
         let call = workload.next(PROCESS, Nanos::ZERO);
         workload.observe(PROCESS, &call, &Ending::Ok(Answer::default()));
         let name = Question::of(&call, PROCESS, "").name.to_owned();

@@ -17,7 +17,8 @@ pub(crate) struct Question<'a> {
 }
 
 impl<'a> Question<'a> {
-    /// A declared operation keeps its name and its argument, also if a bundled one has that name.
+    /// Translates a call of `workload`. A declared operation keeps its name and its argument, also
+    /// if a bundled one has that name.
     pub(crate) fn in_workload(
         workload: WorkloadKind,
         call: &'a Call,
@@ -30,16 +31,16 @@ impl<'a> Question<'a> {
         let key = call
             .key
             .iter()
-            .map(|it| ("key", Value::str(&format!("{prefix}{}", plain(it)))));
+            .map(|key| ("key", Value::str(&format!("{prefix}{}", plain(key)))));
         Question {
             name: call.f.name(),
             arguments: key
-                .chain(call.value.clone().map(|it| ("value", it)))
+                .chain(call.value.clone().map(|value| ("value", value)))
                 .collect(),
         }
     }
 
-    /// Every key gets the `prefix`.
+    /// Translates a call of a bundled workload. Every key gets the `prefix`.
     pub(crate) fn of(call: &'a Call, process: ProcessId, prefix: &str) -> Self {
         if let Some(steps) = steps::of(call) {
             let triples = Value::list(steps.iter().map(|step| triple(step, prefix)));
@@ -70,7 +71,7 @@ impl<'a> Question<'a> {
             (Function::Batch, Some(Value::Map(changes))) => {
                 let changes = changes
                     .iter()
-                    .map(|it| (format!("{prefix}{}", it.0).into(), it.1.clone()));
+                    .map(|(key, value)| (format!("{prefix}{key}").into(), value.clone()));
                 arguments.push(("value", Value::Map(changes.collect())));
             }
             (_, value) => arguments.extend(value.clone().map(|value| ("value", value))),
@@ -84,7 +85,7 @@ impl<'a> Question<'a> {
     }
 }
 
-/// A value as text: a string is what it says.
+/// A value as text, without quotes around a string.
 pub(crate) fn plain(value: &Value) -> String {
     match value {
         Value::Str(text) => text.to_string(),
@@ -96,14 +97,14 @@ pub(crate) fn plain(value: &Value) -> String {
 pub(crate) fn excerpt(text: &str) -> String {
     let mut letters = text
         .chars()
-        .map(|it| if it.is_control() { ' ' } else { it });
+        .map(|letter| if letter.is_control() { ' ' } else { letter });
     let mut start: String = letters.by_ref().take(200).collect();
     start.extend(letters.next().map(|_| '…'));
     start
 }
 
-/// A system that keeps text answers a number as text. What is written is either a whole number or a
-/// text that is none, so this mixes nothing up.
+/// Converts JSON to a value, and a string of digits to a number, since a store of texts returns
+/// numbers so. No workload writes such a string, so nothing is confused.
 pub(crate) fn value(json: &Json) -> Value {
     json.as_str().map_or_else(|| to_value(json), text::decode)
 }
@@ -136,8 +137,11 @@ pub(crate) fn answer(
         }
         (Function::Read | Function::Dequeue, _) => answer.value = Some(cell(told, model)?),
         (Function::Cas, _) => {
-            answer.actual = told.get("actual").map(|it| cell(it, model)).transpose()?;
-            let is_mismatch = told.as_object().is_some_and(|it| it.len() == 1);
+            answer.actual = told
+                .get("actual")
+                .map(|actual| cell(actual, model))
+                .transpose()?;
+            let is_mismatch = told.as_object().is_some_and(|fields| fields.len() == 1);
             let mismatch = (is_mismatch && answer.actual.is_some()).then_some(false);
             let swapped = told.as_bool().or(mismatch);
             answer.swapped = Some(swapped.ok_or(r#"true, false or {"actual": VALUE}"#)?);
@@ -146,7 +150,7 @@ pub(crate) fn answer(
         (Function::Generate, _) => answer.value = Some(to_value(told)),
         (Function::Echo, _) => answer.result = Some(to_value(told)),
         (Function::Send, _) => {
-            let offset = named("offset").filter(|it| it.to_u64().is_some());
+            let offset = named("offset").filter(|offset| offset.to_u64().is_some());
             answer.result = Some(offset.ok_or(r#"{"offset": NUMBER}"#)?);
         }
         (Function::Poll, _) => {
@@ -171,14 +175,14 @@ pub(crate) fn answer(
 
 fn number(told: &Json) -> Option<Value> {
     // Languages with one type of number may print 7 as 7.0.
-    let digits = told
-        .as_f64()
-        .filter(|_| told.is_f64())
-        .map(|it| it.to_string());
-    let found = digits.map_or_else(|| value(told), |digits| text::decode(&digits));
+    let found = match told.as_f64() {
+        Some(float) if told.is_f64() => text::decode(&float.to_string()),
+        _ => value(told),
+    };
     matches!(found, Value::Int(_)).then_some(found)
 }
 
+/// Decodes the value of one key. Null and the empty text mean that the key is absent.
 fn cell(told: &Json, model: Model) -> Result<Value, &'static str> {
     let is_absent = told.is_null() || told == "";
     match model {
@@ -201,7 +205,13 @@ fn list(told: &Json) -> Option<Value> {
 }
 
 fn messages(told: &Json) -> Option<Value> {
-    let pair = |pair: &Json| list(pair).filter(|_| pair.as_array().is_some_and(|it| it.len() == 2));
+    let pair = |pair: &Json| {
+        if pair.as_array()?.len() == 2 {
+            list(pair)
+        } else {
+            None
+        }
+    };
     let pairs: Option<Vec<Value>> = match told {
         Json::Null => Some(Vec::new()),
         _ => told.as_array()?.iter().map(pair).collect(),
@@ -232,19 +242,20 @@ fn committed(call: &Call, workload: WorkloadKind, told: &Json) -> Result<Answer,
     let steps = steps::of(call).unwrap_or_default();
     let results = told
         .as_array()
-        .filter(|it| it.len() == steps.len())
+        .filter(|results| results.len() == steps.len())
         .ok_or(RESULTS)?;
     let mut reads = Vec::new();
-    for (step, result) in steps.iter().zip(results).filter(|it| it.0.access.reads()) {
-        reads.push(
-            match step.access == Access::Select || workload == WorkloadKind::Txn {
-                true => {
-                    list(result).ok_or("a list in which each read is a list of whole numbers")?
-                }
-                false => cell(result, Model::Txn)
-                    .or(Err("a list in which each read is a whole number or null"))?,
-            },
-        );
+    for (step, result) in steps.iter().zip(results) {
+        if !step.access.reads() {
+            continue;
+        }
+        let read = if step.access == Access::Select || workload == WorkloadKind::Txn {
+            list(result).ok_or("a list in which each read is a list of whole numbers")?
+        } else {
+            cell(result, Model::Txn)
+                .or(Err("a list in which each read is a whole number or null"))?
+        };
+        reads.push(read);
     }
     steps::answer(call, &reads).or(Err(RESULTS))
 }

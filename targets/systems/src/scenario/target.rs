@@ -19,7 +19,7 @@ use tokio::time::timeout;
 use super::conformance::{self, Finding};
 use super::http::client::OwnClient;
 use super::http::{connection, fault, leader_guess, replica, status};
-use super::layout::{ExtraPorts, Layout, Life, Variables};
+use super::layout::{ExtraPorts, Layout, StartKind, Variables};
 use super::operator::{self, Membership, Step};
 use super::program::client::ProgramClient;
 use super::program::session::Session;
@@ -49,8 +49,8 @@ impl OwnTarget {
         OwnTarget::described(system.into(), external, prefix)
     }
 
-    /// The same with all that the plan's `[system]` says. A secret whose value the plan does not
-    /// hold comes from the environment.
+    /// The target that the plan's `[system]` describes, with keys that begin with `prefix`. A
+    /// secret whose value the plan does not hold comes from the environment.
     ///
     /// # Errors
     /// If the plan has no `[system]`, a secret has no value, or headers or certificates cannot be
@@ -114,16 +114,22 @@ impl OwnTarget {
     fn connect(&self) -> Result<reqwest::Client, String> {
         let connection = self.system.connection.clone().unwrap_or_default();
         let is_secure = self.external.as_ref().map_or(connection.https, |external| {
-            external.nodes.values().any(|it| it.scheme() == "https")
+            external
+                .nodes
+                .values()
+                .any(|endpoint| endpoint.scheme() == "https")
         });
         let is_secure = is_secure && self.system.uses_http();
         connection::client(&connection, is_secure, &self.variables.secrets)
     }
 
     fn layout<'a>(&'a self, cluster: &'a Cluster) -> Layout<'a> {
-        let compose = self.plan.as_ref().and_then(|it| it.keys().compose.as_ref());
+        let compose = self
+            .plan
+            .as_ref()
+            .and_then(|plan| plan.keys().compose.as_ref());
         Layout {
-            services: compose.map_or(&[], |it| &it.nodes),
+            services: compose.map_or(&[], |compose| &compose.nodes),
             variables: &self.variables,
             system: &self.system,
             external: self.external.as_ref(),
@@ -143,12 +149,19 @@ impl OwnTarget {
         let fitting = WorkloadKind::ALL
             .into_iter()
             .find(|kind| kind.model() == options.model);
-        let own = options.apart.then(|| self.connect().ok()).flatten();
+        let own = if options.apart {
+            self.connect().ok()
+        } else {
+            None
+        };
         OwnClient {
             system: Arc::clone(&self.system),
             variables: Arc::clone(&self.variables),
             http: own.unwrap_or_else(|| self.http.clone()),
-            nodes: nodes.into_iter().map(|it| (it.node, it.url)).collect(),
+            nodes: nodes
+                .into_iter()
+                .map(|address| (address.node, address.url))
+                .collect(),
             prefix: Arc::clone(&self.prefix),
             process,
             workload: planned.or(fitting).unwrap_or_default(),
@@ -183,7 +196,8 @@ impl OwnTarget {
         let command = client.command_with(&self.variables.all);
         for place in places {
             let conversation = host.converse(&command, place.as_ref()).await?;
-            let (prefix, secrets) = (Arc::clone(&self.prefix), self.variables.secrets.clone());
+            let prefix = Arc::clone(&self.prefix);
+            let secrets = self.variables.secrets.clone();
             let session = Session::open(conversation, Arc::clone(host), plan, prefix, secrets);
             sessions.push(session.await?);
         }
@@ -191,7 +205,13 @@ impl OwnTarget {
         if client.leader && !session.offers("status") {
             return Err("`leader = true` needs a client program that offers `status`".to_owned());
         }
-        if self.system.replica.as_ref().is_some_and(|it| it.client) && !session.offers("digest") {
+        if self
+            .system
+            .replica
+            .as_ref()
+            .is_some_and(|replica| replica.client)
+            && !session.offers("digest")
+        {
             return Err("[system.replica] needs a client program that offers `digest`".to_owned());
         }
         match plan.operations().iter().find(|name| !session.offers(name)) {
@@ -204,7 +224,7 @@ impl OwnTarget {
         }
     }
 
-    async fn look(&self, cluster: &Cluster, node: &NodeName) -> Option<NodeStatus> {
+    async fn fetch_status(&self, cluster: &Cluster, node: &NodeName) -> Option<NodeStatus> {
         if !self.system.serves_clients(node) {
             return Some(NodeStatus {
                 alive: true,
@@ -222,12 +242,15 @@ impl OwnTarget {
         }
         let mut status = session.status(&address).await?;
         // Without `leader = true`, an answer of `true` only means that the node serves.
-        status.role = status.role.filter(|_| client.leader);
+        if !client.leader {
+            status.role = None;
+        }
         Some(status)
     }
 
-    /// A run without faults is a trial of the scenario. One in virtual time asks nothing more than
-    /// it did when its plan was stored.
+    /// Suggests a `[system.leader]` table in a warning, if an HTTP scenario has none. It does so
+    /// only in a run without faults, and never in a repeatable lab, where more requests would
+    /// change replays.
     fn propose_leader(&self, cluster: &Cluster) {
         let is_trial = |plan: &RunSpec| {
             plan.fault_kinds().next().is_none() && !plan.lab_kind().row().repeatable
@@ -240,9 +263,10 @@ impl OwnTarget {
             self.layout(cluster)
                 .addresses()
                 .into_iter()
-                .map(|it| it.url),
+                .map(|address| address.url),
         );
-        let (http, system) = (self.http.clone(), self.system.clone());
+        let http = self.http.clone();
+        let system = self.system.clone();
         // The clients need not wait for the election.
         tokio::spawn(async move {
             if let Some(table) = leader_guess::of(&http, &system, &urls).await {
@@ -258,20 +282,27 @@ impl OwnTarget {
         cluster: &'a Cluster,
         except: Option<&NodeName>,
     ) -> &'a ClusterNode {
-        let mut best = (None, &cluster.nodes[0]);
+        let mut best_rank = None;
+        let mut best_node = &cluster.nodes[0];
         for node in cluster
             .nodes
             .iter()
-            .filter(|it| self.system.serves_clients(&it.name))
+            .filter(|node| self.system.serves_clients(&node.name))
         {
-            let status = self.status(cluster, &node.name).await.filter(|it| it.alive);
-            let leads = |it: &NodeStatus| (it.role == Some(Role::Leader)).then_some(it.term);
-            let rank = status.map(|it| (leads(&it), Some(&node.name) != except));
-            if rank > best.0 {
-                best = (rank, node);
+            let status = self
+                .status(cluster, &node.name)
+                .await
+                .filter(|status| status.alive);
+            let leads =
+                |status: &NodeStatus| (status.role == Some(Role::Leader)).then_some(status.term);
+            // Leaders rank above other live nodes, and among themselves by term.
+            let rank = status.map(|status| (leads(&status), Some(&node.name) != except));
+            if rank > best_rank {
+                best_rank = rank;
+                best_node = node;
             }
         }
-        best.1
+        best_node
     }
 }
 
@@ -304,18 +335,18 @@ impl Target for OwnTarget {
         let given = ExtraPorts::from([(node.clone(), [port, 0, 0])]);
         let mut layout = self.layout(cluster);
         layout.ports.get_or_insert(&given);
-        layout.spec(node, Life::First)
+        layout.spec(node, StartKind::First)
     }
 
     fn restart(&self, cluster: &Cluster, node: &NodeName) -> Option<Vec<Program>> {
         self.ports.get()?;
         let upgraded = self.upgraded.lock().unwrap_or_else(PoisonError::into_inner);
-        let life = if upgraded.contains(node) {
-            Life::Upgraded
+        let start_kind = if upgraded.contains(node) {
+            StartKind::Upgraded
         } else {
-            Life::Later
+            StartKind::Later
         };
-        Some(self.layout(cluster).spec(node, life).programs)
+        Some(self.layout(cluster).spec(node, start_kind).programs)
     }
 
     fn upgrade(&self, node: &NodeName) {
@@ -339,13 +370,14 @@ impl Target for OwnTarget {
 
     fn set_up<'a>(&'a self, cluster: &'a Cluster) -> BoxFuture<'a, Result<(), String>> {
         Box::pin(async move {
-            let (layout, leader) = (self.layout(cluster), self.contact(cluster, None).await);
+            let layout = self.layout(cluster);
+            let leader = self.contact(cluster, None).await;
             self.run(&|setup| layout.completion(setup, leader)).await?;
             self.propose_leader(cluster);
             if let (Some(findings), Some(plan), [session, ..]) =
                 (&self.findings, &self.plan, self.sessions())
             {
-                let found = conformance::hold(session, plan, &layout.addresses()).await?;
+                let found = conformance::examine(session, plan, &layout.addresses()).await?;
                 findings.get_or_init(|| found);
                 return Err("the run only examined the client program".to_owned());
             }
@@ -389,23 +421,22 @@ impl Target for OwnTarget {
         node: &'a NodeName,
     ) -> BoxFuture<'a, Option<NodeStatus>> {
         Box::pin(async {
-            timeout(status::PATIENCE, self.look(cluster, node))
+            timeout(status::PATIENCE, self.fetch_status(cluster, node))
                 .await
                 .ok()?
         })
     }
 
     fn convergence(&self, node: &NodeName) -> Option<Convergence> {
-        let replica = self.system.replica.as_ref();
-        Some(
-            match replica
-                .filter(|_| self.system.serves_clients(node))?
-                .converges
-            {
-                true => Convergence::Eventually,
-                false => Convergence::AtEqualPositions,
-            },
-        )
+        let replica = self.system.replica.as_ref()?;
+        if !self.system.serves_clients(node) {
+            return None;
+        }
+        Some(if replica.converges {
+            Convergence::Eventually
+        } else {
+            Convergence::AtEqualPositions
+        })
     }
 
     fn replica<'a>(
@@ -438,8 +469,8 @@ impl Target for OwnTarget {
     ) -> BoxFuture<'a, Option<ReplicaState>> {
         Box::pin(async {
             let address = self.layout(cluster).address(cluster.node(node)?);
-            let leader = self.system.leader.as_ref().map(|it| &it.path);
-            let status = match leader.or(self.system.ready.as_ref().map(|it| &it.path)) {
+            let leader = self.system.leader.as_ref().map(|lookup| &lookup.path);
+            let status = match leader.or(self.system.ready.as_ref().map(|ready| &ready.path)) {
                 Some(path) => {
                     status::get(&self.http, &address.url, path)
                         .await
@@ -489,7 +520,8 @@ impl Target for OwnTarget {
             };
             let (Some(node), Some(members), Ok(host)) = (node, &self.system.members, self.host())
             else {
-                let (target, what) = (offer::NAME.to_owned(), format!("carry out {action:?}"));
+                let target = offer::NAME.to_owned();
+                let what = format!("carry out {action:?}");
                 return Err(AdminError::Unsupported { target, what });
             };
             let via = self.contact(cluster, Some(&node.name)).await;

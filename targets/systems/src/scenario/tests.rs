@@ -1,4 +1,4 @@
-//! Claims about requests, answers and clients of a system of the user's own.
+//! Tests the requests, answers and clients of a system of the user's own.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -21,12 +21,11 @@ use super::*;
 use crate::client::http;
 
 fn request(api: &Api, prefix: &str, call: &Call) -> Result<Request, String> {
-    let (start, ready, leader, http) = (None, None, None, api.clone());
     let system = Description::from(OwnSystem {
-        start,
-        ready,
-        leader,
-        http,
+        start: None,
+        ready: None,
+        leader: None,
+        http: api.clone(),
     });
     request::request(
         &system.http,
@@ -111,7 +110,8 @@ fn a_cas_that_expects_nothing_is_not_sent_as_one_that_expects_null() {
 }
 
 fn answered(f: &str, meaning: Meaning, body: &str) -> Result<Answer, String> {
-    let (api, call) = (api(), call(f, None));
+    let api = api();
+    let call = call(f, None);
     let operation = api.operation(&call.f).unwrap();
     answer::answer(
         &call,
@@ -148,13 +148,15 @@ fn an_answer_is_understood_or_it_is_unknown() {
 /// absent key.
 fn told(place: &str, body: &str) -> Result<Value, String> {
     let read = format!("        [read]\npath = \"/{{key}}\"\nvalue = \"{place}\"\nok = 200");
-    let (operation, call) = (toml_of(&read).read.unwrap(), call("read", None));
+    let operation = toml_of(&read).read.unwrap();
+    let call = call("read", None);
     let heard = Heard::new(200, body.to_owned());
     let answer = answer::answer(&call, WorkloadKind::Kv, &operation, Meaning::Ok, &heard);
     answer.map(|answer| answer.value.unwrap())
 }
 
-/// It was taken for a value that was never written, and a correct system was accused.
+/// If an object counted as a value, it would be one that was never written, and a correct system
+/// would be accused.
 #[test]
 fn what_no_workload_writes_is_a_mistake_of_the_scenario() {
     for (place, body) in [
@@ -191,7 +193,8 @@ fn a_value_that_stands_under_its_key_is_found() {
         ok = 200
         absent = { status = 200, at = "/{key}", is = "" }
     "#;
-    let (api, call) = (toml_of(read), call("read", None));
+    let api = toml_of(read);
+    let call = call("read", None);
     let operation = request(&api, "r7-", &call).unwrap().operation;
     let read = |body: &str| {
         let heard = Heard::new(200, body.to_owned());
@@ -303,11 +306,10 @@ async fn a_node_that_answers_and_does_not_serve_is_not_called_silent() {
     let draft = testimony_engine::Draft::from_toml(scenario).unwrap();
     let system = draft.system.unwrap();
     let url = node(vec![http(404, "", "")]).await;
-    let (node, host, port) = ("n1".into(), String::new(), 0);
     let address = address::Address {
-        node,
-        host,
-        port,
+        node: "n1".into(),
+        host: String::new(),
+        port: 0,
         url,
     };
     let said = status::of(&http::client(CONNECT_TIMEOUT), &system.into(), &address).await;

@@ -17,31 +17,29 @@ struct State {
     leader: Option<&'static str>,
     members: Vec<String>,
     snapshot: u64,
-    /// They answer 200, but do nothing.
+    /// The servers answer 200, but do nothing.
     pretends: bool,
-    /// They refuse so many requests first.
+    /// How many requests the servers refuse before they accept one.
     refusals: u32,
     asked: Vec<String>,
 }
 
 impl Default for State {
     fn default() -> Self {
-        let members = ["n1", "n2", "n3"].map(str::to_owned).into();
-        let (leader, asked) = (Some("n2"), Vec::new());
         State {
-            leader,
-            members,
+            leader: Some("n2"),
+            members: ["n1", "n2", "n3"].map(str::to_owned).into(),
             snapshot: 5,
             pretends: false,
             refusals: 0,
-            asked,
+            asked: Vec::new(),
         }
     }
 }
 
 type Shared = Arc<Mutex<State>>;
 
-async fn set(state: State) -> (Cluster, Shared) {
+async fn start_servers(state: State) -> (Cluster, Shared) {
     let state = Arc::new(Mutex::new(state));
     let mut addresses = Vec::new();
     for name in ["n1", "n2", "n3"] {
@@ -122,7 +120,7 @@ async fn carry_out_on(cluster: &Cluster, action: AdminAction) -> Result<(), Admi
 
 #[tokio::test]
 async fn members_are_changed_by_the_leader() {
-    let (cluster, state) = set(State::default()).await;
+    let (cluster, state) = start_servers(State::default()).await;
     carry_out_on(&cluster, AdminAction::RemoveMember("n3".into()))
         .await
         .unwrap();
@@ -139,7 +137,7 @@ async fn members_are_changed_by_the_leader() {
 
 #[tokio::test]
 async fn leadership_is_handed_over() {
-    let (cluster, state) = set(State::default()).await;
+    let (cluster, state) = start_servers(State::default()).await;
     carry_out_on(&cluster, AdminAction::Transfer("n3".into()))
         .await
         .unwrap();
@@ -148,7 +146,7 @@ async fn leadership_is_handed_over() {
 
 #[tokio::test]
 async fn a_snapshot_is_asked_of_its_own_node() {
-    let (cluster, state) = set(State::default()).await;
+    let (cluster, state) = start_servers(State::default()).await;
     carry_out_on(&cluster, AdminAction::Snapshot("n1".into()))
         .await
         .unwrap();
@@ -157,7 +155,7 @@ async fn a_snapshot_is_asked_of_its_own_node() {
 
 #[tokio::test]
 async fn a_snapshot_that_contains_everything_need_not_be_taken_again() {
-    let (cluster, _) = set(State {
+    let (cluster, _) = start_servers(State {
         snapshot: 9,
         pretends: true,
         ..State::default()
@@ -170,7 +168,7 @@ async fn a_snapshot_that_contains_everything_need_not_be_taken_again() {
 
 #[tokio::test]
 async fn what_is_refused_at_first_is_asked_again() {
-    let (cluster, state) = set(State {
+    let (cluster, state) = start_servers(State {
         refusals: 2,
         ..State::default()
     })
@@ -183,7 +181,7 @@ async fn what_is_refused_at_first_is_asked_again() {
 
 #[tokio::test]
 async fn what_is_always_refused_is_refused_with_the_reason() {
-    let (cluster, _) = set(State {
+    let (cluster, _) = start_servers(State {
         refusals: u32::MAX,
         ..State::default()
     })
@@ -201,7 +199,7 @@ async fn what_is_always_refused_is_refused_with_the_reason() {
 
 #[tokio::test]
 async fn an_answer_without_the_effect_is_not_believed() {
-    let (cluster, _) = set(State {
+    let (cluster, _) = start_servers(State {
         pretends: true,
         ..State::default()
     })
@@ -222,7 +220,7 @@ async fn an_answer_without_the_effect_is_not_believed() {
 
 #[tokio::test]
 async fn without_a_leader_nobody_can_be_asked() {
-    let (cluster, state) = set(State {
+    let (cluster, state) = start_servers(State {
         leader: None,
         ..State::default()
     })

@@ -16,14 +16,14 @@ use tokio::time::Instant;
 use super::*;
 use crate::testing::{cluster, read_request, write_answer};
 
-/// Far longer than anything here takes, on any machine.
+/// A timeout far longer than any of these tests takes, on any machine.
 const DEADLINE: Duration = Duration::from_secs(20);
 
 /// A server's scripted reaction to one operation. The last step of a script is repeated for ever.
 #[derive(Clone, Debug)]
 enum Step {
     Answer(u16, &'static str),
-    /// Names another server of the cluster.
+    /// Redirects to the server with this index.
     Redirect(usize),
     /// Reads the request, then closes the connection.
     Lose,
@@ -57,7 +57,8 @@ impl Scene {
 
     async fn with_sessions<const N: usize>(scripts: [&[Step]; N], sessions: Step) -> Scene {
         let asked = Asked::default();
-        let (mut listeners, mut refusing) = (Vec::new(), Vec::new());
+        let mut listeners = Vec::new();
+        let mut refusing = Vec::new();
         let mut addresses = Vec::new();
         for script in scripts {
             let socket = TcpSocket::new_v4().unwrap();
@@ -72,7 +73,8 @@ impl Scene {
             }
         }
         for (number, listener, script) in listeners {
-            let (asked, sessions) = (Arc::clone(&asked), sessions.clone());
+            let asked = Arc::clone(&asked);
+            let sessions = sessions.clone();
             let script = Arc::new(Script {
                 number,
                 script,
@@ -97,8 +99,8 @@ impl Scene {
         }
     }
 
-    /// For scripts that end only with the client's patience.
-    fn hasty(mut self) -> Scene {
+    /// Shortens the client's timeouts, for scripts that never answer.
+    fn with_short_timeouts(mut self) -> Scene {
         self.client.options.timeout = Duration::from_millis(600);
         self.client.attempt = Duration::from_millis(200);
         self
@@ -245,7 +247,9 @@ async fn a_redirect_is_followed_and_is_no_attempt() {
 
 #[tokio::test]
 async fn nodes_that_name_each_other_do_not_hold_a_client_for_ever() {
-    let mut scene = Scene::set([&[Redirect(1)], &[Redirect(0)]]).await.hasty();
+    let mut scene = Scene::set([&[Redirect(1)], &[Redirect(0)]])
+        .await
+        .with_short_timeouts();
     let start = Instant::now();
     assert_eq!(scene.write().await.ending, fail("not-leader"));
     assert!(start.elapsed() < DEADLINE);
@@ -257,10 +261,12 @@ async fn nodes_that_name_each_other_do_not_hold_a_client_for_ever() {
 
 #[tokio::test]
 async fn an_update_that_nobody_took_has_failed() {
-    let mut scene = Scene::set([&[], &[]]).await.hasty();
+    let mut scene = Scene::set([&[], &[]]).await.with_short_timeouts();
     assert_eq!(scene.write().await.ending, fail("no session: refused"));
     assert_eq!(scene.read().await.ending, fail("refused"));
-    let mut scene = Scene::set([&[NO_LEADER], &[NO_LEADER]]).await.hasty();
+    let mut scene = Scene::set([&[NO_LEADER], &[NO_LEADER]])
+        .await
+        .with_short_timeouts();
     assert_eq!(scene.write().await.ending, fail("no-leader"));
 }
 
@@ -286,7 +292,7 @@ async fn a_repetition_that_certainly_failed_does_not_make_the_update_failed() {
                 &[first.clone(), later.clone()][..],
                 std::slice::from_ref(&later),
             ];
-            let mut scene = Scene::set(scripts).await.hasty();
+            let mut scene = Scene::set(scripts).await.with_short_timeouts();
             let ending = scene.write().await.ending;
             assert!(
                 matches!(ending, Ending::Info(_)),
@@ -303,7 +309,7 @@ async fn a_read_without_an_answer_has_failed_whatever_happened() {
         (UNCERTAIN, "uncertain"),
         (Hang, "timeout"),
     ] {
-        let mut scene = Scene::set([&[step]]).await.hasty();
+        let mut scene = Scene::set([&[step]]).await.with_short_timeouts();
         assert_eq!(scene.read().await.ending, fail(error));
     }
 }
@@ -320,7 +326,7 @@ async fn a_silent_node_is_given_up_for_the_next_one() {
 
 #[tokio::test]
 async fn a_call_ends_when_its_time_is_over() {
-    let mut scene = Scene::set([&[Hang], &[Hang]]).await.hasty();
+    let mut scene = Scene::set([&[Hang], &[Hang]]).await.with_short_timeouts();
     let start = Instant::now();
     assert_eq!(scene.write().await.ending, info("timeout"));
     assert!(
@@ -342,7 +348,9 @@ async fn without_a_session_the_update_was_never_sent() {
         (Lose, "connection-lost"),
         (Hang, "timeout"),
     ] {
-        let mut scene = Scene::with_sessions([&[DONE]], step).await.hasty();
+        let mut scene = Scene::with_sessions([&[DONE]], step)
+            .await
+            .with_short_timeouts();
         assert_eq!(
             scene.write().await.ending,
             fail(&format!("no session: {error}"))
@@ -394,7 +402,7 @@ async fn an_answer_that_is_not_understood_leaves_an_update_unknown() {
 async fn an_unforeseen_status_leaves_an_update_unknown() {
     let mut scene = Scene::set([&[Says(500, r#"{"outcome":"failed"}"#)]])
         .await
-        .hasty();
+        .with_short_timeouts();
     assert_eq!(scene.write().await.ending, info("status-500"));
 }
 

@@ -13,7 +13,7 @@ use crate::options::TargetOptions;
 /// The target's name on the command line.
 pub const NAME: &str = "openraft";
 
-/// It is not saved which entry was committed last.
+/// The mode in which the id of the last committed entry is not saved.
 const UNSAVED: &str = "unsaved-commits";
 
 /// Describes openraft as a target. The settings are openraft's own, by its own names.
@@ -26,8 +26,8 @@ pub fn info() -> TargetInfo {
             .filter(|kind| *kind != TransferLeader)
             .collect(),
         beyond: FaultKind::on_request().collect(),
-        // A leader saves entry by entry, and twice for each: the disk of a busy machine does not
-        // follow much more.
+        // A leader saves twice for each entry, so the disk of a busy machine cannot sustain a much
+        // higher rate.
         profile: RunProfile {
             rate: Some(100),
             ..RunProfile::default()
@@ -49,7 +49,7 @@ pub fn info() -> TargetInfo {
     }
 }
 
-/// The target.
+/// Builds the openraft target.
 ///
 /// # Errors
 /// If this program was built without it, or there is no such mode, bug, or setting.
@@ -69,7 +69,7 @@ pub fn target(options: TargetOptions) -> Result<BundledTarget, TargetError> {
     }
 }
 
-/// A leader that is back before the others notice goes on leading.
+/// Kills so short that a leader is back before the others notice, and goes on leading.
 fn quick_restarts() -> RunProfile {
     RunProfile {
         nemesis: NemesisDraft {

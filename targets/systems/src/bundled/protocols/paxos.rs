@@ -1,7 +1,7 @@
 //! The faults and workloads of the three forms of Paxos.
 //!
-//! All stand crashes, any network, and disks that fail; a disk that forgets and a node that lies
-//! are beyond what Paxos promises.
+//! All three tolerate crashes, any network, and disks that fail; a disk that forgets and a node
+//! that lies are beyond what Paxos promises.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -16,7 +16,7 @@ use testimony_history::Model;
 use super::planted::{self, faults};
 use crate::bundled::{settings, with_elections};
 
-/// All of them.
+/// Describes the three forms of Paxos as targets.
 pub(in crate::bundled) fn all() -> Vec<TargetInfo> {
     vec![paxos_register(), paxos(), multi_paxos()]
 }
@@ -34,7 +34,7 @@ fn paxos_register() -> TargetInfo {
         modes: vec!["no-back-off".to_owned()],
         models: vec![Model::Kv],
         workloads: vec![WorkloadKind::Propose],
-        faults: of_nodes(),
+        faults: leaderless_faults(),
         profile: usual,
         ..of(
             "paxos-register",
@@ -47,7 +47,10 @@ fn paxos() -> TargetInfo {
     TargetInfo {
         leaderless: true,
         modes: vec!["quorum-read".to_owned()],
-        faults: of_nodes().into_iter().chain([SnapshotNow]).collect(),
+        faults: leaderless_faults()
+            .into_iter()
+            .chain([SnapshotNow])
+            .collect(),
         settings: settings::with(&[("snapshot-every", "1000")]),
         ..of(
             "paxos",
@@ -73,7 +76,7 @@ fn of(name: &str, summary: &str) -> TargetInfo {
 }
 
 /// The faults for a system without a leader and without operator requests.
-fn of_nodes() -> BTreeSet<FaultKind> {
+fn leaderless_faults() -> BTreeSet<FaultKind> {
     let of_leaders = [
         IsolateLeader,
         KillLeader,
@@ -93,14 +96,14 @@ fn profile(bug: Bug) -> RunProfile {
         Bug::PaxosReusedRound => elections_at_the_same_time(),
         Bug::PaxosOwnValue => faults(&[(KillLeader, 2), (IsolateLeader, 2), (KillAll, 1)]),
         Bug::PaxosMinority => faults(&[(Halves, 4), (IsolateLeader, 1)]),
-        // Those of other targets.
+        // The remaining bugs belong to other targets.
         _ => RunProfile::default(),
     }
 }
 
-/// A forgotten promise counts if the acceptor restarts right after it while the leader of before
-/// still sends, which does not hear its successor over a bridge. Few acceptors make each of them
-/// count.
+/// Exposes a forgotten promise. The acceptor must restart right after it promises, while the old
+/// leader still sends. A bridge partition hides the new leader from the old one, and with three
+/// nodes each acceptor matters.
 fn promises_and_restarts() -> RunProfile {
     let weights = [(KillVoter, 20), (Bridge, 8), (SlowLinks, 2)];
     let long = SpanRange::millis(1_500, 4_000);
@@ -114,7 +117,7 @@ fn promises_and_restarts() -> RunProfile {
 }
 
 /// Two nodes that campaign together begin the same round. So elections are frequent, their timeouts
-/// are close together, and what candidates say takes its time.
+/// are close together, and the candidates' messages are slow.
 fn elections_at_the_same_time() -> RunProfile {
     let weights = [
         (KillLeader, 4),

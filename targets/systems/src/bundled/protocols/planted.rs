@@ -5,7 +5,7 @@ use testimony_engine::{BugInfo, FaultKind, NemesisDraft, RunProfile, SpanRange, 
 
 use crate::error::TargetError;
 
-/// The bugs that can be planted in a target, each with what shows it.
+/// The bugs that can be planted in a target, each with the profile that exposes it.
 pub(crate) fn bugs(target: &str, profile: impl Fn(Bug) -> RunProfile) -> Vec<BugInfo> {
     let info = |bug: Bug| BugInfo {
         name: bug.name().to_owned(),
@@ -15,7 +15,7 @@ pub(crate) fn bugs(target: &str, profile: impl Fn(Bug) -> RunProfile) -> Vec<Bug
     Bug::of(target).map(info).collect()
 }
 
-/// That a target has no bug of this name.
+/// The error for a bug that the target does not have.
 pub(crate) fn unknown(info: &TargetInfo, bug: &str) -> TargetError {
     let known: Vec<&str> = info.bugs.iter().map(|bug| bug.name.as_str()).collect();
     let known = match known.as_slice() {
@@ -29,7 +29,7 @@ pub(crate) fn unknown(info: &TargetInfo, bug: &str) -> TargetError {
     }
 }
 
-/// These kinds with these weights, for one or two seconds each, close together.
+/// A profile with these weighted kinds of faults, of one or two seconds each, close together.
 pub(crate) fn faults(weights: &[(FaultKind, u32)]) -> RunProfile {
     let nemesis = NemesisDraft {
         kinds: Some(weights.iter().map(|(kind, _)| *kind).collect()),

@@ -66,7 +66,7 @@ fn profile(bug: Bug) -> RunProfile {
         Bug::TxnLostUpdate => transactions(WorkloadKind::RwRegister),
         Bug::TxnStaleRead => readers_at_deposed_leaders(),
         Bug::WatchMissesRemoval => watched_removals(),
-        // Those of other targets.
+        // The remaining bugs belong to other targets.
         _ => RunProfile::default(),
     }
 }
@@ -83,7 +83,8 @@ fn power_losses() -> RunProfile {
 /// A second vote in the same term counts if the voter restarts between its first vote and the first
 /// entries of the leader that it elected, while another candidate of that term still asks. So there
 /// are few voters, which often campaign together; votes and entries travel over slow links; and a
-/// node is killed right after it votes. Where that cannot be seen, restarts all the time.
+/// node is killed right after it votes. For labs that cannot see votes, random nodes are killed
+/// often too.
 fn elections_with_restarts() -> RunProfile {
     let mut profile = faults(&[(KillVoter, 20), (KillOne, 4), (SlowLinks, 6), (Bridge, 1)]);
     let long = SpanRange::millis(2_000, 5_000);
@@ -128,7 +129,8 @@ fn impatient_clients() -> RunProfile {
     profile
 }
 
-/// Two entries of one comparison need another update between them: few keys, much contention.
+/// Exposes a torn compare-and-set. Another update must fall between its two log entries, so there
+/// are few keys and much contention.
 fn contended_cas() -> RunProfile {
     let mut profile = faults(&[(SlowLinks, 3), (TransferLeader, 1)]);
     profile.workload = WorkloadDraft {

@@ -33,7 +33,7 @@ const ALONE: [FaultKind; 12] = [
 /// The faults that need a leader or a log.
 const LEADER: [FaultKind; 4] = [IsolateLeader, KillLeader, PauseLeader, SnapshotNow];
 
-/// All of them.
+/// Describes the simple protocols as targets.
 pub(in crate::bundled) fn all() -> Vec<TargetInfo> {
     vec![
         single(),
@@ -81,7 +81,7 @@ fn timestamp() -> TargetInfo {
 
 fn primary_backup() -> TargetInfo {
     TargetInfo {
-        faults: led().collect(),
+        faults: fixed_cluster_faults().collect(),
         ..of(
             "primary-backup",
             "a primary replicates asynchronously; the next backup takes over",
@@ -104,7 +104,7 @@ fn quorum() -> TargetInfo {
 
 fn two_phase_commit() -> TargetInfo {
     TargetInfo {
-        faults: led().collect(),
+        faults: fixed_cluster_faults().collect(),
         ..of(
             "two-phase-commit",
             "every update is prepared on all nodes and then committed",
@@ -112,10 +112,10 @@ fn two_phase_commit() -> TargetInfo {
     }
 }
 
-/// A replicated map with its planted bugs, put under nothing.
+/// Describes a replicated map with its planted bugs, and without any fault yet.
 fn of(name: &str, summary: &str) -> TargetInfo {
     TargetInfo {
-        bugs: planted::bugs(name, forgetful),
+        bugs: planted::bugs(name, short_kills),
         ..crate::bundled::of(name, summary)
     }
 }
@@ -124,17 +124,20 @@ fn modes(names: &[&str]) -> Vec<String> {
     names.iter().copied().map(str::to_owned).collect()
 }
 
-/// For those whose members and offices are fixed.
-fn led() -> impl Iterator<Item = FaultKind> {
+/// The faults for a protocol that can neither change its members nor transfer its leadership.
+fn fixed_cluster_faults() -> impl Iterator<Item = FaultKind> {
     FaultKind::of_crashes().filter(|kind| !matches!(kind, Membership | TransferLeader))
 }
 
 fn leaderless() -> BTreeSet<FaultKind> {
-    led().filter(|kind| !LEADER.contains(kind)).collect()
+    fixed_cluster_faults()
+        .filter(|kind| !LEADER.contains(kind))
+        .collect()
 }
 
-/// Each of them forgets something, so nodes are killed, for short and close together.
-fn forgetful(bug: Bug) -> RunProfile {
+/// The profile for the bugs of the simple protocols. Each shows after a restart, so nodes are
+/// killed briefly and often.
+fn short_kills(bug: Bug) -> RunProfile {
     let kinds: &[FaultKind] = match bug {
         Bug::DecisionNotLogged | Bug::CrashTakenForDamage | Bug::RecoveryNeverEnds => {
             &[KillLeader, KillAll]

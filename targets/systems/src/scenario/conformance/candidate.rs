@@ -41,39 +41,43 @@ impl<'a> Candidate<'a> {
         let update = [Write, Append, Add, Enqueue, Txn]
             .into_iter()
             .find(is_invoked);
-        let update = update.filter(|_| plan.model() != Model::Watch).ok_or(
-            "the check needs a workload with `write`, `append`, `add`, `enqueue` or `txn`, and \
-             without `watch`",
-        )?;
+        let update = match update {
+            Some(update) if plan.model() != Model::Watch => update,
+            _ => {
+                let why = "the check needs a workload with `write`, `append`, `add`, `enqueue` or \
+                           `txn`, and without `watch`";
+                return Err(why.to_owned());
+            }
+        };
         let proxy = Proxy::open()
             .await
             .map_err(|error| format!("cannot listen: {error}"))?;
-        let (to, last) = (nodes[0].clone(), 7_310_000);
-        let mut it = Candidate {
+        let mut candidate = Candidate {
             session,
             proxy,
             plan,
             update,
-            to,
-            last,
+            to: nodes[0].clone(),
+            last: 7_310_000,
         };
-        it.store_on_one_of(nodes).await?;
-        it.to = it.proxy.stand_before(&it.to);
-        let item = it.store().await?;
-        if !it.finds(item).await? {
-            let told = it.ask(&it.observation(item)).await?;
+        candidate.store_on_one_of(nodes).await?;
+        candidate.to = candidate.proxy.forward_to(&candidate.to);
+        let item = candidate.store().await?;
+        if !candidate.finds(item).await? {
+            let told = candidate.ask(&candidate.observation(item)).await?;
             return Err(format!(
                 "the client program stored {item} but does not read it back: it {}",
-                it.words(told.as_ref())
+                candidate.describe(told.as_ref())
             ));
         }
-        match it.proxy.first_message().await {
-            true => Ok(it),
-            false => Err(
+        if candidate.proxy.first_message().await {
+            Ok(candidate)
+        } else {
+            Err(
                 "the client program does not connect to the `host` and `port` of its \
-                          calls over TCP, so its messages cannot be disturbed"
+                 calls over TCP, so its messages cannot be disturbed"
                     .to_owned(),
-            ),
+            )
         }
     }
 
@@ -106,7 +110,7 @@ impl<'a> Candidate<'a> {
         self.session.call(ProcessId(process), &self.to, call)
     }
 
-    /// Waits longer than a run does, to hear what the program makes of its own timeout.
+    /// Waits for an answer for three call timeouts, to see how the program reports its own timeout.
     pub(super) async fn wait(&self, answer: Receiver<AnswerLine>) -> Option<AnswerLine> {
         timeout(self.plan.call_timeout * 3, answer).await.ok()?.ok()
     }
@@ -122,7 +126,8 @@ impl<'a> Candidate<'a> {
     }
 
     async fn store_on_one_of(&mut self, nodes: &[Address]) -> Result<Item, String> {
-        let (deadline, mut told) = (Instant::now() + RECOVERY, None);
+        let deadline = Instant::now() + RECOVERY;
+        let mut told = None;
         for node in nodes
             .iter()
             .cycle()
@@ -134,7 +139,7 @@ impl<'a> Candidate<'a> {
             sleep(PAUSE).await;
             if told
                 .as_ref()
-                .is_some_and(|it| matches!(it.outcome, Outcome::Completed(_)))
+                .is_some_and(|line| matches!(line.outcome, Outcome::Completed(_)))
             {
                 return Ok(item);
             }
@@ -144,7 +149,8 @@ impl<'a> Candidate<'a> {
 
     /// Whether the node holds the item.
     pub(super) async fn finds(&self, item: Item) -> Result<bool, String> {
-        let (deadline, mut misses) = (Instant::now() + RECOVERY, 0);
+        let deadline = Instant::now() + RECOVERY;
+        let mut misses = 0;
         while misses < LOOKS {
             let told = self.ask(&self.observation(item)).await?;
             match told.as_ref().and_then(|told| shows(told, item)) {
@@ -158,7 +164,7 @@ impl<'a> Candidate<'a> {
         Ok(false)
     }
 
-    /// The lie, if the answer shows an item that another call asked for.
+    /// Describes the mistake if the answer shows `foreign`, an item that another call asked for.
     pub(super) fn mix_up(&self, told: &AnswerLine, foreign: Item) -> Option<String> {
         let line = self.session.cite(told);
         shows(told, foreign)?.then(|| format!("a read received the answer to another call {line}"))
@@ -167,11 +173,11 @@ impl<'a> Candidate<'a> {
     fn does_not_work(&self, told: Option<&AnswerLine>) -> String {
         format!(
             "the client program does not work even without faults: it {}",
-            self.words(told)
+            self.describe(told)
         )
     }
 
-    fn words(&self, told: Option<&AnswerLine>) -> String {
+    fn describe(&self, told: Option<&AnswerLine>) -> String {
         let answered = |told| format!("answered {}", self.session.cite(told));
         told.map_or_else(|| "did not answer".to_owned(), answered)
     }
@@ -181,7 +187,13 @@ fn call(f: Function, verbs: &[Verb], item: Item, value: Option<Value>) -> Call {
     let key = Value::str(&format!("k{}", item % 10_000));
     let (key, value) = match f {
         Function::Txn => {
-            let written = |verb: Verb| value.clone().filter(|_| !verb.reads()).unwrap_or_default();
+            let written = |verb: Verb| {
+                if verb.reads() {
+                    Value::default()
+                } else {
+                    value.clone().unwrap_or_default()
+                }
+            };
             let steps = verbs
                 .iter()
                 .map(|verb| Micro::new(*verb, key.clone(), written(*verb)));

@@ -1,5 +1,5 @@
-//! A TCP proxy that plays one trick on one message. It knows no protocol: a message is whatever one
-//! read from the client returns.
+//! A TCP proxy that injects one fault at one message. It knows no protocol: a message is whatever
+//! one read from the client returns.
 
 use std::io;
 use std::net::{Ipv4Addr, SocketAddr};
@@ -17,7 +17,7 @@ use crate::scenario::address::{Address, PAUSE};
 const SEND_PATIENCE: Duration = Duration::from_secs(2);
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Trick {
+pub(super) enum ProxyFault {
     /// The message never reaches the node.
     LoseRequest,
     /// The node's answer waits until the proxy is disarmed.
@@ -29,11 +29,11 @@ pub(super) enum Trick {
 #[derive(Default)]
 struct State {
     node: (String, u16),
-    /// The trick, and the number of the message that it waits for.
-    armed: Option<(Trick, usize)>,
+    /// The fault to inject, and the number of the message that it hits.
+    armed: Option<(ProxyFault, usize)>,
     /// The client's messages since the proxy was armed, each with the number of its connection.
     messages: Vec<(u64, Vec<u8>)>,
-    /// The message that the trick was played on, if it came again on another connection.
+    /// The message that the fault hit, if it came again on another connection.
     repeated: Option<Vec<u8>>,
 }
 
@@ -46,7 +46,8 @@ pub(super) struct Proxy {
 impl Proxy {
     pub(super) async fn open() -> io::Result<Self> {
         let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).await?;
-        let (address, state) = (listener.local_addr()?, watch::Sender::default());
+        let address = listener.local_addr()?;
+        let state = watch::Sender::default();
         let mut tasks = JoinSet::new();
         tasks.spawn(accept(listener, state.clone()));
         Ok(Proxy {
@@ -57,7 +58,7 @@ impl Proxy {
     }
 
     /// Forwards to the node from now on, and returns the address that stands for it.
-    pub(super) fn stand_before(&self, node: &Address) -> Address {
+    pub(super) fn forward_to(&self, node: &Address) -> Address {
         self.state
             .send_modify(|state| state.node = (node.host.clone(), node.port));
         Address {
@@ -67,39 +68,39 @@ impl Proxy {
         }
     }
 
-    /// Plays the trick on the client's `message`-th message from now, counted from 1.
-    pub(super) fn arm(&self, trick: Trick, message: u32) {
+    /// Injects the fault at the client's `message`-th message from now, counted from 1.
+    pub(super) fn arm(&self, fault: ProxyFault, message: u32) {
         self.state.send_modify(|state| {
-            state.armed = Some((trick, message as usize));
+            state.armed = Some((fault, message as usize));
             state.messages.clear();
             state.repeated = None;
         });
     }
 
-    /// Waits for the client's first message. Whether it came.
+    /// Waits for the client's first message, and returns whether it came.
     pub(super) async fn first_message(&self) -> bool {
         let mut state = self.state.subscribe();
         let sent = state.wait_for(|state| !state.messages.is_empty());
         timeout(SEND_PATIENCE, sent).await.is_ok()
     }
 
-    /// Ends the trick. Whether it was played.
+    /// Ends the fault, and returns whether it was injected.
     pub(super) async fn disarm(&self) -> bool {
         self.first_message().await;
         sleep(PAUSE).await;
-        let mut played = false;
+        let mut injected = false;
         self.state.send_modify(|state| {
             let number = state.armed.take().map_or(usize::MAX, |(_, number)| number);
             if let Some([(connection, struck), later @ ..]) = state.messages.get(number - 1..) {
-                let is_again = later
-                    .iter()
-                    .any(|it| it.0 != *connection && it.1 == *struck);
+                let is_again = later.iter().any(|(later_connection, bytes)| {
+                    later_connection != connection && bytes == struck
+                });
                 state.repeated = is_again.then(|| struck.clone());
-                played = true;
+                injected = true;
             }
         });
         sleep(PAUSE).await;
-        played
+        injected
     }
 
     /// Whether the client repeated the disturbed message, and that message carries this value.
@@ -110,7 +111,8 @@ impl Proxy {
 }
 
 async fn accept(listener: TcpListener, state: watch::Sender<State>) {
-    let (mut connections, mut number) = (JoinSet::new(), 0);
+    let mut connections = JoinSet::new();
+    let mut number = 0;
     while let Ok((client, _)) = listener.accept().await {
         number += 1;
         connections.spawn(relay(client, number, state.clone()));
@@ -122,9 +124,18 @@ async fn relay(mut client: TcpStream, number: u64, state: watch::Sender<State>) 
     let mut node = TcpStream::connect(address).await?;
     client.set_nodelay(true)?;
     node.set_nodelay(true)?;
-    let (mut request, mut answer) = (vec![0; 1 << 16], vec![0; 1 << 16]);
-    let (mut trick, mut is_sending) = (None, true);
-    let disarmed = || async { drop(state.subscribe().wait_for(|it| it.armed.is_none()).await) };
+    let mut request = vec![0; 1 << 16];
+    let mut answer = vec![0; 1 << 16];
+    let mut fault = None;
+    let mut is_sending = true;
+    let disarmed = || async {
+        drop(
+            state
+                .subscribe()
+                .wait_for(|state| state.armed.is_none())
+                .await,
+        );
+    };
     loop {
         tokio::select! {
             read = client.read(&mut request), if is_sending => {
@@ -137,9 +148,9 @@ async fn relay(mut client: TcpStream, number: u64, state: watch::Sender<State>) 
                 state.send_modify(|state| {
                     state.messages.push((number, message.to_vec()));
                     let due = state.armed.filter(|(_, due)| *due == state.messages.len());
-                    trick = trick.or(due.map(|(trick, _)| trick));
+                    fault = fault.or(due.map(|(fault, _)| fault));
                 });
-                if trick == Some(Trick::LoseRequest) {
+                if fault == Some(ProxyFault::LoseRequest) {
                     disarmed().await;
                     return Ok(());
                 }
@@ -147,9 +158,9 @@ async fn relay(mut client: TcpStream, number: u64, state: watch::Sender<State>) 
             }
             read = node.read(&mut answer) => {
                 let length = read?;
-                match trick.take() {
+                match fault.take() {
                     _ if length == 0 => return Ok(()),
-                    Some(Trick::Disconnect) => return Ok(()),
+                    Some(ProxyFault::Disconnect) => return Ok(()),
                     Some(_) => disarmed().await,
                     None => {}
                 }

@@ -20,19 +20,18 @@ pub(crate) fn answer(
     heard: &Heard,
 ) -> Result<Answer, String> {
     let model = workload.model();
-    let told = operation.value.as_ref().map(|place| need(place, heard));
+    let told = operation
+        .value
+        .as_ref()
+        .map(|place| required_value(place, heard));
     let done = meaning == Meaning::Ok;
     let result = |result: Value| Answer {
         result: Some(result),
         ..Answer::default()
     };
-    let shaped = || {
-        shaped(
-            call,
-            workload,
-            operation.value.as_ref().filter(|_| done),
-            heard,
-        )
+    let structured_answer = || {
+        let place = if done { operation.value.as_ref() } else { None };
+        structured_answer(call, workload, place, heard)
     };
     match &call.f {
         Function::Remove if !done => Ok(result(false.into())),
@@ -42,26 +41,27 @@ pub(crate) fn answer(
             Model::Txn | Model::Stream | Model::UniqueIds | Model::Echo | Model::Watch
         ) =>
         {
-            shaped()
+            structured_answer()
         }
         Function::Renew => Ok(result(done.into())),
         Function::Contains if !done => Ok(result(false.into())),
         Function::Acquire if !done || told.is_none() => Ok(result(done.into())),
-        Function::Acquire | Function::Dequeue => shaped(),
+        Function::Acquire | Function::Dequeue => structured_answer(),
         Function::Read | Function::Add | Function::Append if model.contents().has_elements() => {
-            shaped()
+            structured_answer()
         }
         Function::Read => read(model, operation, done, told).map(|value| Answer {
             value: Some(value),
             ..Answer::default()
         }),
-        Function::Cas => Ok(compared(operation, meaning, heard)),
+        Function::Cas => Ok(cas_answer(operation, meaning, heard)),
         Function::Contains => match told {
             None => Ok(result(true.into())),
             Some(told) => truth(&told?).map(result),
         },
         Function::Remove => match told {
-            // That an absent key is told apart means that this one was there.
+            // If the scenario describes the answer for an absent key, a plain success means that
+            // the key existed.
             None if operation.absent.any.is_empty() => Ok(Answer::default()),
             None => Ok(result(true.into())),
             Some(told) => truth(&told?).map(result),
@@ -76,7 +76,7 @@ pub(crate) fn answer(
 }
 
 /// The answer of a collection, a lock or a transaction: what stands at `place`, or else nothing.
-fn shaped(
+fn structured_answer(
     call: &Call,
     workload: WorkloadKind,
     place: Option<&Place>,
@@ -111,8 +111,8 @@ fn read(
         Some(told) if done => told?,
         _ => Value::Null,
     };
-    // Many servers answer so about a key that is not there, and no workload writes an empty text.
-    // A scenario that says how an absent key is answered means something else by it.
+    // Many servers return an empty text for an absent key, and no workload writes one. A scenario
+    // that says how an absent key is answered means something else by it.
     let is_nothing = operation.absent.any.is_empty() && value == Value::str("");
     let value = if is_nothing { Value::Null } else { value };
     match value {
@@ -125,7 +125,7 @@ fn read(
     }
 }
 
-fn compared(operation: &Operation, meaning: Meaning, heard: &Heard) -> Answer {
+fn cas_answer(operation: &Operation, meaning: Meaning, heard: &Heard) -> Answer {
     let actual = match meaning {
         Meaning::Ok => None,
         Meaning::Absent => Some(Value::Null),
@@ -143,11 +143,12 @@ fn compared(operation: &Operation, meaning: Meaning, heard: &Heard) -> Answer {
     }
 }
 
-fn need(place: &Place, heard: &Heard) -> Result<Value, String> {
+fn required_value(place: &Place, heard: &Heard) -> Result<Value, String> {
     let found = place.of(heard).ok_or_else(|| place.missing_in(heard))?;
-    match is_object(&found) {
-        true => Err(place.too_much_in(heard)),
-        false => Ok(value(&found)),
+    if is_object(&found) {
+        Err(place.too_much_in(heard))
+    } else {
+        Ok(value(&found))
     }
 }
 

@@ -11,7 +11,7 @@ use testimony_history::{Call, Ending, Reply, Value};
 use tokio::time::{Instant, sleep_until, timeout_at};
 
 use super::answer;
-use super::connection::{TOO_LONG, headers, hear, tls_trouble};
+use super::connection::{TOO_LONG, headers, read_response, tls_error};
 use super::encoding::{decoded, encoded};
 use super::request::{Request, request};
 use crate::scenario::address::PAUSE;
@@ -21,12 +21,13 @@ use crate::scenario::question::Question;
 /// How many answers in a row may name another node.
 const REDIRECTS_MAX: u32 = 5;
 
-/// Sequential; asks again only what was certainly not applied.
+/// An HTTP client with one call at a time. It retries only requests that were certainly not
+/// applied.
 pub(crate) struct OwnClient {
     pub(crate) system: Arc<Description>,
     pub(crate) variables: Arc<Variables>,
     pub(crate) http: reqwest::Client,
-    /// In the order of the plan.
+    /// The name and URL of each node, in the order of the plan.
     pub(crate) nodes: Vec<(NodeName, String)>,
     pub(crate) prefix: Arc<str>,
     pub(crate) process: ProcessId,
@@ -37,7 +38,8 @@ pub(crate) struct OwnClient {
 enum RequestOutcome {
     /// The operation is over.
     End(Ending),
-    /// Certainly not applied: ask the node at that place, or the next one.
+    /// The request was not applied, with this error. Ask the node at that index, or else the next
+    /// one.
     Ask(Option<usize>, String),
 }
 
@@ -54,7 +56,8 @@ impl OwnClient {
             Ok(request) => request,
             Err(error) => return self.reply(1, at, Ending::Fail(error.into()), None),
         };
-        let (mut attempts, mut redirects) = (0, 0);
+        let mut attempts = 0;
+        let mut redirects = 0;
         loop {
             attempts += 1;
             let (outcome, heard) = self.ask(at, call, &request, deadline).await;
@@ -62,11 +65,15 @@ impl OwnClient {
                 RequestOutcome::End(ending) => return self.reply(attempts, at, ending, heard),
                 RequestOutcome::Ask(place, error) => (place, error),
             };
-            match place.filter(|_| redirects < REDIRECTS_MAX) {
-                Some(place) => (at, redirects) = (place, redirects + 1),
-                None => {
+            match place {
+                Some(place) if redirects < REDIRECTS_MAX => {
+                    at = place;
+                    redirects += 1;
+                }
+                _ => {
                     sleep_until(deadline.min(Instant::now() + PAUSE)).await;
-                    (at, redirects) = ((at + 1) % self.nodes.len(), 0);
+                    at = (at + 1) % self.nodes.len();
+                    redirects = 0;
                 }
             }
             if Instant::now() + PAUSE >= deadline {
@@ -90,12 +97,12 @@ impl OwnClient {
             Ok(Ok((None, _))) => return (unknown(call, TOO_LONG), None),
             Ok(Err(error)) if error.is_connect() => {
                 return (
-                    RequestOutcome::Ask(None, tls_trouble(&error).unwrap_or("refused".to_owned())),
+                    RequestOutcome::Ask(None, tls_error(&error).unwrap_or("refused".to_owned())),
                     None,
                 );
             }
             Ok(Err(error)) => {
-                let why = tls_trouble(&error).unwrap_or("connection-lost".to_owned());
+                let why = tls_error(&error).unwrap_or("connection-lost".to_owned());
                 return (unknown(call, &why), None);
             }
             Err(_) => return (unknown(call, "timeout"), None),
@@ -147,18 +154,18 @@ impl OwnClient {
             // A target without a plan has no secrets, and its headers were not checked.
             Err(_) => written
                 .iter()
-                .fold(asked, |it, (name, value)| it.header(name, value)),
+                .fold(asked, |builder, (name, value)| builder.header(name, value)),
         };
         let response = asked.send().await?;
         let location = response.headers().get(LOCATION);
         let location = location
             .and_then(|place| place.to_str().ok())
             .map(str::to_owned);
-        Ok((hear(response).await?, location))
+        Ok((read_response(response).await?, location))
     }
 
-    /// The answer to quote from. A quotation is shortened, which could leave a part of a secret
-    /// that is not recognised any more.
+    /// The answer with its secrets redacted. That comes before a quotation shortens it, since a
+    /// part of a secret would not be recognised.
     fn redacted<'a>(&self, heard: &'a Heard) -> Cow<'a, Heard> {
         match self.variables.secrets.redact(&heard.body) {
             Cow::Borrowed(_) => Cow::Borrowed(heard),
@@ -180,7 +187,11 @@ impl OwnClient {
 
     fn reply(&self, attempts: u32, at: usize, ending: Ending, heard: Option<Heard>) -> Reply {
         // `status-503` alone does not say that the nodes have no quorum; the body does.
-        let refusal = heard.filter(|_| !matches!(ending, Ending::Ok(_)));
+        let refusal = if matches!(ending, Ending::Ok(_)) {
+            None
+        } else {
+            heard
+        };
         let raw = refusal
             .map(|heard| self.redacted(&heard).excerpt())
             .filter(|raw| !raw.is_empty());
@@ -195,9 +206,10 @@ impl OwnClient {
 
 /// The outcome is unknown, unless the call changes nothing: such a call certainly had no effect.
 fn unknown(call: &Call, error: &str) -> RequestOutcome {
-    RequestOutcome::End(match only_reads(call) {
-        true => Ending::Fail(error.into()),
-        false => Ending::Info(error.into()),
+    RequestOutcome::End(if only_reads(call) {
+        Ending::Fail(error.into())
+    } else {
+        Ending::Info(error.into())
     })
 }
 

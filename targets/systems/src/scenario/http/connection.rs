@@ -19,7 +19,8 @@ const BODY_MAX: usize = 16 << 20;
 /// Says that a body is longer than [`BODY_MAX`].
 pub(crate) const TOO_LONG: &str = "a body of more than 16 MiB";
 
-/// `is_secure` says whether any node's address is an `https` one.
+/// Builds the HTTP client for `[system.connection]`. `is_secure` says whether any node's address is
+/// an `https` one.
 pub(crate) fn client(
     connection: &Connection,
     is_secure: bool,
@@ -27,16 +28,16 @@ pub(crate) fn client(
 ) -> Result<reqwest::Client, String> {
     let headers = headers(&connection.headers, "connection", secrets)?;
     let has_files = connection.ca.is_some() || connection.identity.is_some();
-    let builder = match is_secure {
-        true => secure(connection)?,
-        false if has_files || connection.insecure || connection.https => {
-            return Err(
-                "[system.connection] has TLS settings, but the nodes are called over \
-                        plain HTTP: set `https = true`, or use https:// in [external.nodes]"
-                    .to_owned(),
-            );
-        }
-        false => http::plain(CONNECT_TIMEOUT),
+    let builder = if is_secure {
+        secure(connection)?
+    } else if has_files || connection.insecure || connection.https {
+        return Err(
+            "[system.connection] has TLS settings, but the nodes are called over \
+             plain HTTP: set `https = true`, or use https:// in [external.nodes]"
+                .to_owned(),
+        );
+    } else {
+        http::plain(CONNECT_TIMEOUT)
     };
     let built = builder.default_headers(headers).build();
     built.map_err(|error| format!("[system.connection] cannot be used: {}", cause(&error)))
@@ -62,7 +63,9 @@ pub(crate) fn headers(
 }
 
 /// Reads a response; `None` if its body is too long. A route that streams would fill the memory.
-pub(crate) async fn hear(mut response: reqwest::Response) -> reqwest::Result<Option<Heard>> {
+pub(crate) async fn read_response(
+    mut response: reqwest::Response,
+) -> reqwest::Result<Option<Heard>> {
     let mut body = Vec::new();
     while let Some(chunk) = response.chunk().await? {
         if body.len() + chunk.len() > BODY_MAX {
@@ -75,7 +78,7 @@ pub(crate) async fn hear(mut response: reqwest::Response) -> reqwest::Result<Opt
 }
 
 /// Why TLS failed, if it did: "refused" would hide a wrong certificate.
-pub(crate) fn tls_trouble(error: &reqwest::Error) -> Option<String> {
+pub(crate) fn tls_error(error: &reqwest::Error) -> Option<String> {
     let why = cause(error);
     let marks = ["certificate", "fatal alert", "corrupt message"];
     marks

@@ -9,33 +9,46 @@ use testimony_history::Value;
 use crate::scenario::question::{Question, plain};
 
 fn is_base64(system: &Description) -> bool {
-    system.connection.as_ref().is_some_and(|it| it.base64)
+    system
+        .connection
+        .as_ref()
+        .is_some_and(|connection| connection.base64)
 }
 
-/// The question with its arguments as the system wants them.
+/// Encodes the arguments of a call in base64, if the scenario asks for that.
 pub(crate) fn encoded<'a>(mut question: Question<'a>, system: &Description) -> Question<'a> {
-    for (_, argument) in question.arguments.iter_mut().filter(|_| is_base64(system)) {
+    if !is_base64(system) {
+        return question;
+    }
+    for (_, argument) in &mut question.arguments {
         *argument = Value::str(&STANDARD.encode(plain(argument)));
     }
     question
 }
 
-/// The answer with its values as they were written. A value that is no base64 is taken out, so that
-/// the answer counts as not understood, and accuses no system.
+/// Decodes the values of an answer from base64, if the scenario asks for that. An invalid value is
+/// removed, so that the answer counts as not understood, and not as the system's mistake.
 pub(super) fn decoded(mut heard: Heard, operation: &Operation, system: &Description) -> Heard {
-    let places = operation.value.iter().chain(&operation.actual);
-    for place in places.filter(|_| is_base64(system)) {
-        let Some(found) = place.of(&heard).filter(|it| !it.is_null()) else {
+    if !is_base64(system) {
+        return heard;
+    }
+    for place in operation.value.iter().chain(&operation.actual) {
+        let Some(found) = place.of(&heard).filter(|value| !value.is_null()) else {
             continue;
         };
-        let bytes = found.as_str().and_then(|it| STANDARD.decode(it).ok());
-        let text = bytes.and_then(|it| String::from_utf8(it).ok());
+        let bytes = found
+            .as_str()
+            .and_then(|encoded| STANDARD.decode(encoded).ok());
+        let text = bytes.and_then(|bytes| String::from_utf8(bytes).ok());
         match (place, text) {
             (Place::Body, Some(text)) => heard.json = Some(text.into()),
             // The text of an object is never taken for a value.
             (Place::Body, None) => heard.json = Some("{}".into()),
             (Place::Pointer(pointer), text) => {
-                let slot = heard.json.as_mut().and_then(|it| it.pointer_mut(pointer));
+                let slot = heard
+                    .json
+                    .as_mut()
+                    .and_then(|json| json.pointer_mut(pointer));
                 if let Some((slot, text)) = slot.zip(text) {
                     *slot = Json::from(text);
                 } else {
@@ -59,8 +72,11 @@ mod tests {
         let scenario = "system.connection.base64 = true\n\
                         system.http.read = { path = '/{key}', value = '/v', ok = 200 }";
         let system = Draft::from_toml(scenario).unwrap().description().unwrap();
-        let (f, key, value) = (Function::Write, Some("k".into()), Some(Value::Int(17)));
-        let call = Call { f, key, value };
+        let call = Call {
+            f: Function::Write,
+            key: Some("k".into()),
+            value: Some(Value::Int(17)),
+        };
         let question = encoded(Question::of(&call, ProcessId(0), ""), &system);
         assert_eq!(question.argument("key"), Some(&Value::str("aw==")));
         let read = system.http.get("read").unwrap();

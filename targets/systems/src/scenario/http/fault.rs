@@ -8,7 +8,7 @@ use testimony_engine::scenario::VARIABLE;
 use testimony_engine::scenario::own_test::FaultRequest;
 use testimony_engine::scenario::secrets::percent_encoded;
 
-use super::connection::{TOO_LONG, cause, hear};
+use super::connection::{TOO_LONG, cause, read_response};
 use super::request::{as_json, variable};
 use crate::scenario::layout::Variables;
 use crate::scenario::question::excerpt;
@@ -24,7 +24,7 @@ pub(crate) async fn send(
     let text = |word: &str| {
         let value = word
             .strip_prefix(VARIABLE)
-            .map_or(words.get(word), |it| variables.all.get(it));
+            .map_or(words.get(word), |name| variables.all.get(name));
         value.cloned().unwrap_or_default()
     };
     let method = request.method.as_deref().unwrap_or("GET");
@@ -33,26 +33,29 @@ pub(crate) async fn send(
     let method = Method::try_from(method).map_err(|_| failed("has no valid method"))?;
     let mut builder = http.request(method, format!("{url}{path}"));
     if let Some(body) = &request.body {
-        let (kind, body) = match body.is_json() {
-            true => (
+        let (kind, body) = if body.is_json() {
+            (
                 "application/json",
                 body.filled(|word, quoted| as_json(Some(&variable(&text(word))), quoted)),
-            ),
-            false => ("text/plain", body.filled(|word, _| text(word))),
+            )
+        } else {
+            ("text/plain", body.filled(|word, _| text(word)))
         };
         builder = builder.header(CONTENT_TYPE, kind).body(body);
     }
-    let heard = async { hear(builder.send().await?).await }.await;
+    let heard = async { read_response(builder.send().await?).await }.await;
     let heard = heard.map_err(|error| failed(&format!("got no answer: {}", cause(&error))))?;
     let heard = heard.ok_or_else(|| failed(&format!("was answered with {TOO_LONG}")))?;
     let is_ok = request
         .ok
-        .map_or((200..300).contains(&heard.status), |it| it == heard.status);
+        .map_or((200..300).contains(&heard.status), |status| {
+            status == heard.status
+        });
     let wanted = request
         .contains
         .as_ref()
-        .map(|it| it.filled(|word, _| text(word)));
-    match wanted.filter(|it| !heard.body.contains(it)) {
+        .map(|template| template.filled(|word, _| text(word)));
+    match wanted.filter(|wanted| !heard.body.contains(wanted)) {
         _ if !is_ok => Err(failed(&format!(
             "was answered with {}: {}",
             heard.status, heard.body

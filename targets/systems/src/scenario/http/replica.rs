@@ -10,7 +10,7 @@ use testimony_history::{Call, Function, Model, Value};
 use tokio::time::timeout;
 
 use super::client::OwnClient;
-use super::connection::hear;
+use super::connection::read_response;
 use super::request::filled;
 use crate::scenario::question::{Question, plain};
 
@@ -21,7 +21,7 @@ impl OwnClient {
     /// The digest of the node at `url`.
     pub(crate) async fn digest(&self, url: &str, lookup: &DigestLookup) -> Option<ReplicaState> {
         let asked = async {
-            hear(
+            read_response(
                 self.http
                     .get(format!("{url}{}", lookup.path))
                     .send()
@@ -30,7 +30,10 @@ impl OwnClient {
             .await
         };
         let heard = timeout(PATIENCE, asked).await.ok()?.ok()??;
-        let digest = found(&lookup.value, &heard).filter(|_| heard.status == 200)?;
+        if heard.status != 200 {
+            return None;
+        }
+        let digest = found(&lookup.value, &heard)?;
         let position = match &lookup.applied {
             Some(pointer) => Some(heard.json.as_ref()?.pointer(pointer)?),
             None => None,
@@ -47,17 +50,18 @@ impl OwnClient {
     ) -> Option<ReplicaState> {
         let mut values = Vec::new();
         for key in keys {
-            let (f, value) = (Function::Read, None);
             let call = Call {
-                f,
+                f: Function::Read,
                 key: Some(key.clone()),
-                value,
+                value: None,
             };
             let question = Question::of(&call, self.process, &self.prefix);
             let question = super::encoding::encoded(question, &self.system);
             let request = filled(operation, &question, &self.variables.all);
             let heard = timeout(PATIENCE, self.exchange(url, &request)).await;
-            let heard = heard.ok()?.ok()?.0?;
+            let Ok(Ok((Some(heard), _location))) = heard else {
+                return None;
+            };
             let mut value = match request.operation.meaning(&heard) {
                 Meaning::Ok => found(request.operation.value.as_ref()?, &heard)?,
                 Meaning::Absent => Json::Null,
@@ -78,8 +82,8 @@ pub(crate) fn state(
     position: Option<&Json>,
     secrets: &Secrets,
 ) -> Option<ReplicaState> {
-    let position = position.filter(|it| !it.is_null());
-    let position = position.map(|it| text(it, secrets));
+    let position = position.filter(|position| !position.is_null());
+    let position = position.map(|position| text(position, secrets));
     let is_empty = digest.is_null() || digest == "";
     (!is_empty).then(|| ReplicaState::of_digest(text(digest, secrets), position))
 }
@@ -92,7 +96,7 @@ pub(crate) fn fields(
 ) -> Option<ReplicaState> {
     let values = pointers
         .iter()
-        .map(|it| Some((it.clone(), text(status.pointer(it)?, secrets))));
+        .map(|pointer| Some((pointer.clone(), text(status.pointer(pointer)?, secrets))));
     values
         .collect::<Option<Vec<_>>>()
         .map(ReplicaState::of_values)

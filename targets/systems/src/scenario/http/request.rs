@@ -10,10 +10,10 @@ use testimony_history::Value;
 
 use crate::scenario::question::{Question, plain};
 
-/// A request, but for the node that it goes to.
+/// An HTTP request, without the address of its node.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) struct Request {
-    /// With what this request said in the pointers into its answer.
+    /// The scenario's operation, with this request's arguments filled into its JSON pointers.
     pub(crate) operation: Operation,
     pub(crate) path: String,
     pub(crate) body: Option<String>,
@@ -46,9 +46,12 @@ pub(crate) fn filled(
     };
     let plain = |word: &str| argument(word).as_ref().map(plain).unwrap_or_default();
     let is_json = operation.body.as_ref().is_some_and(|body| body.is_json());
-    let in_body = |word: &str, quoted: bool| match is_json {
-        true => as_json(argument(word).as_ref(), quoted),
-        false => plain(word),
+    let in_body = |word: &str, quoted: bool| {
+        if is_json {
+            as_json(argument(word).as_ref(), quoted)
+        } else {
+            plain(word)
+        }
     };
     Request {
         operation: operation.asked_with(&plain),
@@ -64,7 +67,7 @@ pub(crate) fn filled(
     }
 }
 
-/// A value as JSON; within quotes as what a JSON string says.
+/// Writes a value as JSON. With `quoted`, writes it as the escaped content of a JSON string.
 pub(super) fn as_json(value: Option<&Value>, quoted: bool) -> String {
     let Some(value) = value else {
         return String::new();
@@ -81,9 +84,10 @@ pub(super) fn variable(text: &str) -> Value {
     let json: Json = serde_json::from_str(text).unwrap_or_default();
     // `1.50` must not reach the system as `1.5`.
     let spelling = json.to_string();
-    match (json.is_number() || json.is_boolean()) && spelling == text {
-        true => to_value(&json),
-        false => Value::str(text),
+    if (json.is_number() || json.is_boolean()) && spelling == text {
+        to_value(&json)
+    } else {
+        Value::str(text)
     }
 }
 
@@ -107,9 +111,13 @@ mod tests {
             .description()
             .unwrap()
             .http;
-        let variables = [("w", "1"), ("v", "\"a&b")].map(|(name, it)| (name.into(), it.into()));
-        let (f, key, value) = (Function::Read, Some("k".into()), None);
-        let call = Call { f, key, value };
+        let variables =
+            [("w", "1"), ("v", "\"a&b")].map(|(name, value)| (name.into(), value.into()));
+        let call = Call {
+            f: Function::Read,
+            key: Some("k".into()),
+            value: None,
+        };
         let question = Question::of(&call, ProcessId(0), "");
         let asked = request(&requests, &question, &variables.into()).unwrap();
         assert_eq!(asked.path, "/k?v=%22a%26b");

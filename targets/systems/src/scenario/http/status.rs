@@ -6,7 +6,7 @@ use testimony_engine::scenario::{Description, Heard, LeaderLookup, Ready};
 use testimony_engine::{NodeStatus, Role};
 use tokio::net::TcpStream;
 
-use super::connection::{TOO_LONG, hear, tls_trouble};
+use super::connection::{TOO_LONG, read_response, tls_error};
 use crate::scenario::address::Address;
 
 /// How long a node may take to answer before it counts as silent.
@@ -18,15 +18,17 @@ pub(crate) async fn of(
     system: &Description,
     node: &Address,
 ) -> Option<NodeStatus> {
-    look(http, system, node).await.unwrap_or_else(|error| {
-        Some(NodeStatus {
-            trouble: Some(format!("fails with {}", tls_trouble(&error)?)),
-            ..NodeStatus::default()
+    fetch_status(http, system, node)
+        .await
+        .unwrap_or_else(|error| {
+            Some(NodeStatus {
+                trouble: Some(format!("fails with {}", tls_error(&error)?)),
+                ..NodeStatus::default()
+            })
         })
-    })
 }
 
-async fn look(
+async fn fetch_status(
     http: &reqwest::Client,
     system: &Description,
     node: &Address,
@@ -63,7 +65,8 @@ async fn look(
     Ok(Some(status))
 }
 
-/// A person who mistyped the path has to learn that the node does answer.
+/// The status of a node that answers the readiness check with another HTTP status. It shows a user
+/// who mistyped the path that the node does answer.
 fn not_ready(ready: &Ready, status: u16) -> NodeStatus {
     let Ready {
         path,
@@ -75,12 +78,13 @@ fn not_ready(ready: &Ready, status: u16) -> NodeStatus {
     }
 }
 
-/// A node that tells no role at all has none: it is not called a follower.
+/// The role in a node's answer; `None`, and not follower, if the answer has no such field.
 fn role(lookup: &LeaderLookup, heard: &Heard) -> Option<Role> {
     let told = heard.json.as_ref()?.pointer(&lookup.role)?;
-    Some(match *told == lookup.leads {
-        true => Role::Leader,
-        false => Role::Follower,
+    Some(if *told == lookup.leads {
+        Role::Leader
+    } else {
+        Role::Follower
     })
 }
 
@@ -96,5 +100,5 @@ pub(crate) async fn get(
     url: &str,
     path: &str,
 ) -> reqwest::Result<Option<Heard>> {
-    hear(http.get(format!("{url}{path}")).send().await?).await
+    read_response(http.get(format!("{url}{path}")).send().await?).await
 }

@@ -20,7 +20,14 @@ pub(crate) struct ProgramClient {
     pub(crate) nodes: Vec<Address>,
     pub(crate) timeout: Duration,
     /// The last call and its node, if the program had not answered it by the timeout.
-    pub(crate) overdue: Option<(NodeName, Call, oneshot::Receiver<AnswerLine>)>,
+    pub(crate) overdue: Option<OverdueCall>,
+}
+
+/// A call that has timed out, and that the program may still answer.
+pub(crate) struct OverdueCall {
+    node: NodeName,
+    call: Call,
+    answer: oneshot::Receiver<AnswerLine>,
 }
 
 impl ProgramClient {
@@ -30,10 +37,10 @@ impl ProgramClient {
         let mut at = self
             .nodes
             .iter()
-            .position(|it| it.node == *node)
+            .position(|address| address.node == *node)
             .unwrap_or(0);
         let mut attempts = 0;
-        let became = loop {
+        let outcome = loop {
             attempts += 1;
             let mut answer = match self.session.call(self.process, &self.nodes[at], call) {
                 Ok(answer) => answer,
@@ -41,7 +48,11 @@ impl ProgramClient {
             };
             let told = timeout_at(deadline, &mut answer).await;
             if told.is_err() {
-                self.overdue = Some((self.nodes[at].node.clone(), call.clone(), answer));
+                self.overdue = Some(OverdueCall {
+                    node: self.nodes[at].node.clone(),
+                    call: call.clone(),
+                    answer,
+                });
             }
             match told.ok().and_then(Result::ok).map(|told| told.outcome) {
                 Some(Outcome::Completed(answer)) => break Ok(answer.into()),
@@ -59,7 +70,7 @@ impl ProgramClient {
         };
         Reply {
             attempts,
-            ..reply(&self.nodes[at].node, call, became)
+            ..reply(&self.nodes[at].node, call, outcome)
         }
     }
 }
@@ -70,14 +81,15 @@ impl Client for ProgramClient {
     }
 
     fn late_reply(&mut self) -> Option<BoxFuture<'static, Reply>> {
-        let ((node, call, answer), patience) = (self.overdue.take()?, self.session.patience);
+        let OverdueCall { node, call, answer } = self.overdue.take()?;
+        let patience = self.session.patience;
         Some(Box::pin(async move {
             let told = timeout(patience, answer).await.ok().and_then(Result::ok);
-            let became = match told.map(|told| told.outcome) {
+            let outcome = match told.map(|told| told.outcome) {
                 Some(Outcome::Completed(answer)) => Ok(answer.into()),
                 _ => Err(CallError::Unknown("timeout".to_owned())),
             };
-            reply(&node, &call, became)
+            reply(&node, &call, outcome)
         }))
     }
 }

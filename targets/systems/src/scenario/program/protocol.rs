@@ -94,9 +94,10 @@ impl Line {
         parse(text).map_err(within)
     }
 
-    /// An error is shortened later, which could leave a part of a secret that is not recognised.
+    /// Redacts secrets in the line's error. That comes before the error is shortened, since a part
+    /// of a secret would not be recognised.
     pub(crate) fn redacted(mut self, secrets: &Secrets) -> Self {
-        self.error = self.error.map(|it| secrets.redact(&it).into_owned());
+        self.error = self.error.map(|error| secrets.redact(&error).into_owned());
         self
     }
 
@@ -140,6 +141,7 @@ fn success(asked: &Asked, workload: WorkloadKind, value: Option<Json>) -> Result
     outcome.map_err(|shape| format!("the `value` that answers `{name}` must be {shape}"))
 }
 
+/// Whether an answer to this operation must have a `value`, even if that is null.
 fn finds(f: &Function) -> bool {
     matches!(
         f,
@@ -179,9 +181,13 @@ mod tests {
     use super::*;
 
     fn outcome(workload: WorkloadKind, f: &str, rest: &str) -> Result<Outcome, String> {
-        let (f, key, value) = (Function::from_name(f), None, None);
+        let call = Call {
+            f: Function::from_name(f),
+            key: None,
+            value: None,
+        };
         let line = Line::parse(&format!(r#"{{"id":1,"type":"ok"{rest}}}"#))?;
-        line.outcome(&Asked::Call(Call { f, key, value }), workload)
+        line.outcome(&Asked::Call(call), workload)
     }
 
     #[test]

@@ -43,9 +43,15 @@ struct Calls {
     /// A call stays here after its timeout, so that a late answer differs from an invented one.
     open: BTreeMap<u64, (Asked, oneshot::Sender<AnswerLine>)>,
     /// The latest call of each operation on each node, and when it was sent.
-    latest: BTreeMap<(NodeName, String), (u64, Instant)>,
+    latest: BTreeMap<(NodeName, String), SentCall>,
     /// When the first request after the program's last line was sent.
     silent_since: Option<Instant>,
+}
+
+#[derive(Clone, Copy)]
+struct SentCall {
+    id: u64,
+    sent_at: Instant,
 }
 
 /// An answer, and the line that gave it.
@@ -96,7 +102,11 @@ impl Session {
     }
 
     pub(crate) fn offers(&self, name: &str) -> bool {
-        self.offers.get().into_iter().flatten().any(|it| it == name)
+        self.offers
+            .get()
+            .into_iter()
+            .flatten()
+            .any(|offer| offer == name)
     }
 
     /// Sends a call.
@@ -116,7 +126,13 @@ impl Session {
         let line = protocol::call(&question, process, to);
         let (id, answer) = self.send(line, Asked::Call(call.clone()));
         let kind = (to.node.clone(), question.name.to_owned());
-        self.calls().latest.insert(kind, (id, Instant::now()));
+        self.calls().latest.insert(
+            kind,
+            SentCall {
+                id,
+                sent_at: Instant::now(),
+            },
+        );
         Ok(answer)
     }
 
@@ -136,9 +152,10 @@ impl Session {
 
     /// The answer to `status`, with the fields that only the user's scenario knows.
     pub(crate) async fn whole_status(&self, of: &Address) -> Option<Json> {
-        let (_, answer) = self
-            .offers("status")
-            .then(|| self.send(protocol::request("status", of), Asked::Status))?;
+        if !self.offers("status") {
+            return None;
+        }
+        let (_, answer) = self.send(protocol::request("status", of), Asked::Status);
         let line: Json = testimony_engine::json::parse(&answer.await.ok()?.text).ok()?;
         line.get("value").cloned()
     }
@@ -161,10 +178,10 @@ impl Session {
             if let Some(breach) = self.breach.get() {
                 return Err(breach.clone());
             }
-            let Some(((node, name), (id, sent))) = self.oldest_of_the_latest() else {
+            let Some(((node, name), SentCall { id, sent_at })) = self.oldest_unanswered() else {
                 return Ok(());
             };
-            if sent.elapsed() > self.patience {
+            if sent_at.elapsed() > self.patience {
                 self.distrust(&format!(
                     "hangs: it never answered its last `{name}` on {node} (id {id}); {ADVICE}"
                 ));
@@ -186,13 +203,15 @@ impl Session {
         )
     }
 
-    fn oldest_of_the_latest(&self) -> Option<((NodeName, String), (u64, Instant))> {
+    /// The oldest unanswered call among those that were the last of their operation on their node.
+    /// It comes with that node and the operation's name.
+    fn oldest_unanswered(&self) -> Option<((NodeName, String), SentCall)> {
         let calls = self.calls();
         let open = calls
             .latest
             .iter()
-            .filter(|(_, (id, _))| calls.open.contains_key(id));
-        let (kind, call) = open.min_by_key(|(_, (id, _))| id)?;
+            .filter(|(_, call)| calls.open.contains_key(&call.id));
+        let (kind, call) = open.min_by_key(|(_, call)| call.id)?;
         Some((kind.clone(), *call))
     }
 
@@ -203,12 +222,8 @@ impl Session {
         calls.next_id += 1;
         calls.open.insert(id, (asked, sender));
         self.conversation.send(protocol::numbered(line, id));
-        if calls
-            .silent_since
-            .get_or_insert_with(Instant::now)
-            .elapsed()
-            > self.patience
-        {
+        let silent_since = calls.silent_since.get_or_insert_with(Instant::now);
+        if silent_since.elapsed() > self.patience {
             let patience = span::format(self.patience);
             self.distrust(&format!(
                 "hangs: it answered nothing for {patience}; {ADVICE}"
@@ -240,16 +255,19 @@ impl Session {
             return Ok(());
         }
         let line = Line::parse(text)?.redacted(&self.secrets);
-        let (id, mut calls) = (line.id, self.calls());
+        let id = line.id;
+        let mut calls = self.calls();
         calls.silent_since = None;
         let Some((asked, _)) = calls.open.get(&id) else {
-            return Err(match id < calls.next_id {
-                true => format!("id {id} already has an answer"),
-                false => format!("no call has id {id}"),
+            return Err(if id < calls.next_id {
+                format!("id {id} already has an answer")
+            } else {
+                format!("no call has id {id}")
             });
         };
         // A call with a malformed answer stays open, so that `close` cannot miss the breach.
-        let (outcome, text) = (line.outcome(asked, self.workload)?, text.to_owned());
+        let outcome = line.outcome(asked, self.workload)?;
+        let text = text.to_owned();
         if let Some((_, caller)) = calls.open.remove(&id) {
             // After its timeout the caller may have gone, and then the outcome stays unknown.
             let _ = caller.send(AnswerLine {
@@ -261,7 +279,7 @@ impl Session {
         Ok(())
     }
 
-    /// Ends the run, and returns the first reason for that.
+    /// Ends the run because the program cannot be trusted. Returns the first reason that was given.
     fn distrust(&self, predicate: &str) -> String {
         let first = self.breach.get_or_init(|| {
             let why = format!("the client program {predicate}");
