@@ -48,8 +48,8 @@ pub(crate) fn pair(old: impl Into<Value>, new: impl Into<Value>) -> Option<Value
     Some(Value::list([old.into(), new.into()]))
 }
 
-/// All that a map can do, asked of any node.
-pub(crate) async fn a_map(map: &mut Caller) {
+/// Tests every operation of a map, through different nodes.
+pub(crate) async fn test_map(map: &mut Caller) {
     map.ok("n1", "write", Some(1.into())).await;
     assert_eq!(map.ok("n2", "read", None).await.value, Some(1.into()));
     assert_eq!(map.ok("n3", "cas", pair(1, 2)).await.swapped, Some(true));

@@ -25,9 +25,8 @@ static STARTED: AtomicU8 = AtomicU8::new(0);
 static PROCESSES: AtomicU64 = AtomicU64::new(0);
 const NOBODY: u32 = 65_534;
 
-/// How often it is looked whether a server that was asked to end has done so, every ten
-/// milliseconds.
-const LOOKS: u32 = 200;
+/// How often the servers are polled for their exit, at intervals of ten milliseconds.
+const EXIT_POLLS: u32 = 200;
 
 /// Servers that end when they are dropped.
 pub(crate) struct Running {
@@ -38,7 +37,7 @@ pub(crate) struct Running {
 }
 
 impl Drop for Running {
-    /// They are asked first: Postgres that is killed leaves its shared memory behind.
+    /// Sends SIGINT before the servers are killed, since a killed Postgres leaks its shared memory.
     #[expect(
         clippy::disallowed_methods,
         reason = "without a runtime nothing else asks them"
@@ -51,11 +50,11 @@ impl Drop for Running {
             .args(numbers)
             .status();
         let is_over = |server: &mut Child| !matches!(server.try_wait(), Ok(None));
-        for _ in 0..LOOKS {
+        for _ in 0..EXIT_POLLS {
             if asked.is_err() || self.servers.iter_mut().all(is_over) {
                 break;
             }
-            std::thread::park_timeout(Duration::from_millis(10));
+            std::thread::sleep(Duration::from_millis(10));
         }
     }
 }
@@ -175,14 +174,15 @@ impl Running {
     }
 }
 
-/// The node's address is that of this process, this cluster and this node alone.
+/// A node with a loopback address that is unique to this process, cluster and node.
 fn node(first: u8, number: u8, folder: &Path) -> ClusterNode {
     let name = NodeName::numbered(u32::from(number));
     let [_, _, high, low] = std::process::id().to_be_bytes();
     let ip = IpAddr::V4(Ipv4Addr::new(127, high.max(1), low, first + number));
-    // Both are held until both are known: else they may be the same.
+    // Both listeners stay open until both ports are known, so that the ports differ.
     let free = || TcpListener::bind((ip, 0)).unwrap();
-    let (peers, clients) = (free(), free());
+    let peers = free();
+    let clients = free();
     let address = |listener: &TcpListener| -> SocketAddr { listener.local_addr().unwrap() };
     ClusterNode {
         data: folder.join(name.as_str()).join("data"),

@@ -1,4 +1,4 @@
-//! etcd answers its client as the client understands it.
+//! Tests the client of etcd against the real server.
 
 use testimony_engine::{AdminAction, AdminError, NodeName};
 use testimony_history::{Ending, Model, Value};

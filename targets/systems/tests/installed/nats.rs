@@ -1,4 +1,4 @@
-//! NATS answers its client as the client understands it.
+//! Tests the client of NATS against the real server.
 
 use futures_util::future::join_all;
 use serde_json::Value as Json;
@@ -74,8 +74,8 @@ async fn a_counter_counts() {
     what_many_change_at_once_is_never_unknown(&nats).await;
 }
 
-/// Each reads, and publishes unless another has. A client that has to try again is told so for
-/// certain.
+/// Several clients add to one counter at once. A conflict is a certain failure, so each retries
+/// until it succeeds.
 async fn what_many_change_at_once_is_never_unknown(nats: &Running) {
     let add = async |process: u64| {
         let mut caller = Caller::of(nats, 100 + process, Model::Counter);

@@ -1,8 +1,8 @@
-//! Postgres answers its client as the client understands it.
+//! Tests the client of Postgres against the real server.
 
 use testimony_history::{Model, Value};
 
-use crate::caller::{Caller, a_map};
+use crate::caller::{Caller, test_map};
 use crate::cluster::running;
 
 #[tokio::test]
@@ -10,7 +10,7 @@ async fn the_primary_does_it_all_and_a_replica_is_read() {
     let Some(postgres) = running("postgres", Some("replica")).await else {
         return;
     };
-    // All at the primary: what it says at once, a replica says later.
+    // Values are checked only at the primary, since a replica may lag.
     let mut map = Caller::of(&postgres, 1, Model::Kv);
     let read = map.call("n2", "read", None).await;
     assert_eq!(read.node.as_deref(), Some("n2"));
@@ -81,5 +81,5 @@ async fn whatever_node_is_asked_the_primary_answers() {
         return;
     };
     let mut map = Caller::of(&postgres, 1, Model::Kv);
-    a_map(&mut map).await;
+    test_map(&mut map).await;
 }

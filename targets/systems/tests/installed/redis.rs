@@ -1,10 +1,10 @@
-//! Redis answers its client as the client understands it.
+//! Tests the client of Redis against the real server.
 
 use testimony_history::{Model, Value};
 use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufStream};
 use tokio::net::TcpStream;
 
-use crate::caller::{Caller, a_map};
+use crate::caller::{Caller, test_map};
 use crate::cluster::{Running, running};
 
 #[tokio::test]
@@ -13,7 +13,7 @@ async fn every_nodes_sentinel_leads_to_the_master_which_does_it_all() {
         return;
     };
     let mut map = Caller::of(&redis, 1, Model::Kv);
-    a_map(&mut map).await;
+    test_map(&mut map).await;
     let told = map.call("n2", "read", None).await.extra;
     let [(name, reach)] = &told[..] else {
         panic!("{told:?}");
@@ -52,7 +52,7 @@ async fn a_lock_has_one_holder(redis: &Running) {
     assert_eq!(two.failed("n2", "release", None).await, "not the holder");
     one.ok("n1", "release", None).await;
     two.ok("n2", "acquire", None).await;
-    // However long its holder has nothing to do.
+    // The lock has no expiry, however long its holder is idle.
     assert_eq!(milliseconds_left(redis).await, ":-1", "it ends by itself");
 }
 

@@ -1,10 +1,10 @@
-//! ZooKeeper answers its client as the client understands it.
+//! Tests the client of ZooKeeper against the real server.
 
 use testimony_history::{Model, Value};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 
-use crate::caller::{Caller, a_map, pair};
+use crate::caller::{Caller, pair, test_map};
 use crate::cluster::{Running, running_with};
 
 #[tokio::test]
@@ -16,7 +16,7 @@ async fn one_session_does_it_all_at_every_server() {
         return;
     };
     let mut map = Caller::of(&zookeeper, 1, Model::Kv);
-    a_map(&mut map).await;
+    test_map(&mut map).await;
     // A znode that was removed and recreated is a different one, though its version is the same.
     map.ok("n1", "remove", None).await;
     map.ok("n2", "write", Some(7.into())).await;
