@@ -17,8 +17,8 @@ use kv::{Answer, Command, Node, Peers, Refusal, Replica, Status, decode, encode,
 use serde::{Deserialize, Serialize};
 use storage::Storage;
 
-/// async-raft sets no time limit for a vote.
-const PATIENCE: Duration = Duration::from_secs(1);
+/// The timeout of a call to a peer. async-raft sets none for a vote.
+const CALL_TIMEOUT: Duration = Duration::from_secs(1);
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
 struct Update(Command);
@@ -52,7 +52,7 @@ impl Replica for Server {
             // A node that has run before refuses this.
             _ = raft.initialize(node.members.into_iter().collect()).await;
         }
-        tokio::spawn(end_the_wait(raft.clone()));
+        tokio::spawn(start_election_timer(raft.clone()));
         Server { raft, storage }
     }
 
@@ -71,7 +71,9 @@ impl Replica for Server {
         }
         let request = ClientWriteRequest::new(Update(command));
         let written = self.raft.client_write(request).await;
-        written.map(|it| it.data.0).map_err(Refusal::unknown)
+        written
+            .map(|response| response.data.0)
+            .map_err(Refusal::unknown)
     }
 
     fn status(&self) -> Status {
@@ -99,7 +101,7 @@ impl Replica for Server {
 
 /// After a restart, async-raft waits for 30 s before it campaigns. A vote request from a node with
 /// an empty log, which any node may get and has to refuse, starts the usual timer.
-async fn end_the_wait(raft: Raft<Update, Reply, Network, Storage>) {
+async fn start_election_timer(raft: Raft<Update, Reply, Network, Storage>) {
     tokio::time::sleep(Duration::from_millis(600)).await;
     let metrics = raft.metrics().borrow().clone();
     let is_waiting = metrics.state == State::Follower && metrics.current_leader.is_none();
@@ -110,13 +112,15 @@ async fn end_the_wait(raft: Raft<Update, Reply, Network, Storage>) {
 }
 
 impl Server {
-    /// async-raft confirms a read before a new leader's state is current.
+    /// Reads a key, unless no entry of this term is applied yet. async-raft confirms a read before
+    /// a new leader's state is current.
     fn read(&self, key: &str) -> Result<Answer, Refusal> {
         let metrics = self.raft.metrics().borrow().clone();
         self.storage.catch_up(metrics.last_applied);
-        match self.storage.has_applied_in(metrics.current_term) {
-            true => Ok(self.storage.machine().store.read(key)),
-            false => Err(Refusal::NotLeader),
+        if self.storage.has_applied_in(metrics.current_term) {
+            Ok(self.storage.machine().store.read(key))
+        } else {
+            Err(Refusal::NotLeader)
         }
     }
 
@@ -131,10 +135,8 @@ impl Server {
     }
 
     async fn vote(&self, request: VoteRequest) -> Option<VoteResponse> {
-        let (term, theirs) = (
-            request.term,
-            (request.last_log_term, request.last_log_index),
-        );
+        let term = request.term;
+        let theirs = (request.last_log_term, request.last_log_index);
         let response = self.raft.vote(request).await.ok()?;
         let ours = self.storage.last_log_id();
         kv::log_vote(term, response.vote_granted, theirs, ours);
@@ -151,7 +153,7 @@ impl RaftNetwork<Update> for Network {
         to: u64,
         request: AppendEntriesRequest<Update>,
     ) -> Result<AppendEntriesResponse> {
-        Ok(self.0.call(to, "append", &request, PATIENCE).await?)
+        Ok(self.0.call(to, "append", &request, CALL_TIMEOUT).await?)
     }
 
     async fn install_snapshot(
@@ -159,10 +161,10 @@ impl RaftNetwork<Update> for Network {
         to: u64,
         request: InstallSnapshotRequest,
     ) -> Result<InstallSnapshotResponse> {
-        Ok(self.0.call(to, "snapshot", &request, PATIENCE).await?)
+        Ok(self.0.call(to, "snapshot", &request, CALL_TIMEOUT).await?)
     }
 
     async fn vote(&self, to: u64, request: VoteRequest) -> Result<VoteResponse> {
-        Ok(self.0.call(to, "vote", &request, PATIENCE).await?)
+        Ok(self.0.call(to, "vote", &request, CALL_TIMEOUT).await?)
     }
 }

@@ -38,7 +38,11 @@ pub struct Storage {
 impl Storage {
     pub fn new(id: u64, disk: Disk) -> Storage {
         let snapshot = disk.get::<Snapshot>("snapshot");
-        let machine = Mutex::new(snapshot.map(|it| it.machine).unwrap_or_default());
+        let machine = Mutex::new(
+            snapshot
+                .map(|snapshot| snapshot.machine)
+                .unwrap_or_default(),
+        );
         Storage { id, disk, machine }
     }
 
@@ -83,7 +87,8 @@ impl Storage {
 
     /// Saves the snapshot, and puts a pointer to it in the place of the entries below `end`.
     async fn compact(&self, snapshot: &Snapshot, end: u64) {
-        let (index, membership) = (snapshot.machine.applied, snapshot.membership.clone());
+        let index = snapshot.machine.applied;
+        let membership = snapshot.membership.clone();
         let pointer = Entry::new_snapshot_pointer(index, snapshot.term, String::new(), membership);
         let changes = vec![
             Change::set("snapshot", snapshot),

@@ -21,7 +21,7 @@ impl Refusal {
     }
 }
 
-/// What a node says about itself.
+/// The status that a node reports.
 #[derive(Debug, Serialize)]
 pub struct Status {
     /// `Leader`, `Follower`, `Candidate` or another word of the crate.

@@ -15,7 +15,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::{decode, encode};
 
-/// The journal is rewritten once it has grown by so many bytes.
+/// The journal is rewritten once it has grown by this many bytes.
 const GROWTH_MAX: usize = 1 << 20;
 const FAILED: &str = "the disk has failed";
 
@@ -92,7 +92,11 @@ impl Disk {
     }
 
     pub fn get<T: DeserializeOwned>(&self, name: &str) -> Option<T> {
-        self.journal().content.values.get(name).map(|it| decode(it))
+        self.journal()
+            .content
+            .values
+            .get(name)
+            .map(|value| decode(value))
     }
 
     /// The entries that the log has within a range of indexes.
@@ -106,12 +110,17 @@ impl Disk {
 
     pub fn first_entry<T: DeserializeOwned>(&self) -> Option<T> {
         let journal = self.journal();
-        journal.content.entries.values().next().map(|it| decode(it))
+        journal
+            .content
+            .entries
+            .values()
+            .next()
+            .map(|entry| decode(entry))
     }
 
     pub fn last_entry<T: DeserializeOwned>(&self) -> Option<T> {
         let journal = self.journal();
-        (journal.content.entries.values().next_back()).map(|it| decode(it))
+        (journal.content.entries.values().next_back()).map(|entry| decode(entry))
     }
 
     /// Makes the changes, which are not durable yet.
@@ -157,7 +166,9 @@ impl Content {
             match change {
                 Change::Set(name, value) => _ = self.values.insert(name, value),
                 Change::Put(index, entry) => _ = self.entries.insert(index, entry),
-                Change::Remove(from, to) => self.entries.retain(|it, _| !(from..to).contains(it)),
+                Change::Remove(from, to) => {
+                    self.entries.retain(|index, _| !(from..to).contains(index))
+                }
             }
         }
     }
@@ -178,7 +189,8 @@ impl Content {
     }
 }
 
-/// After an error the content of the file is unknown. A panic would end only one task.
+/// Exits the process on a disk error, after which the file's content is unknown. A panic would end
+/// only one task.
 fn or_exit<T>(result: std::io::Result<T>) -> T {
     result.unwrap_or_else(|error| {
         eprintln!("{FAILED}: {error}");

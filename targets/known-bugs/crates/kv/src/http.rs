@@ -39,9 +39,10 @@ impl Connection {
     async fn line(&mut self) -> io::Result<String> {
         let mut line = String::new();
         self.0.read_line(&mut line).await?;
-        match line.ends_with('\n') {
-            true => Ok(line),
-            false => Err(io::ErrorKind::UnexpectedEof.into()),
+        if line.ends_with('\n') {
+            Ok(line)
+        } else {
+            Err(io::ErrorKind::UnexpectedEof.into())
         }
     }
 
@@ -61,8 +62,8 @@ where
 {
     let listener = TcpListener::bind(address).await.expect("cannot listen");
     loop {
-        let Ok(mut connection) = (listener.accept().await).and_then(|it| Connection::new(it.0))
-        else {
+        let accepted = listener.accept().await;
+        let Ok(mut connection) = accepted.and_then(|(stream, _)| Connection::new(stream)) else {
             continue;
         };
         tokio::spawn(async move {

@@ -22,7 +22,8 @@ pub use store::{Answer, Command, Store};
 pub use tracing::info;
 pub use verdicts::{log_conflict, log_vote};
 
-/// For a crate that runs on the server's own tasks: its state is unusable after a panic.
+/// Makes any panic end the process. A crate that runs on the server's own tasks is unusable after
+/// one.
 pub fn exit_at_a_panic() {
     let report = std::panic::take_hook();
     std::panic::set_hook(Box::new(move |panic| {

@@ -11,7 +11,7 @@ use tokio::sync::mpsc::{UnboundedSender, unbounded_channel};
 
 use crate::{Change, Node, decode};
 
-const PATIENCE: Duration = Duration::from_millis(300);
+const CALL_TIMEOUT: Duration = Duration::from_millis(300);
 
 /// How often the sender has started, and how many batches it has sent to this node since.
 type Number = (u64, u64);
@@ -24,7 +24,7 @@ pub struct Delivery {
     pub messages: Vec<String>,
 }
 
-/// The messages of one node.
+/// Sends and receives the one-way messages of a node.
 pub struct Mail {
     life: u64,
     outboxes: BTreeMap<u64, UnboundedSender<String>>,
@@ -33,7 +33,8 @@ pub struct Mail {
 
 impl Mail {
     pub async fn new(node: &Node) -> Mail {
-        let (id, life) = (node.id, node.disk.get("life").unwrap_or(0_u64) + 1);
+        let id = node.id;
+        let life = node.disk.get("life").unwrap_or(0_u64) + 1;
         node.disk.save(vec![Change::set("life", &life)]).await;
         let outbox = |&to: &u64| {
             let (outbox, mut queue) = unbounded_channel::<String>();
@@ -45,12 +46,12 @@ impl Mail {
                         return;
                     }
                     let batch = (id, (life, count), messages);
-                    _ = peers.call::<()>(to, "mail", &batch, PATIENCE).await;
+                    _ = peers.call::<()>(to, "mail", &batch, CALL_TIMEOUT).await;
                 }
             });
             (to, outbox)
         };
-        let others = node.members.iter().filter(|it| **it != id);
+        let others = node.members.iter().filter(|member| **member != id);
         Mail {
             life,
             outboxes: others.map(outbox).collect(),

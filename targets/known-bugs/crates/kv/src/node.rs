@@ -9,7 +9,7 @@ use crate::{Disk, Peers};
 
 const USAGE: &str = "usage: server ID CLIENT-ADDRESS PEER-ADDRESS ID=ADDRESS,... DATA-FOLDER";
 
-/// One node of a cluster, with its disk and its ways to the other nodes.
+/// One node of a cluster, with its disk and its connections to the other nodes.
 pub struct Node {
     pub id: u64,
     /// The nodes with which the cluster begins, including this one.

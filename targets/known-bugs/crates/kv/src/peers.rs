@@ -16,7 +16,7 @@ use crate::{decode, encode};
 /// Some crates call again at once after an error, and would spin while a peer is down.
 pub(crate) const PAUSE_AFTER_ERROR: Duration = Duration::from_millis(20);
 
-/// The ways to the other nodes.
+/// The connections to the other nodes.
 #[derive(Clone)]
 pub struct Peers(Arc<BTreeMap<u64, Peer>>);
 

@@ -6,7 +6,7 @@ use std::hash::{DefaultHasher, Hash, Hasher};
 
 use serde::{Deserialize, Serialize};
 
-/// What a client asks for. It is also the body of its request.
+/// A client's command, which is also the body of its request.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Command {
@@ -23,7 +23,7 @@ impl fmt::Display for Command {
     }
 }
 
-/// What a command has done.
+/// The result of a command.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub enum Answer {
     #[default]

@@ -38,7 +38,8 @@ impl Effect {
         if replaces {
             *effect = (true, String::new());
         }
-        effect.1.push_str(text);
+        let (_, appended) = effect;
+        appended.push_str(text);
     }
 }
 

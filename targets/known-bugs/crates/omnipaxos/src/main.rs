@@ -89,8 +89,9 @@ impl Replica for Server {
     fn status(&self) -> Status {
         let core = self.core();
         let ballot = core.paxos.get_promise();
+        let role = if core.leads() { "Leader" } else { "Follower" };
         Status {
-            role: ["Follower", "Leader"][usize::from(core.leads())].to_owned(),
+            role: role.to_owned(),
             term: u64::from(ballot.n) * 100 + ballot.pid,
             voters: self.members.clone(),
         }
@@ -138,7 +139,8 @@ impl Core {
         proposed.map_err(|_| Refusal::unknown("the configuration has ended"))
     }
 
-    /// Nothing leaves the node before all that the change has written is durable.
+    /// Applies `change`, syncs the journal, and only then sends messages and applies decided
+    /// entries.
     fn step<T>(&mut self, change: impl FnOnce(&mut Core) -> T) -> T {
         let result = change(self);
         self.journal.sync();
@@ -148,7 +150,10 @@ impl Core {
             self.mail.send(message.get_receiver(), encode(&message));
         }
         let decided = self.paxos.read_decided_suffix(self.applied);
-        decided.into_iter().flatten().for_each(|it| self.apply(it));
+        decided
+            .into_iter()
+            .flatten()
+            .for_each(|entry| self.apply(entry));
         let due = self.paxos.get_compacted_idx() + self.snapshot_every;
         if self.snapshot_every > 0 && self.applied >= due {
             let taken = self.paxos.snapshot(Some(self.applied), true);

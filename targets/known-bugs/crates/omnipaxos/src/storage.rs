@@ -49,21 +49,27 @@ impl Storage<Proposal> for Journal {
                 StorageOp::AppendOnPrefix(from, entries) => {
                     info!("replacing the entries from {from} by {}", entries.len());
                     changes.push(Change::Remove(from as u64, u64::MAX));
-                    (end, appended) = (from.clamp(start, end), entries);
+                    end = from.clamp(start, end);
+                    appended = entries;
                 }
                 StorageOp::Trim(index) => {
                     changes.push(Change::Remove(0, index as u64));
-                    (start, end) = (index, end.max(index));
+                    start = index;
+                    end = end.max(index);
                 }
                 StorageOp::SetPromise(ballot) => {
                     info!("promising {ballot:?}");
                     changes.push(Change::set("promise", &ballot));
                 }
-                StorageOp::SetDecidedIndex(it) => changes.push(Change::set("decided", &it)),
-                StorageOp::SetAcceptedRound(it) => changes.push(Change::set("accepted", &it)),
-                StorageOp::SetCompactedIdx(it) => changes.push(Change::set("compacted", &it)),
-                StorageOp::SetStopsign(it) => changes.push(Change::set("stop", &it)),
-                StorageOp::SetSnapshot(it) => changes.push(Change::set("snapshot", &it)),
+                StorageOp::SetDecidedIndex(index) => changes.push(Change::set("decided", &index)),
+                StorageOp::SetAcceptedRound(ballot) => {
+                    changes.push(Change::set("accepted", &ballot))
+                }
+                StorageOp::SetCompactedIdx(index) => changes.push(Change::set("compacted", &index)),
+                StorageOp::SetStopsign(sign) => changes.push(Change::set("stop", &sign)),
+                StorageOp::SetSnapshot(snapshot) => {
+                    changes.push(Change::set("snapshot", &snapshot))
+                }
             }
             for entry in appended {
                 changes.push(Change::put(end as u64, &entry));
@@ -87,7 +93,8 @@ impl Storage<Proposal> for Journal {
     }
 
     fn get_suffix(&self, from: usize) -> StorageResult<Vec<Proposal>> {
-        self.get_entries(from, self.bounds().1)
+        let (_, end) = self.bounds();
+        self.get_entries(from, end)
     }
 
     fn get_log_len(&self) -> StorageResult<usize> {

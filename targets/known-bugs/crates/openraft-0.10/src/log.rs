@@ -35,7 +35,7 @@ impl RaftLogStorage<Types> for Log {
         let last = self.0.last_entry::<EntryOf<Types>>();
         Ok(LogState {
             last_purged_log_id,
-            last_log_id: last.map(|it| it.log_id).or(last_purged_log_id),
+            last_log_id: last.map(|entry| entry.log_id).or(last_purged_log_id),
         })
     }
 
@@ -70,7 +70,7 @@ impl RaftLogStorage<Types> for Log {
     }
 
     async fn truncate_after(&mut self, last: Option<LogIdOf<Types>>) -> Result<()> {
-        let from = last.map_or(0, |it| it.index + 1);
+        let from = last.map_or(0, |log_id| log_id.index + 1);
         self.0.save(vec![Change::Remove(from, u64::MAX)]).await;
         Ok(())
     }

@@ -17,7 +17,7 @@ pub type Snapshot = openraft::type_config::alias::SnapshotOf<Types, String>;
 #[cfg(feature = "old-api")]
 pub type Snapshot = openraft::type_config::alias::SnapshotOf<Types>;
 
-/// A snapshot is the JSON text of this.
+/// The state of the machine. A snapshot is its JSON text.
 #[derive(Clone, Default, Serialize, Deserialize)]
 pub struct State {
     pub store: Store,
@@ -31,7 +31,7 @@ impl State {
             last_log_id: self.applied,
             last_membership: self.members.clone(),
             #[cfg(feature = "old-api")]
-            snapshot_id: format!("{:?}", self.applied.map(|it| it.index)),
+            snapshot_id: format!("{:?}", self.applied.map(|log_id| log_id.index)),
         };
         let snapshot = encode(self);
         Snapshot { meta, snapshot }

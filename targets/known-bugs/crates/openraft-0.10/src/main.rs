@@ -49,7 +49,8 @@ impl Replica for Server {
         };
         let config = Arc::new(config.validate().expect("a setting is out of range"));
         let machine = Machine::new(node.disk.clone());
-        let (network, log) = (network::Network(node.peers), log::Log(node.disk));
+        let network = network::Network(node.peers);
+        let log = log::Log(node.disk);
         let raft = Raft::new(node.id, config, network, log, machine.clone()).await;
         let raft = raft.expect("openraft does not start");
         if node.members.first() == Some(&node.id) {
@@ -57,9 +58,10 @@ impl Replica for Server {
             _ = raft.initialize(node.members).await;
         }
         tokio::spawn(take_snapshots(raft.clone()));
-        let reads = match setting("LEASE_READS") {
-            true => ReadPolicy::LeaseRead,
-            false => ReadPolicy::ReadIndex,
+        let reads = if setting("LEASE_READS") {
+            ReadPolicy::LeaseRead
+        } else {
+            ReadPolicy::ReadIndex
         };
         Server {
             raft,
@@ -71,14 +73,16 @@ impl Replica for Server {
     /// Once openraft has an update, its `ForwardToLeader` proves nothing: it also answers so for an
     /// entry that it has removed here, and that another node may still commit.
     async fn execute(&self, command: Command) -> Result<Answer, Refusal> {
-        self.lead()?;
+        self.require_leader()?;
         if let Command::Read(key) = &command {
             let confirmed = self.raft.ensure_linearizable(self.reads.clone()).await;
             confirmed.map_err(|_| Refusal::NotLeader)?;
             return Ok(self.machine.state().store.read(key));
         }
         let written = self.raft.client_write(command).await;
-        written.map(|it| it.data).map_err(Refusal::unknown)
+        written
+            .map(|response| response.data)
+            .map_err(Refusal::unknown)
     }
 
     fn status(&self) -> Status {
@@ -102,7 +106,10 @@ impl Replica for Server {
 
     fn digest(&self) -> (u64, u64) {
         let state = self.machine.state();
-        (state.applied.map_or(0, |it| it.index), state.store.digest())
+        (
+            state.applied.map_or(0, |log_id| log_id.index),
+            state.store.digest(),
+        )
     }
 
     async fn answer_peer(&self, kind: &str, request: &str) -> Option<String> {
@@ -110,7 +117,7 @@ impl Replica for Server {
     }
 
     async fn operate(&self, action: &str, node: u64) -> Result<(), Refusal> {
-        self.lead()?;
+        self.require_leader()?;
         let change = match action {
             "leave" => ChangeMembers::RemoveVoters([node].into()),
             "join" => {
@@ -130,11 +137,13 @@ impl Replica for Server {
 }
 
 impl Server {
-    fn lead(&self) -> Result<(), Refusal> {
+    fn require_leader(&self) -> Result<(), Refusal> {
         let state = self.raft.metrics().borrow_watched().state;
-        (state == ServerState::Leader)
-            .then_some(())
-            .ok_or(Refusal::NotLeader)
+        if state == ServerState::Leader {
+            Ok(())
+        } else {
+            Err(Refusal::NotLeader)
+        }
     }
 }
 

@@ -21,7 +21,7 @@ type Transferred = openraft::raft::TransferLeaderResponse<Types>;
 #[cfg(feature = "old-api")]
 type Transferred = ();
 
-/// What openraft answers a peer, unless it has stopped.
+/// Passes a peer's request to openraft, and returns the answer; `None` if openraft has stopped.
 pub async fn answer(raft: &Raft, kind: &str, request: &str) -> Option<String> {
     Some(match kind {
         "append" => encode(&raft.append_entries(decode(request)).await.ok()?),
@@ -39,22 +39,22 @@ pub async fn answer(raft: &Raft, kind: &str, request: &str) -> Option<String> {
 
 pub struct Network(pub Peers);
 
-/// The way to one node.
-pub struct Way {
+/// The client through which openraft calls one peer.
+pub struct PeerClient {
     peers: Peers,
     to: u64,
 }
 
 impl RaftNetworkFactory<Types> for Network {
-    type Network = Way;
+    type Network = PeerClient;
 
-    async fn new_client(&mut self, to: u64, _: &EmptyNode) -> Way {
+    async fn new_client(&mut self, to: u64, _: &EmptyNode) -> PeerClient {
         let peers = self.0.clone();
-        Way { peers, to }
+        PeerClient { peers, to }
     }
 }
 
-impl Way {
+impl PeerClient {
     async fn call<T: DeserializeOwned>(
         &self,
         kind: &str,
@@ -66,7 +66,7 @@ impl Way {
     }
 }
 
-impl RaftNetworkV2<Types> for Way {
+impl RaftNetworkV2<Types> for PeerClient {
     #[cfg(not(feature = "old-api"))]
     type SnapshotData = String;
 

@@ -18,8 +18,8 @@ use openraft::{
 use serde::{Deserialize, Serialize};
 use storage::Storage;
 
-/// openraft sets no time limit for a vote.
-const PATIENCE: Duration = Duration::from_secs(1);
+/// The timeout of a call to a peer. openraft sets none for a vote.
+const CALL_TIMEOUT: Duration = Duration::from_secs(1);
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
 struct Update(Command);
@@ -36,7 +36,8 @@ struct Server {
 
 /// The term and the index of an entry. Where 0.7 has no entry, 0.6 has zeros.
 fn position(id: impl Into<Option<LogId>>) -> (u64, u64) {
-    id.into().map_or((0, 0), |it| (it.term, it.index))
+    id.into()
+        .map_or((0, 0), |log_id| (log_id.term, log_id.index))
 }
 
 fn main() {
@@ -81,7 +82,9 @@ impl Replica for Server {
         #[cfg(not(feature = "api-07"))]
         let request = openraft::raft::ClientWriteRequest::new(request);
         let written = self.raft.client_write(request).await;
-        written.map(|it| it.data.0).map_err(Refusal::unknown)
+        written
+            .map(|response| response.data.0)
+            .map_err(Refusal::unknown)
     }
 
     fn status(&self) -> Status {
@@ -108,13 +111,15 @@ impl Replica for Server {
 }
 
 impl Server {
-    /// openraft 0.6 confirms a read before a new leader's state is current.
+    /// Reads a key, unless no entry of this term is applied yet. openraft 0.6 confirms a read
+    /// before a new leader's state is current.
     fn read(&self, key: &str) -> Result<Answer, Refusal> {
         let term = self.raft.metrics().borrow().current_term;
         let machine = self.storage.machine();
-        match machine.applied.term == term {
-            true => Ok(machine.store.read(key)),
-            false => Err(Refusal::NotLeader),
+        if machine.applied.term == term {
+            Ok(machine.store.read(key))
+        } else {
+            Err(Refusal::NotLeader)
         }
     }
 
@@ -132,7 +137,8 @@ impl Server {
     }
 
     async fn vote(&self, request: VoteRequest) -> Option<VoteResponse> {
-        let (term, theirs) = (request.term, position(request.last_log_id));
+        let term = request.term;
+        let theirs = position(request.last_log_id);
         let response = self.raft.vote(request).await.ok()?;
         let ours = position(self.storage.last_log_id());
         kv::log_vote(term, response.vote_granted, theirs, ours);
@@ -149,7 +155,7 @@ impl RaftNetwork<Update> for Network {
         to: u64,
         request: AppendEntriesRequest<Update>,
     ) -> Result<AppendEntriesResponse> {
-        Ok(self.0.call(to, "append", &request, PATIENCE).await?)
+        Ok(self.0.call(to, "append", &request, CALL_TIMEOUT).await?)
     }
 
     async fn send_install_snapshot(
@@ -157,10 +163,10 @@ impl RaftNetwork<Update> for Network {
         to: u64,
         request: InstallSnapshotRequest,
     ) -> Result<InstallSnapshotResponse> {
-        Ok(self.0.call(to, "snapshot", &request, PATIENCE).await?)
+        Ok(self.0.call(to, "snapshot", &request, CALL_TIMEOUT).await?)
     }
 
     async fn send_vote(&self, to: u64, request: VoteRequest) -> Result<VoteResponse> {
-        Ok(self.0.call(to, "vote", &request, PATIENCE).await?)
+        Ok(self.0.call(to, "vote", &request, CALL_TIMEOUT).await?)
     }
 }

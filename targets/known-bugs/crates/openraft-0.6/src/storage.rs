@@ -63,7 +63,8 @@ impl Storage {
         let machine: Machine = disk.get("machine").unwrap_or_default();
         if cfg!(not(feature = "api-07")) && machine.applied.index == 0 {
             // 0.6 expects every log to begin with this entry.
-            let (log_id, payload) = (LogId::default(), EntryPayload::Blank);
+            let log_id = LogId::default();
+            let payload = EntryPayload::Blank;
             disk.write(vec![Change::put(0, &Entry { log_id, payload })]);
         }
         let machine = Mutex::new(machine);
@@ -88,7 +89,8 @@ impl Storage {
         let (Some(first), Some(last)) = (doomed.first(), doomed.last()) else {
             return Ok(());
         };
-        let (first, last) = (first.log_id.index, last.log_id);
+        let first = first.log_id.index;
+        let last = last.log_id;
         if last.index > self.machine().applied.index {
             let last = (last.term, last.index);
             info!("deleting the entries from {first} to {last:?}");
@@ -100,7 +102,8 @@ impl Storage {
     }
 
     async fn install(&self, meta: &SnapshotMeta, bytes: &Bytes) -> Result<StateMachineChanges> {
-        let (at, last) = (position(meta.last_log_id), position(self.last_in_log()));
+        let at = position(meta.last_log_id);
+        let last = position(self.last_in_log());
         info!("installing the snapshot at {at:?} over the log up to {last:?}");
         *self.machine() = decode(&String::from_utf8_lossy(bytes.get_ref()));
         Ok(StateMachineChanges {
@@ -121,7 +124,8 @@ fn members_in(entry: &Entry) -> Option<EffectiveMembership> {
     let EntryPayload::Membership(membership) = &entry.payload else {
         return None;
     };
-    let (log_id, membership) = (entry.log_id, membership.clone());
+    let log_id = entry.log_id;
+    let membership = membership.clone();
     Some(EffectiveMembership { log_id, membership })
 }
 
@@ -213,7 +217,9 @@ impl RaftStorage<Update, Reply> for Storage {
     }
 
     async fn append_to_log(&self, entries: &[&Entry]) -> Result<()> {
-        let changes = entries.iter().map(|it| Change::put(it.log_id.index, it));
+        let changes = entries
+            .iter()
+            .map(|entry| Change::put(entry.log_id.index, entry));
         self.disk.save(changes.collect()).await;
         Ok(())
     }
@@ -229,7 +235,7 @@ impl RaftStorage<Update, Reply> for Storage {
             }
         };
         for of_one_term in entries.chunk_by(|a, b| a.log_id.term == b.log_id.term) {
-            let last = position(of_one_term.last().map(|it| it.log_id));
+            let last = position(of_one_term.last().map(|entry| entry.log_id));
             info!("applied the entries up to {last:?}");
         }
         Ok(entries.iter().map(apply).collect())
@@ -263,7 +269,7 @@ impl RaftStorage<Update, Reply> for Storage {
         let last = self.disk.last_entry::<Entry>();
         Ok(openraft::LogState {
             last_purged_log_id,
-            last_log_id: last.map(|it| it.log_id).or(last_purged_log_id),
+            last_log_id: last.map(|entry| entry.log_id).or(last_purged_log_id),
         })
     }
 

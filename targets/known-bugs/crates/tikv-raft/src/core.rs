@@ -48,7 +48,8 @@ impl Core {
             self.snapshot_if_due();
         }
         let applied = self.applied();
-        for (_, ticket) in Vec::from_iter(self.reads.extract_if(.., |it| it.0 <= applied)) {
+        for (_, ticket) in Vec::from_iter(self.reads.extract_if(.., |(index, _)| *index <= applied))
+        {
             self.answer(&ticket, Answer::Done);
         }
         if !self.leads() {
@@ -59,10 +60,10 @@ impl Core {
 
     fn handle_ready(&mut self) {
         let mut ready = self.node.ready();
-        let mut get_snapshot = self.send(ready.take_messages());
+        let mut snapshot_receivers = self.send(ready.take_messages());
         let confirmed = ready.take_read_states().into_iter();
         self.reads
-            .extend(confirmed.map(|it| (it.index, it.request_ctx)));
+            .extend(confirmed.map(|read| (read.index, read.request_ctx)));
         if ready.must_sync() {
             let state = self.node.raft.hard_state();
             self.node
@@ -72,15 +73,15 @@ impl Core {
         if !ready.snapshot().is_empty() {
             self.store = store_in(ready.snapshot());
         }
-        get_snapshot.extend(self.send(ready.take_persisted_messages()));
+        snapshot_receivers.extend(self.send(ready.take_persisted_messages()));
         let mut committed = ready.take_committed_entries();
         let mut light = self.node.advance_append(ready);
-        get_snapshot.extend(self.send(light.take_messages()));
+        snapshot_receivers.extend(self.send(light.take_messages()));
         committed.extend(light.take_committed_entries());
         committed.iter().for_each(|entry| self.apply(entry));
         self.node.advance_apply();
         // If a snapshot gets lost, its receiver refuses the next entries and is sent another.
-        for peer in get_snapshot {
+        for peer in snapshot_receivers {
             self.node.report_snapshot(peer, SnapshotStatus::Finish);
         }
         // The crate leaves it to its user to stop a leader that is no longer a member.
@@ -90,13 +91,13 @@ impl Core {
         }
     }
 
-    /// Returns the nodes to which a snapshot was sent.
+    /// Sends the messages, and returns the nodes that were sent a snapshot.
     fn send(&self, mut messages: Vec<Message>) -> Vec<u64> {
         for message in &messages {
             self.mail.send(message.to, encode(&pack(message)));
         }
-        messages.retain(|it| it.get_msg_type() == MessageType::MsgSnapshot);
-        messages.iter().map(|it| it.to).collect()
+        messages.retain(|message| message.get_msg_type() == MessageType::MsgSnapshot);
+        messages.iter().map(|message| message.to).collect()
     }
 
     fn apply(&mut self, entry: &Entry) {
@@ -124,13 +125,18 @@ impl Core {
         }
     }
 
-    /// A change of the members makes one due, since a node refuses a snapshot that omits it.
+    /// Takes a snapshot after enough entries, or after a change of the members, since a node
+    /// refuses a snapshot that omits it.
     fn snapshot_if_due(&mut self) {
-        let (log, index) = (self.node.store(), self.applied());
+        let log = self.node.store();
+        let index = self.applied();
         let members = self.node.raft.prs().conf().to_conf_state();
         let before = log.snapshot.get_metadata().get_conf_state();
         let has_same_members = before.voters.len() == members.voters.len()
-            && before.voters.iter().all(|it| members.voters.contains(it));
+            && before
+                .voters
+                .iter()
+                .all(|voter| members.voters.contains(voter));
         if has_same_members && index < log.base() + setting::<u64>("SNAPSHOT_EVERY") {
             return;
         }
@@ -147,8 +153,9 @@ impl Core {
 }
 
 fn store_in(snapshot: &Snapshot) -> Store {
-    match snapshot.is_empty() {
-        true => Store::default(),
-        false => decode(&String::from_utf8_lossy(&snapshot.data)),
+    if snapshot.is_empty() {
+        Store::default()
+    } else {
+        decode(&String::from_utf8_lossy(&snapshot.data))
     }
 }

@@ -116,10 +116,12 @@ impl Replica for Server {
             node_id,
             ..ConfChange::default()
         };
-        let changed = self.request(|node, ticket| match node.raft.has_pending_conf() {
-            // The crate would put an empty entry in its place.
-            true => Err(raft::Error::ProposalDropped),
-            false => node.propose_conf_change(ticket, change),
+        let changed = self.request(|node, ticket| {
+            if node.raft.has_pending_conf() {
+                // The crate would replace the change with an empty entry.
+                return Err(raft::Error::ProposalDropped);
+            }
+            node.propose_conf_change(ticket, change)
         });
         changed.await.map(drop)
     }

@@ -7,7 +7,7 @@ use raft::{Error, GetEntriesContext, RaftState, Result, Storage, StorageError};
 
 pub struct Log {
     disk: Disk,
-    /// Before the first one it has the index 0, and the members with which the cluster begins.
+    /// The newest snapshot. Until one is taken, it has index 0 and names the initial members.
     pub snapshot: Snapshot,
 }
 
@@ -35,8 +35,16 @@ impl Log {
             changes.push(Change::set("snapshot", &pack(snapshot)));
             changes.push(Change::Remove(0, u64::MAX));
         }
-        changes.extend(entries.first().map(|it| Change::Remove(it.index, u64::MAX)));
-        changes.extend(entries.iter().map(|it| Change::put(it.index, &pack(it))));
+        changes.extend(
+            entries
+                .first()
+                .map(|entry| Change::Remove(entry.index, u64::MAX)),
+        );
+        changes.extend(
+            entries
+                .iter()
+                .map(|entry| Change::put(entry.index, &pack(entry))),
+        );
         self.disk.write(changes);
         self.disk.sync();
     }
@@ -71,7 +79,7 @@ impl Storage for Log {
             return Err(Error::Store(StorageError::Compacted));
         }
         let packed = self.disk.entries::<Vec<u8>>(low..high);
-        let mut entries = Vec::from_iter(packed.iter().map(|it| unpack(it)));
+        let mut entries = Vec::from_iter(packed.iter().map(|bytes| unpack(bytes)));
         raft::util::limit_size(&mut entries, max_size.into());
         Ok(entries)
     }
@@ -91,13 +99,14 @@ impl Storage for Log {
 
     fn last_index(&self) -> Result<u64> {
         let last = self.disk.last_entry::<Vec<u8>>();
-        Ok(last.map_or(self.base(), |it| unpack::<Entry>(&it).index))
+        Ok(last.map_or(self.base(), |bytes| unpack::<Entry>(&bytes).index))
     }
 
     fn snapshot(&self, least: u64, _: u64) -> Result<Snapshot> {
-        match self.base() >= least.max(1) {
-            true => Ok(self.snapshot.clone()),
-            false => Err(Error::Store(StorageError::SnapshotTemporarilyUnavailable)),
+        if self.base() >= least.max(1) {
+            Ok(self.snapshot.clone())
+        } else {
+            Err(Error::Store(StorageError::SnapshotTemporarilyUnavailable))
         }
     }
 }
