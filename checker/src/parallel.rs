@@ -34,7 +34,7 @@ pub(crate) fn map<T: Sync, R: Send>(
     results.into_iter().map(done).collect()
 }
 
-/// Lets so many threads take the numbers below `count`, each the next one that is free.
+/// Calls `work` for each index below `count`. Each thread repeatedly takes the next free index.
 fn share(threads: usize, count: usize, work: &(dyn Fn(usize) + Sync)) {
     let next = AtomicUsize::new(0);
     let take = || Some(next.fetch_add(1, Ordering::Relaxed)).filter(|at| *at < count);
@@ -53,11 +53,13 @@ pub(crate) fn side_by_side<T: Send, R: Send>(
         .collect();
     each_on_a_thread(slots.len(), &|at| {
         let mut slot = slots[at].lock().expect("each slot is locked once");
-        slot.1 = slot.0.take().map(&work);
+        let (part, result) = &mut *slot;
+        *result = part.take().map(&work);
     });
     slots
         .into_iter()
-        .filter_map(|slot| slot.into_inner().ok()?.1)
+        .filter_map(|slot| slot.into_inner().ok())
+        .filter_map(|(_part, result)| result)
         .collect()
 }
 
@@ -73,7 +75,7 @@ fn each_on_a_thread(count: usize, work: &(dyn Fn(usize) + Sync)) {
     });
 }
 
-/// The numbers below `end` in so many ranges of nearly equal length.
+/// Splits `0..end` into `count` ranges of nearly equal length.
 pub(crate) fn ranges(end: usize, count: usize) -> Vec<Range<usize>> {
     let count = count.max(1);
     let start = |part: usize| end / count * part + (end % count).min(part);
@@ -82,8 +84,8 @@ pub(crate) fn ranges(end: usize, count: usize) -> Vec<Range<usize>> {
         .collect()
 }
 
-/// Into how many shares the memory is cut for so many partitions: as for the most threads, so that
-/// no verdict depends on their number.
+/// The number by which the memory budget is divided for each partition. It assumes the most
+/// threads, so that no verdict depends on how many are used.
 pub(crate) fn memory_shares(partitions: usize) -> u64 {
     if partitions > 1 {
         MOST_THREADS as u64
@@ -99,9 +101,9 @@ mod tests {
     #[test]
     fn results_are_in_the_order_of_the_items() {
         let items: Vec<u64> = (0..1000).collect();
-        let expected: Vec<u64> = items.iter().map(|item| item * item).collect();
+        let expected: Vec<u64> = items.iter().map(|number| number * number).collect();
         for threads in [0, 1, 2, 7, 100] {
-            assert_eq!(map(threads, &items, |item| item * item), expected);
+            assert_eq!(map(threads, &items, |number| number * number), expected);
         }
     }
 

@@ -8,9 +8,9 @@ use std::cmp::Ordering;
 
 /// Stable sorts of a slice. O(n log n).
 pub(crate) trait Sorting<T> {
-    /// By a number.
+    /// Sorts by an unsigned integer key.
     fn order_by<N: Unsigned>(&mut self, number: impl Fn(&T) -> N);
-    /// By any key; slower, since every comparison is a call through a pointer.
+    /// Sorts by any key. This is slower, since every comparison is a call through a pointer.
     fn order_by_key<K: Ord>(&mut self, key: impl Fn(&T) -> K);
 }
 
@@ -26,7 +26,7 @@ impl<T> Sorting<T> for [T] {
     }
 }
 
-/// A number that keeps its order in 64 bits.
+/// An unsigned integer that can be widened to `u64`.
 pub(crate) trait Unsigned {
     fn widened(self) -> u64;
 }
@@ -49,7 +49,7 @@ impl Unsigned for usize {
     }
 }
 
-/// Where each thing is to come from; nothing if all are in their places.
+/// The indexes `0..len`, sorted by `number`. Empty if they are sorted already.
 fn places_by_number(len: usize, number: &dyn Fn(usize) -> u64) -> Vec<usize> {
     if (0..len).map(number).is_sorted() {
         return Vec::new();
@@ -65,8 +65,8 @@ fn places_by(len: usize, compare: &dyn Fn(usize, usize) -> Ordering) -> Vec<usiz
     places
 }
 
-/// Brings to each place the thing that is at `from[place]`, circle by circle. O(n).
-fn arrange<T>(things: &mut [T], mut from: Vec<usize>) {
+/// Permutes in place, cycle by cycle: the element at `from[index]` moves to `index`. O(n).
+fn arrange<T>(elements: &mut [T], mut from: Vec<usize>) {
     for first in 0..from.len() {
         let mut at = first;
         loop {
@@ -74,19 +74,19 @@ fn arrange<T>(things: &mut [T], mut from: Vec<usize>) {
             if next == first {
                 break;
             }
-            things.swap(at, next);
+            elements.swap(at, next);
             at = next;
         }
     }
 }
 
-/// Each of the things once, in order: a `BTreeSet` that is only iterated, in less code.
-pub(crate) fn sorted_once<T: Ord>(things: impl IntoIterator<Item = T>) -> Vec<T> {
-    let mut things: Vec<T> = things.into_iter().collect();
-    let places = places_by(things.len(), &|a, b| things[a].cmp(&things[b]));
-    arrange(&mut things, places);
-    things.dedup();
-    things
+/// Sorts the elements and removes duplicates. This compiles to less code than a `BTreeSet`.
+pub(crate) fn sorted_once<T: Ord>(elements: impl IntoIterator<Item = T>) -> Vec<T> {
+    let mut elements: Vec<T> = elements.into_iter().collect();
+    let places = places_by(elements.len(), &|a, b| elements[a].cmp(&elements[b]));
+    arrange(&mut elements, places);
+    elements.dedup();
+    elements
 }
 
 #[cfg(test)]
@@ -99,10 +99,11 @@ mod tests {
         #[test]
         fn both_sort_as_the_standard_library_does(keys in prop::collection::vec(0..9_u32, 0..60)) {
             let mut expected: Vec<(usize, u32)> = keys.into_iter().enumerate().collect();
-            let (mut by_number, mut by_key) = (expected.clone(), expected.clone());
-            expected.sort_by_key(|thing| thing.1);
-            by_number.order_by(|thing| thing.1);
-            by_key.order_by_key(|thing| thing.1);
+            let mut by_number = expected.clone();
+            let mut by_key = expected.clone();
+            expected.sort_by_key(|&(_, key)| key);
+            by_number.order_by(|&(_, key)| key);
+            by_key.order_by_key(|&(_, key)| key);
             prop_assert_eq!(&by_number, &expected);
             prop_assert_eq!(&by_key, &expected);
         }

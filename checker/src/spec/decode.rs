@@ -78,7 +78,7 @@ pub(crate) fn decode_one<B: Decode>(
     )
 }
 
-/// The same of an operation of a history in columns, by number.
+/// Decodes the input and output of operation `number` of a history in columns.
 pub(crate) fn decode_row<B: Decode>(
     history: &CompactHistory,
     number: usize,
@@ -86,7 +86,8 @@ pub(crate) fn decode_row<B: Decode>(
     if let Some(plain) = B::decode_plain(history.values(), &history.rows()[number]) {
         return Ok(plain);
     }
-    let (call, outcome) = (history.call(number), history.outcome(number));
+    let call = history.call(number);
+    let outcome = history.outcome(number);
     decode_parts::<B>(history.process(number), &call, &outcome, || {
         history.index(number)
     })
@@ -107,12 +108,12 @@ fn decode_parts<B: Decode>(
     Ok((input, seen))
 }
 
-/// The object that a call is made on.
+/// The key of a call, in canonical form.
 pub(crate) fn key_of(call: &Call) -> Option<Value> {
     call.key.as_ref().map(canonical)
 }
 
-/// A bundled model takes recorded operations as it reads them.
+/// Lets the verifier replay recorded operations on a bundled model, by decoding each in turn.
 pub(crate) struct AsRead<'m, B>(pub(crate) &'m B);
 
 impl<B: Decode> Meaning<Call, Answer> for AsRead<'_, B> {

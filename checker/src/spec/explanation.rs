@@ -1,9 +1,9 @@
 //! A contradiction in words and as data.
 
-/// An answer with no more elements than this is told whole, also with those that play no part.
+/// An answer with at most this many elements is shown whole, including irrelevant elements.
 pub const NAMED: usize = 3;
 
-/// The contradiction, for a tired person.
+/// The contradiction of a counterexample, in readable sentences.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Explanation {
     /// The contradiction in one sentence.
@@ -14,12 +14,12 @@ pub struct Explanation {
     pub marked: Vec<u64>,
     /// The contradiction as a cycle of "must come before", where it is one.
     pub cycle: Option<Vec<CycleEdge>>,
-    /// The same contradiction told of each operation that may be the one to blame. Values and times
-    /// alone do not say which of them is; a caller that knows more may choose.
+    /// One headline for each operation that may be to blame. Values and times alone do not say
+    /// which of them is; a caller that knows more may choose.
     pub accusations: Vec<Accusation>,
 }
 
-/// An explanation, and how it is built.
+/// An explanation, and whether its headline has a preface.
 pub(crate) struct Explained {
     pub(crate) explanation: Explanation,
     /// Whether the headline begins with an operation that stands for everything before it.
@@ -38,9 +38,9 @@ impl From<Explanation> for Explained {
 /// A headline that blames one operation.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Accusation {
-    /// The `index` of its invocation.
+    /// The `index` of the blamed operation's invocation.
     pub operation: u64,
-    /// The `index` of the invocation of the one that it contradicts, which had ended before.
+    /// The `index` of the invocation of the earlier operation that the blamed one contradicts.
     pub than: u64,
     /// The contradiction in one sentence.
     pub headline: String,
@@ -53,22 +53,22 @@ pub struct CycleEdge {
     pub from: u64,
     /// The `index` of an operation's invocation.
     pub to: u64,
-    /// Why.
+    /// Why `from` must take effect before `to`.
     pub why: Why,
 }
 
 /// Why one operation must take effect before another. Later releases may add variants.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub enum Why {
-    /// It ended before the other began.
+    /// The first operation ended before the second began.
     RealTime,
-    /// The other observed what it wrote.
+    /// The second operation observed what the first wrote.
     ReadsFrom,
     /// The value that it wrote or observed was current before the value that the other wrote.
     WriteOrder,
-    /// It did not see what the other transaction wrote: an anti-dependency.
+    /// The first transaction did not see what the second wrote: an anti-dependency.
     Missed,
-    /// One process ran it, and then the other transaction.
+    /// One process ran the first transaction, and then the second.
     Session,
 }
 
@@ -85,13 +85,13 @@ impl Why {
     }
 }
 
-/// How an explanation ends that only tells how far an order gets.
+/// The last sentence of an explanation that names no contradiction, only where orders get stuck.
 pub(crate) const ALL_STUCK: &str = "Every other order gets stuck as early or earlier.";
 
 pub(crate) const TRIED_STUCK: &str = "No order that was tried gets further.";
 
 impl Explanation {
-    /// Whether it names what contradicts what, and not only where every order gets stuck.
+    /// Whether the explanation names a contradiction, and not only where every order gets stuck.
     pub fn is_plain(&self) -> bool {
         let is_stuck = |sentence: &String| [ALL_STUCK, TRIED_STUCK].contains(&sentence.as_str());
         !self.headline.is_empty() && !self.sentences.iter().any(is_stuck)

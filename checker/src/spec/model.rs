@@ -121,7 +121,7 @@ pub trait Model: Sync {
     }
 }
 
-/// How a model breaks its word; see [`Model`]. Later releases may add variants.
+/// A way in which a model violates the contract of [`Model`]. Later releases may add variants.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Breach<S, I, O> {
     /// The step is legal with this answer seen, and illegal with no answer seen.
@@ -148,7 +148,7 @@ pub fn breach<M: Model>(
     for state in states {
         for input in inputs {
             let unseen = model.step(state, input, None);
-            if changes(model, state, input, None, unseen.as_ref()) {
+            if pure_step_changes_state(model, state, input, None, unseen.as_ref()) {
                 return Some(Breach::PureChangesState(state.clone(), input.clone(), None));
             }
             if advances_elsewhere(model, state, input, None) {
@@ -159,7 +159,9 @@ pub fn breach<M: Model>(
                 ));
             }
             let mut answers = [None].into_iter().chain(outputs.iter().map(Some));
-            if let Some(seen) = answers.find(|&seen| overwrites_badly(model, state, input, seen)) {
+            if let Some(seen) =
+                answers.find(|&seen| overwrite_depends_on_state(model, state, input, seen))
+            {
                 return Some(Breach::OverwriteDependsOnState(
                     state.clone(),
                     input.clone(),
@@ -176,6 +178,8 @@ pub fn breach<M: Model>(
     None
 }
 
+/// Looks for a breach in one step with a known answer. `unseen` is the state that the same step
+/// leads to when its answer is unknown.
 fn breach_of<M: Model>(
     model: &M,
     state: &M::State,
@@ -183,12 +187,14 @@ fn breach_of<M: Model>(
     output: &M::Output,
     unseen: Option<&M::State>,
 ) -> Option<Breach<M::State, M::Input, M::Output>> {
-    let (s, i, o) = (state.clone(), input.clone(), output.clone());
+    let s = state.clone();
+    let i = input.clone();
+    let o = output.clone();
     if advances_elsewhere(model, state, input, Some(output)) {
         return Some(Breach::AdvancesElsewhere(s, i, Some(o)));
     }
     let seen = model.step(state, input, Some(output))?;
-    if changes(model, state, input, Some(output), Some(&seen)) {
+    if pure_step_changes_state(model, state, input, Some(output), Some(&seen)) {
         return Some(Breach::PureChangesState(s, i, Some(o)));
     }
     match unseen {
@@ -209,7 +215,7 @@ fn advances_elsewhere<M: Model>(
     model.step(state, input, seen) != legal.then_some(advanced)
 }
 
-fn changes<M: Model>(
+fn pure_step_changes_state<M: Model>(
     model: &M,
     state: &M::State,
     input: &M::Input,
@@ -219,7 +225,7 @@ fn changes<M: Model>(
     model.is_pure(input, seen) && next.is_some_and(|next| next != state)
 }
 
-fn overwrites_badly<M: Model>(
+fn overwrite_depends_on_state<M: Model>(
     model: &M,
     state: &M::State,
     input: &M::Input,

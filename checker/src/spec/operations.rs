@@ -70,7 +70,7 @@ pub(crate) fn select<I: Clone, O: Clone>(
     selected
 }
 
-/// The operations with positions that leave no gaps.
+/// Renumbers the positions of calls and returns from 0 without gaps, keeping their order.
 pub(crate) fn ranked<I, O>(mut operations: Vec<Operation<I, O>>) -> Vec<Operation<I, O>> {
     let mut used: Vec<Position> = operations
         .iter()
@@ -106,7 +106,7 @@ pub(crate) fn returned_value(operation: &Recorded) -> Option<&Value> {
     answer(operation)?.value.as_ref()
 }
 
-/// The outcome without what was answered.
+/// A copy of the outcome in which a completed operation has an empty answer.
 pub(crate) fn unanswered(outcome: &Outcome<Answer>) -> Outcome<Answer> {
     match outcome {
         Outcome::Completed(_) => Outcome::Completed(Answer::default()),
@@ -123,23 +123,25 @@ pub(crate) fn filter<I: Clone, O: Clone>(
     select(all, &all.iter().map(keep).collect::<Vec<_>>())
 }
 
-/// The same few operations with positions that also say what their links say, in the order of
-/// their calls. Where positions cannot say all of it, they say less. O(n³).
+/// Replaces the `after` links of a few operations by positions that express the same order, and
+/// sorts them by call. Constraints that positions cannot express are dropped. O(n³).
 pub(crate) fn links_as_positions(all: &[Recorded]) -> Vec<Recorded> {
     let numbers = || 0..all.len();
     let before = |first: usize, then| all[first].returned.is_some() && precedes(all, first, then);
+    // The position of a call is the number of operations that precede it.
     let calls: Vec<Position> = numbers()
         .map(|op| narrow(numbers().filter(|&other| before(other, op)).count()))
         .collect();
     let mut placed = all.to_vec();
     for (op, operation) in placed.iter_mut().enumerate() {
-        // It returns at the last call that it does not precede.
+        // An operation returns at the last call that it does not precede.
         let last = numbers()
             .filter(|&other| !before(op, other))
             .map(|other| calls[other])
             .max();
-        (operation.called, operation.returned, operation.after) =
-            (calls[op], operation.returned.and(last), None);
+        operation.called = calls[op];
+        operation.returned = operation.returned.and(last);
+        operation.after = None;
     }
     placed.order_by(|op| op.called);
     placed

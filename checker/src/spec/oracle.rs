@@ -1,5 +1,5 @@
-//! Brute force: tries every order. It is the judge of judges, so it is as plain as can be and
-//! shares nothing with the search but the model.
+//! Brute force: tries every order. All other algorithms are tested against it, so it is as plain as
+//! can be and shares nothing with them but the model.
 
 use std::collections::HashSet;
 
@@ -11,7 +11,7 @@ use crate::sorting::sorted_once;
 /// The most operations (failed ones excluded) that the oracle takes on.
 pub const MOST_OPERATIONS: usize = 24;
 
-/// The operations that were done, and the state that they led to.
+/// The configurations tried so far: a bit set of the operations done, and the state after them.
 type Tried<S> = HashSet<(u32, S)>;
 
 /// Whether some order explains the history; `None` if it has more than [`MOST_OPERATIONS`]
@@ -23,8 +23,9 @@ pub fn is_linearizable<M: Model>(
     within(model, history, usize::MAX)
 }
 
-/// The same, but also `None` once it has tried so many `states` on one key. Where every order
-/// leads to another state, as with appends, a dozen concurrent operations have a billion.
+/// Like [`is_linearizable`], but also returns `None` after trying `states` states on one key. Where
+/// every order leads to another state, as with appends, a dozen concurrent operations have a
+/// billion.
 pub(crate) fn within<M: Model>(
     model: &M,
     history: &History<M::Input, M::Output>,
@@ -41,8 +42,15 @@ pub(crate) fn within<M: Model>(
             return None;
         }
         let mut tried = HashSet::new();
-        let tries = (&mut tried, states);
-        if !explain(model, operations, &part, 0, &model.init(), tries) {
+        if !has_order(
+            model,
+            operations,
+            &part,
+            0,
+            &model.init(),
+            &mut tried,
+            states,
+        ) {
             return (tried.len() < states).then_some(false);
         }
     }
@@ -50,26 +58,27 @@ pub(crate) fn within<M: Model>(
 }
 
 /// Whether the operations of `part` that are not in `done` can follow in some order.
-fn explain<M: Model>(
+fn has_order<M: Model>(
     model: &M,
     operations: &[Operation<M::Input, M::Output>],
     part: &[usize],
     done: u32,
     state: &M::State,
-    (tried, most): (&mut Tried<M::State>, usize),
+    tried: &mut Tried<M::State>,
+    most_states: usize,
 ) -> bool {
     let is_done = |place: usize| done >> place & 1 == 1;
     let completed = |place: usize| matches!(operations[part[place]].outcome, Outcome::Completed(_));
     if (0..part.len()).all(|place| is_done(place) || !completed(place)) {
         return true;
     }
-    if tried.len() >= most || !tried.insert((done, state.clone())) {
+    if tried.len() >= most_states || !tried.insert((done, state.clone())) {
         return false;
     }
     (0..part.len())
         .filter(|&place| !is_done(place))
         .any(|place| {
-            let first = (0..part.len()).all(|other| {
+            let may_go_next = (0..part.len()).all(|other| {
                 let waiting = completed(other) && !is_done(other);
                 other == place || !waiting || !precedes(operations, part[other], part[place])
             });
@@ -78,12 +87,12 @@ fn explain<M: Model>(
                 Outcome::Completed(output) => Some(output),
                 Outcome::Failed | Outcome::Unknown => None,
             };
-            first
+            may_go_next
                 && model
                     .step(state, &operation.input, seen)
                     .is_some_and(|next| {
                         let done = done | 1 << place;
-                        explain(model, operations, part, done, &next, (tried, most))
+                        has_order(model, operations, part, done, &next, tried, most_states)
                     })
         })
 }

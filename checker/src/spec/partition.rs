@@ -12,7 +12,7 @@ use crate::sorting::Sorting;
 /// One operation that may have happened, as a judge sees it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Op<I, O> {
-    /// Its number in the whole history.
+    /// The operation's number in the whole history.
     pub(crate) source: u32,
     pub(crate) input: I,
     /// The answer, if one was recorded.
@@ -74,7 +74,7 @@ pub(crate) fn split<I, O, J, P, E>(
             input,
             seen,
             called: operation.called,
-            returned: operation.returned.filter(|_| completed),
+            returned: if completed { operation.returned } else { None },
             after,
         });
     }
@@ -82,30 +82,34 @@ pub(crate) fn split<I, O, J, P, E>(
     Ok(parts)
 }
 
-/// Empty partitions, smallest key first, and the place of each operation's among them.
+/// Creates an empty partition for each key, smallest key first, and assigns each operation to one.
 fn parts<I, O, J, P>(
     operations: &[Operation<I, O>],
     key_of: impl Fn(&I) -> Option<Value>,
 ) -> (Vec<Partition<J, P>>, Places) {
     let mut places: FxHashMap<Option<Value>, u32> = FxHashMap::default();
-    let mut keys: Vec<(Option<Value>, usize)> = Vec::new();
+    let mut keys: Vec<KeyCount> = Vec::new();
     let mut place_of: Vec<u32> = Vec::with_capacity(operations.len());
     for operation in operations {
         let key = key_of(&operation.input);
+        // An operation with the key of the previous one needs no lookup in the map.
         let same = place_of
             .last()
-            .filter(|&&place| keys[place as usize].0 == key);
+            .filter(|&&place| keys[place as usize].key == key);
         let place = same.copied().unwrap_or_else(|| {
             *places.entry(key).or_insert_with_key(|key| {
-                keys.push((key.clone(), 0));
+                keys.push(KeyCount {
+                    key: key.clone(),
+                    operations: 0,
+                });
                 narrow(keys.len() - 1)
             })
         });
-        keys[place as usize].1 += 1;
+        keys[place as usize].operations += 1;
         place_of.push(place);
     }
     let mut order: Vec<usize> = (0..keys.len()).collect();
-    order.order_by_key(|&key| &keys[key].0);
+    order.order_by_key(|&key| &keys[key].key);
     let mut rank = vec![0; keys.len()];
     for (place, &key) in order.iter().enumerate() {
         rank[key] = place;
@@ -114,18 +118,24 @@ fn parts<I, O, J, P>(
         .iter()
         .map(|&key| Partition {
             stall: None,
-            key: keys[key].0.clone(),
-            ops: Vec::with_capacity(keys[key].1),
+            key: keys[key].key.clone(),
+            ops: Vec::with_capacity(keys[key].operations),
         })
         .collect();
     (parts, Places { rank, place_of })
 }
 
+/// A key, and the number of operations on it.
+struct KeyCount {
+    key: Option<Value>,
+    operations: usize,
+}
+
 /// Which partition each operation belongs to.
 struct Places {
-    /// The place of a key among the partitions, by when it was first seen.
+    /// The index of each key's partition. Keys are numbered in the order of their first appearance.
     rank: Vec<usize>,
-    /// When an operation's key was first seen, counted in keys.
+    /// The number of each operation's key.
     place_of: Vec<u32>,
 }
 
@@ -147,7 +157,8 @@ fn predecessor<I, O>(
     loop {
         let before = operations[at].after? as usize;
         match operations[before].outcome {
-            // With a clock error, links go back to the first call; positions soon say as much.
+            // Positions already order this operation and those before it. With a clock error, the
+            // links would lead all the way back to the first call.
             Outcome::Completed(_)
                 if operations[before].returned < Some(operations[number].called) =>
             {
@@ -199,13 +210,13 @@ pub(crate) fn too_many(operations: usize) -> Option<String> {
 /// Numbers of operations, and of the events they make, must fit 32 bits.
 const MOST_OPERATIONS: usize = 1 << 30;
 
-/// A number that [`malformed`] has checked to fit.
+/// Converts an index or count of operations to `u32`. [`malformed`] has checked that it fits.
 pub(crate) fn narrow(number: usize) -> u32 {
     u32::try_from(number).expect("the number of operations was checked to fit 32 bits")
 }
 
-/// The chosen operations, with `after` links renumbered. A link to one that is left out is taken
-/// over from it.
+/// The operations that `keep` marks, with `after` links renumbered. A link to a dropped operation
+/// is replaced by that operation's own link.
 pub(crate) fn select<I: Clone, O: Clone>(ops: &[Op<I, O>], keep: &[bool]) -> Vec<Op<I, O>> {
     let mut number = vec![None; ops.len()];
     let mut selected: Vec<Op<I, O>> = Vec::new();
@@ -226,8 +237,7 @@ pub(crate) fn select<I: Clone, O: Clone>(ops: &[Op<I, O>], keep: &[bool]) -> Vec
     selected
 }
 
-/// The same of operations that the caller no longer needs: none is copied, unless links must be
-/// renumbered.
+/// Like [`select`], but consumes the operations, and copies them only if links must be renumbered.
 pub(crate) fn retain<I: Clone, O: Clone>(mut ops: Vec<Op<I, O>>, keep: &[bool]) -> Vec<Op<I, O>> {
     if !keep.contains(&false) {
         return ops;

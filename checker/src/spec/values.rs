@@ -29,7 +29,7 @@ pub(crate) fn owned_bytes(value: &Value) -> usize {
 pub(crate) fn list_bytes<'a>(items: impl IntoIterator<Item = &'a Value>) -> usize {
     items
         .into_iter()
-        .map(|item| size_of::<Value>() + owned_bytes(item))
+        .map(|value| size_of::<Value>() + owned_bytes(value))
         .sum()
 }
 
@@ -83,7 +83,7 @@ pub(crate) fn is_empty(value: Option<&Value>) -> bool {
     }
 }
 
-/// Each of the values once, in their order, but for null and the `excepted` ones.
+/// The distinct values in the order of their first appearance, without null and `excepted`.
 pub(crate) fn distinct<'a>(
     values: impl Iterator<Item = &'a Value>,
     excepted: &[Value],
@@ -102,7 +102,7 @@ pub(crate) fn integer(value: &Value) -> Result<i64, String> {
     }
 }
 
-/// The value with a number in a history in columns, if there is one.
+/// The canonical value for an id of a history in columns; `None` if the value is absent.
 #[inline]
 pub(crate) fn numbered(values: &Values, id: ValueId) -> Option<Value> {
     let other = || (id != ValueId::ABSENT).then(|| canonical(&values.get(id)));

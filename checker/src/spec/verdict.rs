@@ -19,9 +19,9 @@ pub struct Judgement<I = Call, O = Answer> {
     /// The steps spent on deciding, over all partitions and rounds; shrinking and explaining
     /// excluded.
     pub steps: u64,
-    /// The configurations that searches remembered meanwhile so as not to go on from them again: in
-    /// depth, those from which nothing explains the rest; in breadth, all. With the width of the
-    /// history it says where the memory goes. Algorithms that need no search remember none.
+    /// How many configurations the searches stored to avoid repeating work: depth-first searches
+    /// store dead ends, breadth-first searches store all. Together with the history's concurrency,
+    /// this explains the use of memory. Algorithms that need no search store none.
     pub stored: u64,
     /// The algorithms that decided a partition, each once.
     pub algorithms: Vec<Algorithm>,
@@ -32,7 +32,7 @@ pub struct Judgement<I = Call, O = Answer> {
 pub enum Verdict<I = Call, O = Answer> {
     /// The property [holds](Verdict::holds). The order that shows it has been verified.
     Linearizable(Witness),
-    /// No order explains it; here is a small part of it for which that is plain.
+    /// No order explains the history. The counterexample is a small part of it that shows this.
     Illegal(Box<Counterexample<I, O>>),
     /// The check gave up.
     Undecided(Exhausted),
@@ -66,11 +66,11 @@ impl<I, O> Verdict<I, O> {
 /// The verdict on a property, without the evidence.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Standing {
-    /// The history has it.
+    /// The history has the property.
     Holds,
-    /// The history breaks it.
+    /// The history violates the property.
     Broken,
-    /// Neither is known.
+    /// The check could not decide whether the property holds.
     Undecided,
 }
 
@@ -92,9 +92,9 @@ pub enum Algorithm {
     WindowedSearch,
     /// The zones of a register's distinct values.
     Zones,
-    /// No order of a part of the history, whatever came before it.
+    /// A proof that a window of the history has no order, whatever state it starts in.
     WindowedRefutation,
-    /// No order, since what is wrong takes more operations of unknown outcome than there are.
+    /// A proof that the answers need more operations of unknown outcome than the history has.
     ThriftySearch,
     /// Windowed breadth-first search; good for any model, and sparing of memory.
     BreadthFirstSearch,
@@ -110,9 +110,9 @@ pub enum Algorithm {
     CounterLevels,
     /// The greedy for logs of which it is known which append made which element.
     LogGreedy,
-    /// The holds of a mutex, which are in one order only.
+    /// The check of the intervals in which a mutex was held, which allow only one order.
     MutexHolds,
-    /// The chain of what was read of a set that only grows.
+    /// The check that the reads of a grow-only set form a chain of subsets.
     SetChain,
     /// The greedy for elements of a set, each on its own.
     SetGreedy,
@@ -177,7 +177,8 @@ pub struct Difficulty {
     /// The `index` of the invocations of the operations that were open at the furthest return, and
     /// returned later or with it.
     pub open: Vec<u64>,
-    /// The same of the operations called by then whose outcome is unknown: they stay open for good.
+    /// The `index` of the invocations of the operations of unknown outcome that were called by the
+    /// furthest return. They stay open for ever.
     pub unknown: Vec<u64>,
     /// How many states of the object were met.
     pub states: u64,
@@ -241,21 +242,20 @@ pub struct Note {
 pub enum ConfirmedBy {
     /// Brute force over every order.
     Oracle,
-    /// The search with every pruning off: it tries each order until that contradicts an answer. A
-    /// log that does not begin what is read later does so at once. It remembers what it has tried,
-    /// and does not try it again, nor with more operations of unknown outcome used. Of these, those
-    /// that behave alike are counted and not told apart; states that no operation can tell apart
-    /// are taken for one.
+    /// The search without prunings, which tries each order until it contradicts an answer. A log
+    /// contradicts at once if it is no prefix of a later read. A configuration is not tried twice,
+    /// nor with more operations of unknown outcome used. Unknown operations that behave alike are
+    /// only counted, and states that no operation can tell apart are merged.
     Search,
-    /// Where that takes too long, a search with every pruning off in which operations of unknown
-    /// outcome may happen as often as one likes. To explain the history they would have to happen
-    /// more often than they were called.
+    /// Used if the plain search takes too long: a search without prunings in which operations of
+    /// unknown outcome may happen any number of times. To explain the history they would have to
+    /// happen more often than they were called.
     ThriftySearch,
-    /// The search with all its prunings, where that takes too long as well.
+    /// The search with all its prunings, used if the searches without them take too long.
     PrunedSearch,
     /// Only the algorithm that found it: everything else took too long.
     Finder,
-    /// Nothing: the balances that a bank's read shows are wrong in any order.
+    /// No second method is needed: the balances in a bank's read are wrong in any order.
     Balances,
     /// The decider of its promise, given these operations alone.
     SecondCheck,

@@ -43,7 +43,7 @@ pub enum WitnessError {
     Illegal {
         /// The operation.
         index: u64,
-        /// It in words.
+        /// The model's description of the operation.
         operation: String,
     },
 }
@@ -66,13 +66,13 @@ pub(crate) trait Meaning<I, O> {
     fn init(&self) -> Self::State;
     /// Whether an operation is on this key.
     fn is_on(&self, operation: &Operation<I, O>, key: &Option<Value>) -> bool;
-    /// Lets an operation happen to the object, with its answer. Whether that is legal.
+    /// Applies an operation to the state. Returns whether its answer is legal there.
     fn advance(&self, state: &mut Self::State, operation: &Operation<I, O>) -> bool;
     /// An operation in words.
     fn describe(&self, operation: &Operation<I, O>) -> String;
 }
 
-/// A model takes typed operations as they are.
+/// Lets the verifier replay typed operations, which need no decoding, on a model.
 struct AsGiven<'m, M>(&'m M);
 
 impl<M: Model> Meaning<M::Input, M::Output> for AsGiven<'_, M> {
@@ -102,7 +102,7 @@ fn seen<I, O>(operation: &Operation<I, O>) -> Option<&O> {
     }
 }
 
-/// Replays a witness of operations whose meaning is found on the way.
+/// Replays a witness, and asks `meaning` for the key and the effect of each operation.
 pub(crate) fn replay_witness<I: Clone, O: Clone>(
     meaning: &impl Meaning<I, O>,
     history: &History<I, O>,
@@ -126,14 +126,14 @@ pub(crate) fn replay_witness<I: Clone, O: Clone>(
 /// Replays the orders of one object after the other.
 pub(crate) struct Replay<'h, I: Clone, O: Clone, W> {
     meaning: &'h W,
-    /// Each operation, by number. A history that keeps them in another form makes one at a time.
+    /// Looks up an operation by number. A history in columns builds it on demand.
     operation: &'h dyn Fn(usize) -> Cow<'h, Operation<I, O>>,
-    /// Operations that some order has had.
+    /// For each operation, whether it has appeared in an order so far.
     placed: Vec<bool>,
 }
 
 impl<'h, I: Clone, O: Clone, W: Meaning<I, O>> Replay<'h, I, O, W> {
-    /// Nothing has happened yet of so many operations.
+    /// Starts the replay of a history with this number of `operations`.
     pub(crate) fn new(
         meaning: &'h W,
         operation: &'h dyn Fn(usize) -> Cow<'h, Operation<I, O>>,
@@ -146,7 +146,7 @@ impl<'h, I: Clone, O: Clone, W: Meaning<I, O>> Replay<'h, I, O, W> {
         }
     }
 
-    /// Lets the operations on one key happen in this order, given by number.
+    /// Replays the order of one key, and checks it against real time, process order and the model.
     pub(crate) fn follow(
         &mut self,
         key: &Option<Value>,
@@ -165,12 +165,12 @@ impl<'h, I: Clone, O: Clone, W: Meaning<I, O>> Replay<'h, I, O, W> {
                 return Err(WitnessError::WrongKey(index));
             }
             let completed = matches!(operation.outcome, Outcome::Completed(_));
-            let ended = operation.returned.filter(|_| completed).zip(latest_call);
-            if ended.is_some_and(|(end, call)| end < call) {
+            let ended = operation.returned.zip(latest_call);
+            if completed && ended.is_some_and(|(end, call)| end < call) {
                 return Err(WitnessError::RealTime(index));
             }
             latest_call = latest_call.max(Some(operation.called));
-            if self.waits(operation, key) {
+            if self.predecessor_is_missing(operation, key) {
                 return Err(WitnessError::ProcessOrder(index));
             }
             if std::mem::replace(&mut self.placed[number], true) {
@@ -186,13 +186,14 @@ impl<'h, I: Clone, O: Clone, W: Meaning<I, O>> Replay<'h, I, O, W> {
 
     /// Whether an earlier completed operation of the same process and key, linked to this one by
     /// `after` alone, has not been placed. An unknown one may take effect late and links nothing.
-    fn waits(&self, operation: &Operation<I, O>, key: &Option<Value>) -> bool {
-        let (mut link, called) = (operation.after, operation.called);
+    fn predecessor_is_missing(&self, operation: &Operation<I, O>, key: &Option<Value>) -> bool {
+        let mut link = operation.after;
+        let called = operation.called;
         while let Some(before) = link {
             let operation = (self.operation)(before as usize);
             match operation.outcome {
                 Outcome::Unknown => return false,
-                // From here on, the test of real time says as much.
+                // The check of real time covers this operation and all earlier ones.
                 Outcome::Completed(_) if operation.returned < Some(called) => return false,
                 Outcome::Completed(_) if self.meaning.is_on(&operation, key) => {
                     return !self.placed[before as usize];
@@ -203,7 +204,7 @@ impl<'h, I: Clone, O: Clone, W: Meaning<I, O>> Replay<'h, I, O, W> {
         false
     }
 
-    /// That the orders had every completed one of some operations.
+    /// Checks that each of these operations has appeared in an order, if it completed.
     pub(crate) fn nothing_is_missing(
         &self,
         operations: impl Iterator<Item = usize>,
@@ -218,9 +219,9 @@ impl<'h, I: Clone, O: Clone, W: Meaning<I, O>> Replay<'h, I, O, W> {
     }
 }
 
-/// The operation with each invocation index.
+/// Maps the index of an invocation to the number of its operation.
 enum Numbers {
-    /// Indices close together, as files have them: the operation with the first index, and so on.
+    /// For indices that are close together, as in files: a table that starts at index `first`.
     Dense {
         first: u64,
         numbers: Vec<u32>,
@@ -233,7 +234,8 @@ impl Numbers {
 
     fn of<I, O>(operations: &[Operation<I, O>]) -> Result<Self, WitnessError> {
         let indices = || operations.iter().map(|op| op.call.index);
-        let (first, last) = (indices().min().unwrap_or(0), indices().max().unwrap_or(0));
+        let first = indices().min().unwrap_or(0);
+        let last = indices().max().unwrap_or(0);
         let room = usize::try_from(last - first).unwrap_or(usize::MAX);
         if room / 4 > operations.len() + 16 || operations.len() >= Self::MISSING as usize {
             return Self::sparse(indices());
