@@ -84,7 +84,7 @@ pub(crate) fn search_breadth<M: Model>(
     sweep(model, vec![model.init()], ops, prunings, limits)
 }
 
-/// Whether the operations have an order that begins in one of some states; if so, one.
+/// Searches breadth first for an order that begins in any of the states `starts`.
 pub(crate) fn sweep<M: Model>(
     model: &M,
     starts: Vec<M::State>,
@@ -105,9 +105,9 @@ fn breadth_first(problem: Problem<'_>, prunings: Prunings, limits: Limits<'_>) -
     }
 }
 
-/// The answer, unless the model has broken its word.
-fn honest(automaton: &Automaton<'_>, answer: SearchAnswer) -> SearchAnswer {
-    match automaton.dishonest() {
+/// Passes the answer on, or gives up if the model wrongly called an operation pure or an overwrite.
+fn unless_model_is_faulty(automaton: &Automaton<'_>, answer: SearchAnswer) -> SearchAnswer {
+    match automaton.false_claim() {
         Some(how) => SearchAnswer::GaveUp(Reason::EvidenceFailed(how)),
         None => answer,
     }
@@ -144,11 +144,12 @@ struct Frame {
     state: StateId,
     /// The length of the trail.
     trail: usize,
-    /// Where its candidates start.
+    /// The index in the search's `candidates` at which this frame's candidates start.
     candidates: usize,
     /// The operation that led to the next frame.
     applied: u32,
-    /// The state before the optional operation that led here, where what follows must be affected.
+    /// If an optional operation led here, the state before it. The next operation must then be
+    /// affected by that change of state.
     before: Option<StateId>,
     stage: FrameProgress,
 }
@@ -159,7 +160,7 @@ enum FrameProgress {
     Nothing,
     /// The operation that returns next.
     Returning,
-    /// Whatever is no longer in its list of candidates.
+    /// The other candidates have been listed; those still in the list have not been tried.
     Others,
 }
 
@@ -171,7 +172,8 @@ impl<'a, 'm> Search<'a, 'm> {
         limits: Limits<'a>,
     ) -> Self {
         let here = Configuration::start(window);
-        let (slot_words, used_words) = (here.words(), here.used.len());
+        let slot_words = here.words();
+        let used_words = here.used.len();
         Search {
             window,
             prunings,
@@ -203,7 +205,7 @@ impl<'a, 'm> Search<'a, 'm> {
                 return self.found(SearchAnswer::GaveUp(reason));
             }
             let Some(op) = self.next_candidate() else {
-                self.bury();
+                self.record_dead_end();
                 continue;
             };
             let state = self.here.state;
@@ -217,6 +219,7 @@ impl<'a, 'm> Search<'a, 'm> {
             if self.is_dead() || self.is_hopeless() {
                 self.restore();
             } else {
+                // An optional operation that no pure one has followed must affect the next.
                 let unfollowed = self.window.is_optional(op) && self.trail.len() == happened;
                 self.push((self.prunings.affected && unfollowed).then_some(state));
             }
@@ -233,7 +236,7 @@ impl<'a, 'm> Search<'a, 'm> {
     }
 
     fn found(&self, answer: SearchAnswer) -> Found {
-        let answer = honest(self.automaton, answer);
+        let answer = unless_model_is_faulty(self.automaton, answer);
         let furthest = self.window.returns.get(self.furthest as usize).copied();
         Found {
             answer,
@@ -248,11 +251,12 @@ impl<'a, 'm> Search<'a, 'm> {
 
     fn exhausted(&mut self) -> Option<Reason> {
         self.turns += 1;
-        let (limits, bytes) = (self.limits, || self.bytes());
+        let limits = self.limits;
+        let bytes = || self.bytes();
         limits.exhausted(self.steps(), self.turns, bytes)
     }
 
-    /// Steps taken. Where many operations are open, what is looked at counts as well.
+    /// The steps taken. Lookups of transitions count too, as many open operations make them costly.
     fn steps(&self) -> u64 {
         self.steps + self.automaton.looked() / LOOKS_PER_STEP
     }
@@ -273,9 +277,8 @@ impl<'a, 'm> Search<'a, 'm> {
             frame.stage = FrameProgress::Returning;
             let op = self.here.returning();
             let affected = frame.before.is_none_or(|before| {
-                let change = (before, frame.state);
                 self.lister
-                    .is_affected(&self.here, self.automaton, op, change)
+                    .is_affected(&self.here, self.automaton, op, before, frame.state)
             });
             if affected && self.lister.may_try(&self.here, op) {
                 return Some(op);
@@ -314,11 +317,11 @@ impl<'a, 'm> Search<'a, 'm> {
         true
     }
 
-    /// Lets pure operations happen and gets past every return whose operation has happened. Whether
-    /// that was the last.
+    /// Applies the legal pure operations, and moves past every return whose operation has happened.
+    /// Returns whether the end of the history was reached.
     fn advance(&mut self) -> bool {
         if self.prunings.eager {
-            self.absorb();
+            self.apply_pure();
         }
         while !self.here.at_end() {
             if !self.here.has_happened(self.here.returning()) {
@@ -327,14 +330,15 @@ impl<'a, 'm> Search<'a, 'm> {
             }
             self.here.pass();
             if self.prunings.eager {
-                self.absorb_new();
+                self.apply_newly_called_pure();
             }
         }
         true
     }
 
-    /// Lets every open pure operation happen that is legal. One may be what another waits for.
-    fn absorb(&mut self) {
+    /// Applies every open pure operation that is legal. It repeats after a linked operation, which
+    /// may have unblocked its successor.
+    fn apply_pure(&mut self) {
         let mut again = true;
         while again {
             again = false;
@@ -342,7 +346,7 @@ impl<'a, 'm> Search<'a, 'm> {
                 let mut slots = self.here.pending_pure(word);
                 while slots != 0 {
                     let op = self.here.take(word, &mut slots);
-                    if self.absorb_one(op) {
+                    if self.apply_if_legal(op) {
                         again |= self.window.linked[op as usize];
                     }
                 }
@@ -350,21 +354,21 @@ impl<'a, 'm> Search<'a, 'm> {
         }
     }
 
-    /// The same, after getting past a return: the state is as it was, so only those that were
-    /// called since can be legal, or what waited for another.
-    fn absorb_new(&mut self) {
+    /// Applies the legal pure operations after moving past a return. The state is unchanged, so
+    /// without links only newly called operations need a look.
+    fn apply_newly_called_pure(&mut self) {
         if self.window.has_links {
-            self.absorb();
+            self.apply_pure();
             return;
         }
         for op in self.here.arrivals() {
             if self.window.pure[op as usize] && !self.window.is_optional(op) {
-                self.absorb_one(op);
+                self.apply_if_legal(op);
             }
         }
     }
 
-    fn absorb_one(&mut self, op: u32) -> bool {
+    fn apply_if_legal(&mut self, op: u32) -> bool {
         let legal = self.here.precursor_done(op)
             && self
                 .automaton
@@ -403,9 +407,9 @@ impl<'a, 'm> Search<'a, 'm> {
         self.here.unmark_optional(frame.applied);
     }
 
-    /// Goes back from the top frame, whose configuration is dead unless only some of what may
-    /// follow was tried.
-    fn bury(&mut self) {
+    /// Pops the exhausted top frame. Its configuration is recorded as dead, unless only the
+    /// operations that an optional one affects were tried from it.
+    fn record_dead_end(&mut self) {
         if self
             .frames
             .pop()
@@ -427,13 +431,13 @@ impl<'a, 'm> Search<'a, 'm> {
         self.dead.contains(&self.key, &self.here.used)
     }
 
-    /// Whether some operation that must still happen has no place any more.
+    /// Whether the lookahead shows that a required operation can no longer become legal.
     fn is_hopeless(&mut self) -> bool {
-        let never = self
+        let blocked = self
             .lookahead
-            .hopeless(self.window, &self.here, self.automaton);
-        self.furthest = self.furthest.max(never.unwrap_or(0));
-        never.is_some()
+            .blocked_return(self.window, &self.here, self.automaton);
+        self.furthest = self.furthest.max(blocked.unwrap_or(0));
+        blocked.is_some()
     }
 
     fn write_key(&mut self) {

@@ -19,20 +19,20 @@ const UNKNOWN: u32 = u32::MAX - 1;
 /// The part of a model's behaviour that a search has met.
 pub(crate) struct Automaton<'m> {
     model: Box<dyn Numbered + 'm>,
-    /// By label.
-    natures: Vec<Nature>,
-    /// Whether a state never grows into one that an operation's answer fits.
+    /// The properties of each label.
+    properties: Vec<LabelProperties>,
+    /// The cached answers of [`Model::is_lost`].
     lost: FxHashMap<(StateId, Label), bool>,
     transitions: Transitions,
     /// The state that each write has led to.
     written: FxHashMap<Label, StateId>,
-    dishonest: Option<Label>,
+    false_claim: Option<Label>,
     looked: u64,
 }
 
 /// The properties of an operation that hold in every state.
 #[derive(Clone, Copy, Debug)]
-struct Nature {
+struct LabelProperties {
     pure: bool,
     overwrites: bool,
     grows: bool,
@@ -63,12 +63,14 @@ impl<'m> Problem<'m> {
             owned: 0,
         };
         typed.state(model.init());
-        let (mut natures, mut labelled) = (Vec::new(), Vec::with_capacity(ops.len()));
+        let mut properties = Vec::new();
+        let mut labelled = Vec::with_capacity(ops.len());
         for op in ops {
-            let (input, seen) = (&op.input, op.seen.as_ref());
+            let input = &op.input;
+            let seen = op.seen.as_ref();
             let (label, new) = typed.labels.intern((input, seen));
             if new {
-                natures.push(Nature {
+                properties.push(LabelProperties {
                     pure: model.is_pure(input, seen),
                     overwrites: model.overwrites(input, seen) && !model.is_pure(input, seen),
                     grows: model.grows(input, seen),
@@ -89,11 +91,11 @@ impl<'m> Problem<'m> {
             ops: labelled,
             automaton: Automaton {
                 model: Box::new(typed),
-                natures,
+                properties,
                 lost: FxHashMap::default(),
                 transitions: Transitions::default(),
                 written: FxHashMap::default(),
-                dishonest: None,
+                false_claim: None,
                 looked: 0,
             },
         }
@@ -109,7 +111,7 @@ trait Numbered {
     fn bytes(&self) -> usize;
 }
 
-/// A model, with what its numbers stand for.
+/// A model, with the tables that map labels and state numbers back to its own types.
 struct Typed<'m, M: Model> {
     model: &'m M,
     labels: Interner<(&'m M::Input, Option<&'m M::Output>)>,
@@ -157,17 +159,18 @@ impl<M: Model> Numbered for Typed<'_, M> {
 
 impl Automaton<'_> {
     pub(crate) fn is_pure(&self, label: Label) -> bool {
-        self.natures[label as usize].pure
+        self.properties[label as usize].pure
     }
 
     pub(crate) fn overwrites(&self, label: Label) -> bool {
-        self.natures[label as usize].overwrites
+        self.properties[label as usize].overwrites
     }
 
     /// All states that the operations can lead to, however often each happens; `None` if they are
     /// more than `most`.
     pub(crate) fn reachable(&mut self, most: usize) -> Option<Vec<StateId>> {
-        let (mut states, mut at) = (vec![0], 0);
+        let mut states = vec![0];
+        let mut at = 0;
         while let Some(&state) = states.get(at) {
             for label in 0..narrow(self.labels()) {
                 if !self.is_pure(label)
@@ -185,19 +188,19 @@ impl Automaton<'_> {
         Some(states)
     }
 
-    /// Whether an operation lets the object grow, whatever it is.
+    /// Whether an operation only [grows](Model::grows) the object, in every state.
     pub(crate) fn grows(&self, label: Label) -> bool {
-        self.natures[label as usize].grows
+        self.properties[label as usize].grows
     }
 
-    /// Whether some state is lost to an operation.
+    /// Whether an operation's answer lets the lookahead rule out states; see [`Model::is_lost`].
     pub(crate) fn tells(&self, label: Label) -> bool {
-        self.natures[label as usize].tells
+        self.properties[label as usize].tells
     }
 
     /// Whether an operation is illegal in a state, and in all that it can grow into.
     pub(crate) fn is_lost(&mut self, state: StateId, label: Label) -> bool {
-        if !self.natures[label as usize].tells {
+        if !self.properties[label as usize].tells {
             return false;
         }
         self.looked += 1;
@@ -208,7 +211,7 @@ impl Automaton<'_> {
     }
 
     pub(crate) fn labels(&self) -> usize {
-        self.natures.len()
+        self.properties.len()
     }
 
     /// How many states were met.
@@ -232,25 +235,27 @@ impl Automaton<'_> {
         self.looked
     }
 
+    /// Asks the model for a transition, checks it against the label's properties, and caches it.
     #[inline(never)]
     fn compute(&mut self, state: StateId, label: Label) -> u32 {
         let next = self.model.step(state, label).unwrap_or(ILLEGAL);
         if self.is_pure(label) && next != ILLEGAL && next != state {
-            self.dishonest = Some(label);
+            self.false_claim = Some(label);
         }
         if self.overwrites(label) {
             let written = self.written.entry(label).or_insert(next);
             if next == ILLEGAL || *written != next {
-                self.dishonest = Some(label);
+                self.false_claim = Some(label);
             }
         }
-        self.transitions.set(state, label, next, self.natures.len());
+        self.transitions
+            .set(state, label, next, self.properties.len());
         next
     }
 
-    /// How the model broke its word about an operation, if that was noticed.
-    pub(crate) fn dishonest(&self) -> Option<String> {
-        let label = self.dishonest?;
+    /// An error message, if a transition contradicted the model's `is_pure` or `overwrites`.
+    pub(crate) fn false_claim(&self) -> Option<String> {
+        let label = self.false_claim?;
         let claim = if self.is_pure(label) {
             "pure that changes"
         } else {
@@ -272,11 +277,11 @@ impl Automaton<'_> {
 /// Transitions by state and label: in a table where labels are few, hashed where they are many.
 #[derive(Debug, Default)]
 struct Transitions {
-    /// The labels of a row; 0 before the first transition.
+    /// The number of labels in a row of the table; 0 while there is no table.
     stride: usize,
     /// One row for each of the first states.
     rows: Vec<u32>,
-    /// The others, in several maps, so that growing one never takes long.
+    /// The transitions outside the table, in several maps, so that growing one never takes long.
     others: Vec<FxHashMap<(StateId, Label), u32>>,
     /// The entries that the maps have room for, together.
     hashed_room: usize,

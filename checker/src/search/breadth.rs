@@ -18,7 +18,7 @@ use super::table::DeadTable;
 use super::window::configuration::Configuration;
 use super::window::trails::Trails;
 use super::window::{NONE, Window};
-use super::{Found, Limits, Prunings, SearchAnswer, Work, honest};
+use super::{Found, Limits, Prunings, SearchAnswer, Work, unless_model_is_faulty};
 use crate::spec::verdict::Reason;
 
 /// The search for an order in breadth.
@@ -30,19 +30,19 @@ pub(super) struct Breadth<'a, 'm> {
     here: Configuration<'a>,
     lister: Lister<'a>,
     lookahead: Lookahead,
-    /// Configurations at the present position that are to be gone on from.
+    /// Configurations at the present position that have yet to be expanded.
     work: ConfigurationRows,
     /// Configurations at the next position.
     next: ConfigurationRows,
-    /// Configurations at the present position that were gone on from.
+    /// Configurations at the present position that have been expanded.
     seen: DeadTable,
     trails: Trails,
     candidates: Vec<u32>,
     key: Vec<u64>,
     /// The furthest return that some configuration never gets past, as far as was looked ahead.
-    never: u32,
+    blocked: u32,
     steps: u64,
-    /// How many were seen, at all positions.
+    /// How many configurations were expanded, at all positions together.
     stored: u64,
     turns: u64,
 }
@@ -54,7 +54,7 @@ struct Head {
     /// The state before the optional operation that led here, if what follows must be affected by
     /// it; or `NONE`.
     before: StateId,
-    /// The end of its trail.
+    /// The last link in the chain of operations that led to this configuration.
     trail: u32,
 }
 
@@ -74,7 +74,8 @@ impl<'a, 'm> Breadth<'a, 'm> {
         limits: Limits<'a>,
     ) -> Self {
         let here = Configuration::start(window);
-        let (slot_words, used_words) = (here.words(), here.used.len());
+        let slot_words = here.words();
+        let used_words = here.used.len();
         Breadth {
             window,
             prunings,
@@ -89,7 +90,7 @@ impl<'a, 'm> Breadth<'a, 'm> {
             trails: Trails::default(),
             candidates: Vec::new(),
             key: Vec::new(),
-            never: 0,
+            blocked: 0,
             steps: 0,
             stored: 0,
             turns: 0,
@@ -107,7 +108,7 @@ impl<'a, 'm> Breadth<'a, 'm> {
             self.work.push(head, &self.here.done, &self.here.used);
         }
         while !self.here.at_end() {
-            if let Some(reason) = self.position() {
+            if let Some(reason) = self.expand_position() {
                 return self.found(SearchAnswer::GaveUp(reason));
             }
             if self.next.heads.is_empty() {
@@ -129,39 +130,39 @@ impl<'a, 'm> Breadth<'a, 'm> {
         self.found(order)
     }
 
-    /// Goes on from every configuration at the present position. The reason, if it gives up.
-    fn position(&mut self) -> Option<Reason> {
+    /// Expands every configuration at the present position. Returns a reason if it gives up.
+    fn expand_position(&mut self) -> Option<Reason> {
         while let Some(mut head) = self.work.pop(&mut self.here) {
             if let Some(reason) = self.exhausted() {
                 return Some(reason);
             }
-            if self.prunings.eager && self.absorb(&mut head) {
+            if self.prunings.eager && self.apply_pure(&mut head) {
                 head.before = NONE;
             }
             let returning = self.here.returning();
             if self.here.has_happened(returning) {
-                self.pass_on(head, returning);
+                self.keep_for_next_position(head, returning);
             } else if !self.is_hopeless(head) && self.is_new(head) {
-                self.go_on(head, returning);
+                self.expand(head, returning);
             }
         }
         self.lister.stopped.then_some(Reason::Stopped)
     }
 
     /// Keeps a configuration for the next position.
-    fn pass_on(&mut self, head: Head, returning: u32) {
+    fn keep_for_next_position(&mut self, head: Head, returning: u32) {
         self.here.free(returning);
         self.next.push(head, &self.here.done, &self.here.used);
     }
 
-    /// Whether some operation that must still happen has no place any more.
+    /// Whether the lookahead shows that a required operation can no longer become legal.
     fn is_hopeless(&mut self, head: Head) -> bool {
         self.here.state = head.state;
-        let never = self
+        let blocked = self
             .lookahead
-            .hopeless(self.window, &self.here, self.automaton);
-        self.never = self.never.max(never.unwrap_or(0));
-        never.is_some()
+            .blocked_return(self.window, &self.here, self.automaton);
+        self.blocked = self.blocked.max(blocked.unwrap_or(0));
+        blocked.is_some()
     }
 
     fn is_new(&mut self, head: Head) -> bool {
@@ -177,8 +178,9 @@ impl<'a, 'm> Breadth<'a, 'm> {
         !known
     }
 
-    /// Lets each candidate happen. The one that returns next is put last, to be taken first.
-    fn go_on(&mut self, head: Head, returning: u32) {
+    /// Pushes a successor for each candidate. The operation that returns next is pushed last, so
+    /// that it is expanded first.
+    fn expand(&mut self, head: Head, returning: u32) {
         let before = (head.before != NONE).then_some(head.before);
         self.candidates.clear();
         let Breadth {
@@ -189,9 +191,9 @@ impl<'a, 'm> Breadth<'a, 'm> {
             ..
         } = self;
         lister.list(here, automaton, before, candidates);
-        let change = before.map(|before| (before, head.state));
-        let affected =
-            change.is_none_or(|change| lister.is_affected(here, automaton, returning, change));
+        let affected = before.is_none_or(|before| {
+            lister.is_affected(here, automaton, returning, before, head.state)
+        });
         if affected && lister.may_try(here, returning) {
             candidates.push(returning);
         }
@@ -216,9 +218,10 @@ impl<'a, 'm> Breadth<'a, 'm> {
         self.here.unmark(op);
     }
 
-    /// Lets every open pure operation happen that is legal. Whether there was one.
-    fn absorb(&mut self, head: &mut Head) -> bool {
-        let (mut any, mut again) = (false, true);
+    /// Applies every open pure operation that is legal. Returns whether there was any.
+    fn apply_pure(&mut self, head: &mut Head) -> bool {
+        let mut any = false;
+        let mut again = true;
         while again {
             again = false;
             for word in 0..self.here.words() {
@@ -244,7 +247,8 @@ impl<'a, 'm> Breadth<'a, 'm> {
 
     fn exhausted(&mut self) -> Option<Reason> {
         self.turns += 1;
-        let (limits, bytes) = (self.limits, || self.bytes());
+        let limits = self.limits;
+        let bytes = || self.bytes();
         limits.exhausted(self.steps(), self.turns, bytes)
     }
 
@@ -259,9 +263,9 @@ impl<'a, 'm> Breadth<'a, 'm> {
     }
 
     fn found(&self, answer: SearchAnswer) -> Found {
-        let position = self.here.position.max(self.never) as usize;
+        let position = self.here.position.max(self.blocked) as usize;
         Found {
-            answer: honest(self.automaton, answer),
+            answer: unless_model_is_faulty(self.automaton, answer),
             work: Work {
                 steps: self.steps(),
                 stored: self.stored,
@@ -279,7 +283,7 @@ impl ConfigurationRows {
         self.used.extend_from_slice(used);
     }
 
-    /// Takes the last, and goes there.
+    /// Pops the last configuration and loads it into `here`.
     fn pop(&mut self, here: &mut Configuration<'_>) -> Option<Head> {
         let head = self.heads.pop()?;
         let done = self.done.len() - here.done.len();

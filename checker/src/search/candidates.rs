@@ -13,10 +13,10 @@ pub(super) struct Lister<'w> {
     budget: &'w Budget,
     /// Whether the stop flag was up while candidates were listed: some may be missing.
     pub(super) stopped: bool,
-    /// Labels that some candidate stands for, as far as they carry the current stamp.
+    /// For each label, the `stamp` of the last listing in which a candidate had that label.
     stamped: Vec<u64>,
     stamp: u64,
-    hopeful: Vec<u32>,
+    enabling: Vec<u32>,
     rest: Vec<u32>,
 }
 
@@ -27,7 +27,6 @@ impl<'w> Lister<'w> {
         budget: &'w Budget,
         labels: usize,
     ) -> Self {
-        let (hopeful, rest) = (Vec::new(), Vec::new());
         Lister {
             window,
             prunings,
@@ -35,8 +34,8 @@ impl<'w> Lister<'w> {
             stopped: false,
             stamped: vec![0; labels],
             stamp: 0,
-            hopeful,
-            rest,
+            enabling: Vec::new(),
+            rest: Vec::new(),
         }
     }
 
@@ -46,8 +45,8 @@ impl<'w> Lister<'w> {
         !(self.prunings.eager && self.window.pure[op as usize]) && here.precursor_done(op)
     }
 
-    /// Appends what may happen next, other than the operation that returns next. Those after which
-    /// that one is legal come last, to be taken first. `before` is the state before an optional
+    /// Appends the candidates other than the operation that returns next. Candidates that make that
+    /// operation legal come last, to be tried first. `before` is the state before an optional
     /// operation that has just happened and must be followed by one that it affects.
     pub(super) fn list(
         &mut self,
@@ -64,27 +63,27 @@ impl<'w> Lister<'w> {
             let mut kept = start;
             for at in start..candidates.len() {
                 let op = candidates[at];
-                if self.is_affected(here, automaton, op, (before, here.state)) {
+                if self.is_affected(here, automaton, op, before, here.state) {
                     candidates[kept] = op;
                     kept += 1;
                 }
             }
             candidates.truncate(kept);
         }
-        let forced = here.label(here.returning());
-        self.hopeful.clear();
+        let returning = here.label(here.returning());
+        self.enabling.clear();
         self.rest.clear();
         for op in candidates.drain(start..).rev() {
             let next = automaton.step(here.state, here.label(op));
-            let enables = next.is_some_and(|next| automaton.step(next, forced).is_some());
+            let enables = next.is_some_and(|next| automaton.step(next, returning).is_some());
             if enables {
-                self.hopeful.push(op);
+                self.enabling.push(op);
             } else {
                 self.rest.push(op);
             }
         }
         candidates.append(&mut self.rest);
-        candidates.append(&mut self.hopeful);
+        candidates.append(&mut self.enabling);
     }
 
     fn list_required(
@@ -94,7 +93,7 @@ impl<'w> Lister<'w> {
         candidates: &mut Vec<u32>,
     ) {
         let start = candidates.len();
-        let forced = here.returning();
+        let returning = here.returning();
         for word in 0..here.words() {
             let mut slots = if self.prunings.eager {
                 here.pending_updates(word)
@@ -103,7 +102,7 @@ impl<'w> Lister<'w> {
             };
             while slots != 0 {
                 let op = here.take(word, &mut slots);
-                if op != forced
+                if op != returning
                     && self.may_try(here, op)
                     && automaton.step(here.state, here.label(op)).is_some()
                 {
@@ -113,13 +112,18 @@ impl<'w> Lister<'w> {
         }
         candidates[start..].sort_unstable_by_key(|&op| self.window.rank[op as usize]);
         if self.prunings.alike {
-            self.keep_first_of_each_label(forced, start, candidates);
+            self.keep_first_of_each_label(returning, start, candidates);
         }
     }
 
-    /// Drops candidates for which one alike returns earlier.
-    fn keep_first_of_each_label(&mut self, forced: u32, start: usize, candidates: &mut Vec<u32>) {
-        self.stamp(forced);
+    /// Of unlinked candidates with the same label, keeps only the one that returns first.
+    fn keep_first_of_each_label(
+        &mut self,
+        returning: u32,
+        start: usize,
+        candidates: &mut Vec<u32>,
+    ) {
+        self.stamp(returning);
         let mut kept = start;
         for at in start..candidates.len() {
             let op = candidates[at];
@@ -131,7 +135,7 @@ impl<'w> Lister<'w> {
         candidates.truncate(kept);
     }
 
-    /// Lets an operation stand for all alike. Whether it is the first to do so.
+    /// Marks the label of an unlinked operation as listed. Returns whether the mark is new.
     fn stamp(&mut self, op: u32) -> bool {
         if self.window.linked[op as usize] {
             return false;
@@ -147,7 +151,7 @@ impl<'w> Lister<'w> {
         candidates: &mut Vec<u32>,
     ) {
         for class in 0..self.window.classes.len() {
-            // Where many are unknown, to look at each beside each other one takes long.
+            // This loop is quadratic in the number of classes, so it checks the stop flag itself.
             if self.budget.stopped() {
                 self.stopped = true;
                 return;
@@ -155,7 +159,7 @@ impl<'w> Lister<'w> {
             let Some(op) = here.next_of_class(class, 0) else {
                 continue;
             };
-            if !self.window.linked[op as usize] && self.stood_for(here.label(op)) {
+            if !self.window.linked[op as usize] && self.has_required_candidate(here.label(op)) {
                 continue;
             }
             let Some(next) = automaton.step(here.state, here.label(op)) else {
@@ -170,12 +174,12 @@ impl<'w> Lister<'w> {
     }
 
     /// Whether a required operation with this label is a candidate.
-    fn stood_for(&self, label: Label) -> bool {
+    fn has_required_candidate(&self, label: Label) -> bool {
         self.prunings.alike && self.stamped[label as usize] == self.stamp
     }
 
-    /// Whether some open operation can follow the next one of the class at once, which leads to
-    /// `next`, that could not have come before it to the same effect.
+    /// Whether the next optional operation of `class`, which leads to the state `next`, affects any
+    /// open operation that could follow it at once.
     fn affects(
         &self,
         here: &Configuration<'_>,
@@ -188,7 +192,7 @@ impl<'w> Lister<'w> {
             while slots != 0 {
                 let other = here.take(word, &mut slots);
                 if here.precursor_done(other)
-                    && self.is_affected(here, automaton, other, (here.state, next))
+                    && self.is_affected(here, automaton, other, here.state, next)
                 {
                     return true;
                 }
@@ -197,23 +201,25 @@ impl<'w> Lister<'w> {
         (0..self.window.classes.len()).any(|other_class| {
             let skip = usize::from(other_class == class);
             let other = here.next_of_class(other_class, skip);
-            other.is_some_and(|other| self.is_affected(here, automaton, other, (here.state, next)))
+            other.is_some_and(|other| self.is_affected(here, automaton, other, here.state, next))
         })
     }
 
-    /// Whether an operation can happen after a change of state, and could not have come before it
-    /// to the same effect.
+    /// Whether the change of state from `before` to `next` affects the operation `other`: it is
+    /// legal after the change, and could not have come before it to the same effect.
     pub(super) fn is_affected(
         &self,
         here: &Configuration<'_>,
         automaton: &mut Automaton<'_>,
         other: u32,
-        (before, next): (StateId, StateId),
+        before: StateId,
+        next: StateId,
     ) -> bool {
         let label = here.label(other);
         let Some(after) = automaton.step(next, label) else {
             return false;
         };
+        // An optional operation that leaves the state as it is would be superfluous itself.
         if self.window.class[other as usize] != NONE && after == next {
             return false;
         }

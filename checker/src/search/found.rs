@@ -9,7 +9,7 @@ use crate::spec::verdict::Reason;
 pub(crate) struct Found {
     pub(crate) answer: SearchAnswer,
     pub(crate) work: Work,
-    /// The operation whose return was the furthest not got past.
+    /// The operation at whose return the search got stuck on its longest attempt.
     pub(crate) furthest: Option<u32>,
     /// How many states of the object were met.
     pub(crate) states: usize,
@@ -18,11 +18,11 @@ pub(crate) struct Found {
 /// Whether there is an order.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum SearchAnswer {
-    /// This one: the operations that happened, by number in the partition.
+    /// An order exists: the operations that happened, by number in the partition.
     Order(Vec<u32>),
-    /// There is none.
+    /// No order exists.
     NoOrder,
-    /// It is unknown.
+    /// The search ended without an answer.
     GaveUp(Reason),
 }
 
@@ -34,11 +34,14 @@ impl Found {
 
     /// The operation whose return nothing gets past, if there is no order.
     pub(crate) fn refuted(&self) -> Option<u32> {
-        self.furthest
-            .filter(|_| self.answer == SearchAnswer::NoOrder)
+        if self.answer == SearchAnswer::NoOrder {
+            self.furthest
+        } else {
+            None
+        }
     }
 
-    /// Nothing was found, for a reason.
+    /// The result of a search that gave up at the operation `furthest`.
     pub(crate) fn gave_up(furthest: Option<u32>, reason: Reason) -> Self {
         Found {
             answer: SearchAnswer::GaveUp(reason),
@@ -47,16 +50,17 @@ impl Found {
         }
     }
 
-    /// If it gave up: with the place where an earlier search did, if that one got further. The last
-    /// one may have been stopped as it began.
+    /// If this search gave up, takes over the furthest return of an earlier search that got
+    /// further. The later search may have been stopped just as it began.
     pub(crate) fn after(mut self, earlier: &Found) -> Self {
         if matches!(self.answer, SearchAnswer::GaveUp(_)) && earlier.furthest > self.furthest {
-            (self.furthest, self.states) = (earlier.furthest, earlier.states);
+            self.furthest = earlier.furthest;
+            self.states = earlier.states;
         }
         self
     }
 
-    /// Nothing happened, in any order.
+    /// The result where no operation has to happen: the empty order.
     pub(crate) fn nothing_to_do() -> Self {
         Found {
             answer: SearchAnswer::Order(Vec::new()),
@@ -81,14 +85,14 @@ pub(super) const LOOKS_PER_STEP: u64 = 32;
 /// Work done; the same on every machine.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Work {
-    /// Operations let happen, and so on; what budgets are given in.
+    /// The steps taken, in the unit of the budget: roughly, operations applied to a state.
     pub(crate) steps: u64,
-    /// Configurations that were remembered, so as not to be gone on from twice.
+    /// How many configurations were stored to avoid searching from them twice.
     pub(crate) stored: u64,
 }
 
 impl Work {
-    /// Steps, and nothing to remember.
+    /// The work of an algorithm that stores no configurations.
     pub(crate) fn steps(steps: u64) -> Self {
         Work { steps, stored: 0 }
     }

@@ -45,7 +45,7 @@ mod trail;
 use testimony_history::compact::NEVER;
 
 use super::automaton::{Automaton, Labelled};
-use super::{Found, Limits, SearchAnswer, Work, honest};
+use super::{Found, Limits, SearchAnswer, Work, unless_model_is_faulty};
 use crate::spec::partition::narrow;
 use crate::spec::verdict::Reason;
 use arithmetic::{Arithmetic, Formula};
@@ -55,16 +55,17 @@ use position::{Here, Walker};
 pub(crate) use rules::Row;
 use rules::{Rules, Tabled};
 
-/// The steps at one return after which a window is tried; then so many times as many.
+/// The steps without progress after which the search first tries to refute a window.
 const PATIENCE: u64 = 32;
+/// The factor by which the allowed steps grow with each further stall at the same return.
 const GROWTH: u64 = 4;
 /// The steps without progress after which other algorithms are more promising.
-const HOPELESS: u64 = 512;
-/// But a step for so many returns is worth trying before the way past them is thrown away.
-const RETURNS_EACH: u64 = 32;
+const MOST_STALLED_STEPS: u64 = 512;
+/// Before giving up, the search allows one step for this many returns that it has already passed.
+const RETURNS_PER_STALLED_STEP: u64 = 32;
 /// With more unknown updates than this, a window seldom ends; the simplified search drops most.
 const MANY_UNKNOWN: u8 = 16;
-/// The returns of the smallest window.
+/// The length of the smallest window, in returns.
 const SMALLEST: u32 = 8;
 /// The most open updates at the start of a window.
 const MOST_UPDATES: u32 = 2;
@@ -79,7 +80,7 @@ pub(crate) fn search_formulas(
     with_patience(object, rows, limits, PATIENCE, SMALLEST)
 }
 
-/// The same for any model.
+/// Like [`search_formulas`], but for any model, through its automaton.
 pub(crate) fn search_lazily(
     automaton: &mut Automaton<'_>,
     ops: &[Labelled],
@@ -103,7 +104,7 @@ fn by_table(
     let rows: Vec<_> = ops.iter().map(row).collect();
     let found = with_patience(Tabled::new(automaton), &rows, limits, patience, smallest)?;
     Some(Found {
-        answer: honest(automaton, found.answer),
+        answer: unless_model_is_faulty(automaton, found.answer),
         states: automaton.states(),
         ..found
     })
@@ -124,7 +125,7 @@ fn with_patience<R: Rules>(
         moves: Vec::new(),
         steps: 0,
         furthest: 0,
-        steps_there: 0,
+        steps_at_progress: 0,
         has_windows: true,
     };
     let end = search.decide(patience, smallest);
@@ -136,7 +137,7 @@ fn with_patience<R: Rules>(
         furthest: search.walker.returning_at(search.furthest),
         states: 0,
         answer: match end {
-            End::Through => SearchAnswer::Order(search.walker.trail.order()),
+            End::Reached => SearchAnswer::Order(search.walker.trail.order()),
             End::Dead => SearchAnswer::NoOrder,
             End::Stalled => SearchAnswer::GaveUp(Reason::Steps),
             End::Exhausted(reason) => SearchAnswer::GaveUp(reason),
@@ -148,14 +149,14 @@ struct LazySearch<'a, R: Rules> {
     walker: Walker<'a, R>,
     limits: Limits<'a>,
     dead: Dead,
-    /// Only configurations that may have another move.
+    /// The backtracking stack. It omits configurations that certainly have no second move.
     frames: Vec<LazyFrame>,
-    /// The moves that are left to the frames, the next one last.
+    /// The untried moves of all frames. The last one is tried next.
     moves: Vec<Move>,
     steps: u64,
     furthest: u32,
-    steps_there: u64,
-    /// Whether the object has named the states of every window so far.
+    steps_at_progress: u64,
+    /// False once the start states of a window could not be listed. No more windows are tried then.
     has_windows: bool,
 }
 
@@ -171,18 +172,21 @@ struct LazyFrame {
 
 #[derive(PartialEq)]
 enum End {
-    Through,
+    Reached,
     Dead,
     Stalled,
     Exhausted(Reason),
 }
 
 impl<R: Rules> LazySearch<'_, R> {
+    /// Alternates between searching and, at each stall, trying to refute a window. `first` is the
+    /// number of steps without progress that make the first stall at a return.
     fn decide(&mut self, first: u64, smallest: u32) -> End {
-        let (mut patience, mut stalled_at) = (first, 0);
+        let mut patience = first;
+        let mut stalled_at = 0;
         loop {
             let end = self.run(self.walker.returns(), |search| {
-                search.steps_there
+                search.steps_at_progress
                     + if search.furthest == stalled_at {
                         patience
                     } else {
@@ -193,26 +197,32 @@ impl<R: Rules> LazySearch<'_, R> {
                 return end;
             }
             if stalled_at != self.furthest {
-                (patience, stalled_at) = (first, self.furthest);
+                patience = first;
+                stalled_at = self.furthest;
             }
             let may_refute = self.has_windows && self.walker.here.unknown <= MANY_UNKNOWN;
-            let enough = if may_refute { HOPELESS } else { first };
-            if patience > enough.max(u64::from(self.furthest) / RETURNS_EACH) {
+            let enough = if may_refute {
+                MOST_STALLED_STEPS
+            } else {
+                first
+            };
+            if patience > enough.max(u64::from(self.furthest) / RETURNS_PER_STALLED_STEP) {
                 return end;
             }
             patience *= GROWTH;
             if may_refute && self.refute(smallest, self.steps + 2 * patience) {
                 return End::Dead;
             }
-            self.steps_there = self.steps;
+            self.steps_at_progress = self.steps;
         }
     }
 
-    /// Goes on until it is past so many returns, or has taken the steps that `until` allows.
+    /// Searches until it has passed `end` returns, or has taken the steps that `until` allows.
     fn run(&mut self, end: u32, until: impl Fn(&Self) -> u64) -> End {
         while let Some(slot) = self.walker.advance(end) {
             if self.walker.here.position > self.furthest {
-                (self.furthest, self.steps_there) = (self.walker.here.position, self.steps);
+                self.furthest = self.walker.here.position;
+                self.steps_at_progress = self.steps;
             }
             if self.steps > until(self) {
                 return End::Stalled;
@@ -246,7 +256,7 @@ impl<R: Rules> LazySearch<'_, R> {
                 return End::Dead;
             }
         }
-        End::Through
+        End::Reached
     }
 
     /// Makes the next move of the last frame that has one.
@@ -263,7 +273,8 @@ impl<R: Rules> LazySearch<'_, R> {
                 self.walker.make(next, slot);
                 return true;
             }
-            // With moves ruled out, others may still lead on from the same configuration.
+            // After `needs_update` only some moves were tried, so the configuration need not be
+            // dead.
             if !frame.here.needs_update {
                 self.dead.insert(&frame.here);
             }
@@ -274,16 +285,14 @@ impl<R: Rules> LazySearch<'_, R> {
 
     /// Whether some window that ends with the furthest return has no order.
     fn refute(&mut self, smallest: u32, until: u64) -> bool {
-        let (frames, moves) = (
-            std::mem::take(&mut self.frames),
-            std::mem::take(&mut self.moves),
-        );
-        let (here, open, trail) = (
-            self.walker.here,
-            self.walker.open,
-            std::mem::take(&mut self.walker.trail),
-        );
-        let (mut size, mut end) = (smallest, End::Through);
+        // The windows reuse the walker and the stacks, so the main search is saved and restored.
+        let frames = std::mem::take(&mut self.frames);
+        let moves = std::mem::take(&mut self.moves);
+        let here = self.walker.here;
+        let open = self.walker.open;
+        let trail = std::mem::take(&mut self.walker.trail);
+        let mut size = smallest;
+        let mut end = End::Reached;
         for frame in frames.iter().rev() {
             if frame.here.position + size > self.furthest
                 || frame.here.updates.count_ones() > MOST_UPDATES
@@ -293,19 +302,24 @@ impl<R: Rules> LazySearch<'_, R> {
             self.walker.counted = 0;
             end = self.search_window(&frame.here, until);
             self.walker.counted = u64::MAX;
-            if end != End::Through {
+            if end != End::Reached {
                 break;
             }
             size = (self.furthest - frame.here.position).saturating_mul(2);
         }
-        (self.frames, self.moves) = (frames, moves);
-        (self.walker.here, self.walker.open, self.walker.trail) = (here, open, trail);
+        self.frames = frames;
+        self.moves = moves;
+        self.walker.here = here;
+        self.walker.open = open;
+        self.walker.trail = trail;
         end == End::Dead
     }
 
+    /// Searches from `start` to the furthest return, with every subset of the open updates done and
+    /// from every possible state. It is dead only if all of these are.
     fn search_window(&mut self, start: &Here, until: u64) -> End {
-        let fewer = |&some: &u64| Some(some.checked_sub(1)? & start.updates);
-        for updates in std::iter::successors(Some(start.updates), fewer) {
+        let next_subset = |&subset: &u64| Some(subset.checked_sub(1)? & start.updates);
+        for updates in std::iter::successors(Some(start.updates), next_subset) {
             self.walker.go_back(start);
             let opening = self.walker.opening(updates, self.furthest);
             let Some(states) = self.walker.rules.starts(&opening) else {

@@ -3,7 +3,7 @@
 use crate::spec::budget::Budget;
 use crate::spec::verdict::Reason;
 
-/// How often memory is looked at, in turns.
+/// The memory limit is checked once in this many iterations of a search.
 const TURNS_PER_LOOK: u64 = 64;
 
 /// The resource limits of a search.
@@ -51,9 +51,9 @@ impl Prunings {
         dominance: true,
         lookahead: true,
     };
-    /// Every order is tried until it contradicts an answer. One that lets an object grow into what
-    /// does not begin what is read later does so at once; and what was tried is not tried again,
-    /// nor with more optional operations used.
+    /// The prunings for confirming a counterexample. Every order is tried until it contradicts an
+    /// answer, which a growing object does as soon as it is no prefix of a later read. No
+    /// configuration is tried twice, nor with more optional operations used.
     pub(crate) const PLAIN: Prunings = Prunings {
         dominance: true,
         lookahead: true,

@@ -1,5 +1,4 @@
-//! Looking ahead: where objects only grow, what an operation is known to have seen later says what
-//! can have been there before.
+//! The lookahead for objects that only grow: a later answer rules out earlier states.
 //!
 //! Let every operation that may come before an operation *r* be pure, or let the object
 //! [grow](crate::Model::grows); and let the object be in a state from which it never grows into one
@@ -16,20 +15,21 @@ use crate::spec::partition::narrow;
 
 /// For each position of a window, what to look ahead to.
 pub(super) struct Lookahead {
-    /// Of the operations called after the return whose answer tells whether a state is lost, the
-    /// first that is pure and the first that is not: what a log holds says more than how long it
-    /// is, but may come later. `NONE` if there is none, or if something else than growth may come
-    /// before it. Empty if no operation lets the object grow.
+    /// For each position, the first pure and the first other operation called later whose answer
+    /// can rule out a state. Both are kept because a log's contents say more than its length, but
+    /// may be read later. An entry is `NONE` if there is no such operation, or if an update that is
+    /// not growth may precede it. The list is empty if no operation grows the object.
     next: Vec<[u32; 2]>,
 }
 
 impl Lookahead {
-    /// Looks through a window, if that is wanted and of use. O(n).
+    /// Builds the lookahead. It is empty if the pruning is off or nothing grows the object. O(n).
     pub(super) fn new(window: &Window, automaton: &Automaton<'_>, prunings: Prunings) -> Self {
         let any = window.label.iter().any(|&label| automaton.grows(label));
         if !(prunings.lookahead && any) {
             return Lookahead { next: Vec::new() };
         }
+        // For each operation, count the earlier updates that are not growth.
         let mut others = Vec::with_capacity(window.len() + 1);
         let mut count = 0;
         for op in 0..window.len() {
@@ -59,9 +59,9 @@ impl Lookahead {
         }
     }
 
-    /// The rank of the return that a configuration never gets past, if that is plain: of the
-    /// operation that returns next, or of one that is called later.
-    pub(super) fn hopeless(
+    /// The rank of a return that the configuration can never get past, because its state cannot
+    /// grow to fit that operation's answer. Only the next return and two later ones are checked.
+    pub(super) fn blocked_return(
         &self,
         window: &Window,
         here: &Configuration<'_>,

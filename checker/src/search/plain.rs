@@ -7,7 +7,7 @@
 use super::automaton::{Automaton, Labelled, Problem, StateId};
 use super::found::LOOKS_PER_STEP;
 use super::table::Interner;
-use super::{Found, Limits, SearchAnswer, Work, honest};
+use super::{Found, Limits, SearchAnswer, Work, unless_model_is_faulty};
 
 /// Searches for an order of the operations that the model accepts.
 pub(crate) fn search_in_call_order(mut problem: Problem<'_>, limits: Limits<'_>) -> Found {
@@ -26,7 +26,7 @@ pub(crate) fn search_in_call_order(mut problem: Problem<'_>, limits: Limits<'_>)
     };
     let answer = search.run(limits);
     Found {
-        answer: honest(search.automaton, answer),
+        answer: unless_model_is_faulty(search.automaton, answer),
         work: Work {
             steps: search.steps(),
             stored: search.met.len() as u64,
@@ -56,7 +56,7 @@ struct PlainSearch<'a, 'm> {
 /// An operation that has happened, and the configuration before it.
 struct PlainFrame {
     op: u32,
-    /// Its place among the waiting ones.
+    /// The operation's index in `waiting` before it happened.
     place: usize,
     state: StateId,
     called: u32,
@@ -84,8 +84,8 @@ impl PlainSearch<'_, '_> {
         SearchAnswer::Order(self.frames.iter().map(|frame| frame.op).collect())
     }
 
-    /// Lets all operations wait that are called by the next return. The operation that returns
-    /// then; `None` if all completed ones have happened.
+    /// Adds the operations called by the next return to `waiting`. Returns the operation that
+    /// returns then, or `None` if all completed ones have happened.
     fn admit_calls(&mut self) -> Option<u32> {
         let ops = self.ops;
         let end = |op: u32| Some((ops[op as usize].returned?, op));
@@ -111,7 +111,7 @@ impl PlainSearch<'_, '_> {
         is_new
     }
 
-    /// Lets the first legal operation happen that waits at a place or later. Whether there was one.
+    /// Applies the first legal operation of `waiting[first..]`. Returns whether there was one.
     fn apply_from(&mut self, first: usize) -> bool {
         for place in first..self.waiting.len() {
             let op = &self.ops[self.waiting[place] as usize];

@@ -1,4 +1,4 @@
-//! How few unknown operations would do: a refutation by counting.
+//! Refutes a history by showing that it needs more operations of unknown outcome than it has.
 //!
 //! Hundreds of reads are wrong. Each can be explained by some operation of unknown outcome, but
 //! there are forty of these. A search that remembers which of them it has used is lost: there are a
@@ -20,16 +20,16 @@ mod walk;
 
 use super::automaton::Problem;
 use super::window::{Alike, Window};
-use super::{Found, Limits, Prunings, SearchAnswer, honest};
+use super::{Found, Limits, Prunings, SearchAnswer, unless_model_is_faulty};
 use crate::spec::model::Model;
 use crate::spec::partition::Op;
 use crate::spec::verdict::Reason;
 use prices::Prices;
 use walk::{MOST_OPEN, Walk, WalkEnd};
 
-/// Shows that the operations have no order that begins in one of some states, or gives up. For
-/// models of which repeated operations lead to few states. Of the prunings two matter: the eager
-/// one, and that of operations that are alike.
+/// Proves that the operations have no order from any of the states `starts`, or gives up. It suits
+/// models in which repeated operations lead to few states. Only the prunings `eager` and `alike`
+/// have an effect.
 pub(crate) fn search_priced<M: Model>(
     model: &M,
     starts: Vec<M::State>,
@@ -58,9 +58,9 @@ fn raise_prices(problem: Problem<'_>, prunings: Prunings, limits: Limits<'_>) ->
         found.work += work;
         match end {
             WalkEnd::GaveUp(reason) => found.answer = SearchAnswer::GaveUp(reason),
-            WalkEnd::TooDear(returning) => {
+            WalkEnd::TooExpensive(returning) => {
                 found.furthest = Some(returning);
-                found.answer = honest(&automaton, SearchAnswer::NoOrder);
+                found.answer = unless_model_is_faulty(&automaton, SearchAnswer::NoOrder);
             }
             WalkEnd::Paid(uses) => {
                 if prices.adapt(uses) {

@@ -28,7 +28,8 @@ impl Slots {
     /// Old slots copied with each insertion. The table doubles when three quarters are used, so all
     /// is copied long before it doubles again.
     const COPIED: usize = 8;
-    /// Room for what most histories need, so that it is not copied time and again.
+    /// The initial number of slots. It suffices for most histories, which then never grow the
+    /// table.
     const FIRST_SIZE: usize = 64;
 
     /// The entry for which `same` holds, among those with this hash.
@@ -65,7 +66,7 @@ impl Slots {
         self.copied = 0;
     }
 
-    /// Copies some of what the table was before it grew.
+    /// Copies the next few entries of the old table into the grown one.
     fn copy_some(&mut self, hash_of: impl Fn(u32) -> u64) {
         let until = (self.copied + Self::COPIED).min(self.old.len());
         for at in self.copied..until {
@@ -107,9 +108,9 @@ fn place(slots: &mut [u32], hash: u64, entry: u32) {
     slots[at] = entry;
 }
 
-/// Where to look first. The hasher multiplies, so a bit of a word changes only bits of the hash
-/// that are as high or higher: configurations that differ in the last operations of a window would
-/// all begin at one slot. So what it gives is stirred once more.
+/// The slot at which probing starts. The hasher multiplies, so a bit of a word changes only bits of
+/// the hash that are as high or higher: configurations that differ in the last operations of a
+/// window would all start at one slot. So the hash is mixed once more.
 fn home(slots: &[u32], hash: u64) -> usize {
     const ODD: u64 = 0x9e37_79b9_7f4a_7c15;
     let stirred = (hash ^ hash >> 32).wrapping_mul(ODD) >> 32;
@@ -175,7 +176,7 @@ impl<T: Eq + Hash> Interner<T> {
 pub(crate) struct DeadTable {
     width: usize,
     used_width: usize,
-    /// Whether a used set kills its supersets, or only itself.
+    /// Whether a configuration also counts as dead with a superset of its used operations.
     dominance: bool,
     keys: Vec<u64>,
     /// The first of each key's used sets.
@@ -199,17 +200,15 @@ fn hash(first: &[u64], rest: &[u64]) -> u64 {
 
 impl DeadTable {
     pub(crate) fn new(width: usize, used_width: usize, dominance: bool) -> Self {
-        let (keys, first, used, next) = (Vec::new(), Vec::new(), Vec::new(), Vec::new());
-        let slots = Slots::default();
         DeadTable {
             width,
             used_width,
             dominance,
-            keys,
-            first,
-            used,
-            next,
-            slots,
+            keys: Vec::new(),
+            first: Vec::new(),
+            used: Vec::new(),
+            next: Vec::new(),
+            slots: Slots::default(),
             looked: Cell::new(0),
         }
     }
@@ -220,7 +219,7 @@ impl DeadTable {
         self.looked.get()
     }
 
-    /// Forgets all, and keeps the room.
+    /// Removes all entries, and keeps the capacity.
     pub(crate) fn clear(&mut self) {
         if self.first.is_empty() {
             return;
@@ -238,7 +237,7 @@ impl DeadTable {
             return false;
         };
         self.sets_of(entry)
-            .any(|set| self.kills(self.used_set(set), used))
+            .any(|set| self.dominates(self.used_set(set), used))
     }
 
     /// Remembers a dead configuration.
@@ -247,7 +246,7 @@ impl DeadTable {
         let entry = found.unwrap_or_else(|| self.insert_key(key, used));
         let replaced = self
             .sets_of(entry)
-            .find(|&set| self.kills(used, self.used_set(set)));
+            .find(|&set| self.dominates(used, self.used_set(set)));
         if let Some(set) = replaced {
             let start = set as usize * self.used_width;
             self.used[start..start + self.used_width].copy_from_slice(used);
@@ -271,7 +270,7 @@ impl DeadTable {
         (words * size_of::<u64>() + numbers * size_of::<u32>()) * 3 + self.slots.bytes()
     }
 
-    fn kills(&self, dead: &[u64], used: &[u64]) -> bool {
+    fn dominates(&self, dead: &[u64], used: &[u64]) -> bool {
         self.looked.set(self.looked.get() + 1);
         if self.dominance {
             dead.iter().zip(used).all(|(dead, used)| dead & !used == 0)
@@ -315,7 +314,7 @@ impl DeadTable {
         entry
     }
 
-    /// For a few configurations: most histories have some dead ones or none.
+    /// Reserves capacity for a few configurations, since most histories have few dead ones.
     fn make_room(&mut self, length: usize) {
         const FEW: usize = 16;
         self.keys.reserve(FEW * length);
@@ -343,8 +342,8 @@ impl DeadTable {
     }
 }
 
-/// States that a search need not go on from, with keys of any length: it has done so, or will. Nor
-/// from those that differ only in that more optional operations were used.
+/// The states that a search has expanded or will expand, with keys of any length. A state also
+/// counts as settled if it differs from one of these only in having used more optional operations.
 #[derive(Clone, Debug)]
 pub(crate) struct Settled {
     keys: Interner<Box<[u32]>>,
@@ -354,7 +353,7 @@ pub(crate) struct Settled {
 }
 
 impl Settled {
-    /// For states in which up to so many optional operations were used.
+    /// An empty table for a search with this number of `optional` operations.
     pub(crate) fn new(optional: usize) -> Self {
         Settled {
             keys: Interner::new(),
@@ -363,13 +362,13 @@ impl Settled {
         }
     }
 
-    /// Whether a state is settled.
+    /// Whether the key was inserted with a subset of the optional operations `used`.
     pub(crate) fn contains(&mut self, key: Box<[u32]>, used: &[u64]) -> bool {
         let number = self.number(key);
         self.dead.contains(&[number], used)
     }
 
-    /// Settles a state.
+    /// Records that the search need not expand this state again.
     pub(crate) fn insert(&mut self, key: Box<[u32]>, used: &[u64]) {
         let number = self.number(key);
         self.dead.insert(&[number], used);
@@ -382,7 +381,7 @@ impl Settled {
         u64::from(number)
     }
 
-    /// How many states were asked for.
+    /// How many distinct keys were looked up or inserted.
     pub(crate) fn asked(&self) -> usize {
         self.keys.len()
     }

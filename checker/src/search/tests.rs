@@ -1,4 +1,4 @@
-//! The search against brute force with every combination of prunings, and where it is wide.
+//! Tests the search against brute force with all combinations of prunings, and at high concurrency.
 
 use rand::{Rng, RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
@@ -204,7 +204,7 @@ fn agree<B: Object>(history: &RecordedHistory, faulty: bool, seed: u64) -> usize
             SearchAnswer::GaveUp(_) => {}
         }
     }
-    let alike = decided.iter().all(|it| *it == decided[0]);
+    let alike = decided.iter().all(|is_legal| *is_legal == decided[0]);
     assert!(alike, "seed {seed}: {decided:?}: {history:#?}");
     assert!(
         faulty || !decided.contains(&false),
@@ -215,7 +215,7 @@ fn agree<B: Object>(history: &RecordedHistory, faulty: bool, seed: u64) -> usize
 
 type Increments = History<CounterInput, CounterOutput>;
 
-/// So many increments open at once, of which so many never return, and then a read.
+/// Concurrent increments, of which `returning` complete and `unknown` do not, and then a read.
 fn increments(returning: usize, unknown: usize, read: i128) -> Increments {
     let mut history = History::builder();
     let open: Vec<_> = (0..returning + unknown)
@@ -275,10 +275,10 @@ fn a_model_that_lies_about_purity_is_caught() {
         fn init(&self) -> u8 {
             0
         }
-        fn step(&self, state: &u8, (): &(), _: Option<&()>) -> Option<u8> {
+        fn step(&self, state: &u8, _input: &(), _: Option<&()>) -> Option<u8> {
             Some(state + 1)
         }
-        fn is_pure(&self, (): &(), _: Option<&()>) -> bool {
+        fn is_pure(&self, _input: &(), _: Option<&()>) -> bool {
             true
         }
     }
@@ -292,7 +292,7 @@ fn a_model_that_lies_about_purity_is_caught() {
     assert!(matches!(why.reason, Reason::EvidenceFailed(_)), "{why:?}");
 }
 
-/// Long enough that trails are dropped on the way, and with more open than two words hold.
+/// The history is long enough for trails to be garbage collected, and has over 128 open operations.
 #[test]
 fn the_search_in_breadth_finds_its_way_back_through_a_long_history() {
     let mut history = History::builder();
@@ -366,7 +366,8 @@ fn looking_ahead_saves_most_of_the_steps_where_texts_grow() {
             [Prunings::ALL, blind].map(|prunings| search(&model, ops, prunings, limits));
         assert_eq!(with.answer == SearchAnswer::NoOrder, wrong);
         assert_eq!(without.answer == SearchAnswer::NoOrder, wrong);
-        let (with, without) = (with.work.steps, without.work.steps);
+        let with = with.work.steps;
+        let without = without.work.steps;
         assert!(with * 5 < without, "{with} steps, and {without} without");
     }
 }

@@ -28,10 +28,10 @@ pub(crate) struct Class {
 /// Which optional operations with one label make a class.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Alike {
-    /// Those without an `after` link. One with a predecessor may be out of reach when a later one
-    /// is not.
+    /// Only operations without an `after` link. One with a predecessor may be out of reach when a
+    /// later one is not.
     Unlinked,
-    /// All, for a search that takes no notice of their links.
+    /// All operations with the label, for a search that ignores their links.
     All,
 }
 
@@ -40,11 +40,11 @@ pub(crate) enum Alike {
 pub(crate) struct Window {
     pub(crate) label: Vec<Label>,
     pub(crate) pure: Vec<bool>,
-    /// The operation that must come before.
+    /// For each operation, the one that must come before it, or `NONE`.
     pub(crate) after: Vec<u32>,
-    /// Whether `after` links it to another, either way.
+    /// For each operation, whether it is at either end of an `after` link.
     pub(crate) linked: Vec<bool>,
-    /// Whether `after` links any.
+    /// Whether any operation has an `after` link.
     pub(crate) has_links: bool,
     /// The operations that must happen, in the order of their returns.
     pub(crate) returns: Vec<u32>,
@@ -54,7 +54,7 @@ pub(crate) struct Window {
     pub(crate) arrived: Vec<u32>,
     /// The slot of an operation that must happen.
     pub(crate) slot: Vec<u32>,
-    /// The operation that had its slot before.
+    /// For each operation, the previous holder of its slot.
     pub(crate) previous: Vec<u32>,
     pub(crate) slots: usize,
     pub(crate) classes: Vec<Class>,
@@ -64,7 +64,8 @@ pub(crate) struct Window {
 }
 
 impl Window {
-    /// `None` if some operation must happen before it is called: nothing can explain that.
+    /// Builds the window. Returns `None` if an operation returns before its call, which no order
+    /// explains.
     pub(crate) fn new(ops: &[Labelled], automaton: &Automaton<'_>, alike: Alike) -> Option<Self> {
         if ops
             .iter()
@@ -130,7 +131,8 @@ impl Window {
         self.slots = last.len();
     }
 
-    /// `free` is kept in falling order, so that its end is the lowest.
+    /// Gives `op` the lowest free slot. `free` is in descending order, and `last` has the latest
+    /// holder of each slot.
     fn assign_slot(&mut self, op: u32, free: &mut Vec<u32>, last: &mut Vec<u32>) {
         let slot = free.pop().unwrap_or_else(|| {
             last.push(NONE);
@@ -140,7 +142,7 @@ impl Window {
         self.previous[op as usize] = std::mem::replace(&mut last[slot as usize], op);
     }
 
-    /// Classes are of operations with one label.
+    /// Groups the optional operations into classes by label, and gives each class its bits.
     fn assign_classes(&mut self, alike: Alike) {
         let mut by_label: FxHashMap<Label, usize> = FxHashMap::default();
         for op in (0..self.len()).filter(|&op| self.rank[op] == NONE) {
@@ -172,12 +174,12 @@ impl Window {
     }
 }
 
-/// The operations that must happen, sorted by counting where positions leave few gaps.
+/// The required operations, sorted by return. A counting sort is used if the positions are dense.
 fn in_order_of_return(ops: &[Labelled]) -> Vec<u32> {
     let ends = || {
         (0_u32..)
             .zip(ops)
-            .filter_map(|(op, o)| Some((o.returned?, op)))
+            .filter_map(|(op, labelled)| Some((labelled.returned?, op)))
     };
     let first = ends().map(|(end, _)| end).min().unwrap_or(0);
     let last = ends().map(|(end, _)| end).max().unwrap_or(0);

@@ -37,7 +37,7 @@ impl Formula {
         Formula::within(state.wrapping_add(1), state.wrapping_sub(1))
     }
 
-    /// Keeps the comparison, or is legal in every state.
+    /// This formula if `compares`; otherwise one with the same effect that is legal in every state.
     pub(crate) fn only_if(self, compares: bool) -> Self {
         let mask = u64::from(compares).wrapping_neg();
         Formula {
@@ -63,17 +63,17 @@ impl Formula {
         state.wrapping_sub(self.low) <= self.span
     }
 
-    /// The state that it needs, if it is legal in no other.
+    /// The only state in which the operation is legal, if there is exactly one.
     pub(super) fn needed(&self) -> Option<u64> {
         (self.span == 0).then_some(self.low)
     }
 
-    /// The state that it leads to, if that is always the same.
+    /// The state after the operation, if it does not depend on the state before.
     pub(super) fn written(&self) -> Option<u64> {
         (self.times == 0).then_some(self.plus)
     }
 
-    /// The one state in which it is legal, or illegal.
+    /// The state that the operation tests for equality or inequality; `None` if it is always legal.
     fn compared(&self) -> Option<u64> {
         (self.span != u64::MAX).then(|| self.low.wrapping_sub(u64::from(self.span != 0)))
     }
@@ -91,11 +91,12 @@ pub(crate) struct Arithmetic {
 pub(crate) enum States {
     /// Values below [`States::UNNAMED`], which are only set and tested for equality.
     Names,
-    /// In the bits of the mask, the sum of what the updates so far have in `plus`, in any order.
-    /// In the other bits, zero allows the most.
+    /// The bits of the state under `mask` are the sum of the `plus` of all updates so far, whatever
+    /// their order. A window starts with zero in the other bits, which allows the most operations.
     Sums { mask: u64 },
-    /// Hashes, which are only tested for equality. Every order of the object is one of its hashes,
-    /// so a collision never makes a violation; it may make an order that fails its replay.
+    /// Hashes of the real states, which are only tested for equality. An order that is legal for
+    /// the real states is legal for their hashes. So a collision never causes a false violation,
+    /// though it may yield an order that fails its replay.
     Hashes,
 }
 
@@ -137,7 +138,10 @@ impl Rules for Arithmetic {
                 let mut names = vec![States::UNNAMED];
                 for name in all.filter_map(Formula::compared) {
                     if !names.contains(&name) {
-                        (names.len() < MOST_STATES).then(|| names.push(name))?;
+                        if names.len() >= MOST_STATES {
+                            return None;
+                        }
+                        names.push(name);
                     }
                 }
                 Some(names)
@@ -146,7 +150,7 @@ impl Rules for Arithmetic {
                 let sum = |updates: &[Formula]| {
                     updates
                         .iter()
-                        .map(|it| it.plus & mask)
+                        .map(|update| update.plus & mask)
                         .fold(0, u64::wrapping_add)
                 };
                 let before = (opening.state & mask).wrapping_sub(sum(&opening.undone));

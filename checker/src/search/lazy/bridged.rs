@@ -24,7 +24,7 @@ mod thrift;
 use super::arithmetic::{Arithmetic, Formula, States};
 use super::dead::Dead;
 use super::moves::{Move, has};
-use super::position::{Here, SLOTS, Walker, each};
+use super::position::{Here, SLOTS, Walker, slots_of};
 use super::rules::{Row, Rules};
 use super::trail::HIDDEN;
 use crate::search::found::LOOKS_PER_STEP;
@@ -32,15 +32,16 @@ use crate::search::{Found, Limits, SearchAnswer, Work};
 use crate::spec::verdict::Reason;
 use bridges::{Bridge, BridgeFinder, Goal};
 use spares::{Blame, Claim, Spares};
-use thrift::{RUN_UP, Thrift};
+use thrift::{RESTART_DISTANCE, Thrift};
 
-/// The patience of the second attempt, and how many times more each further one has.
+/// The steps without progress after which the second attempt lets unknown updates happen.
 const FIRST_PATIENCE: u64 = 32;
+/// The factor by which each further attempt waits longer before it uses unknown updates.
 const PATIENCE_GROWTH: u64 = 4;
-/// An attempt is made only if the steps suffice for so many stalls.
-const STALLS: u64 = 128;
-/// Spares are claimed within so many returns before a stall.
-const CLAIMING: u32 = 12;
+/// A further attempt is made only if the step budget suffices for this many stalls.
+const STALLS_PER_ATTEMPT: u64 = 128;
+/// Only operations within this many returns before a stall may claim an unknown update.
+const CLAIM_DISTANCE: u32 = 12;
 
 /// Searches operations without links, in the order of their calls. `None` if the object is no
 /// register, or more than 64 completed operations are open at once.
@@ -62,7 +63,7 @@ pub(crate) fn search_bridged(
     let mut found = attempt(walker, 0, limits);
     let mut patience = FIRST_PATIENCE;
     // More patience does not help in a short history, which one attempt has searched to its end.
-    let most = limits.steps.min((rows.len() as u64).saturating_pow(2)) / STALLS;
+    let most = limits.steps.min((rows.len() as u64).saturating_pow(2)) / STALLS_PER_ATTEMPT;
     while found.answer == SearchAnswer::GaveUp(Reason::Steps)
         && found.work.steps < limits.steps
         && patience <= most
@@ -118,13 +119,14 @@ struct BridgedSearch<'a> {
     called_at_write: u32,
     frames: Vec<BridgedFrame>,
     dead: Dead,
-    /// The blame of each dead configuration.
+    /// For each dead configuration, the unknown updates that it needed but had already spent.
     blames: Vec<Blame>,
     blame_bytes: usize,
-    /// Whether the search has ever gone back from the return of an operation, and of how many.
+    /// For each operation, whether the search has hit a dead end at its return.
     is_obstacle: Vec<bool>,
+    /// How many entries of `is_obstacle` are true.
     obstacles: usize,
-    /// The spares that were missed at the return where the search has stalled.
+    /// The unknown updates that were needed but unavailable where the search has stalled.
     claims: Vec<Claim>,
     furthest: u32,
     turns: u64,
@@ -137,16 +139,17 @@ struct BridgedFrame {
     trail: u32,
     spent: usize,
     guess: Option<Move>,
-    /// Most guesses are right, so the others are listed only when it fails.
+    /// The alternatives to the guessed move. They are listed only when it fails, which is rare.
     others: Option<Box<Alternatives>>,
 }
 
-/// The ways on from a frame that are left, the next one last.
+/// The moves and bridges that a frame has yet to try. The last of each list is tried next.
 #[derive(Default)]
 struct Alternatives {
     moves: Vec<Move>,
     bridges: Vec<Bridge>,
-    /// The classes that a later operation has missed after a bridge from here.
+    /// The classes not to spend here, because a later operation ran out of them when that was
+    /// tried.
     avoided: Vec<usize>,
     /// The number of obstacles and avoided classes for which the bridges were listed.
     listed_for: Option<usize>,
@@ -173,11 +176,11 @@ impl BridgedSearch<'_> {
         Ok(())
     }
 
-    /// After a stall, allows more bridges. If all are allowed, it reserves a spare that was missed,
-    /// and goes back to where that was spent. `None` if there is no such spare.
+    /// After a stall, lets more operations use unknown updates. If all may already, it reserves an
+    /// update that was lacking, and goes back to where that was spent. `None` if there is none.
     fn recover(&mut self) -> Option<()> {
         let claims = std::mem::take(&mut self.claims);
-        if let Some(position) = self.thrift.relent(&self.walker, self.steps()) {
+        if let Some(position) = self.thrift.allow_more_bridges(&self.walker, self.steps()) {
             self.start_again(position);
             return Some(());
         }
@@ -185,13 +188,13 @@ impl BridgedSearch<'_> {
         while self.spares.is_spent(spare) {
             self.drop_frame()?;
         }
-        self.start_again(self.walker.here.position.saturating_sub(RUN_UP));
+        self.start_again(self.walker.here.position.saturating_sub(RESTART_DISTANCE));
         self.thrift
             .begin_at(self.walker.here.position, self.steps());
         Some(())
     }
 
-    /// Goes on to another configuration. Whether there was one.
+    /// Makes the guessed move, or backtracks. Returns false if nothing is left to try.
     fn step(&mut self, returning: u8) -> bool {
         let is_valid = |entry: usize| self.spares.are_spent(&self.blames[entry]);
         if let Some(entry) = self.dead.find(&self.walker.here, is_valid) {
@@ -228,15 +231,16 @@ impl BridgedSearch<'_> {
         Some(())
     }
 
-    /// Restores all of a frame but its spares. The slot that returns there.
+    /// Restores a frame's configuration, except for the spent unknown updates. Returns the slot of
+    /// the operation that returns there.
     fn go_back(&mut self, frame: &BridgedFrame) -> u8 {
         self.walker.trail.truncate(frame.trail);
         self.called_at_write = frame.called_at_write;
         self.walker.go_back(&frame.here)
     }
 
-    /// Goes on from the last frame that has a way left, if any has. `blame` is that of the way that
-    /// has failed.
+    /// Backtracks to the last frame with an untried alternative, and takes it. Returns false if
+    /// there is none. `blame` holds the spent updates that the failed branch needed.
     fn backtrack(&mut self, mut blame: Blame) -> bool {
         while let Some(mut frame) = self
             .frames
@@ -260,12 +264,12 @@ impl BridgedSearch<'_> {
                 return true;
             }
             blame = std::mem::take(&mut others.blame);
-            self.bury(slot, &blame);
+            self.record_dead_end(slot, &blame);
         }
         false
     }
 
-    /// Makes the next move, or else crosses the next bridge. Whether there was one.
+    /// Makes the next untried move, or else applies the next bridge. Returns false if none is left.
     fn take_next(&mut self, others: &mut Alternatives, returning: u8) -> bool {
         if let Some(next) = others.moves.pop() {
             self.make(next, returning);
@@ -282,15 +286,16 @@ impl BridgedSearch<'_> {
         let Some(bridge) = others.bridges.pop() else {
             return false;
         };
-        self.cross(&bridge);
+        self.apply_bridge(&bridge);
         true
     }
 
-    /// A read gets a bridge before its return only if waiting for that has failed.
+    /// Lists the chains of unknown updates that make an open operation legal, the best one last. A
+    /// read that does not return yet gets one only if the search has failed at its return before.
     fn list_bridges(&mut self, others: &mut Alternatives, returning: u8) {
         let here = &self.walker.here;
         let is_stalled_here =
-            self.thrift.is_last_stage() && here.position + CLAIMING >= self.thrift.furthest;
+            self.thrift.is_last_stage() && here.position + CLAIM_DISTANCE >= self.thrift.furthest;
         let mut finder = BridgeFinder {
             walker: &self.walker,
             spares: &self.spares,
@@ -308,7 +313,7 @@ impl BridgedSearch<'_> {
                 called: self.called_at_write,
             });
         }
-        for slot in each((here.pure | here.updates) & !here.done) {
+        for slot in slots_of((here.pure | here.updates) & !here.done) {
             let is_obstacle = self.is_obstacle[self.walker.op(slot) as usize];
             let is_due = slot == returning || is_obstacle || has(here.updates, slot);
             if is_due && may_bridge(slot) && !self.walker.at(slot).label.is_legal_at(here.state) {
@@ -342,13 +347,13 @@ impl BridgedSearch<'_> {
         self.walker.make(next, returning);
     }
 
-    fn cross(&mut self, bridge: &Bridge) {
+    fn apply_bridge(&mut self, bridge: &Bridge) {
         let goal = bridge.goal;
         if let Some(write) = bridge.write {
             self.update(write, goal);
         }
         for &class in &bridge.classes {
-            // Every spare passes through the walker's first slot for unknown operations.
+            // The walker has no slots for unknown updates here, so each borrows the slot `SLOTS`.
             self.walker.open[usize::from(SLOTS)] = self.spares.spend(class);
             self.update(SLOTS, goal);
         }
@@ -369,8 +374,8 @@ impl BridgedSearch<'_> {
         }
     }
 
-    fn bury(&mut self, returning: u8, blame: &Blame) {
-        // With moves ruled out, others may still lead on from the same configuration.
+    fn record_dead_end(&mut self, returning: u8, blame: &Blame) {
+        // After `needs_update` only some moves were tried, so the configuration need not be dead.
         if self.walker.here.needs_update {
             return;
         }

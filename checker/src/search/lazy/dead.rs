@@ -15,10 +15,18 @@ const MOST_COMPARED: usize = 48;
 #[derive(Default)]
 pub(super) struct Dead {
     /// The latest entry for each position, state and set of updates done.
-    latest: FxHashMap<(u32, u64, u64), usize>,
+    latest: FxHashMap<DeadKey, usize>,
     entries: Vec<DeadEntry>,
     /// No position from this one on has an entry.
     end: u32,
+}
+
+/// The parts in which two configurations must be equal for one to dominate the other.
+#[derive(PartialEq, Eq, Hash)]
+struct DeadKey {
+    position: u32,
+    state: u64,
+    updates_done: u64,
 }
 
 struct DeadEntry {
@@ -29,11 +37,16 @@ struct DeadEntry {
     earlier: Option<usize>,
 }
 
-fn key(here: &Here) -> (u32, u64, u64) {
-    (here.position, here.state, here.done & here.updates)
+fn key(here: &Here) -> DeadKey {
+    DeadKey {
+        position: here.position,
+        state: here.state,
+        updates_done: here.done & here.updates,
+    }
 }
 
 impl DeadEntry {
+    /// Whether this dead configuration can do all that `other` can, so that `other` is dead too.
     fn dominates(&self, other: &Here) -> bool {
         let lacks = other.done & !self.done & (other.pure | !self.past);
         let has_spent = self.done & !other.done & other.writes;

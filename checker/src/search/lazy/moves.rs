@@ -2,7 +2,7 @@
 
 use std::hint::select_unpredictable;
 
-use super::position::{SLOTS, Walker, each};
+use super::position::{SLOTS, Walker, slots_of};
 use super::rules::Rules;
 use super::trail::{HIDDEN, WRITE};
 
@@ -13,7 +13,7 @@ const AHEAD: usize = 6;
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Move {
     Now(u8),
-    /// It goes before the last write, with the operation that returns.
+    /// The write is linearized just before the last write, together with the returning operation.
     Hidden(u8),
 }
 
@@ -39,7 +39,7 @@ impl<R: Rules> Walker<'_, R> {
     #[inline(always)]
     fn first(&mut self, set: u64, fits: impl Fn(&mut Self, u8) -> bool) -> Option<u8> {
         let mut first = u64::MAX;
-        for slot in each(set) {
+        for slot in slots_of(set) {
             let rank = u64::from(self.at(slot).returned) << 8 | u64::from(slot);
             first = first.min(select_unpredictable(fits(self, slot), rank, u64::MAX));
         }
@@ -53,8 +53,8 @@ impl<R: Rules> Walker<'_, R> {
             Move::Now(slot) => {
                 let is_write = self.rules.overwrites(&self.at(slot).label);
                 if is_write {
-                    (self.here.past, self.here.unknown_past) =
-                        (self.here.open(), self.here.unknown);
+                    self.here.past = self.here.open();
+                    self.here.unknown_past = self.here.unknown;
                 }
                 self.here.needs_update = is_write;
                 self.here.state = self.apply(
@@ -74,16 +74,17 @@ impl<R: Rules> Walker<'_, R> {
         }
     }
 
-    /// Lets an operation happen, and then the pure ones `among` some that are legal.
+    /// Applies the operation in `slot`, and then the legal pure operations in the set `among`.
+    /// Records them in the trail with `mark`, and returns the new state.
     #[inline(always)]
     pub(super) fn apply(&mut self, state: u64, slot: u8, mark: u32, among: u64) -> u64 {
-        let next = self.rules.step(state, &self.at(slot).label).1;
+        let (_, next) = self.rules.step(state, &self.at(slot).label);
         match slot.checked_sub(SLOTS) {
             Some(unknown) => self.here.used |= 1 << unknown,
             None => self.here.done |= 1 << slot,
         }
         self.trail.push_if(true, self.op(slot) | mark);
-        for pure in each(self.here.pure & !self.here.done & among) {
+        for pure in slots_of(self.here.pure & !self.here.done & among) {
             let happens = self.step(next, pure).is_some();
             self.here.done |= u64::from(happens) << pure;
             self.trail.push_if(happens, self.op(pure) | mark & HIDDEN);
@@ -107,7 +108,8 @@ impl<R: Rules> Walker<'_, R> {
     /// The most promising move that uses no unknown operation, if one look finds it.
     #[inline(always)]
     pub(super) fn guess(&mut self, returning: u8) -> Option<Move> {
-        let (state, is_write) = (self.here.state, has(self.here.writes, returning));
+        let state = self.here.state;
+        let is_write = has(self.here.writes, returning);
         if !is_write && self.step(state, returning).is_some() {
             return Some(Move::Now(returning));
         }
@@ -121,7 +123,8 @@ impl<R: Rules> Walker<'_, R> {
             } else {
                 Move::Now(returning)
             }
-        } else if let Some(update) = self.first(updates, |it, update| it.enables(update, returning))
+        } else if let Some(update) =
+            self.first(updates, |walker, update| walker.enables(update, returning))
         {
             return Some(Move::Now(update));
         } else if let Some(write) = self.write_for(returning) {
@@ -129,11 +132,13 @@ impl<R: Rules> Walker<'_, R> {
         } else {
             // A read of a counter may need several adds.
             return self
-                .first(updates, |it, update| it.step(state, update).is_some())
+                .first(updates, |walker, update| {
+                    walker.step(state, update).is_some()
+                })
                 .map(Move::Now);
         };
         // A compare-and-set had better happen before its value is overwritten.
-        let first = each(updates)
+        let first = slots_of(updates)
             .find(|&update| matches!(guess, Move::Now(_)) && self.step(state, update).is_some());
         Some(first.map_or(guess, Move::Now))
     }
@@ -141,7 +146,7 @@ impl<R: Rules> Walker<'_, R> {
     /// The write that returns first among those that make an operation legal.
     fn write_for(&mut self, returning: u8) -> Option<Move> {
         let writes = self.here.writes & !self.here.done;
-        let helps = |it: &mut Self, write| it.enables(write, returning);
+        let helps = |walker: &mut Self, write| walker.enables(write, returning);
         let now = self.first(writes, helps)?;
         if has(self.here.past, returning)
             && let Some(hidden) = self.first(writes & self.here.past, helps)
@@ -154,15 +159,18 @@ impl<R: Rules> Walker<'_, R> {
 
     /// Whether the value of a write seems needed after its return, and no other write has it.
     fn is_wanted(&mut self, write: u8) -> bool {
-        let (state, left) = (self.here.state, !self.here.done & !(1 << write));
+        let state = self.here.state;
+        let left = !self.here.done & !(1 << write);
         if self.step(state, write) == Some(state) {
             return true;
         }
-        if each(self.here.writes & left).any(|other| self.at(other).label == self.at(write).label) {
+        if slots_of(self.here.writes & left)
+            .any(|other| self.at(other).label == self.at(write).label)
+        {
             return false;
         }
         let waiting = (self.here.pure & !self.here.past | self.here.updates) & left;
-        each(waiting).any(|other| self.enables(write, other)) || self.is_read_next(write)
+        slots_of(waiting).any(|other| self.enables(write, other)) || self.is_read_next(write)
     }
 
     /// Whether the next pure operation to be called needs this write.
@@ -172,7 +180,9 @@ impl<R: Rules> Walker<'_, R> {
         let (Some(read), Some(next)) = (read, self.step(self.here.state, write)) else {
             return false;
         };
-        self.rules.step(next, &read.label).0 & !self.rules.step(self.here.state, &read.label).0
+        let (is_legal_after, _) = self.rules.step(next, &read.label);
+        let (is_legal_now, _) = self.rules.step(self.here.state, &read.label);
+        is_legal_after & !is_legal_now
     }
 
     /// Appends all moves but the one that was tried, the most promising last.
@@ -182,8 +192,8 @@ impl<R: Rules> Walker<'_, R> {
         let may_hide = has(here.past, returning) && !here.needs_update;
         let mut slots = [0; 2 * SLOTS as usize];
         let mut count = 0;
-        let unknown = each(self.here.spare()).map(|number| SLOTS + number);
-        for slot in each((here.writes | here.updates) & !here.done).chain(unknown) {
+        let unknown = slots_of(self.here.spare()).map(|number| SLOTS + number);
+        for slot in slots_of((here.writes | here.updates) & !here.done).chain(unknown) {
             slots[count] = slot;
             count += 1;
         }
@@ -208,12 +218,14 @@ impl<R: Rules> Walker<'_, R> {
                 continue;
             };
             let helps = slot == returning || !is_write && self.step(next, returning).is_some();
-            let (overwrites, is_promising) = (self.rules.overwrites(&label), helps && slot < SLOTS);
+            let overwrites = self.rules.overwrites(&label);
+            let is_promising = helps && slot < SLOTS;
             let is_useful = if overwrites {
-                !here.needs_update && (helps || self.lets_update(next))
+                !here.needs_update && (helps || self.allows_an_update(next))
             } else {
                 slot < SLOTS || next != here.state
             };
+            // Of the operations with one label, only the one that returns first is offered.
             let alike = || {
                 slots[..at]
                     .iter()
@@ -234,9 +246,10 @@ impl<R: Rules> Walker<'_, R> {
     }
 
     /// Whether some update that is no write can happen in a state.
-    fn lets_update(&mut self, state: u64) -> bool {
-        each(self.here.updates & !self.here.done).any(|update| self.step(state, update).is_some())
-            || each(self.here.spare() & self.unknown_updates).any(|number| {
+    fn allows_an_update(&mut self, state: u64) -> bool {
+        slots_of(self.here.updates & !self.here.done)
+            .any(|update| self.step(state, update).is_some())
+            || slots_of(self.here.spare() & self.unknown_updates).any(|number| {
                 self.step(state, SLOTS + number)
                     .is_some_and(|next| next != state)
             })

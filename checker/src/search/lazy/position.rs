@@ -7,7 +7,7 @@ use super::rules::{Opening, Row, Rules};
 use super::trail::Trail;
 use crate::spec::partition::narrow;
 
-/// An open operation has a slot below this, an update of unknown outcome one from this on.
+/// The number of slots for completed operations. Updates of unknown outcome get the slots above.
 pub(super) const SLOTS: u8 = 64;
 
 /// A configuration. Sets of open operations are bits, by slot.
@@ -22,8 +22,9 @@ pub(super) struct Here {
     pub(super) past: u64,
     /// The unknown operations that have happened.
     pub(super) used: u64,
-    /// How many returns it is past, and how many calls.
+    /// The number of returns that the search has passed.
     pub(super) position: u32,
+    /// The number of operations that have been called.
     pub(super) called: u32,
     pub(super) state: u64,
     /// How many unknown operations have been called, and had been at the last write.
@@ -65,18 +66,21 @@ pub(super) struct Walker<'a, R: Rules> {
 }
 
 impl<'a, R: Rules> Walker<'a, R> {
-    /// `None` if the slots do not suffice, or an operation returns before its call. O(n).
+    /// Starts before the first call. `None` if the slots do not suffice, or an operation returns
+    /// before its call. O(n).
     pub(super) fn new(rules: R, rows: &'a [Row<R::Label>]) -> Option<Self> {
         Walker::start(rules, rows, true)
     }
 
-    /// The same for a search that keeps the unknown updates itself, however many they are.
+    /// Like [`new`](Self::new), but gives unknown updates no slots, so there may be any number.
     pub(super) fn of_completed(rules: R, rows: &'a [Row<R::Label>]) -> Option<Self> {
         Walker::start(rules, rows, false)
     }
 
     fn start(rules: R, rows: &'a [Row<R::Label>], has_unknown: bool) -> Option<Self> {
-        let (mut open, mut unknown_updates, mut unknown) = ([0; 2 * SLOTS as usize], 0, 0);
+        let mut open = [0; 2 * SLOTS as usize];
+        let mut unknown_updates = 0;
+        let mut unknown = 0;
         let mut returns = Returns::with_capacity(rows.len());
         for (op, row) in (0..).zip(rows) {
             if row.returned != NEVER {
@@ -123,8 +127,8 @@ impl<'a, R: Rules> Walker<'a, R> {
         &self.rows[self.op(slot) as usize]
     }
 
-    /// Gets past returns until an operation returns that has not happened; its slot. `None` at
-    /// `end`.
+    /// Moves past returns until an operation returns that has not happened, and returns its slot.
+    /// Returns `None` on reaching the position `end`.
     #[inline(always)]
     pub(super) fn advance(&mut self, end: u32) -> Option<u8> {
         while self.here.position < end {
@@ -137,7 +141,8 @@ impl<'a, R: Rules> Walker<'a, R> {
             {
                 self.call(row);
             }
-            let (here, slot) = (&mut self.here, self.slots[number(next) as usize]);
+            let here = &mut self.here;
+            let slot = self.slots[number(next) as usize];
             if here.done >> slot & 1 == 0 {
                 return Some(slot);
             }
@@ -154,12 +159,14 @@ impl<'a, R: Rules> Walker<'a, R> {
         None
     }
 
-    /// Lets the next operations happen that overlap no other, and so leave no choice. Whether there
-    /// were any.
+    /// Applies the next operations as long as they overlap no other, and so leave no choice.
+    /// Returns whether there were any.
     #[inline(never)]
     fn replay_alone(&mut self, end: u32) -> bool {
-        let (first, mut state) = (self.here.called, self.here.state);
-        let (mut op, mut updates) = (first, 0);
+        let first = self.here.called;
+        let mut state = self.here.state;
+        let mut op = first;
+        let mut updates = 0;
         for pair in self.rows[first as usize..]
             .windows(2)
             .take((end - self.here.position) as usize)
@@ -173,16 +180,19 @@ impl<'a, R: Rules> Walker<'a, R> {
                 break;
             }
             updates += u64::from(!is_pure);
-            (state, op) = (next, op + 1);
+            state = next;
+            op += 1;
         }
         // No later operation is open at these writes, so none is hidden before them.
         self.trail.extend(first..op);
         self.alone += updates;
         self.here.position += op - first;
-        (self.here.called, self.here.state) = (op, state);
+        self.here.called = op;
+        self.here.state = state;
         op > first
     }
 
+    /// Opens the next operation in a free slot. A pure operation that is legal happens at once.
     #[inline(always)]
     fn call(
         &mut self,
@@ -190,17 +200,25 @@ impl<'a, R: Rules> Walker<'a, R> {
             returned, label, ..
         }: &Row<R::Label>,
     ) {
-        let (here, is_pure) = (&mut self.here, self.rules.is_pure(label));
+        let here = &mut self.here;
+        let is_pure = self.rules.is_pure(label);
         let op = here.called;
         here.called += 1;
         if *returned == NEVER {
             here.unknown += u8::from(self.has_unknown && !is_pure);
             return;
         }
-        let (slot, is_write) = (lowest(!here.open()), self.rules.overwrites(label));
+        let slot = lowest(!here.open());
+        let is_write = self.rules.overwrites(label);
         self.slots[op as usize] = slot;
         self.open[usize::from(slot)] = op;
-        let happens = (R::IS_CHEAP || is_pure) && is_pure & self.rules.step(here.state, label).0;
+        // A cheap step is computed for every operation, to save an unpredictable branch.
+        let happens = if R::IS_CHEAP || is_pure {
+            let (is_legal, _) = self.rules.step(here.state, label);
+            is_pure & is_legal
+        } else {
+            false
+        };
         here.pure |= u64::from(is_pure) << slot;
         here.writes |= u64::from(is_write) << slot;
         here.updates |= u64::from(!is_pure & !is_write) << slot;
@@ -208,7 +226,7 @@ impl<'a, R: Rules> Walker<'a, R> {
         self.trail.push_if(happens, op);
     }
 
-    /// Goes back to an earlier configuration; the slot that returns there.
+    /// Restores an earlier configuration, and returns the slot of the operation that returns there.
     pub(super) fn go_back(&mut self, to: &Here) -> u8 {
         for &passed in self.returns[to.position as usize..self.here.position as usize]
             .iter()
@@ -223,11 +241,13 @@ impl<'a, R: Rules> Walker<'a, R> {
     /// The window from here to the return `last`, if exactly the open updates `done` have happened.
     pub(super) fn opening(&self, done: u64, last: u32) -> Opening<'a, R::Label> {
         let here = &self.here;
-        let labels = |set, first| each(set).map(|slot| self.at(first + slot).label).collect();
-        let (later, end) = (
-            &self.rows[here.called as usize..],
-            position(self.returns[last as usize]),
-        );
+        let labels = |set, first| {
+            slots_of(set)
+                .map(|slot| self.at(first + slot).label)
+                .collect()
+        };
+        let later = &self.rows[here.called as usize..];
+        let end = position(self.returns[last as usize]);
         Opening {
             state: here.state,
             undone: labels(here.done & here.updates, 0),
@@ -250,7 +270,7 @@ fn lowest(set: u64) -> u8 {
 }
 
 /// The slots of a set.
-pub(super) fn each(mut set: u64) -> impl Iterator<Item = u8> {
+pub(super) fn slots_of(mut set: u64) -> impl Iterator<Item = u8> {
     std::iter::from_fn(move || {
         let slot = (set != 0).then(|| lowest(set))?;
         set &= set - 1;

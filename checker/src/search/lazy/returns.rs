@@ -2,27 +2,29 @@
 
 use testimony_history::Position;
 
-/// A position above an operation's number, so that returns compare as numbers.
+/// A return's position in the high 32 bits and its operation in the low ones, to sort as an
+/// integer.
 pub(super) type Return = u64;
 
-pub(super) fn position(it: Return) -> Position {
-    (it >> 32) as Position
+pub(super) fn position(packed: Return) -> Position {
+    (packed >> 32) as Position
 }
 
-pub(super) fn number(it: Return) -> u32 {
-    (it & 0xffff_ffff) as u32
+pub(super) fn number(packed: Return) -> u32 {
+    (packed & 0xffff_ffff) as u32
 }
 
 /// The most operations that may be open at once: a bit of a word each.
 const MOST_OPEN: usize = u64::BITS as usize;
-/// With few clients a return overtakes at most so many, which is sorted without a branch.
+/// How many of the latest returns are kept sorted without branches. With few clients, a new return
+/// overtakes no more than these.
 const NEAR: usize = 4;
 
 /// An insertion sort: a return overtakes only the operations that were open at its call.
 pub(super) struct Returns {
-    /// Begins with [`NEAR`] zeros.
+    /// The sorted returns before `latest`, after a padding of [`NEAR`] zeros.
     earlier: Vec<Return>,
-    /// The highest ones, in order.
+    /// The latest returns, in ascending order.
     latest: [Return; NEAR],
 }
 
@@ -34,7 +36,8 @@ impl Returns {
         }
     }
 
-    /// `None` if too many operations are open at once, or this one returns before its call.
+    /// Inserts the return of `op`. `None` if too many operations are open at once, or this one
+    /// returns before its call.
     #[inline(always)]
     pub(super) fn insert(&mut self, op: u32, called: Position, returned: Position) -> Option<()> {
         let mut at = self.earlier.len();
@@ -44,7 +47,9 @@ impl Returns {
         }
         let mut lowest = Return::from(returned) << 32 | Return::from(op);
         for other in self.latest.iter_mut().rev() {
-            (lowest, *other) = (lowest.min(*other), lowest.max(*other));
+            let higher = lowest.max(*other);
+            lowest = lowest.min(*other);
+            *other = higher;
         }
         self.earlier.push(lowest);
         while at > 0 && self.earlier[at - 1] > lowest {

@@ -16,11 +16,12 @@ pub(crate) struct Row<L> {
     pub(crate) label: L,
 }
 
-/// The beginning of a window, as told from one configuration that the search reached there.
+/// The start of a window, described relative to a configuration that the search reached there.
 pub(super) struct Opening<'a, L> {
     pub(super) state: u64,
-    /// The open updates that had happened in that configuration, and those that have in this one.
+    /// The open updates whose effect is in `state` and has to be taken back.
     pub(super) undone: Vec<L>,
+    /// The open updates that count as done at the start of the window.
     pub(super) done: Vec<L>,
     /// The open updates, and the updates of unknown outcome that have been called.
     pub(super) open: Vec<L>,
@@ -45,7 +46,8 @@ pub(super) trait Rules {
     /// Whether an operation is legal, and if so the state after it.
     fn step(&mut self, state: u64, label: &Self::Label) -> (bool, u64);
 
-    /// States of which one can do all that the object can at an opening; `None` if too many.
+    /// The states from which to search a window. Whatever the real state at its start allows, one
+    /// of them allows too. `None` if there are too many.
     fn starts(&mut self, opening: &Opening<'_, Self::Label>) -> Option<Vec<u64>>;
 
     fn bytes(&self) -> usize;
@@ -54,7 +56,7 @@ pub(super) trait Rules {
 /// Any model, through its table of transitions.
 pub(super) struct Tabled<'a, 'm> {
     automaton: &'a mut Automaton<'m>,
-    /// Computed for the first window.
+    /// All reachable states, computed on first use. `Some(None)` if there are too many.
     reachable: Option<Option<Vec<StateId>>>,
 }
 

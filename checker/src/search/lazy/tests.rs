@@ -62,13 +62,11 @@ fn table(rng: &mut ChaCha8Rng) -> StepTable {
     StepTable((0..3 * STATES).map(row).collect())
 }
 
-/// Operations around the moments of a run that is legal but for about one of them, with ties.
+/// Draws a sequential run with a wrong answer or two, and widens each operation to an interval.
 fn history(model: &StepTable, count: u32, rng: &mut ChaCha8Rng) -> History<usize, ()> {
-    let (mut state, width, unknown) = (
-        0,
-        rng.random_range(1..8),
-        [0.0, 0.1, 0.25][rng.random_range(0..3)],
-    );
+    let mut state = 0;
+    let width = rng.random_range(1..8);
+    let unknown = [0.0, 0.1, 0.25][rng.random_range(0..3)];
     let mut operations = Vec::new();
     for moment in 8..8 + count {
         if rng.random_ratio(2, count) {
@@ -81,7 +79,7 @@ fn history(model: &StepTable, count: u32, rng: &mut ChaCha8Rng) -> History<usize
             } else {
                 state
             };
-        state = model.0[input][state].unwrap();
+        state = model.step(&state, &input, None).unwrap();
         let returned = (!rng.random_bool(unknown)).then(|| moment + rng.random_range(1..=width));
         operations.push(Operation {
             process: moment.into(),
@@ -117,13 +115,16 @@ fn lazily(
     Some(by_table(&mut problem.automaton, &problem.ops, limits, patience, 1)?.answer)
 }
 
-/// Orders are replayed, and `is_legal` judges the rest. Without patience, windows refute many.
+/// Searches random histories, replays each order, and checks each refutation with `is_legal`. Half
+/// of the searches have a patience of 1, so that windows refute many histories.
 fn agrees(
     usual: u32,
     sizes: Range<u32>,
     is_legal: impl Fn(&StepTable, &History<usize, ()>) -> bool,
 ) {
-    let (mut legal, mut illegal, mut undecided) = (0, 0, 0);
+    let mut legal = 0;
+    let mut illegal = 0;
+    let mut undecided = 0;
     for seed in history_seeds(usual, 4_000 / u64::from(usual)) {
         let rng = &mut ChaCha8Rng::seed_from_u64(seed);
         let model = table(rng);
@@ -132,7 +133,7 @@ fn agrees(
             &model,
             &history,
             &Budget::for_tests(),
-            [1, HOPELESS][rng.random_range(0..2)],
+            [1, MOST_STALLED_STEPS][rng.random_range(0..2)],
         )
         .unwrap()
         {
@@ -179,7 +180,7 @@ fn longer_histories_are_judged_as_by_the_general_search() {
     });
 }
 
-/// So many writes at once, which complete or stay unknown, and one more after them.
+/// `count` concurrent writes, which complete or stay unknown, and one more after them.
 fn writes(count: u64, complete: bool) -> History<usize, ()> {
     let mut history = History::builder();
     let open: Vec<_> = (0..count)

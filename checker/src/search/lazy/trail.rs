@@ -5,8 +5,9 @@ use std::ops::Range;
 
 use crate::spec::partition::narrow;
 
-/// Marks a write, and an operation that goes before the last write. Numbers are below 2^30.
+/// The flag of a write in the trail. The numbers of operations are below 2^30.
 pub(super) const WRITE: u32 = 1 << 30;
+/// The flag of an operation that is linearized just before the last write.
 pub(super) const HIDDEN: u32 = 1 << 31;
 
 /// Marked operations, in the order of the moves. Which operation comes next is as good as random,
@@ -46,12 +47,14 @@ impl Trail {
         }
         let spare = self.0.len();
         let mut order = vec![0; spare + 1];
-        // Each other operation moves on by the hidden ones between it and the next write.
+        // Place the unhidden operations. Each moves right by the number of hidden ones between it
+        // and the next write. The extra last element takes the stores that a branch would skip.
         let mut shift = 0;
         for (at, &op) in self.0.iter().enumerate().rev() {
             order[select_unpredictable(op >= HIDDEN, spare, at + shift)] = op % WRITE;
             shift = select_unpredictable(op & WRITE != 0, 0, shift + usize::from(op >= HIDDEN));
         }
+        // Fill the gap before each write with the operations that it hides.
         let mut gap = 0;
         for (at, &op) in self.0.iter().enumerate() {
             order[select_unpredictable(op >= HIDDEN, gap, spare)] = op % WRITE;

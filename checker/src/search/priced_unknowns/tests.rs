@@ -1,4 +1,4 @@
-//! Against brute force, and where more is wrong than unknown operations can explain.
+//! Tests the priced search against brute force, and on histories with too few unknown writes.
 
 use prerequisites::history_seeds;
 use rand::SeedableRng;
@@ -25,7 +25,7 @@ fn limits(budget: &Budget) -> Limits<'_> {
     }
 }
 
-/// Whether some partition is refuted; the same with each pruning, or with more of them.
+/// Whether the priced search refutes some partition. Asserts that the prunings do not change that.
 fn is_refuted<B: Object>(history: &RecordedHistory) -> bool {
     let model = B::starting_as(None).unwrap();
     let budget = Budget::for_tests();
@@ -47,7 +47,8 @@ fn is_refuted<B: Object>(history: &RecordedHistory) -> bool {
 
 #[test]
 fn what_brute_force_explains_is_never_refuted_and_most_others_are() {
-    let (mut refuted, mut illegal) = (0, 0);
+    let mut refuted = 0;
+    let mut illegal = 0;
     for kind in [Kind::Register, Kind::CasRegister, Kind::Set, Kind::Mutex] {
         for seed in history_seeds(500, 4) {
             let mut rng = ChaCha8Rng::seed_from_u64(seed);
@@ -68,8 +69,8 @@ fn what_brute_force_explains_is_never_refuted_and_most_others_are() {
     assert!(refuted * 50 > illegal * 49, "{refuted} of {illegal}");
 }
 
-/// So many unknown writes of 1, and many of 3, which no read needs; then 2 is written and 1 is
-/// read, again and again.
+/// `writes` unknown writes of 1, and `others` unknown writes of 3, which no read needs. Then,
+/// `reads` times, 2 is written and 1 is read.
 fn wrong_reads(writes: usize, others: usize, reads: usize) -> History<CellInput, CellOutput> {
     let mut history = History::builder();
     let values = (0..writes).map(|_| 1).chain((0..others).map(|_| 3));
@@ -109,10 +110,10 @@ fn one_wrong_read_more_than_there_are_unknown_writes_is_refuted() {
     }
 }
 
-/// Two to the power of sixty ways to have used some of them; and what they cost together would
-/// allow for far more reads, were all as dear.
+/// The 60 unneeded writes have 2^60 subsets. At equal prices they would also pay for far more wrong
+/// reads than the history has.
 #[test]
-fn operations_that_nobody_needs_become_cheap() {
+fn unneeded_operations_become_cheap() {
     let found = searched(&wrong_reads(3, 60, 4));
     assert_eq!(found.answer, SearchAnswer::NoOrder);
     assert!(found.work.steps < 1000, "{:?}", found.work);

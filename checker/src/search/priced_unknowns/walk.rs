@@ -1,4 +1,4 @@
-//! The cheapest way past every return.
+//! Finds the cheapest path past all returns, where each use of an unknown operation has a price.
 
 use std::cmp::Reverse;
 use std::collections::BinaryHeap;
@@ -15,37 +15,42 @@ use crate::spec::verdict::Reason;
 
 /// The most operations that may be open at once: each has a bit of a number.
 pub(super) const MOST_OPEN: usize = u128::BITS as usize;
-/// How many ways may be looked at at the price of a step of the other searches.
+/// How many visited paths count as one step of the budget.
 const WAYS_PER_STEP: u64 = 4;
 
 /// How a walk ended.
 pub(super) enum WalkEnd {
-    /// Past every return, having used each operation so often, for itself and those before it that
-    /// are alike.
+    /// The walk passed every return. For each optional operation, this counts how often its class
+    /// was used while it was the latest one called.
     Paid(Vec<i64>),
     /// There is no way past this operation's return that an order could afford.
-    TooDear(u32),
+    TooExpensive(u32),
     GaveUp(Reason),
 }
 
-/// Which of the operations that must happen have happened, by slot, and the state.
-type WalkPlace = (StateId, u128);
+/// A configuration at the current return: a node of the graph that the walk searches.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
+struct WalkPlace {
+    state: StateId,
+    /// The open required operations that have happened, by slot.
+    done: u128,
+}
 
 /// An operation that must happen, was called, and has not returned.
 #[derive(Clone, Copy)]
 struct Open {
     op: u32,
     label: Label,
-    /// Its bit in a place.
+    /// The operation's bit in the set of those that have happened.
     bit: u128,
-    /// Whether it happens as soon as it can.
+    /// Whether the operation is pure, and is applied as soon as it is legal.
     is_eager: bool,
-    /// The bits of those that must have happened before.
+    /// The bits of the open operations that must happen before this one.
     waits_for: u128,
 }
 
 impl Open {
-    /// Whether it has not happened, and nothing must happen before it.
+    /// Whether the operation is not yet in `done`, but all that it waits for are.
     fn may_happen(&self, done: u128) -> bool {
         done & self.bit == 0 && self.waits_for & !done == 0
     }
@@ -59,7 +64,8 @@ struct Way {
     uses: u32,
 }
 
-/// Goes from return to return, from each place on in the order of cost (Dijkstra 1959).
+/// A search for the cheapest path. At each return it expands the configurations in the order of
+/// their cost (Dijkstra 1959).
 pub(super) struct Walk<'a, 'm> {
     window: &'a Window,
     automaton: &'a mut Automaton<'m>,
@@ -68,18 +74,18 @@ pub(super) struct Walk<'a, 'm> {
     position: usize,
     /// The required operations that are open, in the order of their calls.
     open: Vec<Open>,
-    /// How many have been called.
+    /// How many operations have been called.
     arrived: u32,
     /// The total price of the optional operations called so far.
     afforded: i64,
-    /// Classes of which one has been called.
+    /// The classes of optional operations in which at least one has been called.
     offered: Vec<u32>,
     /// By class, the optional operation that was called last.
     latest: Vec<u32>,
     here: FxHashMap<WalkPlace, Way>,
-    /// Places that are to be gone on from.
+    /// The configurations that have yet to be expanded, cheapest first.
     queue: BinaryHeap<Reverse<(Way, WalkPlace)>>,
-    /// Places past the next return.
+    /// The cheapest path to each configuration that has passed the next return.
     next: FxHashMap<WalkPlace, Way>,
     trails: Trails,
     steps: u64,
@@ -128,7 +134,10 @@ impl<'a, 'm> Walk<'a, 'm> {
             cost: 0,
             uses: NONE,
         };
-        self.next = starts.iter().map(|&state| ((state, 0), free)).collect();
+        self.next = starts
+            .iter()
+            .map(|&state| (WalkPlace { state, done: 0 }, free))
+            .collect();
         let end = self.walk().unwrap_or_else(WalkEnd::GaveUp);
         let work = Work {
             steps: self.steps(),
@@ -142,13 +151,13 @@ impl<'a, 'm> Walk<'a, 'm> {
             self.arrive();
             self.begin()?;
             while let Some(Reverse((way, place))) = self.queue.pop() {
-                self.look_at_limits()?;
+                self.check_limits()?;
                 if self.here[&place] == way {
-                    self.go_on(place, way);
+                    self.expand(place, way);
                 }
             }
             if self.next.is_empty() {
-                return Ok(WalkEnd::TooDear(returning));
+                return Ok(WalkEnd::TooExpensive(returning));
             }
             self.close(returning);
             self.position += 1;
@@ -216,9 +225,9 @@ impl<'a, 'm> Walk<'a, 'm> {
         }
     }
 
-    /// Takes over the places past the last return.
+    /// Starts a new position from the configurations that passed the last return.
     fn begin(&mut self) -> Result<(), Reason> {
-        // To clear what was wide once takes long each time.
+        // Use a new map, because clearing one that was once large is slow every time.
         self.here = FxHashMap::default();
         let mut next = std::mem::take(&mut self.next);
         if self.trails.are_many() {
@@ -226,20 +235,22 @@ impl<'a, 'm> Walk<'a, 'm> {
             self.trails.collect(ends.collect());
         }
         for (place, way) in next {
-            self.look_at_limits()?;
+            self.check_limits()?;
             self.reach(place, way);
         }
         Ok(())
     }
 
-    /// Lets each open operation happen.
-    fn go_on(&mut self, (state, done): WalkPlace, way: Way) {
+    /// Tries each open operation from a configuration, and each affordable optional one.
+    fn expand(&mut self, place: WalkPlace, way: Way) {
+        let WalkPlace { state, done } = place;
         for at in 0..self.open.len() {
             let open = self.open[at];
             if open.may_happen(done)
                 && let Some(state) = self.automaton.step(state, open.label)
             {
-                self.reach((state, done | open.bit), way);
+                let done = done | open.bit;
+                self.reach(WalkPlace { state, done }, way);
             }
         }
         for at in 0..self.offered.len() {
@@ -248,16 +259,17 @@ impl<'a, 'm> Walk<'a, 'm> {
             if cost <= self.afforded
                 && let Some(next) = self.automaton.step(state, self.window.label[op as usize])
                 && next != state
-                && self.is_cheaper((next, done), cost)
+                && self.is_cheaper(WalkPlace { state: next, done }, cost)
             {
                 let uses = self.trails.push(way.uses, op);
-                self.reach((next, done), Way { cost, uses });
+                self.reach(WalkPlace { state: next, done }, Way { cost, uses });
             }
         }
     }
 
-    /// Keeps a way to a place, if there is no cheaper one.
-    fn reach(&mut self, (state, mut done): WalkPlace, way: Way) {
+    /// Applies the legal pure operations, and records the path if it is the cheapest to the result.
+    fn reach(&mut self, place: WalkPlace, way: Way) {
+        let WalkPlace { state, mut done } = place;
         self.steps += 1;
         for at in 0..self.open.len() {
             let open = self.open[at];
@@ -270,7 +282,10 @@ impl<'a, 'm> Walk<'a, 'm> {
         }
         let returning = 1 << self.window.slot[self.window.returns[self.position] as usize];
         let has_returned = done & returning != 0;
-        let place = (state, done & !returning);
+        let place = WalkPlace {
+            state,
+            done: done & !returning,
+        };
         let known = if has_returned {
             &mut self.next
         } else {
@@ -302,7 +317,7 @@ impl<'a, 'm> Walk<'a, 'm> {
         uses
     }
 
-    fn look_at_limits(&mut self) -> Result<(), Reason> {
+    fn check_limits(&mut self) -> Result<(), Reason> {
         self.turns += 1;
         let bytes = || self.bytes();
         let exhausted = self.limits.exhausted(self.steps(), self.turns, bytes);

@@ -68,17 +68,17 @@ impl<'w> Configuration<'w> {
         self.open[word] & !self.done[word]
     }
 
-    /// Those of them whose operation is pure.
+    /// The slots of one word whose operation is open and pure, and has not happened.
     pub(crate) fn pending_pure(&self, word: usize) -> u64 {
         self.pure[word] & !self.done[word]
     }
 
-    /// Those whose operation is not.
+    /// The slots of one word whose operation is an open update that has not happened.
     pub(crate) fn pending_updates(&self, word: usize) -> u64 {
         self.open[word] & !self.pure[word] & !self.done[word]
     }
 
-    /// The operation in the lowest slot of a set of slots from one word, which it leaves.
+    /// Removes the lowest slot from `slots`, the bits of word `word`, and returns its operation.
     pub(crate) fn take(&self, word: usize, slots: &mut u64) -> u32 {
         let slot = word * 64 + slots.trailing_zeros() as usize;
         *slots &= *slots - 1;
@@ -118,7 +118,7 @@ impl<'w> Configuration<'w> {
         next.is_some_and(|&op| op < self.window.arrived[self.position as usize])
     }
 
-    /// Lets an operation happen; the state is the caller's business.
+    /// Marks an operation as having happened. The caller updates the state.
     pub(crate) fn mark(&mut self, op: u32) {
         match self.window.class[op as usize] {
             NONE => set(&mut self.done, self.window.slot[op as usize] as usize),
@@ -160,7 +160,7 @@ impl<'w> Configuration<'w> {
         }
     }
 
-    /// Takes over what has happened from a configuration at the same position.
+    /// Loads the state and the operations done of another configuration at the same position.
     pub(crate) fn load(&mut self, state: StateId, done: &[u64], used: &[u64]) {
         self.state = state;
         self.done.copy_from_slice(done);
@@ -239,7 +239,7 @@ fn clear(words: &mut [u64], at: usize) {
     words[at / 64] &= !(1 << (at % 64));
 }
 
-/// How many of some bits are set. They are set from the first on.
+/// The number of consecutive set bits from bit `first` on, up to `length`.
 fn ones(words: &[u64], first: usize, length: usize) -> u32 {
     let set = (first..first + length).take_while(|&at| bit(words, at));
     narrow(set.count())

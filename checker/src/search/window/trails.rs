@@ -1,4 +1,4 @@
-//! How each of many configurations was come to.
+//! Stores the sequence of operations that led to each configuration of a search.
 
 use super::NONE;
 use crate::spec::partition::narrow;
@@ -18,10 +18,10 @@ struct TrailLink {
 }
 
 impl Trails {
-    /// The least room.
+    /// The least number of links at which unreachable ones are dropped.
     const ROOM: usize = 1 << 16;
 
-    /// A chain that goes on with an operation; the other one stays.
+    /// Adds a link for `op` after the link `before`, and returns its index.
     pub(crate) fn push(&mut self, before: u32, op: u32) -> u32 {
         self.links.push(TrailLink { before, op });
         narrow(self.links.len() - 1)
@@ -58,7 +58,7 @@ impl Trails {
         for at in 0..self.links.len() {
             if place[at] != NONE {
                 let TrailLink { before, op } = self.links[at];
-                // Links lead backwards, so what is before has its place already.
+                // Links point backwards, so the predecessor already has its new index.
                 let before = if before == NONE {
                     NONE
                 } else {

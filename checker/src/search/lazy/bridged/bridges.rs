@@ -1,15 +1,16 @@
-//! Finds the shortest chains of spares after which an open operation is legal.
+//! Finds bridges: the shortest chains of unknown updates (spares) that make an operation legal.
 
 use rustc_hash::FxHashSet;
 
 use super::spares::{Blame, Claim, Spares};
 use crate::search::lazy::arithmetic::Arithmetic;
-use crate::search::lazy::position::{Walker, each};
+use crate::search::lazy::position::{Walker, slots_of};
 
-/// An operation that any write would help blames the writes among so many spares spent last.
+/// If an operation needs any unknown write and none is left, it blames the writes among this many
+/// most recently spent updates.
 const BLAMED_LAST: usize = 8;
 
-/// Spares that happen one after the other, and then an open operation.
+/// A chain of updates of unknown outcome that makes an open operation, the goal, legal.
 pub(super) struct Bridge {
     /// The slot of an open write that comes first.
     pub(super) write: Option<u8>,
@@ -27,7 +28,7 @@ pub(super) struct Goal {
     pub(super) called: u32,
 }
 
-/// A spare on the way to the goal, and the place of the next one in the list of all.
+/// One unknown update of a chain: its class, and the index of the next hop towards the goal.
 struct Hop {
     class: usize,
     next: Option<usize>,
@@ -37,11 +38,13 @@ struct Hop {
 pub(super) struct BridgeFinder<'a> {
     pub(super) walker: &'a Walker<'a, Arithmetic>,
     pub(super) spares: &'a Spares,
-    /// The classes that a later operation has missed after a bridge from here.
+    /// The classes not to spend here, because a later operation ran out of them when that was
+    /// tried.
     pub(super) avoided: &'a [usize],
     pub(super) blame: &'a mut Blame,
     pub(super) bridges: Vec<Bridge>,
-    /// Collects the spares that were missed, if the search has stalled here.
+    /// Collects the unknown updates that were needed but unavailable, if the search has stalled
+    /// here.
     pub(super) claims: Option<&'a mut Vec<Claim>>,
     /// How many classes were looked at.
     pub(super) looks: u64,
@@ -55,6 +58,8 @@ impl BridgeFinder<'_> {
         }
     }
 
+    /// Whether a bridge to `goal` may use an unknown update of `class`. If the class is used up,
+    /// this records the blame, and after a stall also a claim on the class.
     fn may_spend(&mut self, class: usize, goal: Goal) -> bool {
         self.looks += 1;
         if self.spares.has_left(class, goal.called, self.blame) {
@@ -72,7 +77,8 @@ impl BridgeFinder<'_> {
         false
     }
 
-    /// Whether a bridge can begin with a class, or with one spare before it.
+    /// Whether a chain of unknown updates can start with `class`, or with one other update before
+    /// it.
     fn is_near(&self, class: usize, goal: Goal) -> bool {
         let from = self.spares.classes[class].from;
         let mut before = from.iter().flat_map(|&value| self.spares.leading_to(value));
@@ -86,8 +92,8 @@ impl BridgeFinder<'_> {
             })
     }
 
-    /// Searches backwards from the value, breadth first. A spare write ends the search, because it
-    /// can begin a bridge in every state.
+    /// Searches backwards, breadth first, for chains of unknown updates that lead to `value`. An
+    /// unknown write ends the search, because it can start a chain in every state.
     fn reach_value(&mut self, mut value: u64, goal: Goal) {
         let wanted = value;
         let mut reached = FxHashSet::default();
@@ -121,7 +127,7 @@ impl BridgeFinder<'_> {
         }
     }
 
-    /// A bridge without spares, to which those can be added that lead on from a value. `None` if
+    /// An empty bridge that starts at the value `from`, or anywhere if that is `None`. `None` if
     /// the register neither has that value nor gets it from an open write.
     fn beginning(&self, from: Option<u64>, goal: Goal) -> Option<Bridge> {
         let here = &self.walker.here;
@@ -137,7 +143,7 @@ impl BridgeFinder<'_> {
         if goal.is_hidden {
             writes &= here.past;
         }
-        let fitting = each(writes).filter(|&slot| self.walker.at(slot).label.written() == from);
+        let fitting = slots_of(writes).filter(|&slot| self.walker.at(slot).label.written() == from);
         bridge.write = Some(fitting.min_by_key(|&slot| self.walker.at(slot).returned)?);
         Some(bridge)
     }

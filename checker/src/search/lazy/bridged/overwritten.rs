@@ -13,29 +13,30 @@ use crate::search::lazy::Row;
 use crate::search::lazy::arithmetic::{Arithmetic, Formula};
 use crate::search::lazy::position::Walker;
 
-/// The first operation to return for which there is no such writer. O(n).
+/// The first operation to return that needs a value whose writes were all overwritten before its
+/// call. O(n).
 pub(super) fn first_stale(walker: &Walker<'_, Arithmetic>) -> Option<u32> {
     let rows = walker.rows;
     let mut last_returns: FxHashMap<u64, Position> = FxHashMap::default();
     // Of the updates and of the reads that have returned, those called last prove the most.
     let mut overwritten_at: Option<Position> = None;
     let mut last_read: Option<&Row<Formula>> = None;
-    let mut at_calls = Vec::with_capacity(rows.len());
+    let mut overwritten_by_call = Vec::with_capacity(rows.len());
     for position in 0..walker.returns() {
         let op = walker.returning_at(position)?;
         let returning = &rows[op as usize];
-        while let Some(row) = rows.get(at_calls.len())
+        while let Some(row) = rows.get(overwritten_by_call.len())
             && row.called <= returning.returned
         {
             let other_read = last_read.filter(|read| read.label.needed() != row.label.needed());
-            at_calls.push(overwritten_at.max(other_read.map(|read| read.called)));
+            overwritten_by_call.push(overwritten_at.max(other_read.map(|read| read.called)));
             if let Some(value) = row.label.written() {
                 let last = last_returns.entry(value).or_default();
                 *last = row.returned.max(*last);
             }
         }
         if let Some(value) = returning.label.needed()
-            && last_returns.get(&value).copied() < at_calls[op as usize]
+            && last_returns.get(&value).copied() < overwritten_by_call[op as usize]
         {
             return Some(op);
         }

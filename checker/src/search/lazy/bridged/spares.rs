@@ -9,7 +9,7 @@ use testimony_history::compact::NEVER;
 use crate::search::lazy::Row;
 use crate::search::lazy::arithmetic::Formula;
 
-/// How often one spare may be reserved.
+/// How often one update of unknown outcome may be reserved for a later operation.
 const MOST_RESERVATIONS: u32 = 6;
 
 /// An update of unknown outcome.
@@ -20,7 +20,7 @@ pub(super) struct Spare {
     rank: usize,
 }
 
-/// Spares that do the same. They are spent in the order of their calls.
+/// Updates of unknown outcome with the same effect. They are spent in the order of their calls.
 pub(super) struct SpareClass {
     /// The value that a compare-and-set needs; `None` for writes.
     pub(super) from: Option<u64>,
@@ -29,14 +29,14 @@ pub(super) struct SpareClass {
     spent: usize,
 }
 
-/// A spare that would have begun a bridge to an operation, had it not been spent or reserved.
+/// An unknown update that could have helped to make `op` legal, but was spent or reserved.
 #[derive(Clone, Copy)]
 pub(super) struct Claim {
     spare: Spare,
     op: u32,
 }
 
-/// Keeps a spare from being spent before an operation is called.
+/// Keeps an unknown update from being spent before the operation `op` is called.
 #[derive(Clone, Copy, Default)]
 struct Reservation {
     op: u32,
@@ -44,9 +44,12 @@ struct Reservation {
     times: u32,
 }
 
-/// The spent spares that a search missed. It would fail again wherever they are all spent.
+/// The unknown updates that a failed search needed but had already spent. It would fail again
+/// wherever they are all spent.
 #[derive(Clone, Default)]
-pub(super) struct Blame(Vec<Spare>);
+pub(super) struct Blame {
+    spares: Vec<Spare>,
+}
 
 #[derive(Default)]
 pub(super) struct Spares {
@@ -57,7 +60,7 @@ pub(super) struct Spares {
     /// The writes that are not spent, each with its class.
     writes: BTreeSet<(u32, usize)>,
     reserved: FxHashMap<Spare, Reservation>,
-    /// In the order in which they were spent.
+    /// The unknown updates that have been used, in the order of their use.
     pub(super) spent: Vec<Spare>,
 }
 
@@ -104,13 +107,13 @@ impl Spares {
         self.leading_from.get(&value).map_or(&[], Vec::as_slice)
     }
 
-    /// The classes of the unspent writes among so many first calls, oldest first.
+    /// The classes of the unspent writes among the first `called` operations, oldest first.
     pub(super) fn writes(&self, called: u32) -> impl Iterator<Item = usize> {
         self.writes.range(..(called, 0)).map(|&(_, class)| class)
     }
 
-    /// Whether a class has an unspent member among so many first calls. If not, its spent members
-    /// are to blame.
+    /// Whether a class has an available member among the first `called` operations. If not, its
+    /// last spent member is added to `blame`.
     pub(super) fn has_left(&self, class: usize, called: u32, blame: &mut Blame) -> bool {
         let SpareClass { members, spent, .. } = &self.classes[class];
         let next = Spare {
@@ -131,7 +134,8 @@ impl Spares {
         self.reserved.get(&spare).copied().unwrap_or_default()
     }
 
-    /// The claims of an operation on a class that has nothing left among so many first calls.
+    /// The claims of `op` on a class with no available member: on the last spent member and on the
+    /// next one, as far as they are among the first `called` operations.
     pub(super) fn claims(&self, class: usize, called: u32, op: u32) -> impl Iterator<Item = Claim> {
         let SpareClass { members, spent, .. } = &self.classes[class];
         (spent.saturating_sub(1)..=*spent)
@@ -142,8 +146,8 @@ impl Spares {
             })
     }
 
-    /// Grants the claim on the least contested spare, and returns that spare. Two operations that
-    /// need the same one thus take turns in looking for another way.
+    /// Reserves the claimed update that was reserved least often, and returns it. Two operations
+    /// that need the same one thus take turns in looking for another way.
     pub(super) fn reserve(&mut self, claims: &[Claim]) -> Option<Spare> {
         let times = |claim: &Claim| self.reservation(claim.spare).times;
         let claim = claims
@@ -173,7 +177,7 @@ impl Spares {
         op
     }
 
-    /// Takes back the spare that was spent last, unless no more than `kept` are spent.
+    /// Takes back the unknown update that was spent last, unless at most `kept` are spent.
     pub(super) fn take_back(&mut self, kept: usize) -> Option<Spare> {
         if self.spent.len() <= kept {
             return None;
@@ -192,45 +196,49 @@ impl Spares {
     }
 
     pub(super) fn are_spent(&self, blame: &Blame) -> bool {
-        blame.0.iter().all(|&spare| self.is_spent(spare))
+        blame.spares.iter().all(|&spare| self.is_spent(spare))
     }
 }
 
 impl Blame {
     pub(super) fn add(&mut self, spare: Spare) {
         match self
-            .0
+            .spares
             .binary_search_by_key(&spare.class, |known| known.class)
         {
-            Ok(at) => self.0[at].rank = spare.rank.max(self.0[at].rank),
-            Err(at) => self.0.insert(at, spare),
+            Ok(at) => self.spares[at].rank = spare.rank.max(self.spares[at].rank),
+            Err(at) => self.spares.insert(at, spare),
         }
     }
 
     pub(super) fn merge(&mut self, other: &Blame) {
-        for &spare in &other.0 {
+        for &spare in &other.spares {
             self.add(spare);
         }
     }
 
-    /// Makes this the blame from before a member of a class was spent. Whether it names the class.
+    /// Adjusts the blame for backtracking over one use of `class`, after which one member fewer is
+    /// spent. Returns whether the blame included the class.
     pub(super) fn before_spending(&mut self, class: usize) -> bool {
-        let Ok(at) = self.0.binary_search_by_key(&class, |known| known.class) else {
+        let Ok(at) = self
+            .spares
+            .binary_search_by_key(&class, |known| known.class)
+        else {
             return false;
         };
-        if self.0[at].rank == 0 {
-            self.0.remove(at);
+        if self.spares[at].rank == 0 {
+            self.spares.remove(at);
         } else {
-            self.0[at].rank -= 1;
+            self.spares[at].rank -= 1;
         }
         true
     }
 
     pub(super) fn len(&self) -> usize {
-        self.0.len()
+        self.spares.len()
     }
 
     pub(super) fn bytes(&self) -> usize {
-        size_of::<Blame>() + self.0.capacity() * size_of::<Spare>()
+        size_of::<Blame>() + self.spares.capacity() * size_of::<Spare>()
     }
 }

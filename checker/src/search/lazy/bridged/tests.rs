@@ -1,4 +1,4 @@
-//! Every kind of attempt against brute force, where half of the updates have an unknown outcome.
+//! Compares the bridged search with brute force, where half of the updates have an unknown outcome.
 
 use prerequisites::history_seeds;
 use rand::{RngExt, SeedableRng};
@@ -13,8 +13,8 @@ const REGISTER: Arithmetic = Arithmetic {
     states: States::Names,
 };
 
-/// Operations around the moments of a run that is legal but for about one of them. An unknown
-/// update may be called long before its moment.
+/// Draws a sequential run with about one wrong answer, and widens each operation to an interval. An
+/// unknown update may be called long before its moment.
 fn draw(count: u32, rng: &mut ChaCha8Rng) -> Vec<Row<Formula>> {
     let width = rng.random_range(1..4);
     let mut state = 0;
@@ -47,14 +47,16 @@ fn draw(count: u32, rng: &mut ChaCha8Rng) -> Vec<Row<Formula>> {
     rows
 }
 
-/// Whether the operations that are left have an order; if one is `given`, whether that is one.
+/// Whether the operations in the bit set `left` have a legal order. Only `given` is tried, if set.
 fn has_order(rows: &[Row<Formula>], left: u64, state: u64, given: Option<&[u32]>) -> bool {
-    let deadline = each(left).map(|op| rows[usize::from(op)].returned).min();
+    let deadline = slots_of(left)
+        .map(|op| rows[usize::from(op)].returned)
+        .min();
     let deadline = deadline.unwrap_or(NEVER);
     if deadline == NEVER && given.is_none_or(<[u32]>::is_empty) {
         return true;
     }
-    each(left).any(|op| {
+    slots_of(left).any(|op| {
         let Row { called, label, .. } = rows[usize::from(op)];
         let next = label.written().unwrap_or(state);
         given.is_none_or(|order| order.first() == Some(&op.into()))

@@ -1,4 +1,4 @@
-//! Decides when an operation may have a bridge.
+//! Decides when an operation may have a bridge: a chain of unknown updates that makes it legal.
 //!
 //! A bridge also covers up a wrong guess about completed operations. That is the fastest way on,
 //! but its spares may be missed thousands of calls later. So each further attempt looks longer for
@@ -7,11 +7,11 @@
 use crate::search::lazy::arithmetic::Arithmetic;
 use crate::search::lazy::position::Walker;
 
-/// After a stall, the search starts again so many returns before the furthest.
-pub(super) const RUN_UP: u32 = 48;
+/// After a stall, the search restarts this many returns before the furthest one that it reached.
+pub(super) const RESTART_DISTANCE: u32 = 48;
 /// The steps without progress that end the first attempt.
-const HOPELESS: u64 = 512;
-/// Each stall at one return allows so many times the steps of the one before.
+const MOST_STALLED_STEPS: u64 = 512;
+/// The factor by which the allowed steps grow with each further stall at the same return.
 const GROWTH: u64 = 4;
 
 pub(super) struct Thrift {
@@ -34,7 +34,7 @@ enum ThriftStage {
 }
 
 impl Thrift {
-    /// Without patience, every operation may have bridges at once.
+    /// Starts with no bridges allowed, or with all of them if `patience` is 0.
     pub(super) fn new(patience: u64, operations: usize) -> Self {
         Thrift {
             patience,
@@ -57,8 +57,8 @@ impl Thrift {
         self.may_bridge[op as usize]
     }
 
-    /// Whether the next stall has to be mended by a reservation. The first attempt makes none,
-    /// because it has spent far more spares than it needed.
+    /// Whether only reserving an unknown update can resolve the next stall. The first attempt
+    /// reserves none, because it has spent far more of them than it needed.
     pub(super) fn is_last_stage(&self) -> bool {
         self.patience > 0 && matches!(self.stage, ThriftStage::AllNear)
     }
@@ -66,7 +66,7 @@ impl Thrift {
     /// Whether the search may go back to a position. If it went far back while bridges are still
     /// withheld, the next stage would use up its steps on the way forward.
     pub(super) fn may_go_back_to(&self, position: u32) -> bool {
-        matches!(self.stage, ThriftStage::AllNear) || position + RUN_UP >= self.furthest
+        matches!(self.stage, ThriftStage::AllNear) || position + RESTART_DISTANCE >= self.furthest
     }
 
     /// Measures progress from a position on.
@@ -84,14 +84,19 @@ impl Thrift {
         let allowed = match self.stage {
             ThriftStage::Nothing => self.patience,
             ThriftStage::Returning => GROWTH * self.patience,
-            ThriftStage::AllNear => HOPELESS + GROWTH * GROWTH * self.patience,
+            ThriftStage::AllNear => MOST_STALLED_STEPS + GROWTH * GROWTH * self.patience,
         };
         steps - self.since > allowed
     }
 
-    /// Allows more bridges. The position from which to search again; `None` if that cannot help.
-    pub(super) fn relent(&mut self, walker: &Walker<'_, Arithmetic>, steps: u64) -> Option<u32> {
-        let start = self.furthest.saturating_sub(RUN_UP);
+    /// Allows bridges for the operation at the furthest return, and the next time for all near it.
+    /// Returns the position to restart from, or `None` if both were tried.
+    pub(super) fn allow_more_bridges(
+        &mut self,
+        walker: &Walker<'_, Arithmetic>,
+        steps: u64,
+    ) -> Option<u32> {
+        let start = self.furthest.saturating_sub(RESTART_DISTANCE);
         let returns = match self.stage {
             ThriftStage::Nothing => {
                 self.stage = ThriftStage::Returning;
@@ -99,7 +104,7 @@ impl Thrift {
             }
             ThriftStage::Returning => {
                 self.stage = ThriftStage::AllNear;
-                start..=self.furthest + RUN_UP
+                start..=self.furthest + RESTART_DISTANCE
             }
             ThriftStage::AllNear => return None,
         };

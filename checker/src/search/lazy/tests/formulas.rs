@@ -17,7 +17,7 @@ use crate::objects::queue::model::Queue;
 use crate::objects::register::model::Cell;
 use crate::objects::set::model::Set;
 use crate::search::lazy::arithmetic::States;
-use crate::search::lazy::{HOPELESS, with_patience};
+use crate::search::lazy::{MOST_STALLED_STEPS, with_patience};
 use crate::search::{Limits, Prunings, SearchAnswer, search};
 use crate::spec::budget::Budget;
 use crate::spec::decode::{decode_key, decode_one, verify_recorded_witness};
@@ -33,18 +33,20 @@ fn saw(value: Value) -> RecordedAnswer {
     }
 }
 
-fn perhaps(result: Value, rng: &mut ChaCha8Rng) -> RecordedAnswer {
+fn maybe_with_result(result: Value, rng: &mut ChaCha8Rng) -> RecordedAnswer {
     RecordedAnswer {
         result: rng.random_bool(0.8).then_some(result),
         ..RecordedAnswer::default()
     }
 }
 
-/// Operations around the moments of a run that is legal but for about one of them.
+/// Draws a sequential run with a wrong answer or two, and widens each operation to an interval.
 fn history<B: Object>(object: &B, draw: Draw, rng: &mut ChaCha8Rng) -> RecordedHistory {
-    let (count, width) = (rng.random_range(2..20), rng.random_range(1..6));
+    let count = rng.random_range(2..20);
+    let width = rng.random_range(1..6);
     let unknown = [0.0, 0.0, 0.15][rng.random_range(0..3)];
-    let (mut state, mut operations) = (object.init(), Vec::new());
+    let mut state = object.init();
+    let mut operations = Vec::new();
     for moment in (8..).step_by(2).take(count) {
         let may_lie = rng.random_range(0..count) < 2;
         operations.push(loop {
@@ -66,7 +68,8 @@ fn history<B: Object>(object: &B, draw: Draw, rng: &mut ChaCha8Rng) -> RecordedH
             let (input, seen) = decode_one::<B>(&op).unwrap();
             if object.advance(&mut state, &input, seen.as_ref()) || may_lie {
                 if rng.random_bool(unknown) {
-                    (op.outcome, op.returned) = (Outcome::Unknown, None);
+                    op.outcome = Outcome::Unknown;
+                    op.returned = None;
                 }
                 break op;
             }
@@ -88,7 +91,8 @@ fn agrees<B: Object + AsFormulas>(kind: Kind, object: &B, draw: Draw) {
         bytes: budget.bytes,
         budget,
     };
-    let (mut legal, mut illegal) = (0, 0);
+    let mut legal = 0;
+    let mut illegal = 0;
     for seed in history_seeds(800, 4) {
         let rng = &mut ChaCha8Rng::seed_from_u64(seed);
         let recorded = history(object, draw, rng);
@@ -104,7 +108,7 @@ fn agrees<B: Object + AsFormulas>(kind: Kind, object: &B, draw: Draw) {
             verify_recorded_witness(object, &recorded, &Witness { partitions }).is_ok()
         };
         let (arithmetic, rows) = object.formulas(key).unwrap();
-        let patience = [1, 1, HOPELESS][rng.random_range(0..3)];
+        let patience = [1, 1, MOST_STALLED_STEPS][rng.random_range(0..3)];
         match with_patience(arithmetic, &rows, limits, patience, 1)
             .unwrap()
             .answer
@@ -148,25 +152,29 @@ fn agrees<B: Object + AsFormulas>(kind: Kind, object: &B, draw: Draw) {
 }
 
 fn cell_call(rng: &mut ChaCha8Rng) -> (Function, Option<Value>, RecordedAnswer) {
-    let [one, other, actual] = [(); 3].map(|()| match rng.random_range(0..4) {
+    let [value, other, actual] = [(); 3].map(|()| match rng.random_range(0..4) {
         0 => Value::Null,
         number => Value::Int(number),
     });
     let truth = rng.random_bool(0.5);
     match rng.random_range(0..12) {
-        0..2 => (Function::Write, Some(one), RecordedAnswer::default()),
-        2 => (Function::Remove, None, perhaps(truth.into(), rng)),
-        3 => (Function::Contains, None, perhaps(truth.into(), rng)),
+        0..2 => (Function::Write, Some(value), RecordedAnswer::default()),
+        2 => (Function::Remove, None, maybe_with_result(truth.into(), rng)),
+        3 => (
+            Function::Contains,
+            None,
+            maybe_with_result(truth.into(), rng),
+        ),
         4..7 => {
-            let actual = (!truth && actual != one && rng.random_bool(0.5)).then_some(actual);
+            let actual = (!truth && actual != value && rng.random_bool(0.5)).then_some(actual);
             let told = RecordedAnswer {
                 swapped: Some(truth),
                 actual,
                 ..RecordedAnswer::default()
             };
-            (Function::Cas, Some(Value::list([one, other])), told)
+            (Function::Cas, Some(Value::list([value, other])), told)
         }
-        _ => (Function::Read, None, saw(one)),
+        _ => (Function::Read, None, saw(value)),
     }
 }
 
@@ -178,19 +186,23 @@ fn cells_agree_with_their_model() {
 #[test]
 fn texts_agree_with_their_model() {
     agrees(Kind::Kv, &Cell::new(Value::Null), |rng| {
-        let [one, other] = [(); 2].map(|()| ["", "a", "seven.."][rng.random_range(0..3)]);
+        let [value, other] = [(); 2].map(|()| ["", "a", "seven.."][rng.random_range(0..3)]);
         match rng.random_range(0..8) {
-            0 => (Function::Write, Some(one.into()), RecordedAnswer::default()),
+            0 => (
+                Function::Write,
+                Some(value.into()),
+                RecordedAnswer::default(),
+            ),
             1 => (
                 Function::Append,
-                Some(one.into()),
+                Some(value.into()),
                 RecordedAnswer::default(),
             ),
             2 => (Function::Read, None, saw(Value::Null)),
             _ => (
                 Function::Read,
                 None,
-                saw(Value::str(&[one, other].concat())),
+                saw(Value::str(&[value, other].concat())),
             ),
         }
     });
@@ -201,7 +213,7 @@ fn counters_agree_with_their_model() {
     agrees(Kind::Counter, &Counter::new(-1), |rng| {
         let [amount, sum] = [2, 4].map(|most| Value::Int(rng.random_range(-most..=most)));
         match rng.random_range(0..3) {
-            0 => (Function::Add, Some(amount), perhaps(sum, rng)),
+            0 => (Function::Add, Some(amount), maybe_with_result(sum, rng)),
             _ => (Function::Read, None, saw(sum)),
         }
     });
@@ -213,12 +225,12 @@ fn mutexes_agree_with_their_model() {
         0 => (
             Function::Acquire,
             None,
-            perhaps(Value::Int(rng.random_range(0..6)), rng),
+            maybe_with_result(Value::Int(rng.random_range(0..6)), rng),
         ),
         1 => (
             Function::Acquire,
             None,
-            perhaps(rng.random_bool(0.5).into(), rng),
+            maybe_with_result(rng.random_bool(0.5).into(), rng),
         ),
         _ => (Function::Release, None, RecordedAnswer::default()),
     });
@@ -278,12 +290,8 @@ fn on_rows(
 ) -> Option<SearchAnswer> {
     let history = &CompactHistory::of(kind, recorded);
     let numbers: &Vec<u32> = &(0..).take(history.len()).collect();
-    Some(
-        object
-            .search(KeyRows { history, numbers }, limits)?
-            .0
-            .answer,
-    )
+    let (found, _) = object.search(KeyRows { history, numbers }, limits)?;
+    Some(found.answer)
 }
 
 #[test]
@@ -291,7 +299,8 @@ fn the_bridged_search_agrees_with_the_model_of_cells() {
     let cell = Cell::new(Value::Int(1));
     is_sound(&cell, cell_call, |recorded, limits| {
         let ops = decode_key::<Cell>(recorded.operations());
-        Some(Cell::hints().search(&cell, &ops, limits).unwrap().0.answer)
+        let (found, _) = Cell::hints().search(&cell, &ops, limits).unwrap();
+        Some(found.answer)
     });
 }
 
@@ -302,7 +311,11 @@ fn the_rows_of_sets_agree_with_their_model() {
         let f =
             [Function::Add, Function::Remove, Function::Contains][rng.random_range(0..3)].clone();
         let element = Value::Int(rng.random_range(0..3));
-        (f, Some(element), perhaps(rng.random_bool(0.5).into(), rng))
+        (
+            f,
+            Some(element),
+            maybe_with_result(rng.random_bool(0.5).into(), rng),
+        )
     };
     is_sound(&set, draw, |recorded, limits| {
         on_rows(Kind::Set, &set, recorded, limits)
