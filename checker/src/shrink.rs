@@ -23,7 +23,8 @@ use shrinker::{Shrinker, Shrunk};
 
 /// The most operations that are explained.
 const EXPLAINED_MOST: usize = 1000;
-/// The most states in which an order of the operations that a report shows is looked for.
+/// The most states that brute force tries when it checks the shown operations as they were
+/// recorded.
 const SHOWN_STATES: usize = 10_000;
 
 /// Shrinks the partition with this key, which a judge found illegal, and explains the rest. If
@@ -41,7 +42,7 @@ where
     I: Clone + Eq,
     O: Clone + Eq,
 {
-    // The part of a history that has been weakened does not know the clients.
+    // A weakened history has lost the mapping from processes to clients, so use the recorded one.
     let of_key = by_clients(
         of_key(judge, history, key),
         recorded.as_ref().unwrap_or(history),

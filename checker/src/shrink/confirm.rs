@@ -10,50 +10,55 @@ use crate::spec::verdict::ConfirmedBy;
 
 /// The most operations that brute force confirms.
 const ORACLE_MOST: usize = 12;
-/// The most states that it tries. They suffice for nine concurrent appends.
+/// The most states that brute force tries. They suffice for nine concurrent appends.
 const ORACLE_STATES: usize = 1_100_000;
-/// The most steps of confirming by the search without prunings, for so few operations; with more,
-/// each step takes longer, and is less likely to be enough.
+/// The steps that the search without prunings gets for `CONFIRM_FEW` operations. The limit is
+/// inversely proportional to their number: with more, steps are slower and less likely to suffice.
 const CONFIRM_STEPS: u64 = 4_000_000;
 const CONFIRM_FEW: u64 = 16;
-/// The same for however many.
+/// The least steps that the search without prunings gets, however large the counterexample is.
 const CONFIRM_LEAST: u64 = 300_000;
-/// The most that it may take when it is asked once more, since a search that counts did not do
-/// either, for up to so many operations: some seconds.
-const CONFIRM_AGAIN: u64 = 50_000_000;
-const CONFIRM_MANY: u64 = 250;
-/// With more than this open at once it is not asked again: there are too many orders.
-const CONFIRM_OPEN: usize = 16;
-/// How many times as many steps a search may take that leaves something out.
-const CONFIRM_LONGER: u64 = 2;
-/// The same for one whose steps are short.
-const CONFIRM_THRIFTILY: u64 = 8;
+/// The steps for a second, longer search without prunings, if the priced search gave up too. They
+/// take some seconds, and are reduced for more than `RETRY_OPERATIONS` operations.
+const RETRY_STEPS: u64 = 50_000_000;
+const RETRY_OPERATIONS: u64 = 250;
+/// The longer search is skipped if more operations than this overlap: there are too many orders.
+const RETRY_MOST_OPEN: usize = 16;
+/// The pruned search gets this many times the steps of the search without prunings.
+const PRUNED_FACTOR: u64 = 2;
+/// The priced search, whose steps are fast, gets this many times the steps of the plain one.
+const PRICED_FACTOR: u64 = 8;
 
+/// Returns the first method that also finds the counterexample illegal, or an error if one finds an
+/// order.
 pub(super) fn confirm<I, O>(
     judge: &dyn Judge<I, O>,
     history: &History<I, O>,
     budget: &Budget,
 ) -> Result<ConfirmedBy, String> {
     let is_small = history.operations().len() <= ORACLE_MOST;
-    match is_small.then(|| judge.oracle(history, ORACLE_STATES)) {
-        Some(Some(false)) => return Ok(ConfirmedBy::Oracle),
-        Some(Some(true)) => return Err("brute force explains the counterexample".to_owned()),
-        _ => {}
+    if is_small {
+        match judge.oracle(history, ORACLE_STATES) {
+            Some(false) => return Ok(ConfirmedBy::Oracle),
+            Some(true) => return Err("brute force explains the counterexample".to_owned()),
+            None => {}
+        }
     }
     let count = history.operations().len() as u64;
     let steps = (CONFIRM_STEPS * CONFIRM_FEW / count).max(CONFIRM_LEAST);
-    let first = [
-        (ConfirmedBy::Search, steps),
-        (ConfirmedBy::ThriftySearch, steps * CONFIRM_THRIFTILY),
-    ];
-    // With no more steps than before it would get no further.
-    let more = CONFIRM_AGAIN * CONFIRM_MANY / count.max(CONFIRM_MANY);
-    let is_worth_it = more > steps && most_open(history) <= CONFIRM_OPEN;
-    let again = is_worth_it.then_some((ConfirmedBy::Search, more));
-    let last = [(ConfirmedBy::PrunedSearch, steps * CONFIRM_LONGER)];
+    let mut searches = Vec::new();
     // Where brute force had too many states, a search without prunings has them too.
-    let plain = first.into_iter().chain(again).filter(|_| !is_small);
-    for (by, steps) in plain.chain(last) {
+    if !is_small {
+        searches.push((ConfirmedBy::Search, steps));
+        searches.push((ConfirmedBy::ThriftySearch, steps * PRICED_FACTOR));
+        // A retry gets further only with more steps than the first search had.
+        let retry_steps = RETRY_STEPS * RETRY_OPERATIONS / count.max(RETRY_OPERATIONS);
+        if retry_steps > steps && most_open(history) <= RETRY_MOST_OPEN {
+            searches.push((ConfirmedBy::Search, retry_steps));
+        }
+    }
+    searches.push((ConfirmedBy::PrunedSearch, steps * PRUNED_FACTOR));
+    for (by, steps) in searches {
         let limits = Limits {
             steps: steps.min(budget.steps),
             bytes: budget.bytes,

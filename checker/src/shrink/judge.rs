@@ -31,16 +31,16 @@ pub(crate) trait Judge<I, O> {
     fn reductions(&self) -> &dyn Reductions<I, O> {
         &NoReductions
     }
-    /// Brute force; `None` if the history is too large, or leads to more than so many `states`.
+    /// Whether brute force finds an order; `None` if the history is too large or exceeds `states`.
     fn oracle(&self, history: &History<I, O>, states: usize) -> Option<bool>;
-    /// Judges a history of one key by one of the searches that are simpler than the one that rules.
+    /// Judges a history of one key with the simpler search that `by` names, to confirm a verdict.
     fn judge_again(
         &self,
         history: &History<I, O>,
         by: ConfirmedBy,
         limits: Limits<'_>,
     ) -> Option<Found>;
-    /// The process, its operation and its times, as the original history has them.
+    /// A sentence with an operation's process, call and times, as the original history has them.
     fn sentence(&self, operation: &Operation<I, O>, original: &History<I, O>) -> String;
     /// Says why a small illegal history of one key cannot be explained. Operations are spoken of as
     /// they are in the original. Nothing before the anchor (an index) matters.

@@ -8,8 +8,9 @@ use crate::decide::solution::Solved;
 use crate::spec::budget::Budget;
 use crate::spec::operations::filter;
 
-/// The most operations that are asked about, and the steps of each question.
+/// The most operations for which a reason is given.
 const MOST: usize = 50;
+/// The step budget for checking the counterexample without one operation.
 const STEPS: u64 = 50_000;
 
 /// Checks a counterexample without each of its operations in turn.

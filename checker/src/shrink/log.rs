@@ -55,31 +55,42 @@ pub struct Kept {
 
 /// A kind of sound step: its name, and what it does.
 #[derive(Clone, Copy)]
-pub(crate) struct Pass(&'static str, &'static str);
+pub(crate) struct Pass {
+    name: &'static str,
+    does: &'static str,
+}
 
 impl Pass {
-    pub(crate) const SUSPECTS: Pass = Pass("suspects", "keep only what the object suspects");
-    pub(crate) const ELEMENTS: Pass = Pass("elements", "leave out all operations on some elements");
-    pub(crate) const EXCERPT: Pass = Pass("excerpt", "keep some offsets or turns");
-    pub(crate) const CUT: Pass = Pass("cut", "cut to the shortest illegal prefix");
-    pub(crate) const ANCHOR: Pass = Pass("anchor", "start at an operation that tells the state");
-    pub(crate) const LATE_START: Pass = Pass(
+    pub(crate) const SUSPECTS: Pass = Pass::new("suspects", "keep only what the object suspects");
+    pub(crate) const ELEMENTS: Pass =
+        Pass::new("elements", "leave out all operations on some elements");
+    pub(crate) const EXCERPT: Pass = Pass::new("excerpt", "keep some offsets or turns");
+    pub(crate) const CUT: Pass = Pass::new("cut", "cut to the shortest illegal prefix");
+    pub(crate) const ANCHOR: Pass =
+        Pass::new("anchor", "start at an operation that tells the state");
+    pub(crate) const LATE_START: Pass = Pass::new(
         "late-start",
         "start later, with every state possible by then",
     );
-    pub(crate) const FOLD: Pass = Pass("fold", "merge updates that no answer tells apart");
-    pub(crate) const UNNOTICED: Pass = Pass(
+    pub(crate) const FOLD: Pass = Pass::new("fold", "merge updates that no answer tells apart");
+    pub(crate) const UNNOTICED: Pass = Pass::new(
         "unnoticed",
         "drop what no answer depends on; needs no check",
     );
     pub(crate) const RELAX: Pass =
-        Pass("relax", "drop reads, and make outcomes of updates unknown");
-    pub(crate) const WEAKEN: Pass = Pass("weaken", "replace an operation by a weaker one");
-    pub(crate) const MEASURE: Pass = Pass("measure", "check all that is left, to set the budget");
+        Pass::new("relax", "drop reads, and make outcomes of updates unknown");
+    pub(crate) const WEAKEN: Pass = Pass::new("weaken", "replace an operation by a weaker one");
+    pub(crate) const MEASURE: Pass =
+        Pass::new("measure", "check all that is left, to set the budget");
+
+    const fn new(name: &'static str, does: &'static str) -> Self {
+        Pass { name, does }
+    }
 }
 
 impl ShrinkLog {
-    pub(crate) fn row(&mut self, Pass(name, does): Pass) -> &mut PassLog {
+    pub(crate) fn row(&mut self, pass: Pass) -> &mut PassLog {
+        let Pass { name, does } = pass;
         let known = self.passes.iter().position(|row| row.name == name);
         let place = known.unwrap_or_else(|| {
             self.passes.push(PassLog {

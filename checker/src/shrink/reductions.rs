@@ -46,8 +46,8 @@ pub(crate) trait Reductions<I = Call, O = Answer> {
     ) -> Option<Vec<Operation<I, O>>> {
         None
     }
-    /// Ever longer ends of the shortest illegal prefix, each with the index of an operation that
-    /// was changed to stand for all before it.
+    /// Ever longer suffixes of the shortest illegal prefix. Each comes with the index of an
+    /// operation that was changed to summarise all before it.
     fn endings(
         &self,
         _operations: &[Operation<I, O>],
@@ -72,7 +72,7 @@ pub(crate) trait Reductions<I = Call, O = Answer> {
     fn shifts_offsets(&self, _before: &[Operation<I, O>], _left: &[Operation<I, O>]) -> bool {
         false
     }
-    /// The places of an object whose elements keep their order.
+    /// The range of offsets in a log, or of turns in a queue, from which an excerpt can be taken.
     fn places(&self, _operations: &[Operation<I, O>]) -> Range<usize> {
         0..0
     }
@@ -99,7 +99,7 @@ pub(crate) trait Reductions<I = Call, O = Answer> {
     }
 }
 
-/// The steps of an object of which only the model is known.
+/// No shrinking steps beyond the general ones, for an object of which only the model is known.
 pub(crate) struct NoReductions;
 
 impl<I, O> Reductions<I, O> for NoReductions {}
@@ -156,15 +156,15 @@ pub const JOINED: &str =
 /// The note of an update that stands for all earlier ones of its element.
 pub const LATEST: &str = "what was done to this element before is left out";
 
-/// Operations that say less, and that no order explains only if none explains those they are from.
+/// The result of merging operations. If it is illegal, the original operations are illegal too.
 #[derive(Debug)]
 pub(crate) struct Folded<I, O> {
-    /// All of them; which are left is said by `keep`.
+    /// All operations, including those that `keep` drops.
     pub(crate) operations: Vec<Operation<I, O>>,
     pub(crate) keep: Vec<bool>,
     /// The note for each operation that was changed.
     pub(crate) text: &'static str,
-    /// Whether an order that explains what is left also gives one of all.
+    /// Whether the fold preserves illegality, so that the result needs no new check.
     pub(crate) exact: bool,
 }
 
@@ -190,7 +190,9 @@ impl Relaxed<Call, Answer> {
     /// An update without the result that it returned, if it returned one.
     pub(crate) fn without_result(operation: &Recorded) -> Option<Self> {
         let call = &operation.input;
-        result(operation).filter(|_| !matches!(call.f, Function::Read | Function::Contains))?;
+        if result(operation).is_none() || matches!(call.f, Function::Read | Function::Contains) {
+            return None;
+        }
         Some(Relaxed::instead_of(
             call,
             call.f.clone(),
@@ -201,7 +203,7 @@ impl Relaxed<Call, Answer> {
 }
 
 impl Anchor<Call, Answer> {
-    /// The start, after an operation that found a collection as empty as it began.
+    /// Returns [`Anchor::Start`] if the collection started empty and the operation found it empty.
     pub(crate) fn if_empty(initial: &[Value], operation: &Recorded) -> Option<Self> {
         let saw_nothing = operation.input.value.is_none() && is_empty(returned_value(operation));
         (saw_nothing && initial.is_empty()).then_some(Anchor::Start)

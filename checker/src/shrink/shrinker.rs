@@ -48,40 +48,43 @@ use crate::decide::solution::Solved;
 use crate::spec::budget::Budget;
 use crate::spec::operations::{open, prefix, select};
 use crate::spec::verdict::Note;
-use locality::LOCALIZE;
+use locality::LOCALIZE_PASSES;
 
-/// The least that one judgement may cost, in steps; it may also cost some times what the first did.
-const STEPS_EACH: u64 = 50_000;
-const TIMES_FIRST: u64 = 2;
-/// The same for all judgements of one phase of shrinking, and of making a long history short.
-const STEPS_ALL: u64 = 6_000_000;
-const TIMES_FIRST_ALL: u64 = 8;
-/// The same for all phases: a few seconds, since a user waits no longer for the reasons of a
-/// verdict. A long history may cost what it takes to make it short.
-const MOST: u64 = 20_000_000;
-/// The most steps of searching: some seconds of them. A look at an operation, of which the others
-/// are made up, takes a small part of the time that a step takes that applies one to a state.
+/// The least step limit for checking one candidate.
+const CHECK_STEPS: u64 = 50_000;
+/// A candidate may also cost this many times the steps of the first check.
+const CHECK_FACTOR: u64 = 2;
+/// The least step limit for all checks of one phase of shrinking.
+const PHASE_STEPS: u64 = 6_000_000;
+/// A phase may also cost this many times the steps of the first check.
+const PHASE_FACTOR: u64 = 8;
+/// The step limit for all phases together: a few seconds, since a user waits no longer for a
+/// counterexample. A long history gets as many steps as narrowing it may take.
+const TOTAL_STEPS: u64 = 20_000_000;
+/// The limit on the steps spent in searches: some seconds. It is separate because these steps are
+/// much slower than those charged for scanning operations.
 const SEARCHED_MOST: u64 = 8_000_000;
-/// So many times what the first cost where operations can be folded: hundreds become few at once,
-/// when enough reads are dropped. Giving up before costs more, since so many are hard to judge
-/// again.
-const FOLDING: u64 = 20;
+/// The extra factor on a phase's budget if the object can fold operations. Hundreds fold into a few
+/// once enough reads are dropped. Giving up earlier costs more, because a large counterexample is
+/// hard to confirm.
+const FOLDING_FACTOR: u64 = 20;
 /// The cost of a judgement per operation, beyond the steps of its search.
 const STEPS_PER_OPERATION: u64 = 10;
 
 /// More operations than this are cut and anchored first.
 const LONG: usize = 64;
-/// More than this are not made fewer by looking at one after the other. So many are too many to
-/// read, and each judgement takes long.
-const HOPELESS: usize = 4096;
-/// So many operations at most are left open for nothing but less to read: each multiplies the
-/// orders that the second judgement has to try, and ten appends to a log have ten million.
-const OPEN: usize = 2;
+/// A history with more operations than this is not relaxed one operation at a time. It is too long
+/// to read anyway, and each check is slow.
+const MOST_RELAXED: usize = 4096;
+/// The most unknown outcomes after a step that removes no operation. Each multiplies the orders
+/// that the confirmation has to try: ten open appends to a log have ten million.
+const MOST_OPENED: usize = 2;
 /// The most operations that a person takes in at once.
 const SMALL: usize = 10;
-/// A lead between two answers that leaves no more than this is good enough.
+/// If narrowing to two contradicting answers leaves at most this many operations, no second attempt
+/// is made.
 const FEW: usize = 4;
-/// The most operations that are shrunk a second time, without the lead to elements.
+/// The longest history that is shrunk a second time, ignoring the suspected elements.
 const RETRIED: usize = 1024;
 
 const LEFT_OPEN: &str = "whether and when it returned is left open";
@@ -98,9 +101,9 @@ pub(super) struct Shrunk<I, O> {
 /// The part of an update that the shrinker forgets.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Forget {
-    /// Its answer, if the operation's meaning allows that.
+    /// The update's answer, if the operation has a weaker form without it.
     Answer,
-    /// Whether it happened.
+    /// Whether the update happened: its outcome becomes unknown.
     Outcome,
 }
 
@@ -112,12 +115,12 @@ pub(super) struct Shrinker<'a, I, O> {
     spent: u64,
     /// The steps that all phases have spent, and their limit.
     spent_in_all: u64,
-    most: u64,
-    /// Of these, what the searches took, and may take.
+    total_limit: u64,
+    /// The steps that searches have spent in all phases, and their limit.
     searched: u64,
     searched_most: u64,
-    steps_each: u64,
-    steps_all: u64,
+    check_limit: u64,
+    phase_limit: u64,
     /// The remaining operations, which are known to be illegal.
     current: Vec<Operation<I, O>>,
     notes: Vec<Note>,
@@ -133,31 +136,30 @@ pub(super) struct Shrinker<'a, I, O> {
 }
 
 impl<'a, I: Clone + Eq, O: Clone + Eq> Shrinker<'a, I, O> {
-    /// To shrink operations of one key that the judge found illegal.
+    /// Creates a shrinker for operations of one key that the judge found illegal.
     pub(super) fn new(
         judge: &'a dyn Judge<I, O>,
         budget: &'a Budget,
         current: Vec<Operation<I, O>>,
         until: Option<Position>,
     ) -> Self {
-        let (steps_each, steps_all) = (u64::MAX, u64::MAX);
-        let (notes, anchor) = (Vec::new(), None);
-        let most = MOST.max(current.len() as u64 * STEPS_PER_OPERATION * LOCALIZE);
+        let total_limit =
+            TOTAL_STEPS.max(current.len() as u64 * STEPS_PER_OPERATION * LOCALIZE_PASSES);
         Shrinker {
             judge,
             reductions: judge.reductions(),
             budget,
             spent: 0,
             spent_in_all: 0,
-            most,
+            total_limit,
             searched: 0,
             // A small step budget limits shrinking, too.
-            searched_most: SEARCHED_MOST.min(budget.steps.saturating_mul(TIMES_FIRST_ALL)),
-            steps_each,
-            steps_all,
+            searched_most: SEARCHED_MOST.min(budget.steps.saturating_mul(PHASE_FACTOR)),
+            check_limit: u64::MAX,
+            phase_limit: u64::MAX,
             current,
-            notes,
-            anchor,
+            notes: Vec::new(),
+            anchor: None,
             until,
             follows_leads: true,
             keeps_offsets: false,
@@ -176,17 +178,19 @@ impl<'a, I: Clone + Eq, O: Clone + Eq> Shrinker<'a, I, O> {
             self.accept(select(&self.current, &keep));
         }
         let is_short = self.current.len() <= RETRIED;
-        let (whole, led, few) = match self.take_leap(lead.as_ref()) {
+        let (whole, with_lead, small_enough) = match self.narrow_between_answers(lead.as_ref()) {
             Some(whole) => (whole, self.shrink_nearby(), FEW),
             None if is_short && matches!(lead, Some(Lead::Elements(_))) => {
-                // Elements contradict each other in two operations, an excerpt may in one.
-                let few = 1 + usize::from(self.reductions.places(&self.current).is_empty());
-                (self.current.clone(), self.shrink_all(lead), few)
+                // A contradiction about elements takes two operations; an excerpt may show one in a
+                // single operation.
+                let small_enough =
+                    1 + usize::from(self.reductions.places(&self.current).is_empty());
+                (self.current.clone(), self.shrink_all(lead), small_enough)
             }
             None => return self.shrink_all(lead),
         };
-        if led.operations.len() <= few {
-            return led;
+        if with_lead.operations.len() <= small_enough {
+            return with_lead;
         }
         // A history may have several contradictions, and the lead need not name the smallest.
         self.follows_leads = false;
@@ -195,11 +199,11 @@ impl<'a, I: Clone + Eq, O: Clone + Eq> Shrinker<'a, I, O> {
             notes: Vec::new(),
             anchor: None,
         });
-        let unled = self.shrink_all(None);
-        if unled.operations.len() < led.operations.len() {
-            unled
+        let without_lead = self.shrink_all(None);
+        if without_lead.operations.len() < with_lead.operations.len() {
+            without_lead
         } else {
-            led
+            with_lead
         }
     }
 
@@ -211,29 +215,33 @@ impl<'a, I: Clone + Eq, O: Clone + Eq> Shrinker<'a, I, O> {
         self.shrink_nearby()
     }
 
-    /// Shrinks few operations, or as many as nothing makes fewer at once.
+    /// Runs the fine-grained passes, on a history that is short or could not be narrowed further.
     fn shrink_nearby(&mut self) -> Shrunk<I, O> {
-        let Some(first) = self.judged_again() else {
+        let Some(first) = self.measure_check() else {
             return self.shrunk();
         };
-        self.steps_each = STEPS_EACH.max(first.saturating_mul(TIMES_FIRST));
-        let folding = if self.reductions.folds() { FOLDING } else { 1 };
-        self.steps_all = STEPS_ALL.max(first.saturating_mul(TIMES_FIRST_ALL * folding));
+        self.check_limit = CHECK_STEPS.max(first.saturating_mul(CHECK_FACTOR));
+        let folding = if self.reductions.folds() {
+            FOLDING_FACTOR
+        } else {
+            1
+        };
+        self.phase_limit = PHASE_STEPS.max(first.saturating_mul(PHASE_FACTOR * folding));
         if self.follows_leads {
-            self.afresh().take_suspects();
+            self.new_phase().take_suspects();
         }
-        self.afresh().excerpt();
-        self.afresh().erase();
+        self.new_phase().excerpt();
+        self.new_phase().erase();
         // Fewer elements may leave more places between them.
-        self.afresh().excerpt();
-        self.afresh().cut();
-        self.afresh().start_late();
+        self.new_phase().excerpt();
+        self.new_phase().cut();
+        self.new_phase().start_late();
         let start = self.shrunk();
-        if self.current.len() > HOPELESS {
+        if self.current.len() > MOST_RELAXED {
             self.log.row(Pass::RELAX).out_of_budget = true;
             return start;
         }
-        self.afresh().relax();
+        self.new_phase().relax();
         let from_start = self.shrunk();
         // A counterexample from the initial state is easier to follow than one from an anchor,
         // unless it is long or concerns one element. For one element, two answers suffice whatever
@@ -248,7 +256,7 @@ impl<'a, I: Clone + Eq, O: Clone + Eq> Shrinker<'a, I, O> {
             return from_start;
         }
         self.go_back_to(start);
-        if self.afresh().anchor() {
+        if self.new_phase().anchor() {
             self.relax();
         }
         let anchored = self.current.len() < from_start.operations.len();
@@ -256,43 +264,46 @@ impl<'a, I: Clone + Eq, O: Clone + Eq> Shrinker<'a, I, O> {
     }
 
     fn go_back_to(&mut self, earlier: Shrunk<I, O>) {
-        (self.current, self.notes) = (earlier.operations, earlier.notes);
+        self.current = earlier.operations;
+        self.notes = earlier.notes;
         self.anchor = earlier.anchor;
     }
 
     /// The cost of finding the remaining operations illegal, without limits; `None` if stopped.
-    fn judged_again(&mut self) -> Option<u64> {
+    fn measure_check(&mut self) -> Option<u64> {
         self.pass = Pass::MEASURE;
-        self.without_limits();
+        self.lift_limits();
         let all = History::from_operations(self.current.clone());
         let is_illegal = self.is_illegal(&all);
         is_illegal.then_some(self.spent)
     }
 
-    fn without_limits(&mut self) {
-        (self.steps_each, self.steps_all, self.spent) = (u64::MAX, u64::MAX, 0);
+    fn lift_limits(&mut self) {
+        self.check_limit = u64::MAX;
+        self.phase_limit = u64::MAX;
+        self.spent = 0;
     }
 
-    /// With all of its steps to spend.
-    fn afresh(&mut self) -> &mut Self {
+    /// Starts a new phase by resetting the count of its steps.
+    fn new_phase(&mut self) -> &mut Self {
         self.spent = 0;
         self
     }
 
     fn shrunk(&self) -> Shrunk<I, O> {
-        let (operations, notes) = (self.current.clone(), self.notes.clone());
         Shrunk {
-            operations,
-            notes,
+            operations: self.current.clone(),
+            notes: self.notes.clone(),
             anchor: self.anchor,
         }
     }
 
+    /// Repeats the passes that drop, open and weaken single operations, until nothing changes.
     fn relax(&mut self) {
         self.pass = Pass::RELAX;
         while !self.is_out_of_budget() {
             let before = self.current.clone();
-            let (fewer, notes) = self.fewer(&self.current);
+            let (fewer, notes) = self.simplified(&self.current);
             self.current = fewer;
             self.count_removed(Pass::UNNOTICED, before.len());
             self.notes.extend(notes);
@@ -313,8 +324,8 @@ impl<'a, I: Clone + Eq, O: Clone + Eq> Shrinker<'a, I, O> {
     }
 
     fn is_out_of_budget(&mut self) -> bool {
-        let enough = self.spent_in_all >= self.most || self.searched >= self.searched_most;
-        let is_over = enough || self.spent >= self.steps_all || self.budget.stopped();
+        let enough = self.spent_in_all >= self.total_limit || self.searched >= self.searched_most;
+        let is_over = enough || self.spent >= self.phase_limit || self.budget.stopped();
         if is_over {
             self.log.row(self.pass).out_of_budget = true;
         }
@@ -327,12 +338,12 @@ impl<'a, I: Clone + Eq, O: Clone + Eq> Shrinker<'a, I, O> {
         }
     }
 
-    /// Goes over to other operations if they are illegal too.
+    /// Adopts `operations` if they are still illegal, and returns whether they are.
     fn accept(&mut self, operations: Vec<Operation<I, O>>) -> bool {
         self.replace(operations).is_some()
     }
 
-    /// The same; answers what was there before.
+    /// Adopts `operations` if they are still illegal, and then returns the previous ones.
     fn replace(&mut self, operations: Vec<Operation<I, O>>) -> Option<Vec<Operation<I, O>>> {
         let history = History::from_operations(operations);
         if !self.is_illegal(&history) {
@@ -348,12 +359,12 @@ impl<'a, I: Clone + Eq, O: Clone + Eq> Shrinker<'a, I, O> {
         if self.is_out_of_budget() {
             return false;
         }
-        let left = match self.steps_each {
+        let left = match self.check_limit {
             // A judgement that is indispensable runs without a limit.
             u64::MAX => u64::MAX,
             _ => self.searched_most - self.searched,
         };
-        let steps = self.steps_each.min(left).min(self.budget.steps);
+        let steps = self.check_limit.min(left).min(self.budget.steps);
         let budget = Budget {
             steps,
             threads: 1,
@@ -397,7 +408,9 @@ impl<'a, I: Clone + Eq, O: Clone + Eq> Shrinker<'a, I, O> {
         let mut ends: Vec<Position> = self.current.iter().filter_map(|op| op.returned).collect();
         ends.sort_unstable();
         ends.dedup();
-        let (mut legal, mut illegal, mut step) = (0, ends.len(), 1);
+        let mut legal = 0;
+        let mut illegal = ends.len();
+        let mut step = 1;
         while legal + 1 < illegal && !self.is_out_of_budget() {
             let middle = match legal {
                 0 => illegal.saturating_sub(step).max(1),
@@ -405,8 +418,11 @@ impl<'a, I: Clone + Eq, O: Clone + Eq> Shrinker<'a, I, O> {
             };
             step *= 2;
             let prefix = History::from_operations(self.prefix(ends[middle - 1]));
-            let found = self.is_illegal(&prefix);
-            *(if found { &mut illegal } else { &mut legal }) = middle;
+            if self.is_illegal(&prefix) {
+                illegal = middle;
+            } else {
+                legal = middle;
+            }
         }
         let Some(end) = illegal.checked_sub(1).map(|last| ends[last]) else {
             return;
@@ -457,6 +473,8 @@ impl<'a, I: Clone + Eq, O: Clone + Eq> Shrinker<'a, I, O> {
         true
     }
 
+    /// The history from the anchor at `place` on. Operations that returned before it are dropped,
+    /// as are pure ones that overlap it. Overlapping updates lose their answer or their outcome.
     fn anchored_at(&self, place: usize, anchor: &Anchor<I, O>) -> Vec<Operation<I, O>> {
         let Operation {
             called,
@@ -492,11 +510,11 @@ impl<'a, I: Clone + Eq, O: Clone + Eq> Shrinker<'a, I, O> {
                 _ => open(operation),
             }
         }
-        self.noticed(&anchored)
+        self.without_unnoticed(&anchored)
     }
 
-    /// Without the unknown operations that no operation can notice.
-    fn noticed(&self, operations: &[Operation<I, O>]) -> Vec<Operation<I, O>> {
+    /// Drops the operations of unknown outcome that no answer can depend on.
+    fn without_unnoticed(&self, operations: &[Operation<I, O>]) -> Vec<Operation<I, O>> {
         let history = History::from_operations(operations.to_vec());
         let matters = self.judge.matters(&history, self.budget);
         let keep: Vec<bool> = operations
@@ -540,15 +558,15 @@ impl<'a, I: Clone + Eq, O: Clone + Eq> Shrinker<'a, I, O> {
         for place in group {
             let is_open = relaxed[place].returned.is_none();
             let is_kept = self.reductions.keeps_answer(&self.current, place);
-            if is_open || is_kept || !self.is_free(place) || self.is_of_a_drain(place) {
+            if is_open || is_kept || self.is_anchor(place) || self.continues_a_drain(place) {
                 continue;
             }
-            // One that is dropped still hands on which operation it came after.
+            // `select` passes the `after` link of a dropped operation on to its successor.
             if self.judge.is_pure(&relaxed[place]) {
                 keep[place] = false;
             } else if forget == Forget::Outcome && self.stands_for_others(&relaxed[place]) {
-                // Once it is open it may be too much to have come before a read, and be left out.
-                // Then the words would not count what had certainly been added.
+                // If a merged addition became optional, it could be dropped as too large for a
+                // read. The explanation would then omit an amount that was certainly added.
                 continue;
             } else if forget == Forget::Outcome {
                 open(&mut relaxed[place]);
@@ -562,10 +580,10 @@ impl<'a, I: Clone + Eq, O: Clone + Eq> Shrinker<'a, I, O> {
         if !any {
             return false;
         }
-        let (relaxed, joined) = self.fewer(&select(&relaxed, &keep));
+        let (relaxed, joined) = self.simplified(&select(&relaxed, &keep));
         let is_open = |op: &&Operation<I, O>| op.outcome == Outcome::Unknown;
         let opens = forget == Forget::Outcome && relaxed.len() == count;
-        if opens && relaxed.iter().filter(is_open).count() > OPEN {
+        if opens && relaxed.iter().filter(is_open).count() > MOST_OPENED {
             return false;
         }
         notes.extend(joined);
@@ -576,8 +594,8 @@ impl<'a, I: Clone + Eq, O: Clone + Eq> Shrinker<'a, I, O> {
         accepted && self.current.len() < count
     }
 
-    /// Takes unknown operations as ones that need no operation before them, where that leaves
-    /// fewer.
+    /// Removes the precondition of each unknown operation, if that lets other operations be
+    /// dropped.
     fn loosen_each(&mut self) {
         self.pass = Pass::WEAKEN;
         let indices: Vec<u64> = self.current.iter().map(|op| op.call.index).collect();
@@ -588,7 +606,7 @@ impl<'a, I: Clone + Eq, O: Clone + Eq> Shrinker<'a, I, O> {
             {
                 let mut operations = self.current.clone();
                 let note = weaken(&mut operations[place], looser);
-                let left = self.noticed(&operations);
+                let left = self.without_unnoticed(&operations);
                 if left.len() < operations.len() && self.accept(left) {
                     self.notes.push(note);
                 }
@@ -596,20 +614,20 @@ impl<'a, I: Clone + Eq, O: Clone + Eq> Shrinker<'a, I, O> {
         }
     }
 
-    /// Where the operation is that was called at this index, if it is left.
+    /// The place in `current` of the operation with this invocation index, if it is still there.
     fn place_of(&self, index: u64) -> Option<usize> {
         let mut current = self.current.iter();
         current.position(|op| op.call.index == index)
     }
 
-    /// Whether an operation is not the one that all others are seen from.
-    fn is_free(&self, place: usize) -> bool {
-        Some(self.current[place].call.index) != self.anchor
+    /// Whether the operation at `place` is the anchor, which stands for everything before it.
+    fn is_anchor(&self, place: usize) -> bool {
+        Some(self.current[place].call.index) == self.anchor
     }
 
-    /// Whether an operation is one of several that were recorded as one, but not the first. No file
-    /// can say of one that is open that it came after others that lasted as long.
-    fn is_of_a_drain(&self, place: usize) -> bool {
+    /// Whether an operation was recorded on the same line as its predecessor, as the dequeues of a
+    /// drain are. It must stay completed, because no file could express its order otherwise.
+    fn continues_a_drain(&self, place: usize) -> bool {
         let operation = &self.current[place];
         let before = operation.after.map(|before| &self.current[before as usize]);
         let line = operation.call.line;
@@ -628,7 +646,7 @@ impl<'a, I: Clone + Eq, O: Clone + Eq> Shrinker<'a, I, O> {
             if self.is_out_of_budget() {
                 return;
             }
-            if !self.is_free(place) {
+            if self.is_anchor(place) {
                 continue;
             }
             if let Some(weaker) = self.reductions.weaker(&self.current[place]) {

@@ -13,25 +13,25 @@ use crate::spec::operations::select;
 use crate::spec::values::distinct;
 use crate::spec::verdict::Note;
 
-/// The most elements of one operation that are suspected.
+/// The elements of the last operation are tried first only if it has at most this many.
 const FEW: usize = 2;
 /// More elements than this are halved first.
 const MANY: usize = 256;
-/// The quarters of the elements that make a half together, by what is most likely: a run ends soon
-/// after its first violation.
+/// The pairs of quarters of the elements to try keeping. Late quarters come first, because a run
+/// ends soon after its first violation.
 const HALVES: [[usize; 2]; 6] = [[2, 3], [1, 2], [0, 1], [1, 3], [0, 2], [0, 3]];
-/// In how many parts they are cut if no half will do.
+/// If no half of the elements is illegal, they are split into this many parts, and one is dropped.
 const PARTS: [usize; 3] = [4, 8, 16];
 /// The budget for trying one element alone, as a multiple of one pass over all operations.
 const EACH_ALONE: u64 = 4;
-/// The most steps of trying them all: about a second.
+/// The most steps for trying each element alone, in total: about a second.
 const ALONE_MOST: u64 = 20_000_000;
 
 impl<I: Clone + Eq, O: Clone + Eq> Shrinker<'_, I, O> {
-    /// Leaves out half of very many elements, again and again. Those that contradict each other are
-    /// rarely more than two, and any two are in some two quarters: that takes three looks at all
-    /// operations at most, and half as much each next time. Several lost elements, and one dequeue
-    /// fewer that may have taken them, are more than two: then smaller parts are left out.
+    /// Repeatedly drops half of the elements while there are very many. A contradiction rarely
+    /// needs more than two elements, and any two lie within two quarters. Trying all pairs of
+    /// quarters costs at most three passes over the operations, and half as much in each later
+    /// round. If no pair is illegal, as with several lost elements, smaller parts are dropped.
     pub(super) fn halve(&mut self) {
         self.pass = Pass::ELEMENTS;
         let mut in_halves = true;
@@ -72,17 +72,17 @@ impl<I: Clone + Eq, O: Clone + Eq> Shrinker<'_, I, O> {
             return;
         }
         let elements = self.reductions.elements(&self.current);
-        let usual = self.steps_all;
-        self.steps_all = usual.max(self.enough_for(elements.len()));
+        let usual = self.phase_limit;
+        self.phase_limit = usual.max(self.steps_to_try_each(elements.len()));
         self.erase_all_but_few(&elements);
-        self.steps_all = usual;
+        self.phase_limit = usual;
     }
 
     /// The steps to try each element alone. That leaves a few operations of thousands, and a
     /// history of one element is judged fast.
-    fn enough_for(&self, elements: usize) -> u64 {
-        let each = self.current.len() as u64 * STEPS_PER_OPERATION * EACH_ALONE;
-        let all = each.saturating_mul(elements as u64).min(ALONE_MOST);
+    fn steps_to_try_each(&self, elements: usize) -> u64 {
+        let per_element = self.current.len() as u64 * STEPS_PER_OPERATION * EACH_ALONE;
+        let all = per_element.saturating_mul(elements as u64).min(ALONE_MOST);
         all.min(self.budget.steps)
     }
 
@@ -112,8 +112,8 @@ impl<I: Clone + Eq, O: Clone + Eq> Shrinker<'_, I, O> {
         }
     }
 
-    /// Goes over to an excerpt, if the operations are too many to take in at once: first to a half
-    /// of what is left, if one will do, then cuts ever less from either end.
+    /// Narrows a log or queue to a range of its places, unless it is small already. It tries to cut
+    /// half from either end, and then ever less.
     pub(super) fn excerpt(&mut self) {
         self.pass = Pass::EXCERPT;
         if self.current.len() <= SMALL {
@@ -130,7 +130,8 @@ impl<I: Clone + Eq, O: Clone + Eq> Shrinker<'_, I, O> {
         }
     }
 
-    /// Goes over to the elements or the places that a lead names.
+    /// Keeps only the elements or places that a lead names, if they are illegal, and returns
+    /// whether so.
     pub(super) fn follow(&mut self, lead: Option<Lead>) -> bool {
         self.pass = Pass::SUSPECTS;
         match lead {
@@ -143,7 +144,7 @@ impl<I: Clone + Eq, O: Clone + Eq> Shrinker<'_, I, O> {
         }
     }
 
-    /// Goes over to the elements that most likely contradict each other.
+    /// Narrows the history to the elements that most likely contradict each other.
     pub(super) fn take_suspects(&mut self) {
         let lead = self.reductions.lead(&self.current);
         self.follow(lead.filter(|lead| matches!(lead, Lead::Elements(_))));
@@ -152,7 +153,7 @@ impl<I: Clone + Eq, O: Clone + Eq> Shrinker<'_, I, O> {
     fn take_excerpt(&mut self, places: Range<usize>) -> bool {
         self.spent += self.current.len() as u64 * STEPS_PER_OPERATION;
         let left = self.reductions.excerpt(&self.current, &places);
-        left.is_some_and(|left| self.accept_changed(self.noticed(&left), ELIDED))
+        left.is_some_and(|left| self.accept_changed(self.without_unnoticed(&left), ELIDED))
     }
 
     fn erase_these(&mut self, gone: &FxHashSet<Value>) -> bool {
@@ -166,7 +167,7 @@ impl<I: Clone + Eq, O: Clone + Eq> Shrinker<'_, I, O> {
         left != self.current && self.accept_changed(left, ELIDED)
     }
 
-    /// Takes as one, or leaves out, what no operation can tell apart, if the rest is illegal too.
+    /// Merges or drops the updates that no answer tells apart, if the result is still illegal.
     pub(super) fn fold(&mut self) {
         self.pass = Pass::FOLD;
         if let Some(folded) = self.reductions.folded(&self.current, self.anchor) {
@@ -175,41 +176,40 @@ impl<I: Clone + Eq, O: Clone + Eq> Shrinker<'_, I, O> {
         }
     }
 
-    /// Operations without unknown ones that no operation can notice, and with those taken as one
-    /// that no operation can tell apart, where the rest is as illegal as all; and what is to be
-    /// said of these.
-    pub(super) fn fewer(
+    /// Applies the steps that need no check: drops the unknown operations that no answer depends
+    /// on, and folds if the fold is exact. Returns the rest, with notes on the changed operations.
+    pub(super) fn simplified(
         &self,
         operations: &[Operation<I, O>],
     ) -> (Vec<Operation<I, O>>, Vec<Note>) {
-        let noticed = self.noticed(operations);
+        let noticed = self.without_unnoticed(operations);
         let folded = self.reductions.folded(&noticed, self.anchor);
         let Some(folded) = folded.filter(|folded| folded.exact) else {
             return (noticed, Vec::new());
         };
         let left = select(&folded.operations, &folded.keep);
-        let notes = changed(&noticed, &left, folded.text);
+        let notes = notes_on_changes(&noticed, &left, folded.text);
         (left, notes)
     }
 
-    /// Goes over to other operations if they are illegal too, and notes which say something else.
+    /// Adopts `operations` if they are still illegal, and adds the note `text` to each changed one.
     pub(super) fn accept_changed(&mut self, operations: Vec<Operation<I, O>>, text: &str) -> bool {
         let Some(before) = self.replace(operations) else {
             return false;
         };
-        let notes = changed(&before, &self.current, text);
+        let notes = notes_on_changes(&before, &self.current, text);
         self.notes.extend(notes);
         true
     }
 }
 
-/// Says something of the operations that say something else than before.
-fn changed<I: Eq, O: Eq>(
+/// A note with `text` for each operation whose input or outcome differs from that in `before`.
+fn notes_on_changes<I: Eq, O: Eq>(
     before: &[Operation<I, O>],
     after: &[Operation<I, O>],
     text: &str,
 ) -> Vec<Note> {
-    // Of millions before, few may be left.
+    // `before` may have millions of operations, so index only those that are left.
     let left: FxHashSet<u64> = after.iter().map(|op| op.call.index).collect();
     let before = before.iter().filter(|op| left.contains(&op.call.index));
     let before = before.map(|op| (op.call.index, (&op.input, &op.outcome)));

@@ -3,27 +3,27 @@
 
 use testimony_history::{Operation, Position, Value};
 
-use super::{LONG, SMALL, STEPS_EACH, STEPS_PER_OPERATION, Shrinker, TIMES_FIRST, TIMES_FIRST_ALL};
+use super::{CHECK_FACTOR, CHECK_STEPS, LONG, PHASE_FACTOR, SMALL, STEPS_PER_OPERATION, Shrinker};
 use crate::shrink::log::Pass;
 use crate::shrink::reductions::{Folded, LATEST, Lead, SUMMED_UP};
 use crate::spec::operations::{prefix, select};
 use crate::spec::verdict::Note;
 
-/// How many looks at all operations this may cost.
-pub(super) const LOCALIZE: u64 = 40;
-/// The steps that it may cost beyond that.
+/// The budget for narrowing a long history, in passes over all its operations.
+pub(super) const LOCALIZE_PASSES: u64 = 40;
+/// The fixed number of steps that narrowing may cost on top of its passes.
 const STEPS_LOCALIZE: u64 = 300_000;
-/// How many operations come after the first anchor that is tried, and how many times as many after
-/// each next one.
+/// The distance of the first start that is tried from the end, in operations.
 const NEAREST: usize = 1;
+/// The factor by which the distance from the end grows with each further start.
 const FARTHER: usize = 2;
-/// So many operations before the end of the prefix are looked at without judging it.
+/// How many operations at the end of the suspected prefix are tried before all of it is judged.
 const NEARBY: usize = 4096;
 
 impl<I: Clone + Eq, O: Clone + Eq> Shrinker<'_, I, O> {
-    /// Goes over to few operations that are illegal, if it finds some.
+    /// Narrows a long history to a small illegal part, if it finds one.
     pub(super) fn localize(&mut self, lead: Option<Lead>) {
-        self.allow(0);
+        self.set_limits(0);
         if self.follow(lead) {
             self.drop_pure();
         } else {
@@ -44,9 +44,12 @@ impl<I: Clone + Eq, O: Clone + Eq> Shrinker<'_, I, O> {
         }
     }
 
-    /// Starts at an answer that a later one contradicts, and ends there, if one look finds two.
-    /// Answers what there was before.
-    pub(super) fn take_leap(&mut self, lead: Option<&Lead>) -> Option<Vec<Operation<I, O>>> {
+    /// If the lead names two contradicting answers, narrows the history to the part between them.
+    /// On success, returns the previous operations.
+    pub(super) fn narrow_between_answers(
+        &mut self,
+        lead: Option<&Lead>,
+    ) -> Option<Vec<Operation<I, O>>> {
         let &Lead::Between(first, then) = lead? else {
             return None;
         };
@@ -60,8 +63,8 @@ impl<I: Clone + Eq, O: Clone + Eq> Shrinker<'_, I, O> {
         })
     }
 
-    /// Goes over to a part that has not been judged, if a start is found there from which it is
-    /// illegal. Answers what there was before.
+    /// Tentatively replaces the history by `part`, in which `start` looks for an illegal suffix. On
+    /// success, returns the previous operations; otherwise restores them.
     fn start_within(
         &mut self,
         part: Vec<Operation<I, O>>,
@@ -78,8 +81,8 @@ impl<I: Clone + Eq, O: Clone + Eq> Shrinker<'_, I, O> {
         None
     }
 
-    /// Drops all that changed nothing at once: what is left of a queue are often thousands of looks
-    /// at an empty one, and then a contradiction needs no anchor.
+    /// Tries to drop all pure operations at once. The rest of a queue's history often has thousands
+    /// of empty dequeues, and without them a contradiction needs no anchor.
     fn drop_pure(&mut self) {
         self.pass = Pass::RELAX;
         let changes = |op: &Operation<I, O>| !self.judge.is_pure(op);
@@ -89,16 +92,17 @@ impl<I: Clone + Eq, O: Clone + Eq> Shrinker<'_, I, O> {
         }
     }
 
-    /// Allows steps for looks at all that is left, the first of which took so many.
-    fn allow(&mut self, first: u64) {
+    /// Sets the step limits from the number of operations left, and from the cost of the `first`
+    /// check of them (0 if unknown).
+    fn set_limits(&mut self, first: u64) {
         let whole = self.current.len() as u64;
-        self.steps_each = (STEPS_EACH + whole * TIMES_FIRST).max(first.saturating_mul(TIMES_FIRST));
-        self.steps_all = STEPS_LOCALIZE + whole * STEPS_PER_OPERATION * LOCALIZE;
-        self.steps_all = self.steps_all.max(first.saturating_mul(TIMES_FIRST_ALL));
+        self.check_limit =
+            (CHECK_STEPS + whole * CHECK_FACTOR).max(first.saturating_mul(CHECK_FACTOR));
+        self.phase_limit = STEPS_LOCALIZE + whole * STEPS_PER_OPERATION * LOCALIZE_PASSES;
+        self.phase_limit = self.phase_limit.max(first.saturating_mul(PHASE_FACTOR));
     }
 
-    /// Starts at an anchor not long before the end of the prefix that is probably illegal, without
-    /// ever judging that.
+    /// Looks for an anchor near the end of the suspected prefix, without judging the whole prefix.
     fn start_nearby(&mut self) -> bool {
         let Some(until) = self.until else {
             return false;
@@ -116,8 +120,8 @@ impl<I: Clone + Eq, O: Clone + Eq> Shrinker<'_, I, O> {
         found.is_some()
     }
 
-    /// Starts as late as possible with whatever may have been there by then. Of one element some
-    /// operation tells what was there, and then an anchor leaves less.
+    /// Drops as much of the beginning as possible, and allows every state that it could have led
+    /// to. A history of one element is skipped, because an anchor leaves fewer operations there.
     pub(super) fn start_late(&mut self) {
         self.pass = Pass::LATE_START;
         if self.current.len() <= SMALL || self.reductions.only_element(&self.current).is_some() {
@@ -130,7 +134,7 @@ impl<I: Clone + Eq, O: Clone + Eq> Shrinker<'_, I, O> {
             let Some(since) = self.reductions.since(&self.current, moment) else {
                 return;
             };
-            let since = self.noticed(&since);
+            let since = self.without_unnoticed(&since);
             if since.len() < self.current.len() && self.accept(since) {
                 return self.note_latest(moment);
             }
@@ -138,14 +142,14 @@ impl<I: Clone + Eq, O: Clone + Eq> Shrinker<'_, I, O> {
         }
     }
 
-    /// Goes over to the shortest ending that is illegal, if the object offers any.
+    /// Narrows the history to the shortest illegal suffix that the object offers, if any.
     pub(super) fn take_ending(&mut self) {
         if self.current.len() <= SMALL {
             return;
         }
         for (operation, ending) in self.reductions.endings(&self.current, self.budget) {
             self.pass = Pass::LATE_START;
-            self.allow(0);
+            self.set_limits(0);
             if self.accept(ending) {
                 self.notes.push(Note {
                     operation,
@@ -156,7 +160,7 @@ impl<I: Clone + Eq, O: Clone + Eq> Shrinker<'_, I, O> {
         }
     }
 
-    /// Says of what had ended before a late start that it stands for others.
+    /// Notes on each operation that ended before `moment` that it stands for earlier updates.
     fn note_latest(&mut self, moment: Position) {
         let had_ended = |op: &&Operation<I, O>| op.returned.is_some_and(|end| end < moment);
         let latest = self.current.iter().filter(had_ended);
@@ -166,12 +170,15 @@ impl<I: Clone + Eq, O: Clone + Eq> Shrinker<'_, I, O> {
         }));
     }
 
-    /// Drops what was read earlier, so that all that was added by then is taken as one. An anchor
-    /// leaves open what overlaps it; what a counter of ten busy clients is off by can then always
-    /// be made up for.
+    /// Drops the early reads, so that the additions before the remaining ones can be merged. An
+    /// anchor does not work for a busy counter: it makes the overlapping additions optional, and
+    /// they can then explain any error.
     fn fold_nearby(&mut self) -> bool {
         self.pass = Pass::FOLD;
-        let Some(until) = self.until.filter(|_| self.reductions.folds()) else {
+        if !self.reductions.folds() {
+            return false;
+        }
+        let Some(until) = self.until else {
             return false;
         };
         let Some(nearby) = self.folded_before_last(&self.prefix(until), NEARBY) else {
@@ -188,7 +195,7 @@ impl<I: Clone + Eq, O: Clone + Eq> Shrinker<'_, I, O> {
         self.accept_changed(nearby.operations, nearby.text)
     }
 
-    /// The operations folded without what was read before the last of them.
+    /// Drops the pure operations called before the `last` final operations, and folds the rest.
     pub(super) fn folded_before_last(
         &self,
         all: &[Operation<I, O>],
@@ -206,19 +213,19 @@ impl<I: Clone + Eq, O: Clone + Eq> Shrinker<'_, I, O> {
 
     fn cut_and_anchor(&mut self) {
         self.pass = Pass::CUT;
-        self.without_limits();
+        self.lift_limits();
         let is_cut = self
             .until
             .is_some_and(|until| self.accept(self.prefix(until)));
-        self.allow(self.spent);
+        self.set_limits(self.spent);
         if !is_cut {
             self.cut();
         }
         self.anchor_near_the_end(0);
     }
 
-    /// Starts at an anchor called since a position. What returned before that may be missing: such
-    /// an anchor drops it.
+    /// Tries anchors ever farther from the end, among the operations called from `since` on.
+    /// Operations that returned before `since` may be missing, as such an anchor drops them anyway.
     fn anchor_near_the_end(&mut self, since: Position) -> bool {
         self.pass = Pass::ANCHOR;
         let only = self.reductions.only_element(&self.current);
@@ -232,8 +239,8 @@ impl<I: Clone + Eq, O: Clone + Eq> Shrinker<'_, I, O> {
         false
     }
 
-    /// Starts at the briefest anchor that so many operations come after, or up to twice as many, if
-    /// what follows is illegal.
+    /// Of the anchors between `after` and twice `after` operations from the end, starts at the one
+    /// with the shortest duration, if the rest is illegal.
     fn anchor_before(&mut self, after: usize, since: Position, only: Option<&Value>) -> bool {
         let last = self.current.len() - after;
         let length = |op: &Operation<I, O>| op.returned.map(|returned| returned - op.called);

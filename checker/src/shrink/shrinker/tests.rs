@@ -18,7 +18,8 @@ const SEEDS: u32 = 4_000;
 /// The histories that some shrinking steps derive from a linearizable one.
 type Weakened = fn(&Shrinker<'_, Call, Answer>) -> Vec<Vec<Recorded>>;
 
-/// Takes steps from each history that has an order; how many they were.
+/// Asserts that `steps` keep random linearizable histories linearizable. Returns how many results
+/// it checked.
 fn still_explained<B: Object>(kind: Kind, steps: Weakened) -> usize {
     let mut taken = 0;
     for seed in prerequisites::seeds(SEEDS) {
