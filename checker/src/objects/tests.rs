@@ -3,7 +3,7 @@
 mod algorithms;
 pub(crate) mod arbitrary;
 pub(crate) mod excerpts;
-mod explained;
-pub(crate) mod folded;
+mod explanations;
+pub(crate) mod folds;
 mod laws;
 pub(crate) mod lines;

@@ -3,11 +3,11 @@
 //!
 //! `TESTIMONY_CROSS_CHECK=N` sets how many; the default takes seconds.
 
-mod abstracted;
-mod drawn;
+mod abstractions;
 mod mutex;
+mod schedules;
 mod searches;
-mod simplified;
+mod simplifications;
 
 use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
@@ -28,7 +28,7 @@ use crate::spec::decode::{Decode, decode_by_key};
 use crate::spec::model::Model;
 use crate::spec::partition::Op;
 use crate::spec::verdict::{Algorithm, PartitionWitness, Verdict, Witness};
-use drawn::{draw, large, mixed, mutate, small};
+use schedules::{draw, large, mixed, mutate, small};
 
 /// How many histories of each kind are judged.
 fn count() -> u64 {
@@ -47,11 +47,12 @@ fn decided(mix: &Schedule, history: &RecordedHistory) -> Option<Decided> {
     decided_within(20_000, mix, history)
 }
 
-/// The same, if the search takes no more than these steps.
+/// Like [`decided`], but gives the search at most `steps` steps.
 fn decided_within(steps: u64, mix: &Schedule, history: &RecordedHistory) -> Option<Decided> {
     for_object!(mix.model, B => {
         let model = B::starting_as(Some(&mix.initial)).expect("a fine start");
-        let (hints, ops) = (B::hints(), ops::<B>(history));
+        let hints = B::hints();
+        let ops = ops::<B>(history);
         equal_timestamps::decide(hints, &model, &ops).or_else(|| {
             let budget = Budget::for_tests();
             let limits = Limits {
@@ -122,7 +123,7 @@ fn holds(mix: &Schedule, history: &RecordedHistory, order: &[u32]) -> Result<(),
         .map_err(|problem| problem.to_string())
 }
 
-/// The whole check says the same, with evidence that has been judged again.
+/// Asserts that the full check, which also verifies its evidence, reaches this verdict.
 fn concludes(mix: &Schedule, history: &RecordedHistory, linearizable: bool) {
     let budget = Budget::for_tests();
     let judgement = crate::check_recorded(mix.model, Some(&mix.initial), history, &budget);
@@ -230,7 +231,7 @@ fn agrees(
 }
 
 #[test]
-fn nothing_is_linearizable() {
+fn an_empty_history_is_linearizable() {
     for kind in Kind::ALL {
         let mix = Schedule::of(kind);
         let history = draw(&mix, &mut ChaCha8Rng::seed_from_u64(0));
@@ -472,7 +473,7 @@ fn appended_texts_are_judged_as_by_brute_force() {
             0..12 => (Function::Write, unique),
             12..15 if written < 10 => (Function::Write, Some(Value::str(""))),
             15..48 => (Function::Append, unique),
-            // These repeat, and spell each other and the initial text.
+            // These texts repeat, and can be concatenated to form each other and the initial text.
             48..60 if written < 10 => (
                 Function::Append,
                 Some(["a", "ab", "b"][die as usize % 3].into()),

@@ -6,7 +6,7 @@ use testimony_history::{
     Answer, Call, Function, Model as Kind, Operation, Origin, Outcome, RecordedHistory, Value,
 };
 
-/// Those that they are of.
+/// The models for which random histories are drawn.
 pub(crate) const KINDS: [Kind; 6] = [
     Kind::Kv,
     Kind::Queue,
@@ -31,7 +31,7 @@ fn small(rng: &mut ChaCha8Rng) -> Value {
     Value::from(rng.random_range(0..3_i32))
 }
 
-fn told(result: Value) -> Answer {
+fn with_result(result: Value) -> Answer {
     Answer {
         result: Some(result),
         ..Answer::default()
@@ -45,8 +45,8 @@ fn saw(value: Value) -> Answer {
     }
 }
 
-/// A truth value, or mostly nothing.
-fn perhaps(rng: &mut ChaCha8Rng) -> Value {
+/// A random boolean, or null in half of the cases.
+fn maybe_bool(rng: &mut ChaCha8Rng) -> Value {
     match rng.random_range(0..4) {
         0 => Value::from(true),
         1 => Value::from(false),
@@ -55,48 +55,48 @@ fn perhaps(rng: &mut ChaCha8Rng) -> Value {
 }
 
 /// A call and its answer, from a few values, so that many histories are nearly legal.
-fn deed(kind: Kind, rng: &mut ChaCha8Rng) -> Exchange {
+fn exchange(kind: Kind, rng: &mut ChaCha8Rng) -> Exchange {
     let first = rng.random_range(0..5) < 2;
     let number = rng.random_range(0..3) == 0;
     match (kind, first) {
-        (Kind::Kv, _) => cell_deed(rng),
+        (Kind::Kv, _) => cell_exchange(rng),
         (Kind::Queue, true) => (Function::Enqueue, Some(small(rng)), Answer::default()),
         (Kind::Queue, false) if number => (Function::Dequeue, None, saw(Value::Null)),
         (Kind::Queue, false) => (Function::Dequeue, None, saw(small(rng))),
         (Kind::Mutex, true) => (Function::Release, None, Answer::default()),
-        (Kind::Mutex, false) if number => (Function::Acquire, None, told(small(rng))),
-        (Kind::Mutex, false) => (Function::Acquire, None, told(perhaps(rng))),
+        (Kind::Mutex, false) if number => (Function::Acquire, None, with_result(small(rng))),
+        (Kind::Mutex, false) => (Function::Acquire, None, with_result(maybe_bool(rng))),
         (Kind::Counter, true) => (Function::Read, None, saw(small(rng))),
         (Kind::Counter, false) => {
             let amount = Value::from(rng.random_range(-1..3_i32));
             let result = if number { small(rng) } else { Value::Null };
-            (Function::Add, Some(amount), told(result))
+            (Function::Add, Some(amount), with_result(result))
         }
         (_, true) => {
             let elements = (0..rng.random_range(0..3)).map(|_| small(rng));
             (Function::Read, None, saw(Value::list(elements)))
         }
-        (Kind::Set, false) => set_deed(rng),
-        (_, false) if number => (Function::Read, Some(small(rng)), told(small(rng))),
+        (Kind::Set, false) => set_exchange(rng),
+        (_, false) if number => (Function::Read, Some(small(rng)), with_result(small(rng))),
         (_, false) if rng.random_range(0..3) == 0 => {
-            (Function::Append, Some(small(rng)), told(small(rng)))
+            (Function::Append, Some(small(rng)), with_result(small(rng)))
         }
         (_, false) => (Function::Append, Some(small(rng)), Answer::default()),
     }
 }
 
-fn cell_deed(rng: &mut ChaCha8Rng) -> Exchange {
+fn cell_exchange(rng: &mut ChaCha8Rng) -> Exchange {
     let text = |rng: &mut ChaCha8Rng| Value::str(["a", "b", "ab", "ba"][rng.random_range(0..4)]);
     let pair = |rng: &mut ChaCha8Rng| Value::list([small(rng), small(rng)]);
     match rng.random_range(0..16) {
         14.. => {
             let amount = Value::from(rng.random_range(-1..3_i32));
-            let told = if rng.random_range(0..3) == 0 {
+            let sum = if rng.random_range(0..3) == 0 {
                 Value::Null
             } else {
                 small(rng)
             };
-            (Function::Add, Some(amount), self::told(told))
+            (Function::Add, Some(amount), with_result(sum))
         }
         0..4 => (
             Function::Write,
@@ -126,24 +126,24 @@ fn cell_deed(rng: &mut ChaCha8Rng) -> Exchange {
             )
         }
         12 => (Function::Append, Some(text(rng)), Answer::default()),
-        _ if rng.random_range(0..2) == 0 => (Function::Remove, None, told(perhaps(rng))),
+        _ if rng.random_range(0..2) == 0 => (Function::Remove, None, with_result(maybe_bool(rng))),
         _ => (
             Function::Contains,
             None,
-            told(Value::from(rng.random_range(0..2) == 0)),
+            with_result(Value::from(rng.random_range(0..2) == 0)),
         ),
     }
 }
 
-fn set_deed(rng: &mut ChaCha8Rng) -> Exchange {
+fn set_exchange(rng: &mut ChaCha8Rng) -> Exchange {
     let element = Some(small(rng));
     match rng.random_range(0..4) {
-        0 => (Function::Remove, element, told(perhaps(rng))),
+        0 => (Function::Remove, element, with_result(maybe_bool(rng))),
         1 => {
             let there = Value::from(rng.random_range(0..2) == 0);
-            (Function::Contains, element, told(there))
+            (Function::Contains, element, with_result(there))
         }
-        _ => (Function::Add, element, told(perhaps(rng))),
+        _ => (Function::Add, element, with_result(maybe_bool(rng))),
     }
 }
 
@@ -152,7 +152,7 @@ pub(crate) fn history(kind: Kind, rng: &mut ChaCha8Rng) -> RecordedHistory {
     let count = rng.random_range(1..7_u32);
     let mut operations: Vec<Operation<Call, Answer>> = (0..count)
         .map(|_| {
-            let (f, value, answer) = deed(kind, rng);
+            let (f, value, answer) = exchange(kind, rng);
             let called = rng.random_range(0..14_u32);
             let unknown = rng.random_range(0..6) == 0;
             Operation {

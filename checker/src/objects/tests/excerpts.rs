@@ -1,13 +1,13 @@
-//! Operations held against their excerpts, by brute force.
+//! Compares histories with their excerpts by brute force.
 
 use std::ops::Range;
 
 use testimony_history::{Model as Kind, Value};
 
-use super::folded::is_explained;
+use super::folds::is_explained;
 use crate::spec::operations::Recorded;
 
-/// How often there was something to see.
+/// Counts the legal histories and the illegal single-place excerpts, to show that a test met both.
 #[derive(Debug, Default)]
 pub(crate) struct ExcerptTally {
     explained: u32,
@@ -15,10 +15,11 @@ pub(crate) struct ExcerptTally {
 }
 
 impl ExcerptTally {
-    /// Whatever explains all explains what is left at some places.
+    /// Asserts that the excerpt `left` is legal if `all` is, and counts the case.
     pub(crate) fn compare(
         &mut self,
-        (kind, initial): (Kind, &Value),
+        kind: Kind,
+        initial: &Value,
         all: &[Recorded],
         places: &Range<usize>,
         left: &[Recorded],

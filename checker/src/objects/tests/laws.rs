@@ -1,4 +1,4 @@
-//! The law of models, kept by the bundled ones, and what is special about each.
+//! Tests that the bundled models obey the contract of [`Model`].
 
 use proptest::prelude::*;
 use testimony_history::Value;
@@ -175,7 +175,7 @@ fn mutexes_keep_the_law_in_its_wider_sense() {
     }
 }
 
-/// A model that breaks its word in each possible way is found out.
+/// `breach` detects three different violations of the model's contract.
 #[test]
 fn breaches_of_the_law_are_found() {
     struct LawBreaker(u8);
@@ -186,14 +186,14 @@ fn breaches_of_the_law_are_found() {
         fn init(&self) -> u8 {
             0
         }
-        fn step(&self, _: &u8, (): &(), seen: Option<&()>) -> Option<u8> {
+        fn step(&self, _: &u8, _input: &(), seen: Option<&()>) -> Option<u8> {
             match (self.0, seen) {
                 (0, None) => None,
                 (1, None) => Some(7),
                 _ => Some(1),
             }
         }
-        fn is_pure(&self, (): &(), seen: Option<&()>) -> bool {
+        fn is_pure(&self, _input: &(), seen: Option<&()>) -> bool {
             self.0 == 2 && seen.is_some()
         }
     }

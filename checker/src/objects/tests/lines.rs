@@ -1,4 +1,4 @@
-//! Histories in a few words.
+//! Builds test histories from a short notation, with one event on each line.
 
 use testimony_history::{History, Model as Kind, ReadOptions, RecordedHistory, Value, read};
 
@@ -36,14 +36,18 @@ pub(crate) fn history(kind: Kind, lines: &str) -> RecordedHistory {
     history_at(kind, 100_000_000, lines)
 }
 
-/// The history of such lines, so many nanoseconds apart.
+/// Parses lines of `process type f value [more fields]` as events `apart` nanoseconds apart.
 pub(crate) fn history_at(kind: Kind, apart: usize, lines: &str) -> RecordedHistory {
     let mut text = "{\"testimony\":1}\n".to_owned();
     let lines = lines.lines().map(str::trim).filter(|line| !line.is_empty());
     for (number, line) in lines.enumerate() {
         let mut parts = line.splitn(5, ' ');
         let mut part = || parts.next().unwrap_or("null");
-        let (process, what, f, value, more) = (part(), part(), part(), part(), part());
+        let process = part();
+        let event_type = part();
+        let f = part();
+        let value = part();
+        let more = part();
         let more = if more == "null" {
             String::new()
         } else {
@@ -51,14 +55,15 @@ pub(crate) fn history_at(kind: Kind, apart: usize, lines: &str) -> RecordedHisto
         };
         let time = number * apart;
         text += &format!(
-            "{{\"process\":{process},\"type\":\"{what}\",\"f\":\"{f}\",\"value\":{value},\"time\":{time}{more}}}\n"
+            "{{\"process\":{process},\"type\":\"{event_type}\",\"f\":\"{f}\",\"value\":{value},\"time\":{time}{more}}}\n"
         );
     }
     let recording = read(text.as_bytes(), &ReadOptions::default()).unwrap();
-    recording.history(kind).unwrap().0
+    let (history, _) = recording.history(kind).unwrap();
+    history
 }
 
-/// The headline alone.
+/// The headline of the explanation of these events, or "none" if there is no explanation.
 pub(crate) fn headline(kind: Kind, lines: &str) -> String {
     explained(kind, "null", lines).map_or_else(|| "none".to_owned(), |found| found.headline)
 }

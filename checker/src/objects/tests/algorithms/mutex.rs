@@ -2,13 +2,11 @@
 
 use super::*;
 
-/// Shrinking leaves open whether a release returned, and then takes away what it came after.
+/// Shrinking can give a process overlapping calls: it makes a release unknown, and drops its link.
 #[test]
 fn a_process_that_does_several_things_at_once_contradicts_nothing_by_itself() {
-    let (acquire, release) = (
-        MutexInput::Acquire { process: 0 },
-        MutexInput::Release { process: 0 },
-    );
+    let acquire = MutexInput::Acquire { process: 0 };
+    let release = MutexInput::Release { process: 0 };
     let op = |source, input, called, returned: Option<u32>| Op {
         source,
         input,
@@ -62,7 +60,7 @@ fn any_ops(rng: &mut ChaCha8Rng) -> Vec<Op<MutexInput, MutexOutput>> {
 }
 
 #[test]
-fn acquisitions_that_nobody_notices_can_be_left_out() {
+fn unnoticed_acquisitions_can_be_left_out() {
     let mut rng = ChaCha8Rng::seed_from_u64(5);
     let budget = Budget::for_tests();
     let limits = Limits {

@@ -1,4 +1,4 @@
-//! The searches that some objects have of their own, where a value comes from several operations.
+//! Tests the specialised searches, which objects use where several operations produce one value.
 
 use super::*;
 
@@ -52,7 +52,8 @@ fn sets_that_are_read_as_a_whole_are_judged_as_by_brute_force() {
 
 #[test]
 fn counters_of_different_adds_are_judged_as_by_brute_force() {
-    let (told, initial) = ([0.0, 0.5], Value::Int(3));
+    let told = [0.0, 0.5];
+    let initial = Value::Int(3);
     let algorithm = Algorithm::CounterLevels;
     agrees(
         Kind::Counter,

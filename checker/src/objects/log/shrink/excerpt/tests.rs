@@ -1,4 +1,4 @@
-//! Whatever explains a log explains its excerpts, and a clash is there in one of a single offset.
+//! Tests that excerpts of a legal log are legal, and that `clash` finds most contradictions.
 
 use rand::{Rng, RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
@@ -6,11 +6,11 @@ use testimony_history::{Model as Kind, RecordedHistory};
 
 use super::*;
 use crate::objects::tests::excerpts::ExcerptTally;
-use crate::objects::tests::folded::{drawn, is_explained};
+use crate::objects::tests::folds::{drawn, is_explained};
 use crate::spec::values::items;
 
-/// The operations, of which some appends were not told their offset.
-fn partly_told(history: &RecordedHistory, rng: &mut impl Rng) -> Vec<Recorded> {
+/// The operations, with the offset removed from the answers of some appends.
+fn without_some_offsets(history: &RecordedHistory, rng: &mut impl Rng) -> Vec<Recorded> {
     let mut operations = history.operations().to_vec();
     for operation in operations.iter_mut().filter(|op| is_append(op)) {
         if let Outcome::Completed(answer) = &mut operation.outcome
@@ -28,7 +28,7 @@ fn whatever_explains_a_log_explains_its_excerpts() {
     for seed in prerequisites::seeds(600) {
         let rng = &mut ChaCha8Rng::seed_from_u64(seed);
         let (initial, history) = drawn(Kind::Log, rng);
-        let operations = partly_told(&history, rng);
+        let operations = without_some_offsets(&history, rng);
         let start = items(&initial).len();
         let all = offsets(start, &operations);
         if all.is_empty() {
@@ -37,18 +37,19 @@ fn whatever_explains_a_log_explains_its_excerpts() {
         let first = rng.random_range(all.clone());
         let part = first..rng.random_range(first..all.end) + 1;
         let left = excerpt(start, &operations, &part);
-        tally.compare((Kind::Log, &initial), &operations, &part, &left);
+        tally.compare(Kind::Log, &initial, &operations, &part, &left);
     }
     assert!(tally.is_enough(), "{tally:?}");
 }
 
 #[test]
 fn a_clash_is_found_at_a_look() {
-    let (mut illegal, mut found) = (0, 0);
+    let mut illegal = 0;
+    let mut found = 0;
     for seed in prerequisites::seeds(600) {
         let rng = &mut ChaCha8Rng::seed_from_u64(seed);
         let (initial, history) = drawn(Kind::Log, rng);
-        // Appends are told their offsets, and reads ask for one.
+        // Keep only the appends and the reads of single offsets.
         let all = history.operations();
         let keep: Vec<bool> = all.iter().map(|op| whole(op).is_none()).collect();
         let operations = &select(all, &keep)[..];

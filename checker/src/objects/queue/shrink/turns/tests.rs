@@ -1,4 +1,4 @@
-//! Whatever explains a queue explains it without some turns, and a clash is there in one turn.
+//! Tests that the excerpts of a legal queue are legal, and that some keep a contradiction.
 
 use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
@@ -6,7 +6,7 @@ use testimony_history::Model as Kind;
 
 use super::*;
 use crate::objects::tests::excerpts::ExcerptTally;
-use crate::objects::tests::folded::drawn;
+use crate::objects::tests::folds::drawn;
 
 #[test]
 fn whatever_explains_a_queue_explains_some_of_its_turns() {
@@ -29,7 +29,7 @@ fn whatever_explains_a_queue_explains_some_of_its_turns() {
         let left = turns.excerpt(&operations, &part);
         assert!(left.len() < operations.len() || part.len() == turns.len());
         assert_eq!(Turns::of(&left).len(), part.len(), "seed {seed}: {left:#?}");
-        tally.compare((Kind::Queue, &initial), &operations, &part, &left);
+        tally.compare(Kind::Queue, &initial, &operations, &part, &left);
     }
     assert!(tally.is_enough(), "{tally:?}");
 }

@@ -6,7 +6,8 @@ use crate::entry::oracle::judge_recorded;
 use crate::spec::decode::Decode;
 
 const FEW_VALUES: CallChooser = |_, die| {
-    let (old, new) = (i64::from(die % 4), i64::from(die / 4 % 4));
+    let old = i64::from(die % 4);
+    let new = i64::from(die / 4 % 4);
     match die {
         0..30 => (Function::Write, Some(Value::Int(new))),
         30..80 => {
@@ -45,7 +46,7 @@ const FEW_ELEMENTS: CallChooser = |_, die| match die {
     _ => (Function::Read, None),
 };
 
-/// The unknown operations of a partition, before and after, and whether what is left has an order.
+/// The numbers of unknown operations before and after simplifying, and whether the rest is legal.
 fn simplified(mix: &Schedule, history: &RecordedHistory) -> ([usize; 2], bool) {
     for_object!(mix.model, B => {
         let model = B::starting_as(Some(&mix.initial)).expect("a fine start");
@@ -59,10 +60,12 @@ fn simplified(mix: &Schedule, history: &RecordedHistory) -> ([usize; 2], bool) {
     })
 }
 
-/// Judges histories in which up to half of all outcomes are unknown. Answers what part of these
-/// operations is left.
-fn is_left_as_it_was(model: Kind, choose_call: CallChooser, initial: &Value) -> f64 {
-    let (mut unknown, mut left, mut illegal) = (0, 0, 0);
+/// Asserts that simplifying keeps the verdict of random histories with many unknown outcomes.
+/// Returns the share of the unknown operations that it kept.
+fn share_of_unknown_kept(model: Kind, choose_call: CallChooser, initial: &Value) -> f64 {
+    let mut unknown = 0;
+    let mut left = 0;
+    let mut illegal = 0;
     for seed in 0..count() / 4 {
         let mut rng = ChaCha8Rng::seed_from_u64(seed);
         let told = [0.0, 0.5, 1.0][rng.random_range(0..3)];
@@ -86,24 +89,24 @@ fn is_left_as_it_was(model: Kind, choose_call: CallChooser, initial: &Value) -> 
 
 #[test]
 fn cells_without_unneeded_operations_are_as_explicable_as_before() {
-    let left = is_left_as_it_was(Kind::CasRegister, FEW_VALUES, &Value::Int(1));
+    let left = share_of_unknown_kept(Kind::CasRegister, FEW_VALUES, &Value::Int(1));
     assert!(left < 0.5, "{left}");
 }
 
 #[test]
 fn keys_without_unneeded_operations_are_as_explicable_as_before() {
-    let left = is_left_as_it_was(Kind::Kv, PRESENCE, &Value::Null);
+    let left = share_of_unknown_kept(Kind::Kv, PRESENCE, &Value::Null);
     assert!(left < 0.7, "{left}");
 }
 
 #[test]
 fn nulls_in_logs_are_as_explicable_as_before() {
-    is_left_as_it_was(Kind::Log, NULL_ELEMENTS, &Value::Null);
+    share_of_unknown_kept(Kind::Log, NULL_ELEMENTS, &Value::Null);
 }
 
 #[test]
 fn logs_without_needless_appends_are_as_explicable_as_before() {
     let initial = Value::list([Value::Int(1)]);
-    let left = is_left_as_it_was(Kind::Log, FEW_ELEMENTS, &initial);
+    let left = share_of_unknown_kept(Kind::Log, FEW_ELEMENTS, &initial);
     assert!(left < 0.5, "{left}");
 }

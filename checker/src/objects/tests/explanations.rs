@@ -1,4 +1,4 @@
-//! Whatever is explained is illegal: thousands of small histories at random, judged by brute force.
+//! Tests on random histories that every contradiction which an explanation names is a real one.
 
 use rand::SeedableRng;
 use rand_chacha::ChaCha8Rng;
@@ -11,7 +11,8 @@ use crate::explain::words::Words;
 #[test]
 fn what_is_explained_is_illegal() {
     for kind in KINDS {
-        let (mut explained, mut illegal) = (0, 0);
+        let mut explained = 0;
+        let mut illegal = 0;
         for seed in prerequisites::seeds(2_000) {
             let mut rng = ChaCha8Rng::seed_from_u64(seed);
             let history = history(kind, &mut rng);

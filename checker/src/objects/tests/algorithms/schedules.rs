@@ -66,7 +66,8 @@ fn fault(chances: [f64; 3], rng: &mut impl Rng) -> Option<(Fault, f64)> {
 }
 
 pub(super) fn draw(mix: &Schedule, rng: &mut impl Rng) -> RecordedHistory {
-    simulate(mix, rng).0
+    let (history, _) = simulate(mix, rng);
+    history
 }
 
 /// The history with one answer replaced by another one of the history, or by one next to it.

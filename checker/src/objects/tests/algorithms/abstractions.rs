@@ -1,5 +1,4 @@
-//! States that the operations of a partition cannot tell apart are taken for one: by a search
-//! without prunings against brute force.
+//! Tests against brute force that merging indistinguishable states changes no verdict.
 
 use super::*;
 use crate::entry::oracle::judge_recorded;
@@ -20,7 +19,7 @@ const ELEMENTS: CallChooser = |_, die| match die {
     _ => (Function::Read, None),
 };
 
-/// Whether the operations have an order, if states of the model are taken for one.
+/// Whether the history has an order under the abstracted model.
 fn has_order(mix: &Schedule, history: &RecordedHistory) -> bool {
     for_object!(mix.model, B => {
         let model = B::starting_as(Some(&mix.initial)).expect("a fine start");
@@ -32,11 +31,11 @@ fn has_order(mix: &Schedule, history: &RecordedHistory) -> bool {
     })
 }
 
-fn says_the_same(model: Kind, choose_call: CallChooser, initial: &Value) {
+fn agrees_with_brute_force(model: Kind, choose_call: CallChooser, initial: &Value) {
     let mut illegal = 0;
     for seed in 0..count() / 4 {
         let mut rng = ChaCha8Rng::seed_from_u64(seed);
-        // No operation is told where a text was put.
+        // Only the appends of a log return offsets.
         let told = match model {
             Kind::Log => [0.0, 0.5, 1.0][rng.random_range(0..3)],
             _ => 0.0,
@@ -55,10 +54,10 @@ fn says_the_same(model: Kind, choose_call: CallChooser, initial: &Value) {
 
 #[test]
 fn texts_that_begin_nothing_seen_are_alike() {
-    says_the_same(Kind::Kv, TEXTS, &Value::str("a"));
+    agrees_with_brute_force(Kind::Kv, TEXTS, &Value::str("a"));
 }
 
 #[test]
 fn logs_that_begin_nothing_read_are_alike() {
-    says_the_same(Kind::Log, ELEMENTS, &Value::list([Value::Int(1)]));
+    agrees_with_brute_force(Kind::Log, ELEMENTS, &Value::list([Value::Int(1)]));
 }

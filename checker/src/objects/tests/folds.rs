@@ -1,4 +1,4 @@
-//! Whatever explains a counter or a log explains it folded.
+//! Tests that folding keeps a legal history of a counter or a log legal.
 
 use rand::{Rng, RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
@@ -31,11 +31,12 @@ pub(crate) fn drawn(model: Kind, rng: &mut impl Rng) -> (Value, RecordedHistory)
         initial: initial.clone(),
         ..Schedule::of(model)
     };
-    (initial, simulate(&schedule, rng).0)
+    let (history, _) = simulate(&schedule, rng);
+    (initial, history)
 }
 
 /// Drops most reads, so that there is something that no operation can tell apart.
-fn hardly_seen(history: &RecordedHistory, rng: &mut impl Rng) -> Vec<Recorded> {
+fn with_few_observations(history: &RecordedHistory, rng: &mut impl Rng) -> Vec<Recorded> {
     let keep = history.operations().iter().map(|op| {
         let lost =
             op.outcome == Outcome::Failed || op.input.f == Function::Read && rng.random_bool(0.6);
@@ -46,11 +47,9 @@ fn hardly_seen(history: &RecordedHistory, rng: &mut impl Rng) -> Vec<Recorded> {
     for operation in &mut left {
         if let Outcome::Completed(answer) = &mut operation.outcome
             && rng.random_bool(0.5)
+            && operation.input.f != Function::Read
         {
-            answer.result = answer
-                .result
-                .take()
-                .filter(|_| operation.input.f == Function::Read);
+            answer.result = None;
         }
     }
     left
@@ -62,12 +61,12 @@ pub(crate) fn is_explained(model: Kind, initial: &Value, operations: Vec<Recorde
     judged.expect("it makes sense").expect("it is small")
 }
 
-/// Compares operations with what is left when they are folded; whether they are illegal, and how
-/// many are fewer.
+/// Asserts that folding a random history is sound. Returns whether the result is illegal, and how
+/// many operations were removed.
 fn compare(model: Kind, seed: u64) -> Option<(bool, usize)> {
     let rng = &mut ChaCha8Rng::seed_from_u64(seed);
     let (initial, history) = drawn(model, rng);
-    let all = hardly_seen(&history, rng);
+    let all = with_few_observations(&history, rng);
     let reductions =
         for_object!(model, B => B::starting_as(Some(&initial)).ok()?.reductions(model));
     let folded = reductions.folded(&all, None)?;
@@ -91,10 +90,12 @@ fn compare(model: Kind, seed: u64) -> Option<(bool, usize)> {
 }
 
 fn folds(model: Kind) {
-    let (mut illegal, mut gone) = (0, 0);
-    for (still, fewer) in prerequisites::seeds(2_000).filter_map(|seed| compare(model, seed)) {
-        illegal += u32::from(still);
-        gone += fewer;
+    let mut illegal = 0;
+    let mut gone = 0;
+    for (is_illegal, removed) in prerequisites::seeds(2_000).filter_map(|seed| compare(model, seed))
+    {
+        illegal += u32::from(is_illegal);
+        gone += removed;
     }
     assert!(illegal > 10 && gone > 1_000, "{model}: {illegal}, {gone}");
 }
