@@ -7,28 +7,31 @@ use crate::objects::starts::Starts;
 use crate::sorting::sorted_once;
 use crate::spec::operations::{Recorded, answer, result, returned_value};
 
-/// The first number that is told is the initial one, what was added before, and some of what was
-/// being added.
+/// Guesses the initial value from the first value that was observed. That is the initial value,
+/// plus the adds that had returned, plus a subset of the concurrent ones.
 pub(super) fn guesses(operations: &[&Recorded]) -> Guesses {
-    let told = |op: &&&Recorded| told_of_counter(op).is_some();
-    let Some(first) = operations.iter().find(told) else {
+    let has_value = |op: &&&Recorded| value_found(op).is_some();
+    let Some(first) = operations.iter().find(has_value) else {
         return Guesses::all([]);
     };
-    let (Some(number), Some(end)) = (told_of_counter(first), first.returned) else {
+    let (Some(number), Some(end)) = (value_found(first), first.returned) else {
         return Guesses::all([]);
     };
     let mut sums = vec![0_i64];
     for op in operations {
-        let Some(added) = added(op).filter(|_| op.called <= end && op.call != first.call) else {
+        if op.called > end || op.call == first.call {
+            continue;
+        }
+        let Some(added) = added(op) else {
             continue;
         };
-        let surely = op.returned.is_some_and(|returned| returned < first.called);
-        let with = sums.iter().map(|sum| sum.saturating_add(added));
-        let with: Vec<i64> = with.collect();
-        if surely {
-            sums = with;
+        let is_certain = op.returned.is_some_and(|returned| returned < first.called);
+        let with_add = sums.iter().map(|sum| sum.saturating_add(added));
+        let with_add: Vec<i64> = with_add.collect();
+        if is_certain {
+            sums = with_add;
         } else {
-            sums = sorted_once([sums, with].concat());
+            sums = sorted_once([sums, with_add].concat());
         }
         if sums.len() > MOST {
             break;
@@ -50,8 +53,8 @@ pub(super) fn starts(operations: &[&Recorded]) -> Starts {
     starts
 }
 
-/// The number that was there when an operation took effect.
-fn told_of_counter(op: &Recorded) -> Option<i64> {
+/// The counter's value just before an operation took effect, if its answer shows that.
+fn value_found(op: &Recorded) -> Option<i64> {
     let answer = answer(op)?;
     match (&answer.value, &answer.result) {
         (Some(Value::Int(read)), _) if op.input.f == Function::Read => Some(*read),

@@ -1,8 +1,7 @@
-//! One counter to which nothing is ever added that makes it smaller, or nothing that makes it
-//! greater.
+//! Measures the staleness of a counter that only grows, or only shrinks.
 //!
-//! Such a counter has only one way to go. Without restriction it grows: one that shrinks is looked
-//! at with every sign changed. An answer shows a sum, not which adds are in it.
+//! A counter that shrinks is treated as a growing one, with every sign changed. An answer shows a
+//! sum, not which adds are in it.
 
 use testimony_history::{Operation, Outcome, Value};
 
@@ -24,19 +23,27 @@ struct CounterAct {
     end: Option<Moment>,
     /// How much it adds; 0 for a read.
     amount: i128,
-    /// The value that it found, beyond the initial one.
+    /// The value that the operation found, minus the initial value.
     found: Option<i128>,
-    /// Whether it cannot have found that by then.
+    /// Whether the adds called by its return cannot explain the value that it found.
     wrong: bool,
 }
 
-/// One counter.
+/// An add that returned. It sorts by the time of its return.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct CompletedAdd {
+    end: Moment,
+    source: u32,
+    amount: i128,
+}
+
+/// The operations of one counter.
 #[derive(Debug)]
 pub(crate) struct CounterKey {
-    /// In the order of their calls.
+    /// The operations, in the order of their calls.
     acts: Vec<CounterAct>,
-    /// Whether it goes both ways, so that nothing can be asked.
-    wavers: bool,
+    /// Whether the counter both grows and shrinks, so that staleness cannot be measured.
+    goes_both_ways: bool,
 }
 
 impl CounterKey {
@@ -49,7 +56,8 @@ impl CounterKey {
     ) -> Self {
         let operation = |source: u32| &history.operations()[source as usize];
         let amounts = || numbers.iter().map(|&source| amount(operation(source)));
-        let (grows, shrinks) = (amounts().any(|it| it > 0), amounts().any(|it| it < 0));
+        let grows = amounts().any(|amount| amount > 0);
+        let shrinks = amounts().any(|amount| amount < 0);
         let sign = if shrinks { -1 } else { 1 };
         let act = |&source: &u32| {
             let (start, end) = spans[source as usize];
@@ -65,13 +73,13 @@ impl CounterKey {
         };
         let mut sum = CounterKey {
             acts: numbers.iter().map(act).collect(),
-            wavers: grows && shrinks,
+            goes_both_ways: grows && shrinks,
         };
         sum.find_wrong();
         sum
     }
 
-    /// An answer below the start, or above all that had been called by then, is wrong.
+    /// Marks the answers below the initial value, or above the sum of all adds called by then.
     fn find_wrong(&mut self) {
         let mut called = vec![0];
         let mut sum = 0;
@@ -83,7 +91,7 @@ impl CounterKey {
             let CounterAct {
                 found, end, amount, ..
             } = self.acts[number];
-            let (Some(found), Some(end), false) = (found, end, self.wavers) else {
+            let (Some(found), Some(end), false) = (found, end, self.goes_both_ways) else {
                 continue;
             };
             let most = called[self.acts.partition_point(|act| act.start <= end)] - amount;
@@ -91,12 +99,12 @@ impl CounterKey {
         }
     }
 
-    /// How many answers show what.
+    /// Counts the answers that can be examined, that are ambiguous, and that nothing explains.
     pub(super) fn answers(&self) -> Answers {
         let mut answers = Answers::default();
         for act in self.acts.iter().filter(|act| act.found.is_some()) {
             answers.all += 1;
-            match (self.wavers, act.wrong) {
+            match (self.goes_both_ways, act.wrong) {
                 (true, _) => answers.ambiguous += 1,
                 (false, true) => answers.unexplained += 1,
                 (false, false) => answers.asked += 1,
@@ -106,41 +114,52 @@ impl CounterKey {
     }
 
     /// The value that an operation observed, if it can be examined.
-    fn asked(&self, act: &CounterAct) -> Option<i128> {
-        act.found.filter(|_| !act.wrong && !self.wavers)
+    fn examined_value(&self, act: &CounterAct) -> Option<i128> {
+        if act.wrong || self.goes_both_ways {
+            None
+        } else {
+            act.found
+        }
     }
 
-    /// The answers below what had surely been added before they were asked for, in the order of
-    /// their calls. What others merely read is no evidence: theirs may be too much. O(n log n).
+    /// The answers that are below the sum of the adds that returned before their call, in the order
+    /// of their calls. Other reads are no evidence, since they may be too high. O(n log n).
     pub(super) fn stale(&self) -> Vec<Stale> {
         let adds = self.acts.iter().filter(|act| act.amount > 0);
-        let mut ends: Vec<(Moment, u32, i128)> = adds
-            .filter_map(|act| Some((act.end?, act.source, act.amount)))
+        let mut ends: Vec<CompletedAdd> = adds
+            .filter_map(|act| {
+                Some(CompletedAdd {
+                    end: act.end?,
+                    source: act.source,
+                    amount: act.amount,
+                })
+            })
             .collect();
         ends.sort_unstable();
-        let most = ends.iter().map(|it| it.2).max().unwrap_or(1);
+        let most = ends.iter().map(|add| add.amount).max().unwrap_or(1);
         let sums: Vec<i128> = ends
             .iter()
-            .scan(0, |sum, it| {
-                *sum += it.2;
+            .scan(0, |sum, add| {
+                *sum += add.amount;
                 Some(*sum)
             })
             .collect();
         let mut stale = Vec::new();
         for act in &self.acts {
-            let Some(found) = self.asked(act) else {
+            let Some(found) = self.examined_value(act) else {
                 continue;
             };
-            let before = ends.partition_point(|&(end, ..)| end < act.start);
+            let before = ends.partition_point(|add| add.end < act.start);
             let enough = sums[..before].partition_point(|&sum| sum <= found);
-            let Some(&(since, by, _)) = ends[..before].get(enough) else {
+            let Some(first_missed) = ends[..before].get(enough) else {
                 continue;
             };
+            // At least this many adds are missing, even if each had the largest amount.
             let missing = (sums[before - 1] - found + most - 1) / most;
             stale.push(Stale {
                 read: act.source,
-                by,
-                lag: act.start.abs_diff(since),
+                by: first_missed.source,
+                lag: act.start.abs_diff(first_missed.end),
                 versions: u64::try_from(missing).unwrap_or(u64::MAX),
             });
         }
@@ -163,7 +182,7 @@ fn found(operation: &KeyedCounterOp) -> Option<i128> {
     }
 }
 
-/// Examines every key.
+/// Finds the stale answers of every key, and adds them to `found`.
 pub(super) fn examine(
     initial: Option<&Value>,
     found: &mut Findings<'_>,

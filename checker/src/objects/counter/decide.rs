@@ -1,8 +1,9 @@
 //! Judges counters that only grow, or only shrink, without a search.
 //!
-//! An add that tells its result tells where it stands. Those that do not must all add the same: to
-//! find which of several sums makes a number is NP-hard (Gibbons and Korach 1997). Counters that go
-//! up and down are left to the search, without the adds that [`noticed`] leaves out.
+//! An add that returns the new value has a known place in the order. The other adds must all have
+//! the same amount: to find which of several amounts make up a value is NP-hard (Gibbons and Korach
+//! 1997). Counters that go up and down are left to the search, without the adds that [`noticed`]
+//! leaves out.
 
 mod bounds;
 mod levels;
@@ -23,7 +24,7 @@ use crate::spec::verdict::Algorithm;
 
 type CounterOp = Op<CounterInput, CounterOutput>;
 
-/// Knows counters.
+/// The algorithms and simplifications for counters.
 pub(crate) struct CounterHints;
 
 impl Hints<Counter> for CounterHints {
@@ -40,7 +41,7 @@ impl Hints<Counter> for CounterHints {
     fn decide(&self, model: &Counter, ops: &[CounterOp]) -> Option<Decided> {
         let timeline = Timeline::of(ops);
         let judged = if is_unreachable(model.initial(), ops)
-            || bounds::broken(model.initial(), ops, &timeline)
+            || bounds::is_violated(model.initial(), ops, &timeline)
         {
             PartitionResult::Contradiction
         } else {
@@ -55,7 +56,10 @@ impl Hints<Counter> for CounterHints {
         ops: &[CounterOp],
         limits: Limits<'_>,
     ) -> Option<(Found, Algorithm)> {
-        let sign = direction(ops).filter(|_| ops.iter().all(makes_sense))?;
+        let sign = direction(ops)?;
+        if !ops.iter().all(is_well_formed) {
+            return None;
+        }
         let found = levels::search(sign, model.initial(), ops, limits)?;
         Some((found, Algorithm::CounterLevels))
     }
@@ -82,17 +86,17 @@ impl Hints<Counter> for CounterHints {
     }
 }
 
-/// Whether some number was seen that is not reached in steps such as were added.
+/// Whether an observed value differs from the initial one by no multiple of the amounts' GCD.
 fn is_unreachable(initial: i128, ops: &[CounterOp]) -> bool {
-    let divisor = divisor::common(ops.iter().map(|op| added(op.input)));
+    let divisor = divisor::gcd(ops.iter().map(|op| added(op.input)));
     ops.iter().any(|op| match op.seen {
         Some(CounterOutput::Value(seen)) => divisor::separates(divisor, initial, seen),
         Some(CounterOutput::Done) | None => false,
     })
 }
 
-/// Whether a counter can have answered so at all.
-fn makes_sense(op: &CounterOp) -> bool {
+/// Whether an operation's answer has a shape that a counter can give.
+fn is_well_formed(op: &CounterOp) -> bool {
     match op.seen {
         Some(CounterOutput::Value(_)) => op.returned.is_some(),
         // A read that returned says what it saw.
@@ -108,7 +112,7 @@ fn added(input: CounterInput) -> i128 {
 }
 
 fn judge(initial: i128, ops: &[CounterOp], timeline: &Timeline) -> PartitionResult {
-    let Some((object, certain)) = object(initial, ops) else {
+    let Some((object, certain)) = as_monotone(initial, ops) else {
         return PartitionResult::NotCovered;
     };
     match climb(&object, timeline) {
@@ -118,10 +122,10 @@ fn judge(initial: i128, ops: &[CounterOp], timeline: &Timeline) -> PartitionResu
     }
 }
 
-/// The counter as something that only grows, and whether that it cannot be climbed proves that
-/// there is no order: not so if unknown adds were left out. `None` if it grows and shrinks, or if
-/// silent adds differ.
-fn object(initial: i128, ops: &[CounterOp]) -> Option<(MonotoneObject, bool)> {
+/// The counter as a monotone object, and whether a failure of the greedy then proves a violation.
+/// It does not if unknown adds were left out. `None` if the counter grows and shrinks, or if the
+/// completed adds without a result differ in amount.
+fn as_monotone(initial: i128, ops: &[CounterOp]) -> Option<(MonotoneObject, bool)> {
     let sign = direction(ops)?;
     let stride = stride(ops)?;
     let mut object = MonotoneObject {
@@ -159,7 +163,7 @@ fn role(op: &CounterOp, sign: Height, stride: i128) -> Role {
         }
         (CounterInput::Add(_), Some(CounterOutput::Value(_))) => Role::Told,
         (CounterInput::Add(0), Some(CounterOutput::Done)) => Role::Blind,
-        // No read answers so.
+        // A read without a value is illegal, so it gets a role that cannot be met.
         (CounterInput::Read, Some(CounterOutput::Done)) => Role::SeesAtMost(Height::MIN),
         (CounterInput::Add(amount), _) if amount == stride && amount != 0 => Role::Free,
         (CounterInput::Add(_) | CounterInput::Read, _) => Role::Dropped,
@@ -171,7 +175,7 @@ fn is_idle(op: &CounterOp) -> bool {
     matches!(op.input, CounterInput::Read | CounterInput::Add(0))
 }
 
-/// 1 if nothing is taken away, -1 if nothing is added.
+/// 1 if the counter never shrinks, -1 if it only shrinks, and `None` if it goes both ways.
 fn direction(ops: &[CounterOp]) -> Option<Height> {
     let any = |which: fn(i128) -> bool| {
         ops.iter()
@@ -184,8 +188,8 @@ fn direction(ops: &[CounterOp]) -> Option<Height> {
     }
 }
 
-/// The amount of a silent add, which must be the same for all completed ones. If there are only
-/// unknown ones, and they differ, or there are none, 0: then none of them is used.
+/// The common amount of the adds that returned no value; `None` if the completed ones differ. If
+/// all are of unknown outcome and differ, or there are none, it is 0, and none of them is used.
 fn stride(ops: &[CounterOp]) -> Option<i128> {
     let amounts = |returned: bool| {
         ops.iter()

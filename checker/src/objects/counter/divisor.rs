@@ -9,13 +9,15 @@ use testimony_history::{Answer, Call, Operation, Outcome};
 use super::model::{Counter, CounterInput, CounterOutput};
 use crate::spec::decode::Decode;
 
-/// The greatest divisor of all numbers; 0 if they are all 0. O(n), and the digits of the first.
-pub(super) fn common(numbers: impl IntoIterator<Item = i128>) -> i128 {
+/// The greatest common divisor of the numbers; 0 if they are all 0.
+pub(super) fn gcd(numbers: impl IntoIterator<Item = i128>) -> i128 {
     let mut divisor = 0_i128;
     for number in numbers {
         let mut other = number;
         while other != 0 {
-            (divisor, other) = (other, divisor % other);
+            let remainder = divisor % other;
+            divisor = other;
+            other = remainder;
         }
         if divisor.abs() == 1 {
             return 1;
@@ -29,17 +31,17 @@ pub(super) fn separates(divisor: i128, from: i128, to: i128) -> bool {
     divisor > 1 && (to - from) % divisor != 0
 }
 
-/// The greatest divisor of all that may have been added.
+/// The greatest common divisor of the amounts of all adds that did not fail.
 pub(super) fn of_additions(operations: &[Operation<Call, Answer>]) -> i128 {
     let possible = operations.iter().filter(|op| op.outcome != Outcome::Failed);
-    common(possible.filter_map(added))
+    gcd(possible.filter_map(added))
 }
 
-/// The first operation that was told a number at which a counter that began at `initial` cannot
-/// have been. Alone, without any other addition, it contradicts itself as well.
+/// The first operation that observed a value which no multiple of the amounts' GCD leads to from
+/// `initial`. That operation is illegal even without the others.
 pub(super) fn unreachable(initial: i128, operations: &[Operation<Call, Answer>]) -> Option<usize> {
     let divisor = of_additions(operations);
-    let is_off = |op| told(op).is_some_and(|told| separates(divisor, initial, told));
+    let is_off = |op| value_after(op).is_some_and(|value| separates(divisor, initial, value));
     operations.iter().position(is_off)
 }
 
@@ -51,13 +53,13 @@ pub(super) fn added(operation: &Operation<Call, Answer>) -> Option<i128> {
     }
 }
 
-/// The value that an operation was told to have left.
-pub(super) fn told(operation: &Operation<Call, Answer>) -> Option<i128> {
+/// The counter's value after an operation, if its answer has it.
+pub(super) fn value_after(operation: &Operation<Call, Answer>) -> Option<i128> {
     let Outcome::Completed(answer) = &operation.outcome else {
         return None;
     };
     match Counter::decode_answer(&operation.input, answer) {
-        Ok(CounterOutput::Value(told)) => Some(told),
+        Ok(CounterOutput::Value(value)) => Some(value),
         Ok(CounterOutput::Done) | Err(_) => None,
     }
 }
@@ -67,12 +69,12 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_numbers_have_in_common() {
-        assert_eq!(common([]), 0);
-        assert_eq!(common([0, -4, 0]), 4);
-        assert_eq!(common([6, -4, 10]), 2);
-        assert_eq!(common([6, 10, 15, 30]), 1);
-        assert_eq!(common([1 << 96, -(1 << 95)]), 1 << 95);
+    fn the_gcd_ignores_signs_and_zeros() {
+        assert_eq!(gcd([]), 0);
+        assert_eq!(gcd([0, -4, 0]), 4);
+        assert_eq!(gcd([6, -4, 10]), 2);
+        assert_eq!(gcd([6, 10, 15, 30]), 1);
+        assert_eq!(gcd([1 << 96, -(1 << 95)]), 1 << 95);
     }
 
     #[test]

@@ -12,21 +12,21 @@ use crate::spec::explanation::Explanation;
 pub(super) fn explain(scene: &Scene<'_>) -> Option<Explanation> {
     let counter = CounterScene::new(scene)?;
     counter
-        .told
+        .observed
         .iter()
-        .find_map(|&told| counter.between_steps(told))
+        .find_map(|&observed| counter.not_a_multiple(observed))
         .or_else(|| {
-            let mut told = counter.told.iter();
-            told.find_map(|&told| counter.out_of_bounds(None, told))
+            let mut observed = counter.observed.iter();
+            observed.find_map(|&observed| counter.out_of_bounds(None, observed))
         })
         .or_else(|| {
             let pairs = counter
-                .told
+                .observed
                 .iter()
-                .flat_map(|&a| counter.told.iter().map(move |&b| (a, b)));
+                .flat_map(|&earlier| counter.observed.iter().map(move |&later| (earlier, later)));
             pairs
-                .filter(|(a, b)| scene.precedes(a.op, b.op))
-                .find_map(|(a, b)| counter.out_of_bounds(Some(a), b))
+                .filter(|(earlier, later)| scene.precedes(earlier.op, later.op))
+                .find_map(|(earlier, later)| counter.out_of_bounds(Some(earlier), later))
         })
 }
 
@@ -37,16 +37,16 @@ struct ValueAfter {
     value: i128,
 }
 
-struct CounterScene<'a> {
-    scene: &'a Scene<'a>,
+struct CounterScene<'earlier> {
+    scene: &'earlier Scene<'earlier>,
     initial: i128,
     /// Each possible addition and its amount.
     adds: Vec<(usize, i128)>,
-    told: Vec<ValueAfter>,
+    observed: Vec<ValueAfter>,
 }
 
-impl<'a> CounterScene<'a> {
-    fn new(scene: &'a Scene<'a>) -> Option<Self> {
+impl<'earlier> CounterScene<'earlier> {
+    fn new(scene: &'earlier Scene<'earlier>) -> Option<Self> {
         let initial = match scene.initial {
             Value::Null => 0,
             other => number(other).ok()?,
@@ -60,8 +60,8 @@ impl<'a> CounterScene<'a> {
         let read = |op| Some((op, scene.answer(op)?.value.as_ref()?));
         let added = scene.certain(&Function::Add).into_iter();
         let results = added.filter_map(|op| Some((op, scene.result(op)?)));
-        let told = reads.filter_map(read).chain(results);
-        let told = told.filter_map(|(op, value)| {
+        let observed = reads.filter_map(read).chain(results);
+        let observed = observed.filter_map(|(op, value)| {
             let value = number(value).ok()?;
             Some(ValueAfter { op, value })
         });
@@ -69,36 +69,37 @@ impl<'a> CounterScene<'a> {
             scene,
             initial,
             adds: adds?,
-            told: told.collect(),
+            observed: observed.collect(),
         })
     }
 
-    /// A number that is no whole number of steps away from the start.
-    fn between_steps(&self, told: ValueAfter) -> Option<Explanation> {
+    /// Explains a value that differs from the initial one by no multiple of the amounts' GCD.
+    fn not_a_multiple(&self, observed: ValueAfter) -> Option<Explanation> {
         let divisor = divisor::of_additions(self.scene.words.original());
-        if !divisor::separates(divisor, self.initial, told.value) {
+        if !divisor::separates(divisor, self.initial, observed.value) {
             return None;
         }
         let headline = format!(
             "{}, but the counter began at {}, and all additions are multiples of {divisor}",
-            self.scene.deed_at(told.op),
+            self.scene.deed_at(observed.op),
             self.initial
         );
-        Some(self.scene.tell(headline, &[told.op]))
+        Some(self.scene.tell(headline, &[observed.op]))
     }
 
     /// The bounds of the value after an operation, from the start or from an earlier value, and the
     /// additions that count.
     fn bounds(&self, since: Option<ValueAfter>, then: usize) -> (LeapBounds, Vec<usize>) {
         let scene = self.scene;
-        let mut bounds = LeapBounds::at(since.map_or(self.initial, |told| told.value));
+        let mut bounds = LeapBounds::at(since.map_or(self.initial, |observed| observed.value));
         let mut adds = Vec::new();
         for &(add, amount) in &self.adds {
-            let over = since.is_some_and(|told| told.op == add || scene.precedes(add, told.op));
+            let over = since
+                .is_some_and(|observed| observed.op == add || scene.precedes(add, observed.op));
             if over || scene.precedes(then, add) {
                 continue;
             }
-            let begun = since.is_none_or(|told| scene.precedes(told.op, add));
+            let begun = since.is_none_or(|observed| scene.precedes(observed.op, add));
             let certain = add == then || (begun && scene.precedes(add, then));
             bounds.add(amount, certain);
             adds.push(add);
@@ -106,14 +107,14 @@ impl<'a> CounterScene<'a> {
         (bounds, adds)
     }
 
-    /// The least and the most that an operation can have been told, by all that was recorded.
-    /// Additions that would take the value past what was told are left out of a counterexample, so
-    /// its own bounds can be too narrow.
+    /// The bounds of the value after `then`, computed from the whole recording. A counterexample
+    /// drops additions that would overshoot the observed value, so its own bounds can be too
+    /// narrow.
     fn recorded_bounds(&self, since: Option<ValueAfter>, then: usize) -> Option<LeapBounds> {
         let words = self.scene.words;
         let then = words.recorded(then);
         let (from, start) = match since {
-            Some(told) => (Some(words.recorded(told.op)), told.value),
+            Some(observed) => (Some(words.recorded(observed.op)), observed.value),
             None => (words.anchor(), self.initial + self.anchored()),
         };
         let mut bounds = LeapBounds::at(start);
@@ -142,17 +143,21 @@ impl<'a> CounterScene<'a> {
         anchored.map_or(0, |(_, amount)| *amount)
     }
 
-    fn out_of_bounds(&self, since: Option<ValueAfter>, told: ValueAfter) -> Option<Explanation> {
-        let (bounds, adds) = self.bounds(since, told.op);
-        if bounds.contains(told.value) {
+    fn out_of_bounds(
+        &self,
+        since: Option<ValueAfter>,
+        observed: ValueAfter,
+    ) -> Option<Explanation> {
+        let (bounds, adds) = self.bounds(since, observed.op);
+        if bounds.contains(observed.value) {
             return None;
         }
-        let deed = self.scene.deed_at(told.op);
-        let LeapBounds { least, most } = self.recorded_bounds(since, told.op)?;
+        let deed = self.scene.deed_at(observed.op);
+        let LeapBounds { least, most } = self.recorded_bounds(since, observed.op)?;
         let because = match (least, most) {
             (least, most) if least == most => format!("it must be {least}"),
-            (least, _) if told.value < least => format!("it must be {least} or more"),
-            (_, most) if told.value > most => format!("it must be {most} or less"),
+            (least, _) if observed.value < least => format!("it must be {least} or more"),
+            (_, most) if observed.value > most => format!("it must be {most} or less"),
             (least, most) => format!("it can only be some other number from {least} to {most}"),
         };
         let headline = match since {
@@ -164,7 +169,7 @@ impl<'a> CounterScene<'a> {
                 self.scene.words.ended(earlier.op)
             ),
         };
-        let involved = adds.into_iter().chain([told.op]);
+        let involved = adds.into_iter().chain([observed.op]);
         let involved: Vec<usize> = involved.chain(since.map(|earlier| earlier.op)).collect();
         Some(self.scene.tell(headline, &involved))
     }
@@ -174,8 +179,12 @@ impl<'a> CounterScene<'a> {
 pub(super) fn merged(words: &Words<'_>, op: usize) -> Option<String> {
     let call = &words.relaxed(op).input;
     let is_merged = *call != words.recorded(op).input && !words.is_anchor(op);
-    let sum = call.value.as_ref().filter(|_| is_merged)?;
-    let (counter, last) = (words.it(op), words.process(op));
+    if !is_merged {
+        return None;
+    }
+    let sum = call.value.as_ref()?;
+    let counter = words.it(op);
+    let last = words.process(op);
     Some(format!(
         "additions to {counter}, the last by {last}, came to {sum}"
     ))

@@ -1,17 +1,16 @@
-//! Two answers of a counter that are further apart than what can have been added between them. One
-//! look at the additions between a few pairs finds most contradictions of a counter, with all that
-//! takes part.
+//! Finds a leap: two answers of a counter that differ by more than the adds between them explain.
+//! Checking a few pairs finds most contradictions of a counter, with all operations involved.
 
 use testimony_history::{Outcome, Position};
 
-use super::divisor::{added, told};
+use super::divisor::{added, value_after};
 use crate::sorting::Sorting;
 use crate::spec::operations::Recorded;
 
-/// With how many of the answers that came last before it each one is compared.
+/// Each answer is compared with this many of the answers that returned last before its call.
 const EARLIER: usize = 4;
 
-/// An operation that was told the value after it.
+/// An operation that returned the counter's value after it.
 #[derive(Clone, Copy)]
 struct CounterReading {
     place: usize,
@@ -31,7 +30,7 @@ struct LeapAddition {
     latest: Position,
 }
 
-/// Where a value must be.
+/// The inclusive range in which the counter's value must lie.
 #[derive(Clone, Copy)]
 pub(crate) struct LeapBounds {
     pub(crate) least: i128,
@@ -39,7 +38,7 @@ pub(crate) struct LeapBounds {
 }
 
 impl LeapBounds {
-    /// Those of a value that is known.
+    /// The bounds of an exactly known value.
     pub(super) fn at(value: i128) -> Self {
         LeapBounds {
             least: value,
@@ -62,10 +61,10 @@ impl LeapBounds {
 /// in the order of their calls: those with the fewest additions between them. O(n · processes).
 pub(super) fn leap(operations: &[Recorded]) -> Option<(usize, usize)> {
     let counter = LeapCounter::of(operations);
-    let mut by_return = counter.told.clone();
-    by_return.order_by(|told| told.returned);
-    let leaps = counter.told.iter().flat_map(|then| {
-        let before = by_return.partition_point(|told| told.returned < then.called);
+    let mut by_return = counter.readings.clone();
+    by_return.order_by(|reading| reading.returned);
+    let leaps = counter.readings.iter().flat_map(|then| {
+        let before = by_return.partition_point(|reading| reading.returned < then.called);
         let earlier = &by_return[before.saturating_sub(EARLIER)..before];
         earlier.iter().filter_map(|first| {
             let (bounds, additions) = counter.between(first, then);
@@ -77,36 +76,43 @@ pub(super) fn leap(operations: &[Recorded]) -> Option<(usize, usize)> {
 }
 
 struct LeapCounter {
-    told: Vec<CounterReading>,
-    /// Those that ended.
+    readings: Vec<CounterReading>,
+    /// The completed adds, in the order of their calls.
     added: Vec<LeapAddition>,
-    /// The calls of unknown ones, with what they may have made of 0 by then.
-    unknown: Vec<(Position, LeapBounds)>,
+    /// One entry for each operation of unknown outcome, in the order of the calls.
+    unknown: Vec<UnknownAdds>,
+}
+
+/// The bounds on the sum of all unknown adds that were called by a position.
+struct UnknownAdds {
+    called: Position,
+    sums: LeapBounds,
 }
 
 impl LeapCounter {
     fn of(operations: &[Recorded]) -> Self {
         let mut counter = LeapCounter {
-            told: Vec::new(),
+            readings: Vec::new(),
             added: Vec::new(),
             unknown: Vec::new(),
         };
         for (place, operation) in operations.iter().enumerate() {
-            counter.see(place, operation);
+            counter.record(place, operation);
         }
         counter
     }
 
-    fn see(&mut self, place: usize, operation: &Recorded) {
-        let (amount, called) = (added(operation), operation.called);
+    fn record(&mut self, place: usize, operation: &Recorded) {
+        let amount = added(operation);
+        let called = operation.called;
         let (Outcome::Completed(_), Some(returned)) = (&operation.outcome, operation.returned)
         else {
-            let mut sums = self.unknown(Position::MAX).0;
+            let (mut sums, _) = self.unknown(Position::MAX);
             sums.add(amount.unwrap_or_default(), false);
-            return self.unknown.push((called, sums));
+            return self.unknown.push(UnknownAdds { called, sums });
         };
-        self.told
-            .extend(told(operation).map(|value| CounterReading {
+        self.readings
+            .extend(value_after(operation).map(|value| CounterReading {
                 place,
                 value,
                 called,
@@ -124,19 +130,21 @@ impl LeapCounter {
 
     /// The bounds on the sum of the unknown adds called by position `by`, and their number.
     fn unknown(&self, by: Position) -> (LeapBounds, usize) {
-        let called = self.unknown.partition_point(|it| it.0 <= by);
-        let last = called.checked_sub(1).map(|last| self.unknown[last].1);
+        let called = self.unknown.partition_point(|adds| adds.called <= by);
+        let last = called.checked_sub(1).map(|last| self.unknown[last].sums);
         (last.unwrap_or(LeapBounds::at(0)), called)
     }
 
-    /// The bounds of what the later of two can have been told, and how many other additions
-    /// say so.
+    /// The bounds of the value of `then`, given that of `first`, and the number of other adds
+    /// involved.
     fn between(&self, first: &CounterReading, then: &CounterReading) -> (LeapBounds, usize) {
         let (mut bounds, mut additions) = self.unknown(then.returned);
         bounds.add(first.value, true);
-        let called = self.added.partition_point(|it| it.called <= then.returned);
+        let called = self
+            .added
+            .partition_point(|addition| addition.called <= then.returned);
         let open = self.added[..called].iter().rev();
-        for addition in open.take_while(|it| it.latest >= first.called) {
+        for addition in open.take_while(|addition| addition.latest >= first.called) {
             if addition.returned < first.called || addition.place == first.place {
                 continue;
             }
@@ -166,7 +174,7 @@ mod tests {
         assert_eq!(found(7, added, 12), None);
         assert_eq!(found(7, added, 13), Some((0, 2)));
         assert_eq!(found(7, added, 7), Some((0, 2)));
-        // It may not have happened yet.
+        // A pending add may or may not have happened.
         let pending = "2 invoke add 5";
         assert_eq!(found(7, pending, 7), None);
         assert_eq!(found(7, pending, 13), Some((0, 2)));

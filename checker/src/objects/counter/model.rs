@@ -15,16 +15,16 @@ pub struct Counter {
 /// A call to a [`Counter`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum CounterInput {
-    /// Its value?
+    /// Reads the value.
     Read,
-    /// This much more.
+    /// Adds an amount.
     Add(i128),
 }
 
 /// An answer from a [`Counter`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum CounterOutput {
-    /// Done; to an add that tells nothing.
+    /// The answer to an add that does not return the new value.
     Done,
     /// The value read, or the value after adding.
     Value(i128),
@@ -79,7 +79,7 @@ impl Decode for Counter {
             None | Some(Value::Null) => Ok(Counter::new(0)),
             Some(value) => number(value)
                 .map(Counter::new)
-                .map_err(|e| format!("the initial value: {e}")),
+                .map_err(|problem| format!("the initial value: {problem}")),
         }
     }
 
@@ -96,20 +96,20 @@ impl Decode for Counter {
     }
 
     fn decode_answer(call: &Call, answer: &Answer) -> Result<CounterOutput, String> {
-        let told = match &call.f {
+        let returned = match &call.f {
             Function::Read => Some(answer.value.as_ref().ok_or("it has no `value`")?),
             _ => answer
                 .result
                 .as_ref()
                 .filter(|result| **result != Value::Null),
         };
-        told.map_or(Ok(CounterOutput::Done), |told| {
-            number(told).map(CounterOutput::Value)
+        returned.map_or(Ok(CounterOutput::Done), |returned| {
+            number(returned).map(CounterOutput::Value)
         })
     }
 }
 
-/// A whole number. Up to 2^96, so that no sum of a history's numbers leaves 128 bits.
+/// Parses an integer of magnitude up to 2^96, so that no sum of a history overflows 128 bits.
 pub(crate) fn number(value: &Value) -> Result<i128, String> {
     let number = match value.canonical() {
         Value::Int(number) => Some(i128::from(number)),

@@ -1,4 +1,4 @@
-//! The needs of answers about a counter.
+//! Which adds an answer of a counter must have seen, for promises about sessions.
 
 use std::rc::Rc;
 
@@ -28,7 +28,8 @@ impl Reader for Counter {
     }
 
     fn amount(&self, update: &Recorded) -> Result<i128, String> {
-        Ok(match decode_one::<Counter>(update)?.0 {
+        let (input, _) = decode_one::<Counter>(update)?;
+        Ok(match input {
             CounterInput::Add(amount) => amount,
             CounterInput::Read => 0,
         })

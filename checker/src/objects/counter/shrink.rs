@@ -4,10 +4,10 @@
 //! Let an order of the history be given, each operation at a moment between its call and its
 //! return.
 //!
-//! *Additions to a counter* that are told nothing, and of which any operation that was told a
-//! number certainly saw all or none: no such operation stands between them in the order. Let all of
-//! them happen at the moment of one; then that one may as well add the sum. And where the sum has a
-//! place, each of them has one, at any moment of its own.
+//! Take additions that returned no value, and of which every observing operation certainly saw all
+//! or none. No such operation stands between them in the order. Let all of them happen at the
+//! moment of one; then that one may as well add the sum. Conversely, where the sum has a place,
+//! each of them has one, at any moment of its own.
 
 use rustc_hash::FxHashMap;
 use testimony_history::{Answer, Call, Function, Position, Value};
@@ -25,7 +25,7 @@ impl Reductions for Counter {
 
     /// An operation that returned the number becomes the addition that leads there from the start.
     fn anchor(&self, operation: &Recorded, _only: Option<&Value>) -> Option<Anchor<Call, Answer>> {
-        let more = i64::try_from(divisor::told(operation)? - self.initial()).ok()?;
+        let more = i64::try_from(divisor::value_after(operation)? - self.initial()).ok()?;
         let addition = Relaxed::instead_of(
             &operation.input,
             Function::Add,
@@ -53,20 +53,27 @@ impl Reductions for Counter {
     }
 }
 
+/// Adds that are merged into the one that returns last.
+struct MergedAdds {
+    last: usize,
+    sum: i128,
+}
+
+/// Merges the adds without a result that lie between the same two observations and overlap none.
 fn join_additions(operations: &[Recorded], apart: Option<u64>) -> Option<Folded<Call, Answer>> {
-    let tells = |op: &&Recorded| result(op).is_some() || op.input.f == Function::Read;
-    let seers = || {
+    let observes = |op: &&Recorded| result(op).is_some() || op.input.f == Function::Read;
+    let observers = || {
         operations
             .iter()
             .filter(|op| answer(op).is_some())
-            .filter(tells)
+            .filter(observes)
     };
-    let mut calls: Vec<Position> = seers().map(|op| op.called).collect();
-    let mut returns: Vec<Position> = seers().filter_map(|op| op.returned).collect();
+    let mut calls: Vec<Position> = observers().map(|op| op.called).collect();
+    let mut returns: Vec<Position> = observers().filter_map(|op| op.returned).collect();
     calls.sort_unstable();
     returns.sort_unstable();
-    // By how many had been told a number before: the operation that stands for all, and their sum.
-    let mut sums: FxHashMap<usize, (usize, i128)> = FxHashMap::default();
+    // The key is the number of observations that returned before the adds were called.
+    let mut sums: FxHashMap<usize, MergedAdds> = FxHashMap::default();
     let mut keep = vec![true; operations.len()];
     for (place, operation) in operations.iter().enumerate() {
         let (Some(returned), Some(amount)) = (operation.returned, silently_added(operation)) else {
@@ -77,7 +84,10 @@ fn join_additions(operations: &[Recorded], apart: Option<u64>) -> Option<Folded<
         if before != not_after || Some(operation.call.index) == apart {
             continue;
         }
-        let (last, sum) = sums.entry(before).or_insert((place, 0));
+        let MergedAdds { last, sum } = sums.entry(before).or_insert(MergedAdds {
+            last: place,
+            sum: 0,
+        });
         *sum += amount;
         if *last != place {
             let later = operations[*last].returned < Some(returned);
@@ -93,10 +103,11 @@ fn join_additions(operations: &[Recorded], apart: Option<u64>) -> Option<Folded<
         return None;
     }
     let mut operations = operations.to_vec();
-    for (place, sum) in sums.into_values() {
-        let call = &mut operations[place].input;
-        if silent_amount(call) != Some(sum) {
-            (call.f, call.value) = (Function::Add, Some(Value::Int(i64::try_from(sum).ok()?)));
+    for MergedAdds { last, sum } in sums.into_values() {
+        let call = &mut operations[last].input;
+        if amount_of(call) != Some(sum) {
+            call.value = Some(Value::Int(i64::try_from(sum).ok()?));
+            call.f = Function::Add;
         }
     }
     Some(Folded {
@@ -107,13 +118,16 @@ fn join_additions(operations: &[Recorded], apart: Option<u64>) -> Option<Folded<
     })
 }
 
-/// How much was certainly added by an operation that was told nothing.
+/// The amount of a completed add that returned no value.
 fn silently_added(operation: &Recorded) -> Option<i128> {
     answer(operation)?;
-    silent_amount(&operation.input).filter(|_| result(operation).is_none())
+    if result(operation).is_some() {
+        return None;
+    }
+    amount_of(&operation.input)
 }
 
-fn silent_amount(call: &Call) -> Option<i128> {
+fn amount_of(call: &Call) -> Option<i128> {
     match &call.f {
         Function::Increment => Some(1),
         Function::Decrement => Some(-1),

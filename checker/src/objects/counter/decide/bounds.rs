@@ -1,23 +1,23 @@
 //! Numbers that a counter cannot have been at, whatever the order.
 //!
-//! Any operation that was told a number at some time says what the counter was at least from then
-//! on: that, with all that was added certainly since, and without all that may have been taken away
-//! since. Such a *floor* holds for any operation that calls later. The counter's start is the first
-//! floor; Jepsen's checker of counters knows no other. The reverse of it all is a ceiling.
+//! An operation that observed a value gives a lower bound from then on: that value, plus all that
+//! was certainly added since, minus all that may have been subtracted since. Such a *floor* holds
+//! for every operation that is called later. The initial value is the first floor, and the only one
+//! that Jepsen's counter checker uses. A ceiling is a floor of the negated counter.
 
 use super::CounterOp;
 use crate::decide::timeline::{Event, Timeline};
 use crate::objects::counter::model::{CounterInput, CounterOutput};
 
-/// So many floors are remembered: one that is older than all of these, and than the start is
-/// younger, says something of its own only while an add hangs.
-const MOST: usize = 32;
+/// The most lower bounds that are kept: that of the initial value, and the newest others. An older
+/// one adds information only while an add stays open for long.
+const MOST_FLOORS: usize = 32;
 
 /// Whether some number was seen that is below a floor or above a ceiling. O(n).
-pub(super) fn broken(initial: i128, ops: &[CounterOp], timeline: &Timeline) -> bool {
+pub(super) fn is_violated(initial: i128, ops: &[CounterOp], timeline: &Timeline) -> bool {
     [1, -1]
         .into_iter()
-        .any(|sign| Floors::new(sign, initial, ops, timeline).broken())
+        .any(|sign| Floors::new(sign, initial, ops, timeline).is_violated())
 }
 
 /// Lower bounds on the counter, or on its negation if the sign is negative.
@@ -25,17 +25,26 @@ struct Floors<'a> {
     sign: i128,
     ops: &'a [CounterOp],
     timeline: &'a Timeline,
-    /// The oldest first. All are to be lowered by what may have been taken away so far.
+    /// The lower bounds, oldest first. Each still has to be lowered by `may_be_gone`.
     floors: Vec<Floor>,
-    /// The amounts of all that was called so far and takes away; of all that returned.
+    /// The sum of the negative amounts that were called so far.
     may_be_gone: i128,
-    is_gone: i128,
-    /// For each operation, the highest floor when it was called, and what was gone.
-    at_call: Vec<(i128, i128)>,
+    /// The sum of the negative amounts that have returned so far.
+    certainly_gone: i128,
+    /// For each operation, the bounds at its call.
+    at_call: Vec<BoundsAtCall>,
+}
+
+#[derive(Clone, Copy, Default)]
+struct BoundsAtCall {
+    /// The highest floor.
+    highest: i128,
+    /// The sum of the negative amounts that had returned.
+    gone: i128,
 }
 
 struct Floor {
-    /// The place of the return of the operation that was told.
+    /// The place of the return of the operation that observed the value.
     since: u32,
     least: i128,
 }
@@ -52,12 +61,12 @@ impl<'a> Floors<'a> {
             timeline,
             floors: vec![start],
             may_be_gone: 0,
-            is_gone: 0,
-            at_call: vec![(0, 0); ops.len()],
+            certainly_gone: 0,
+            at_call: vec![BoundsAtCall::default(); ops.len()],
         }
     }
 
-    fn broken(mut self) -> bool {
+    fn is_violated(&mut self) -> bool {
         let timeline = self.timeline;
         timeline.events.iter().any(|event| match *event {
             Event::Call(op) => {
@@ -77,34 +86,37 @@ impl<'a> Floors<'a> {
 
     fn call(&mut self, op: u32) {
         let highest = self.floors.iter().map(|floor| floor.least).max();
-        self.at_call[op as usize] = (highest.unwrap_or(i128::MIN), self.is_gone);
+        self.at_call[op as usize] = BoundsAtCall {
+            highest: highest.unwrap_or(i128::MIN),
+            gone: self.certainly_gone,
+        };
         self.may_be_gone += self.amount(op).min(0);
     }
 
-    /// Whether the operation was told a number that is too low.
+    /// Processes a return, and reports whether the operation observed a value below a floor.
     fn end(&mut self, op: u32) -> bool {
         let amount = self.amount(op);
         let called = self.timeline.calls[op as usize];
-        let (highest, gone) = self.at_call[op as usize];
-        let mut broken = false;
-        if let Some(CounterOutput::Value(told)) = self.ops[op as usize].seen {
-            let told = self.sign * told;
-            broken = told < highest + self.may_be_gone + amount.max(0);
+        let BoundsAtCall { highest, gone } = self.at_call[op as usize];
+        let mut is_violated = false;
+        if let Some(CounterOutput::Value(observed)) = self.ops[op as usize].seen {
+            let observed = self.sign * observed;
+            is_violated = observed < highest + self.may_be_gone + amount.max(0);
             // A subtraction that had not returned before this call may take effect after it.
             self.floors.push(Floor {
                 since: self.timeline.returns[op as usize],
-                least: told - gone,
+                least: observed - gone,
             });
-            if self.floors.len() > MOST {
+            if self.floors.len() > MOST_FLOORS {
                 self.floors.remove(1);
             }
         }
-        self.is_gone += amount.min(0);
-        // The start comes before all places, also before the first.
+        self.certainly_gone += amount.min(0);
+        // An add raises the floors from before its call. The initial floor precedes even place 0.
         let before = |floor: &&mut Floor| floor.since == 0 || floor.since < called;
         for floor in self.floors.iter_mut().filter(before) {
             floor.least += amount.max(0);
         }
-        broken
+        is_violated
     }
 }

@@ -1,10 +1,10 @@
 //! Counters that only grow, or only shrink, by whatever amounts: searched from one number that an
 //! operation saw to the next.
 //!
-//! A search that lets adds happen one after the other meets every number in between, in every way
-//! to make it up. But only the numbers that were seen matter: the reads of a number, and the adds
-//! that told one, stand at it, in ascending order. Between two of them some adds happened that make
-//! up the difference, and all that has to be chosen is which.
+//! A search that applies adds one by one visits every intermediate value, by every combination of
+//! adds. But only the observed values matter, and they occur in ascending order. The reads of a
+//! value, and the add that returned it, *stand at* that value. The only choice is which adds make
+//! up the difference between two observed values.
 //!
 //! # When there is an order
 //!
@@ -65,7 +65,7 @@ pub(super) fn search(
 struct LevelSearch<'a> {
     stages: &'a Stages,
     dead: Settled,
-    /// The unknown adds of the ways that the frames have taken.
+    /// The unknown adds that the choices on the stack have used.
     used: UsedSpares,
     /// One for each stage that was reached.
     frames: Vec<LevelFrame>,
@@ -73,7 +73,7 @@ struct LevelSearch<'a> {
     furthest: usize,
 }
 
-/// A state before a stage, the way that was taken from it, and those still to be tried.
+/// A state before a stage, the adds chosen from it, and the choices that are left.
 struct LevelFrame {
     state: LevelState,
     taken: Choice,
@@ -123,7 +123,7 @@ impl LevelSearch<'_> {
         };
         self.used.toggle(&frame.taken);
         let Some(choice) = frame.choices.next() else {
-            self.bury();
+            self.record_dead_end();
             return Next::Nothing;
         };
         self.work.steps += 1;
@@ -132,16 +132,17 @@ impl LevelSearch<'_> {
         let Some(state) = frame.state.after(&frame.taken, stage, self.stages) else {
             return Next::Nothing;
         };
-        if self.dead.contains(state.key(stage + 1), &self.used.0) {
+        if self.dead.contains(state.key(stage + 1), &self.used.bits) {
             return Next::Nothing;
         }
         Next::State(state)
     }
 
-    /// There is no way on from the last state.
-    fn bury(&mut self) {
+    /// Pops the top frame, whose choices are exhausted, and records its state as dead.
+    fn record_dead_end(&mut self) {
         if let Some(LevelFrame { state, .. }) = self.frames.pop() {
-            self.dead.insert(state.key(self.frames.len()), &self.used.0);
+            self.dead
+                .insert(state.key(self.frames.len()), &self.used.bits);
         }
     }
 
@@ -158,7 +159,7 @@ impl LevelSearch<'_> {
         }
     }
 
-    /// The order that the ways taken stand for.
+    /// Builds the order from the chosen adds, with each operation at its earliest point.
     fn order(&self, last: &LevelState, timeline: &Timeline) -> Vec<u32> {
         let mut points = self.stages.indifferent.clone();
         for (stage, frame) in self.stages.all.iter().zip(&self.frames) {
@@ -175,7 +176,7 @@ impl LevelSearch<'_> {
             let mut adds: Vec<BlindAdd> = chosen.chain(spares).collect();
             adds.order_by(|add| add.call);
             let mut from = frame.state.from;
-            let standing = stage.told.iter().chain(&stage.seers).copied();
+            let standing = stage.made_by.iter().chain(&stage.readers).copied();
             let standing = standing.map(|op| (timeline.calls[op as usize], op));
             for (call, op) in adds.iter().map(|add| (add.call, add.op)).chain(standing) {
                 from = from.max(call);
@@ -190,6 +191,6 @@ impl LevelSearch<'_> {
 /// The result of trying a choice.
 enum Next {
     State(LevelState),
-    /// Nothing, or nothing new.
+    /// No choice was left, or the choice led to an impossible or dead state.
     Nothing,
 }

@@ -1,10 +1,9 @@
 //! Unknown adds that cannot come before any operation that would notice them.
 //!
-//! Any operation that sees a sum sees at least the start, all that was surely added by then, and
-//! all that may have been taken away; and at most the reverse. An unknown add that leads beyond
-//! what was seen comes after it in every order. If that is so of any operation that returns after
-//! its call, then it comes last of all, and whatever order has it has room for the others without
-//! it.
+//! An observed sum is at least the initial value, plus all that was surely added, minus all that
+//! may have been subtracted; the upper bound is symmetric. An unknown add that would exceed this
+//! slack comes after the observation in every order. If that holds for all observations that return
+//! after its call, no answer depends on the add, and it can be dropped.
 
 use super::CounterOp;
 use crate::decide::monotone::Height;
@@ -15,24 +14,29 @@ use crate::objects::counter::model::{CounterInput, CounterOutput};
 struct SumObservation {
     /// The place of its return.
     until: u32,
-    /// How much more, and how much less, there may be before it than there surely was.
+    /// How much the optional adds before the observation can have raised or lowered the sum.
+    slack: Slack,
+}
+
+#[derive(Clone, Copy, Default)]
+struct Slack {
     more: Height,
     less: Height,
 }
 
-/// Which operations can be noticed. O(n log n).
+/// For each operation, whether it completed or can affect an observed sum. O(n log n).
 pub(super) fn noticed(initial: i128, ops: &[CounterOp]) -> Vec<bool> {
     let all_known = ops.iter().all(|op| op.returned.is_some());
     if all_known {
         return vec![true; ops.len()];
     }
     let timeline = Timeline::of(ops);
-    let sights = sights(initial, ops, &timeline);
-    let room = room_from(&sights);
+    let observations = observations(initial, ops, &timeline);
+    let room = largest_slacks(&observations);
     let mut keep = Vec::with_capacity(ops.len());
     for (op, &call) in ops.iter().zip(&timeline.calls) {
-        let later = sights.partition_point(|sight| sight.until < call);
-        let (more, less) = room[later];
+        let later = observations.partition_point(|observation| observation.until < call);
+        let Slack { more, less } = room[later];
         keep.push(match op.input {
             _ if op.returned.is_some() => true,
             CounterInput::Read => false,
@@ -44,28 +48,32 @@ pub(super) fn noticed(initial: i128, ops: &[CounterOp]) -> Vec<bool> {
 }
 
 /// Every sum that was seen, in the order of the returns.
-fn sights(initial: i128, ops: &[CounterOp], timeline: &Timeline) -> Vec<SumObservation> {
+fn observations(initial: i128, ops: &[CounterOp], timeline: &Timeline) -> Vec<SumObservation> {
     // The totals added and subtracted by the calls so far, and by the returns so far.
-    let (mut called_up, mut called_down) = (initial, initial);
-    let (mut certain_up, mut certain_down) = (0, 0);
-    let mut floors: Vec<(Height, Height)> = vec![(0, 0); ops.len()];
-    let mut sights = Vec::new();
+    let mut called_up = initial;
+    let mut called_down = initial;
+    let mut certain_up = 0;
+    let mut certain_down = 0;
+    let mut certain_at_call: Vec<(Height, Height)> = vec![(0, 0); ops.len()];
+    let mut observations = Vec::new();
     for (place, event) in (0..).zip(&timeline.events) {
         match *event {
             Event::Call(op) => {
-                floors[op as usize] = (certain_up, certain_down);
+                certain_at_call[op as usize] = (certain_up, certain_down);
                 if let CounterInput::Add(amount) = ops[op as usize].input {
                     called_up += amount.max(0);
                     called_down += amount.min(0);
                 }
             }
             Event::Return(op) => {
-                let (up, down) = floors[op as usize];
+                let (up, down) = certain_at_call[op as usize];
                 if let Some(CounterOutput::Value(seen)) = ops[op as usize].seen {
-                    sights.push(SumObservation {
+                    observations.push(SumObservation {
                         until: place,
-                        more: seen - (called_down + up),
-                        less: (called_up + down) - seen,
+                        slack: Slack {
+                            more: seen - (called_down + up),
+                            less: (called_up + down) - seen,
+                        },
                     });
                 }
                 if let CounterInput::Add(amount) = ops[op as usize].input {
@@ -75,15 +83,18 @@ fn sights(initial: i128, ops: &[CounterOp], timeline: &Timeline) -> Vec<SumObser
             }
         }
     }
-    sights
+    observations
 }
 
-/// From each sight on, the most that any of them leaves open; nothing after the last.
-fn room_from(sights: &[SumObservation]) -> Vec<(Height, Height)> {
-    let mut room = vec![(0, 0); sights.len() + 1];
-    for (at, sight) in sights.iter().enumerate().rev() {
-        let (more, less) = room[at + 1];
-        room[at] = (more.max(sight.more), less.max(sight.less));
+/// For each suffix of the observations, the largest slack of any. It is zero for the empty suffix.
+fn largest_slacks(observations: &[SumObservation]) -> Vec<Slack> {
+    let mut room = vec![Slack::default(); observations.len() + 1];
+    for (at, observation) in observations.iter().enumerate().rev() {
+        let Slack { more, less } = room[at + 1];
+        room[at] = Slack {
+            more: more.max(observation.slack.more),
+            less: less.max(observation.slack.less),
+        };
     }
     room
 }

@@ -1,7 +1,7 @@
 //! Which adds may make up the difference between two numbers that were seen one after the other.
 //!
-//! Adds of which only has to be chosen how many are a class. What the classes from some one on can
-//! make up is known beforehand, so that no way is begun that does not add up.
+//! Interchangeable adds form a class, and only their number is chosen. The sums that each suffix of
+//! the classes can reach are computed first, so no choice is begun that cannot add up.
 
 use std::collections::BTreeMap;
 
@@ -9,8 +9,8 @@ use super::stages::{Stage, Stages};
 use super::state::{LevelState, UsedSpares};
 use crate::decide::monotone::Height;
 
-/// The most that classes are asked to make up.
-const MOST: Height = 1 << 16;
+/// The largest difference between two observed values for which subset sums are computed.
+const MOST_RISE: Height = 1 << 16;
 
 /// Adds that make up a difference.
 #[derive(Clone, Debug, Default)]
@@ -19,7 +19,7 @@ pub(super) struct Choice {
     pub(super) spares: Vec<u32>,
 }
 
-/// Adds of one amount, of which the first so many are chosen.
+/// Adds of one amount. A choice takes a prefix of the members.
 #[derive(Debug)]
 struct AmountClass {
     sort: Sort,
@@ -30,11 +30,11 @@ struct AmountClass {
 /// The property that the adds of a class share, besides their amount.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Sort {
-    /// They must happen, and can change places.
+    /// Completed adds that are interchangeable.
     Alike,
-    /// There is only one: it would make others late, so it cannot change places with them.
+    /// A single add that was called so late that choosing it delays other operations.
     Alone,
-    /// They are unknown: of use only when there is none alike that must happen.
+    /// Adds of unknown outcome. They are used only after the completed ones of the same amount.
     Spare,
 }
 
@@ -47,23 +47,23 @@ pub(super) struct Choices {
     /// The classes of unknown adds, until they are needed.
     spares: Vec<AmountClass>,
     with_spares: bool,
-    /// For each class, and for the end, what it and those after it can make up, as bits.
+    /// For each suffix of `classes`, a bit set of the sums that it can reach.
     sums: Vec<Vec<u64>>,
     /// The amount still needed before each class, and after the last.
     left: Vec<usize>,
-    /// How many of each class are chosen.
+    /// How many adds of each class are chosen.
     counts: Vec<usize>,
-    /// Whether the counts are those of a way that was told.
-    told: bool,
+    /// Whether `counts` is a choice that has been handed out already.
+    was_yielded: bool,
 }
 
 impl Choices {
-    /// Whether it is worth while to make up so much.
+    /// Whether a difference between two observed values is small enough for this search.
     pub(super) fn cover(rise: Height) -> bool {
-        rise <= MOST
+        rise <= MOST_RISE
     }
 
-    /// The ways from a state to a stage.
+    /// The sets of adds that can lead from `state` to the observed value of `stage`.
     pub(super) fn of(
         state: &LevelState,
         used: &UsedSpares,
@@ -71,12 +71,13 @@ impl Choices {
         stages: &Stages,
     ) -> Self {
         let mut choices = Choices::default();
-        if stage.told.is_some() {
+        if stage.made_by.is_some() {
             choices.begin(0);
             return choices;
         }
         let from = state.from.max(stage.last_call);
-        let (mut rest, mut alone) = (stage.rise, Vec::new());
+        let mut rest = stage.rise;
+        let mut alone = Vec::new();
         let mut alike: BTreeMap<Height, Vec<u32>> = BTreeMap::new();
         for &at in &state.waiting {
             let add = stages.adds[at as usize];
@@ -107,10 +108,10 @@ impl Choices {
         choices
     }
 
-    /// The next way, if there is one.
+    /// The next set of adds that makes up the difference, if any is left.
     pub(super) fn next(&mut self) -> Option<Choice> {
         loop {
-            if !self.go_on() {
+            if !self.next_counts() {
                 if self.spares.is_empty() {
                     return None;
                 }
@@ -126,7 +127,7 @@ impl Choices {
         }
     }
 
-    /// Begins with nothing chosen, and so much to make up.
+    /// Restarts the enumeration for the sum `rest`, and computes the reachable sums.
     fn begin(&mut self, rest: usize) {
         let mut sums = vec![0; rest / 64 + 1];
         sums[0] = 1;
@@ -141,37 +142,39 @@ impl Choices {
         self.sums.reverse();
         self.left = vec![rest];
         self.counts.clear();
-        self.told = false;
+        self.was_yielded = false;
     }
 
     /// Goes on to the next counts that add up.
-    fn go_on(&mut self) -> bool {
-        if std::mem::replace(&mut self.told, true) && !self.lower() {
+    fn next_counts(&mut self) -> bool {
+        if std::mem::replace(&mut self.was_yielded, true) && !self.backtrack() {
             return false;
         }
         while self.counts.len() < self.classes.len() {
-            if !self.count(self.most()) && !self.lower() {
+            if !self.choose_at_most(self.most_of_next_class()) && !self.backtrack() {
                 return false;
             }
         }
         self.left.last() == Some(&0)
     }
 
-    /// Chooses fewer of the last class of which that is possible.
-    fn lower(&mut self) -> bool {
+    /// Lowers the count of the last class that allows it. Returns false if none does.
+    fn backtrack(&mut self) -> bool {
         while let Some(count) = self.counts.pop() {
             self.left.pop();
-            if count > 0 && self.count(count - 1) {
+            if count > 0 && self.choose_at_most(count - 1) {
                 return true;
             }
         }
         false
     }
 
-    /// Chooses as many of the next class as possible, but not more than this.
-    fn count(&mut self, most: usize) -> bool {
+    /// Chooses the largest count of the next class, up to `most`, after which the sum is still
+    /// reachable. Returns whether there is one.
+    fn choose_at_most(&mut self, most: usize) -> bool {
         let at = self.counts.len();
-        let (amount, left) = (self.classes[at].amount, self.left[at]);
+        let amount = self.classes[at].amount;
+        let left = self.left[at];
         let adds_up = |&count: &usize| {
             let rest = left - count * amount;
             self.sums[at + 1][rest / 64] >> (rest % 64) & 1 == 1
@@ -182,14 +185,14 @@ impl Choices {
         count.is_some()
     }
 
-    /// How many of the next class may be chosen.
-    fn most(&self) -> usize {
+    /// The most adds of the next class that may be chosen.
+    fn most_of_next_class(&self) -> usize {
         let class = &self.classes[self.counts.len()];
-        let spared = |(known, &count): (&AmountClass, &usize)| {
+        let has_unused_required = |(known, &count): (&AmountClass, &usize)| {
             known.sort == Sort::Alike && known.amount == class.amount && count < known.members.len()
         };
         let chosen = &mut self.classes.iter().zip(&self.counts);
-        if class.sort == Sort::Spare && chosen.any(spared) {
+        if class.sort == Sort::Spare && chosen.any(has_unused_required) {
             0
         } else {
             class.members.len()
@@ -213,7 +216,7 @@ impl Choices {
 }
 
 impl AmountClass {
-    /// `None` if one is more than all that is to be made up.
+    /// Creates a class, unless a single member already exceeds the needed sum `rest`.
     fn of(sort: Sort, amount: Height, members: Vec<u32>, rest: usize) -> Option<Self> {
         let amount = usize::try_from(amount)
             .ok()
@@ -242,9 +245,10 @@ fn spares(used: &UsedSpares, stage: &Stage, stages: &Stages, rest: usize) -> Vec
     classes
 }
 
-/// Adds to a set of sums, as bits, each of them with so much more.
+/// Extends a bit set of sums by one optional add: `sums |= sums << amount`.
 fn add_shifted(sums: &mut [u64], amount: usize) {
-    let (words, bits) = (amount / 64, amount % 64);
+    let words = amount / 64;
+    let bits = amount % 64;
     for at in (words..sums.len()).rev() {
         let from = at - words;
         let mut shifted = sums[from] << bits;

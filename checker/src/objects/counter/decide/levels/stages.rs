@@ -8,29 +8,29 @@ use crate::objects::counter::decide::CounterOp;
 use crate::objects::counter::model::{CounterInput, CounterOutput};
 use crate::spec::partition::narrow;
 
-/// An add that told nothing.
+/// An add that did not return the resulting value.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct BlindAdd {
     pub(super) op: u32,
-    /// How much it adds; more than nothing.
+    /// The amount, which is positive.
     pub(super) amount: Height,
     /// The places of its call and its return.
     pub(super) call: u32,
     pub(super) end: u32,
 }
 
-/// A number that an operation saw.
+/// A value of the counter that some operation observed.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Stage {
-    /// How much it is more than the one before.
+    /// The difference from the next lower observed value.
     pub(super) rise: Height,
-    /// The add that told that it made all of that.
-    pub(super) told: Option<u32>,
+    /// The add that returned this value, and so accounts for the whole rise.
+    pub(super) made_by: Option<u32>,
     /// The operations that saw the number, in the order of the calls.
-    pub(super) seers: Vec<u32>,
-    /// The last call of all these.
+    pub(super) readers: Vec<u32>,
+    /// The latest call among the operations that observed this value.
     pub(super) last_call: u32,
-    /// The first return of what stands at this number or a higher one, and whose it is.
+    /// The first return among the operations that observed this value or a higher one.
     pub(super) deadline: u32,
     pub(super) first_to_return: Option<u32>,
 }
@@ -39,9 +39,9 @@ pub(super) struct Stage {
 #[derive(Debug)]
 pub(super) struct Stages {
     pub(super) all: Vec<Stage>,
-    /// The adds that must happen and told nothing, in the order of their calls.
+    /// The completed adds that returned no value, in the order of their calls.
     pub(super) adds: Vec<BlindAdd>,
-    /// Those with unknown outcomes, in the order of their calls.
+    /// The adds of unknown outcome, in the order of their calls.
     pub(super) spares: Vec<BlindAdd>,
     /// The places in `spares` of each amount.
     pub(super) spares_by_amount: BTreeMap<Height, Vec<u32>>,
@@ -50,7 +50,8 @@ pub(super) struct Stages {
 }
 
 impl Stages {
-    /// `None` if some numbers cannot have been seen in any order.
+    /// Groups the operations by the value that they observed. `None` if that already shows a
+    /// contradiction.
     pub(super) fn of(
         sign: Height,
         initial: Height,
@@ -77,8 +78,8 @@ impl Stages {
                     seen.entry(to - amount).or_default();
                     let stage = seen.entry(to).or_default();
                     if amount == 0 {
-                        stage.seers.push(number);
-                    } else if stage.told.replace(number).is_some() {
+                        stage.readers.push(number);
+                    } else if stage.made_by.replace(number).is_some() {
                         return None;
                     }
                     // An operation that made a number may return before the last operation that
@@ -106,17 +107,17 @@ impl Stages {
                 .push(at);
         }
         stages
-            .stack(seen, sign * initial, ops, timeline)
+            .build_stages(seen, sign * initial, ops, timeline)
             .then_some(stages)
     }
 
-    fn add(&mut self, deed: BlindAdd) {
-        let lane = if deed.end == NEVER {
+    fn add(&mut self, add: BlindAdd) {
+        let lane = if add.end == NEVER {
             &mut self.spares
         } else {
             &mut self.adds
         };
-        lane.push(deed);
+        lane.push(add);
     }
 
     /// How many adds were called in time for a stage; all of them after the last one.
@@ -125,8 +126,9 @@ impl Stages {
         narrow(self.adds.partition_point(|add| add.call <= deadline))
     }
 
-    /// Puts what was seen one above the other. Whether that is possible.
-    fn stack(
+    /// Stores the observed values in ascending order, with their rises and deadlines. Returns false
+    /// if they contradict each other.
+    fn build_stages(
         &mut self,
         seen: BTreeMap<Height, Stage>,
         initial: Height,
@@ -136,13 +138,14 @@ impl Stages {
         let mut below = initial;
         for (number, mut stage) in seen {
             stage.rise = number - below;
-            let all_of_it = stage
-                .told
-                .is_none_or(|told| match ops[told as usize].input {
-                    CounterInput::Add(amount) => amount.abs() == stage.rise,
-                    CounterInput::Read => false,
-                });
-            if stage.rise < 0 || !all_of_it {
+            let add_fits_rise =
+                stage
+                    .made_by
+                    .is_none_or(|made_by| match ops[made_by as usize].input {
+                        CounterInput::Add(amount) => amount.abs() == stage.rise,
+                        CounterInput::Read => false,
+                    });
+            if stage.rise < 0 || !add_fits_rise {
                 return false;
             }
             below = number;
@@ -150,17 +153,18 @@ impl Stages {
         }
         let mut first = (NEVER, None);
         for stage in self.all.iter_mut().rev() {
-            // All above comes later.
-            if stage.last_call > first.0 {
+            // No operation may observe a higher value and return before this one is asked for.
+            let (first_return_above, _) = first;
+            if stage.last_call > first_return_above {
                 return false;
             }
-            let standing = stage.told.iter().chain(&stage.seers);
+            let standing = stage.made_by.iter().chain(&stage.readers);
             for &op in standing {
                 first = first.min((timeline.returns[op as usize], Some(op)));
             }
             (stage.deadline, stage.first_to_return) = first;
-            let late = |&told: &u32| timeline.calls[told as usize] > stage.deadline;
-            if stage.told.as_ref().is_some_and(late) {
+            let late = |&made_by: &u32| timeline.calls[made_by as usize] > stage.deadline;
+            if stage.made_by.as_ref().is_some_and(late) {
                 return false;
             }
         }

@@ -8,28 +8,32 @@ use crate::spec::partition::narrow;
 /// The adds that have taken effect, and the earliest point for the rest.
 #[derive(Clone, Debug)]
 pub(super) struct LevelState {
-    /// The point of the last operation.
+    /// The linearization point of the last operation; no later one can be earlier.
     pub(super) from: u32,
     /// The adds that were called in time for the next stage, must happen, and have not.
     pub(super) waiting: Vec<u32>,
 }
 
 /// The unknown adds that have happened, as bits. A copy in every state would take quadratic memory.
-pub(super) struct UsedSpares(pub(super) Vec<u64>);
+pub(super) struct UsedSpares {
+    pub(super) bits: Vec<u64>,
+}
 
 impl UsedSpares {
     pub(super) fn none(stages: &Stages) -> Self {
-        UsedSpares(vec![0; stages.spares.len().div_ceil(64)])
+        UsedSpares {
+            bits: vec![0; stages.spares.len().div_ceil(64)],
+        }
     }
 
     pub(super) fn contains(&self, spare: u32) -> bool {
-        self.0[spare as usize / 64] >> (spare % 64) & 1 == 1
+        self.bits[spare as usize / 64] >> (spare % 64) & 1 == 1
     }
 
     /// Adds the unknown adds of a choice, or takes them back.
     pub(super) fn toggle(&mut self, choice: &Choice) {
         for &spare in &choice.spares {
-            self.0[spare as usize / 64] ^= 1 << (spare % 64);
+            self.bits[spare as usize / 64] ^= 1 << (spare % 64);
         }
     }
 }
@@ -42,7 +46,7 @@ impl LevelState {
         }
     }
 
-    /// All but the unknown adds used, before a stage.
+    /// The key of this state in the table of dead ends. The unknown adds used are not part of it.
     pub(super) fn key(&self, stage: usize) -> Box<[u32]> {
         let head = [narrow(stage), self.from];
         head.into_iter()
