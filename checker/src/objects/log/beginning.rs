@@ -9,7 +9,8 @@ use crate::objects::guesses::{Guesses, Insertions, SOMETHING, Sighted};
 use crate::objects::starts::{ELEMENTS_MAX, Starts};
 use crate::spec::operations::{Recorded, answer, result, returned_value};
 
-/// The elements before the first that an operation appended.
+/// Guesses the initial elements: the prefixes of the first read that contain every element which it
+/// saw before that was appended.
 pub(super) fn guesses(operations: &[&Recorded]) -> Guesses {
     let read = operations.iter().find_map(|op| match &answer(op)?.value {
         Some(Value::List(elements)) if op.input.f == Function::Read => Some((op, elements)),
@@ -18,11 +19,11 @@ pub(super) fn guesses(operations: &[&Recorded]) -> Guesses {
     let offsets = operations
         .iter()
         .filter_map(|op| answer(op)?.result.clone());
-    // The first of all offsets is that of an empty log.
-    let by_offset = offsets.min().is_some_and(|least| least != Value::Int(0));
+    // A log that started empty gives some append the offset 0.
+    let skips_offset_zero = offsets.min().is_some_and(|least| least != Value::Int(0));
     let Some((read, elements)) = read else {
         return Guesses {
-            are_all: !by_offset,
+            are_all: !skips_offset_zero,
             ..Guesses::all([])
         };
     };
@@ -32,7 +33,7 @@ pub(super) fn guesses(operations: &[&Recorded]) -> Guesses {
         .rposition(|element| appends.sighted(element, read) == Sighted::Before);
     let Some(last) = least else {
         return Guesses {
-            are_all: !by_offset,
+            are_all: !skips_offset_zero,
             ..Guesses::all([])
         };
     };
@@ -40,7 +41,7 @@ pub(super) fn guesses(operations: &[&Recorded]) -> Guesses {
     let starts = (least..=elements.len()).map(|end| Value::list(elements[..end].iter().cloned()));
     let guesses = Guesses::all(starts);
     Guesses {
-        are_all: guesses.are_all && !by_offset,
+        are_all: guesses.are_all && !skips_offset_zero,
         ..guesses
     }
 }
@@ -84,7 +85,7 @@ pub(super) fn starts(operations: &[&Recorded]) -> Starts {
     starts
 }
 
-/// The lengths of the start that fit the first answer which tells a length.
+/// The initial lengths that fit the first answer which reveals the log's length.
 fn lengths(operations: &[&Recorded]) -> Option<RangeInclusive<usize>> {
     let (first, length) = operations.iter().find_map(|op| match op.input.f {
         Function::Append => Some((op, offset(result(op))?)),

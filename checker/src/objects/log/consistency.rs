@@ -1,4 +1,4 @@
-//! A log, entry by entry.
+//! Turns the operations of a log into the entries and observations by which staleness is measured.
 
 use rustc_hash::FxHashMap;
 use testimony_history::{Operation, Outcome, Value};
@@ -25,11 +25,11 @@ enum Appender {
 /// Lookup tables over the appends to one log.
 struct LogIndex<'a> {
     initial: &'a [Value],
-    makers: FxHashMap<&'a Value, Appender>,
+    appenders: FxHashMap<&'a Value, Appender>,
     /// When appends were called, in order.
     calls: Vec<Moment>,
-    /// For each entry in which list it was met last.
-    met: Vec<u32>,
+    /// For each entry, the last read that contained it. This detects duplicates within a read.
+    last_read_by: Vec<u32>,
 }
 
 impl Growing {
@@ -55,13 +55,13 @@ impl Growing {
                 growing.append(element, &mut elements);
             }
         }
-        elements.met = vec![0; growing.entries.len()];
+        elements.last_read_by = vec![0; growing.entries.len()];
         for number in 0..growing.acts.len() {
             let act = &growing.acts[number];
             let operation = &history.operations()[act.source as usize];
             if let Some(end) = act.end {
-                let list = narrow(number + 1);
-                let sight = elements.sight(operation, end, list, growing.log.unwrap_or(0));
+                let read_id = narrow(number + 1);
+                let sight = elements.observation(operation, end, read_id, growing.log.unwrap_or(0));
                 growing.acts[number].sight = sight;
             }
         }
@@ -69,19 +69,20 @@ impl Growing {
         growing
     }
 
-    /// The last act appends an element.
+    /// Records that the last operation appends `element`. An element with several appends is not
+    /// tracked.
     fn append<'a>(&mut self, element: &'a Value, elements: &mut LogIndex<'a>) {
         let number = narrow(self.acts.len() - 1);
         let act = &mut self.acts[number as usize];
         act.puts = true;
         elements.calls.push(act.start);
-        match elements.makers.get_mut(element) {
+        match elements.appenders.get_mut(element) {
             None => {
                 let entry = self.new_entry(number);
-                elements.makers.insert(element, Appender::One(entry));
+                elements.appenders.insert(element, Appender::One(entry));
             }
-            Some(maker @ Appender::One(_)) => {
-                if let Appender::One(entry) = std::mem::replace(maker, Appender::Several) {
+            Some(appender @ Appender::One(_)) => {
+                if let Appender::One(entry) = std::mem::replace(appender, Appender::Several) {
                     self.forget(entry);
                 }
             }
@@ -94,18 +95,21 @@ impl<'a> LogIndex<'a> {
     fn of(initial: &'a [Value]) -> Self {
         LogIndex {
             initial,
-            makers: initial.iter().map(|it| (it, Appender::Several)).collect(),
+            appenders: initial
+                .iter()
+                .map(|element| (element, Appender::Several))
+                .collect(),
             calls: Vec::new(),
-            met: Vec::new(),
+            last_read_by: Vec::new(),
         }
     }
 
     /// The observation of a completed operation.
-    fn sight(
+    fn observation(
         &mut self,
         operation: &KeyedLogOp,
         end: Moment,
-        list: u32,
+        read_id: u32,
         initial: u64,
     ) -> Observation {
         let Outcome::Completed(output) = &operation.outcome else {
@@ -114,10 +118,10 @@ impl<'a> LogIndex<'a> {
         let called = initial + self.calls.partition_point(|&call| call <= end) as u64;
         match (&operation.input.input, output) {
             (LogInput::Read, LogOutput::Elements(all)) if all.len() as u64 <= called => {
-                self.all(all, list)
+                self.whole_read(all, read_id)
             }
             (LogInput::Read, LogOutput::Elements(_)) => Observation::Wrong,
-            // Its own append was called as well.
+            // `called` counts this append too, so the offset must be below it.
             (LogInput::Append(_), LogOutput::Offset(offset)) if *offset < called => {
                 Observation::Shown(Shown {
                     most: *offset,
@@ -126,13 +130,13 @@ impl<'a> LogIndex<'a> {
             }
             (LogInput::Append(_), LogOutput::Offset(_)) => Observation::Wrong,
             (LogInput::ReadAt(offset), LogOutput::Element(element)) => {
-                self.at(*offset, element, called)
+                self.read_at(*offset, element, called)
             }
             _ => Observation::Nothing,
         }
     }
 
-    fn at(&self, offset: u64, element: &Value, called: u64) -> Observation {
+    fn read_at(&self, offset: u64, element: &Value, called: u64) -> Observation {
         let start = usize::try_from(offset)
             .ok()
             .and_then(|at| self.initial.get(at));
@@ -140,10 +144,12 @@ impl<'a> LogIndex<'a> {
         match (start, element) {
             (Some(start), _) if start == element => return Observation::Shown(shown),
             (Some(_), _) => return Observation::Wrong,
-            // An element that is null may be there.
-            (None, Value::Null) if self.makers.contains_key(element) => return Observation::Hidden,
+            // If null was appended, this answer does not show whether the offset is in use.
+            (None, Value::Null) if self.appenders.contains_key(element) => {
+                return Observation::Hidden;
+            }
             (None, Value::Null) => shown.most = offset,
-            (None, _) => match self.makers.get(element) {
+            (None, _) => match self.appenders.get(element) {
                 None => return Observation::Wrong,
                 Some(_) if offset >= called => return Observation::Wrong,
                 Some(Appender::One(entry)) => shown.one = Some((*entry, true)),
@@ -153,18 +159,18 @@ impl<'a> LogIndex<'a> {
         Observation::Shown(shown)
     }
 
-    fn all(&mut self, elements: &[Value], list: u32) -> Observation {
+    fn whole_read(&mut self, elements: &[Value], read_id: u32) -> Observation {
         let Some(grown) = elements.strip_prefix(self.initial) else {
             return Observation::Wrong;
         };
         let mut all = Vec::with_capacity(grown.len());
         for element in grown {
-            match self.makers.get(element) {
+            match self.appenders.get(element) {
                 None => return Observation::Wrong,
                 Some(Appender::Several) => {}
                 Some(Appender::One(entry)) => {
-                    let met = &mut self.met[*entry as usize];
-                    if std::mem::replace(met, list) == list {
+                    let last_read_by = &mut self.last_read_by[*entry as usize];
+                    if std::mem::replace(last_read_by, read_id) == read_id {
                         return Observation::Wrong;
                     }
                     all.push(*entry);
@@ -179,7 +185,7 @@ impl<'a> LogIndex<'a> {
     }
 }
 
-/// Examines every key.
+/// Finds the stale answers of every key, and adds them to `found`.
 pub(super) fn examine(
     initial: Option<&Value>,
     found: &mut Findings<'_>,

@@ -24,7 +24,7 @@ use room::Room;
 
 type LogOp = Op<LogInput, LogOutput>;
 
-/// Knows logs.
+/// The algorithms and simplifications for logs.
 pub(crate) struct LogHints;
 
 impl Hints<Log> for LogHints {
@@ -51,8 +51,10 @@ impl Hints<Log> for LogHints {
     }
 
     fn abstracted(&self, model: &Log, ops: &[LogOp]) -> Option<Log> {
-        let abstraction = abstraction(ops).filter(|_| !model.is_abstract())?;
-        Some(model.with_abstraction(abstraction))
+        if model.is_abstract() {
+            return None;
+        }
+        Some(model.with_abstraction(abstraction(ops)?))
     }
 
     fn saturates(&self, model: &Log, _ops: &[LogOp]) -> bool {
@@ -63,8 +65,8 @@ impl Hints<Log> for LogHints {
         judge(model, ops).decided(Algorithm::LogGreedy, ops)
     }
 
-    /// A log only grows, so it was the beginning of whatever is read of it, and lacked no more than
-    /// what was appended by then.
+    /// A log only grows. So the stretch starts with a prefix of its first read, which is shorter by
+    /// at most the number of appends called by then.
     fn possible_states(
         &self,
         _model: &Log,
@@ -90,7 +92,10 @@ fn judge(model: &Log, ops: &[LogOp]) -> PartitionResult {
     };
     match growth(&contents, model.initial().len(), ops) {
         Growth::FromNowhere => PartitionResult::Contradiction,
-        Growth::MonotoneObject(mut object, certain) => {
+        Growth::MonotoneObject {
+            mut object,
+            certain,
+        } => {
             let timeline = Timeline::of(ops);
             if let Some(order) = climb(&object, &timeline) {
                 return PartitionResult::Order(order);
@@ -106,21 +111,22 @@ fn judge(model: &Log, ops: &[LogOp]) -> PartitionResult {
 
 /// Elements that one operation appends and no other, with that operation.
 fn appended_once(ops: &[LogOp]) -> impl Iterator<Item = (Value, u32)> + use<> {
-    let mut appends: FxHashMap<Value, (u32, bool)> = FxHashMap::default();
+    // `None` marks an element with several appends.
+    let mut appends: FxHashMap<Value, Option<u32>> = FxHashMap::default();
     for (number, op) in ops.iter().enumerate() {
         if let LogInput::Append(element) = &op.input {
-            let first = (narrow(number), true);
             appends
                 .entry(element.clone())
-                .and_modify(|(_, only)| *only = false)
-                .or_insert(first);
+                .and_modify(|only| *only = None)
+                .or_insert(Some(narrow(number)));
         }
     }
-    let once = |(element, (number, only))| if only { Some((element, number)) } else { None };
-    appends.into_iter().filter_map(once)
+    appends
+        .into_iter()
+        .filter_map(|(element, only)| Some((element, only?)))
 }
 
-/// When each element must have been there, at the latest.
+/// For each element that was read, the first return of a read that contained it.
 fn read_by(ops: &[LogOp]) -> FxHashMap<Value, Position> {
     let mut read = FxHashMap::default();
     for op in ops {

@@ -26,20 +26,20 @@ pub(super) fn explain(scene: &Scene<'_>) -> Option<Explanation> {
         ..*scene
     };
     let log = LogScene::new(scene);
-    log.out_of_nothing()
+    log.never_appended()
         .or_else(|| log.same_offset())
         .or_else(|| log.missing())
         .or_else(|| log.disagree())
         .or_else(|| log.shrunk())
         .or_else(|| log.out_of_order())
         .or_else(|| log.out_of_place())
-        .or_else(|| log.elsewhere())
+        .or_else(|| log.at_wrong_offset())
 }
 
 struct LogScene<'a> {
     scene: &'a Scene<'a>,
     appends: Vec<usize>,
-    /// All that happened.
+    /// The completed reads and appends.
     certain: Vec<usize>,
     /// The element at each offset, and the operation that reports it.
     facts: Vec<OffsetFact<'a>>,
@@ -78,7 +78,7 @@ impl<'a> LogScene<'a> {
     }
 
     /// An element that was seen more often than it can have been appended.
-    fn out_of_nothing(&self) -> Option<Explanation> {
+    fn never_appended(&self) -> Option<Explanation> {
         let scene = self.scene;
         self.facts.iter().find_map(|fact| {
             let element = fact.element;
@@ -92,7 +92,8 @@ impl<'a> LogScene<'a> {
             let mut appends = self.appends_of(element);
             let headline = match appends.first() {
                 _ if most > 0 => {
-                    let (seen, most) = (times(seen), times(most));
+                    let seen = times(seen);
+                    let most = times(most);
                     format!(
                         "{deed}, where {element} occurs {seen}, but the log can have had it at most {most}"
                     )
@@ -111,20 +112,20 @@ impl<'a> LogScene<'a> {
     fn same_offset(&self) -> Option<Explanation> {
         let scene = self.scene;
         let clash = |&(a, b): &(usize, usize)| {
-            let offset = told_offset(scene, a);
-            offset.is_some() && offset == told_offset(scene, b)
+            let offset = returned_offset(scene, a);
+            offset.is_some() && offset == returned_offset(scene, b)
         };
         let (a, b) = pairs(&self.appends).find(clash)?;
         let headline = format!(
             "{} and {} both appended at offset {} of the log",
             scene.words.process(a),
             scene.words.process(b),
-            told_offset(scene, a)?
+            returned_offset(scene, a)?
         );
         Some(scene.tell(headline, &[a, b]))
     }
 
-    /// Two that say different things of one offset.
+    /// Explains two operations that report different elements at one offset.
     fn disagree(&self) -> Option<Explanation> {
         let scene = self.scene;
         self.facts.iter().find_map(|a| {
@@ -149,20 +150,24 @@ impl<'a> LogScene<'a> {
             let elements = elements(scene, read)?;
             self.appends.iter().find_map(|&append| {
                 let element = scene.argument(append);
-                // Only its client's order may put this append before the read.
+                // Count this append even if only its client's order, not its time, puts it before
+                // the read.
                 let ended = self.all.ended(Some(element), &scene.operations[read]).max(1);
-                let (seen, least) = (count(elements, element), ended + scene.starts_with(element));
+                let seen = count(elements, element);
+                let least = ended + scene.starts_with(element);
                 if !scene.precedes(append, read) || seen >= least {
                     return None;
                 }
                 let deed = scene.deed_at(read);
                 let headline = if seen == 0 {
-                    let (process, ended) = (scene.words.process(append), scene.words.ended(append));
+                    let process = scene.words.process(append);
+                    let ended = scene.words.ended(append);
                     format!(
                         "{deed} without {element}, which {process} had appended (returned at {ended})"
                     )
                 } else {
-                    let (seen, least) = (times(seen), times(least));
+                    let seen = times(seen);
+                    let least = times(least);
                     format!(
                         "{deed}, where {element} occurs {seen}, but the log already had it {least}"
                     )
@@ -176,16 +181,18 @@ impl<'a> LogScene<'a> {
     fn shrunk(&self) -> Option<Explanation> {
         let scene = self.scene;
         pairs(&self.certain).find_map(|(first, then)| {
-            let (least, most) = (at_least(scene, first)?, at_most(scene, then)?);
+            let least = least_length_after(scene, first)?;
+            let most = most_length_before(scene, then)?;
             if !scene.precedes(first, then) || least <= most {
                 return None;
             }
-            let read = elements(scene, then).map(|it| format!(", {},", so_many(it.len() as u64)));
+            let read = elements(scene, then)
+                .map(|read| format!(", {},", element_count(read.len() as u64)));
             let headline = format!(
                 "{}{} but the log already had {} when {} (returned at {})",
                 scene.deed_at(then),
                 read.as_deref().unwrap_or(","),
-                so_many(least),
+                element_count(least),
                 scene.words.deed(first),
                 scene.words.ended(first)
             );
@@ -199,20 +206,20 @@ impl<'a> LogScene<'a> {
     fn out_of_place(&self) -> Option<Explanation> {
         let scene = self.scene;
         self.appends.iter().find_map(|&append| {
-            let offset = usize::try_from(told_offset(scene, append)?).ok()?;
+            let offset = usize::try_from(returned_offset(scene, append)?).ok()?;
             let operation = &scene.operations[append];
             let start = scene.start().len();
-            // It has begun itself.
+            // The appends that have begun include this one.
             let most = start + self.all.begun(None, operation) - 1;
             let least = start + self.all.ended(None, operation);
             let deed = scene.deed_at(append);
             let headline = if offset > most {
-                let most = so_many(most as u64);
+                let most = element_count(most as u64);
                 format!("{deed}, but the log cannot have had more than {most} before it")
             } else if offset < least {
                 format!(
                     "{deed}, but the log already had {} then",
-                    so_many(least as u64)
+                    element_count(least as u64)
                 )
             } else {
                 return None;
@@ -221,8 +228,8 @@ impl<'a> LogScene<'a> {
         })
     }
 
-    /// An element that was seen where it does not stand, as its append was told.
-    fn elsewhere(&self) -> Option<Explanation> {
+    /// Explains an element that was read at another offset than its append returned.
+    fn at_wrong_offset(&self) -> Option<Explanation> {
         let scene = self.scene;
         self.facts.iter().find_map(|fact| {
             let element = fact.element;
@@ -249,14 +256,15 @@ impl<'a> LogScene<'a> {
         let ordered =
             pairs(&self.appends).filter(|&(a, b)| scene.precedes(a, b) && once(a) && once(b));
         ordered.into_iter().find_map(|(first, then)| {
-            let (early, late) = (scene.argument(first), scene.argument(then));
-            let turned = |&&op: &&usize| {
+            let early = scene.argument(first);
+            let late = scene.argument(then);
+            let is_reversed = |&&op: &&usize| {
                 elements(scene, op).is_some_and(|elements| {
                     let place = |of| elements.iter().position(|element| element == of);
                     place(late).is_some_and(|late| place(early).is_none_or(|early| early > late))
                 })
             };
-            let read = *self.certain.iter().find(turned)?;
+            let read = *self.certain.iter().find(is_reversed)?;
             let headline = format!(
                 "{}, where {early} does not come before {late}, but {} had appended {early} (returned at {}), \
                 before {} began to append {late} at {}",
@@ -273,7 +281,7 @@ impl<'a> LogScene<'a> {
     }
 }
 
-fn so_many(elements: u64) -> String {
+fn element_count(elements: u64) -> String {
     match elements {
         1 => "1 element".to_owned(),
         many => format!("{many} elements"),
@@ -292,13 +300,19 @@ fn elements<'a>(scene: &'a Scene<'_>, op: usize) -> Option<&'a [Value]> {
 /// The offset that a read asked for.
 fn asked_offset(scene: &Scene<'_>, op: usize) -> Option<u64> {
     let read = scene.operations[op].input.f == Function::Read;
-    scene.argument(op).to_u64().filter(|_| read)
+    if !read {
+        return None;
+    }
+    scene.argument(op).to_u64()
 }
 
-/// The offset that an append was told.
-fn told_offset(scene: &Scene<'_>, op: usize) -> Option<u64> {
+/// The offset that an append returned.
+fn returned_offset(scene: &Scene<'_>, op: usize) -> Option<u64> {
     let append = scene.operations[op].input.f == Function::Append;
-    scene.result(op)?.to_u64().filter(|_| append)
+    if !append {
+        return None;
+    }
+    scene.result(op)?.to_u64()
 }
 
 /// The offsets and elements that an operation reports.
@@ -313,7 +327,7 @@ fn facts<'a>(scene: &'a Scene<'_>, op: usize) -> Vec<OffsetFact<'a>> {
             })
             .collect();
     }
-    let fact = match (asked_offset(scene, op), told_offset(scene, op)) {
+    let fact = match (asked_offset(scene, op), returned_offset(scene, op)) {
         (Some(offset), _) => scene.result(op).map(|element| (offset, element)),
         (None, Some(offset)) => Some((offset, scene.argument(op))),
         (None, None) => None,
@@ -327,27 +341,30 @@ fn facts<'a>(scene: &'a Scene<'_>, op: usize) -> Vec<OffsetFact<'a>> {
 }
 
 /// How long the log was at least, once an operation had taken effect.
-fn at_least(scene: &Scene<'_>, op: usize) -> Option<u64> {
+fn least_length_after(scene: &Scene<'_>, op: usize) -> Option<u64> {
     let last = facts(scene, op).into_iter().map(|fact| fact.offset).max();
     last.map(|last| last + 1)
 }
 
 /// How long the log was at most, just before an operation took effect.
-fn at_most(scene: &Scene<'_>, op: usize) -> Option<u64> {
+fn most_length_before(scene: &Scene<'_>, op: usize) -> Option<u64> {
     if let Some(elements) = elements(scene, op) {
         return u64::try_from(elements.len()).ok();
     }
     match asked_offset(scene, op) {
         Some(_) if scene.result(op).is_some() => None,
         Some(offset) => scene.answer(op).map(|_| offset),
-        None => told_offset(scene, op),
+        None => returned_offset(scene, op),
     }
 }
 
-/// A read of one offset, or of a long log of which few elements play a part.
+/// Describes a read of one offset, or abbreviates a long read to the elements that matter.
 pub(super) fn predicate(words: &Words<'_>, op: usize) -> Option<String> {
     let read = words.recorded(op);
-    let answer = answer(read).filter(|_| read.input.f == Function::Read)?;
+    if read.input.f != Function::Read {
+        return None;
+    }
+    let answer = answer(read)?;
     if let Some(element) = &answer.result {
         let offset = read.input.value.as_ref().unwrap_or(&Value::Null);
         return Some(format!(
@@ -356,15 +373,12 @@ pub(super) fn predicate(words: &Words<'_>, op: usize) -> Option<String> {
             words.it(op)
         ));
     }
-    let (whole, kept) = (
-        items(answer.value.as_ref()?),
-        items(returned_value(words.relaxed(op))?),
-    );
-    let is_elided = whole.len() > NAMED.max(kept.len());
-    Some(format!(
-        "read {}",
-        with_gaps(whole, kept).filter(|_| is_elided)?
-    ))
+    let whole = items(answer.value.as_ref()?);
+    let kept = items(returned_value(words.relaxed(op))?);
+    if whole.len() <= NAMED.max(kept.len()) {
+        return None;
+    }
+    Some(format!("read {}", with_gaps(whole, kept)?))
 }
 
 #[cfg(test)]
@@ -419,9 +433,9 @@ mod tests {
             "p4 read null at offset 0 of the log at 0.300 s, but the log already had 1 element when \
             p3 read [5] (returned at 0.200 s)"
         );
-        let turned = format!("3 invoke read\n{TWO}3 ok read [6,5]");
+        let is_reversed = format!("3 invoke read\n{TWO}3 ok read [6,5]");
         assert_eq!(
-            headline(Log, &turned),
+            headline(Log, &is_reversed),
             "p3 read [6,5] at 0.000 s, where 5 does not come before 6, but p1 had appended 5 (returned at 0.200 s), \
             before p2 began to append 6 at 0.300 s"
         );

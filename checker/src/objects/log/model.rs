@@ -23,18 +23,18 @@ pub struct Log {
 /// A call to a [`Log`].
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub enum LogInput {
-    /// This element at the end.
+    /// Appends an element.
     Append(Value),
-    /// All elements?
+    /// Reads all elements.
     Read,
-    /// The element at this offset?
+    /// Reads the element at an offset.
     ReadAt(u64),
 }
 
 /// An answer from a [`Log`].
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub enum LogOutput {
-    /// Done; to an append that tells nothing.
+    /// The answer to an append that does not return its offset.
     Done,
     /// The offset that the element got.
     Offset(u64),
@@ -46,14 +46,16 @@ pub enum LogOutput {
 
 /// The elements of a [`Log`], sharing their beginning with the log they were appended to.
 #[derive(Clone, Default)]
-pub struct LogState(Option<Arc<LogNode>>);
+pub struct LogState {
+    last: Option<Arc<LogNode>>,
+}
 
 /// Logs that no operation can tell apart, taken for one; see [`crate::objects::log::decide`].
 #[derive(Debug)]
 pub(crate) struct LogAbstraction {
     /// Logs that must be kept apart from all others.
     pub(crate) kept: FxHashSet<LogState>,
-    /// By length, what stands for all others; the last also stands for those that are longer.
+    /// The representative of all other logs of each length. The last also represents longer ones.
     pub(crate) others: Vec<LogState>,
 }
 
@@ -86,9 +88,9 @@ impl Log {
         self.abstraction.is_some()
     }
 
-    fn blur(&self, log: LogState) -> LogState {
+    fn representative(&self, log: LogState) -> LogState {
         match &self.abstraction {
-            Some(abstraction) => abstraction.blur(&log),
+            Some(abstraction) => abstraction.representative(&log),
             None => log,
         }
     }
@@ -105,7 +107,7 @@ impl Log {
 
 impl LogAbstraction {
     /// The abstract state that represents a log.
-    fn blur(&self, log: &LogState) -> LogState {
+    fn representative(&self, log: &LogState) -> LogState {
         let length = usize::try_from(log.length()).unwrap_or(usize::MAX);
         match self.kept.get(log) {
             Some(kept) => kept.clone(),
@@ -124,67 +126,70 @@ impl LogState {
 
     /// The number of elements.
     pub fn length(&self) -> u64 {
-        self.0.as_ref().map_or(0, |node| node.length)
+        self.last.as_ref().map_or(0, |node| node.length)
     }
 
-    fn with(&self, element: Value) -> Self {
-        let before = self.0.as_ref().map_or(0, |node| node.hash);
+    fn appended(&self, element: Value) -> Self {
+        let before = self.last.as_ref().map_or(0, |node| node.hash);
         let hash = FxBuildHasher.hash_one((before, &element));
         let length = self.length() + 1;
         let jump = self.jump();
         let farther = jump.jump();
+        // Two jumps of equal length are joined into one, as in a skew binary number.
         let as_far = self.length() - jump.length() == jump.length() - farther.length();
-        LogState(Some(Arc::new(LogNode {
-            before: self.clone(),
-            jump: if as_far { farther } else { self.clone() },
-            element,
-            length,
-            hash,
-        })))
+        LogState {
+            last: Some(Arc::new(LogNode {
+                before: self.clone(),
+                jump: if as_far { farther } else { self.clone() },
+                element,
+                length,
+                hash,
+            })),
+        }
     }
 
     /// The elements, the last first.
     pub(crate) fn backwards(&self) -> impl Iterator<Item = &LogNode> {
-        std::iter::successors(self.0.as_deref(), |node| node.before.0.as_deref())
+        std::iter::successors(self.last.as_deref(), |node| node.before.last.as_deref())
     }
 
-    fn is(&self, elements: &[Value]) -> bool {
+    fn equals(&self, elements: &[Value]) -> bool {
         self.length() == elements.len() as u64
             && self
                 .backwards()
                 .zip(elements.iter().rev())
-                .all(|(node, e)| node.element == *e)
+                .all(|(node, element)| node.element == *element)
     }
 
-    /// The logs that some elements begin with, from the empty one to all of them.
+    /// All prefixes of `elements` as logs, from the empty one to the whole.
     pub(crate) fn beginnings(elements: &[Value]) -> impl Iterator<Item = LogState> {
         (0..=elements.len()).scan(LogState::default(), |log, length| {
             if length > 0 {
-                *log = log.with(elements[length - 1].clone());
+                *log = log.appended(elements[length - 1].clone());
             }
             Some(log.clone())
         })
     }
 
-    /// Whether elements begin with these.
-    fn begins(&self, elements: &[Value]) -> bool {
+    /// Whether this log is a prefix of `elements`.
+    fn is_prefix_of(&self, elements: &[Value]) -> bool {
         usize::try_from(self.length())
             .ok()
             .and_then(|length| elements.get(..length))
-            .is_some_and(|start| self.is(start))
+            .is_some_and(|start| self.equals(start))
     }
 
     fn jump(&self) -> LogState {
-        self.0
+        self.last
             .as_ref()
             .map_or_else(LogState::default, |node| node.jump.clone())
     }
 
     fn at(&self, offset: u64) -> Option<&Value> {
-        let mut node = self.0.as_deref().filter(|node| node.length > offset)?;
+        let mut node = self.last.as_deref().filter(|node| node.length > offset)?;
         while node.length - 1 != offset {
-            let far = node.jump.0.as_deref().filter(|far| far.length > offset);
-            node = far.or(node.before.0.as_deref())?;
+            let far = node.jump.last.as_deref().filter(|far| far.length > offset);
+            node = far.or(node.before.last.as_deref())?;
         }
         Some(&node.element)
     }
@@ -200,15 +205,21 @@ impl fmt::Debug for LogState {
 
 impl PartialEq for LogState {
     fn eq(&self, other: &Self) -> bool {
-        let (mut a, mut b) = (self, other);
+        let mut left = self;
+        let mut right = other;
         loop {
-            match (&a.0, &b.0) {
+            match (&left.last, &right.last) {
                 (None, None) => return true,
-                (Some(x), Some(y)) if Arc::ptr_eq(x, y) => return true,
-                (Some(x), Some(y))
-                    if x.hash == y.hash && x.length == y.length && x.element == y.element =>
+                (Some(left_node), Some(right_node)) if Arc::ptr_eq(left_node, right_node) => {
+                    return true;
+                }
+                (Some(left_node), Some(right_node))
+                    if left_node.hash == right_node.hash
+                        && left_node.length == right_node.length
+                        && left_node.element == right_node.element =>
                 {
-                    (a, b) = (&x.before, &y.before);
+                    left = &left_node.before;
+                    right = &right_node.before;
                 }
                 _ => return false,
             }
@@ -220,7 +231,7 @@ impl Eq for LogState {}
 
 impl Hash for LogState {
     fn hash<H: Hasher>(&self, hasher: &mut H) {
-        hasher.write_u64(self.0.as_ref().map_or(0, |node| node.hash));
+        hasher.write_u64(self.last.as_ref().map_or(0, |node| node.hash));
     }
 }
 
@@ -228,11 +239,11 @@ impl Hash for LogState {
 /// is held by those before it, so letting go of the jump first never frees anything.
 impl Drop for LogNode {
     fn drop(&mut self) {
-        drop(self.jump.0.take());
-        let mut next = self.before.0.take();
+        drop(self.jump.last.take());
+        let mut next = self.before.last.take();
         while let Some(mut node) = next.and_then(Arc::into_inner) {
-            drop(node.jump.0.take());
-            next = node.before.0.take();
+            drop(node.jump.last.take());
+            next = node.before.last.take();
         }
     }
 }
@@ -244,7 +255,9 @@ impl Model for Log {
 
     fn init(&self) -> LogState {
         let elements = self.initial.iter().cloned();
-        self.blur(elements.fold(LogState::default(), |log, element| log.with(element)))
+        self.representative(
+            elements.fold(LogState::default(), |log, element| log.appended(element)),
+        )
     }
 
     fn step(
@@ -256,13 +269,13 @@ impl Model for Log {
         let same = |legal: bool| legal.then(|| state.clone());
         match (input, seen) {
             (LogInput::Append(element), None | Some(LogOutput::Done)) => {
-                Some(self.blur(state.with(element.clone())))
+                Some(self.representative(state.appended(element.clone())))
             }
-            (LogInput::Append(element), Some(LogOutput::Offset(offset))) => {
-                (state.length() == *offset).then(|| self.blur(state.with(element.clone())))
-            }
+            (LogInput::Append(element), Some(LogOutput::Offset(offset))) => (state.length()
+                == *offset)
+                .then(|| self.representative(state.appended(element.clone()))),
             (LogInput::Read | LogInput::ReadAt(_), None) => Some(state.clone()),
-            (LogInput::Read, Some(LogOutput::Elements(elements))) => same(state.is(elements)),
+            (LogInput::Read, Some(LogOutput::Elements(elements))) => same(state.equals(elements)),
             (LogInput::ReadAt(offset), Some(LogOutput::Element(element))) => {
                 same(state.at(*offset).unwrap_or(&Value::Null) == element)
             }
@@ -289,7 +302,7 @@ impl Model for Log {
     /// An element never leaves its offset.
     fn is_lost(&self, state: &LogState, input: &LogInput, seen: Option<&LogOutput>) -> bool {
         match (input, seen) {
-            (LogInput::Read, Some(LogOutput::Elements(elements))) => !state.begins(elements),
+            (LogInput::Read, Some(LogOutput::Elements(elements))) => !state.is_prefix_of(elements),
             (LogInput::ReadAt(offset), Some(LogOutput::Element(element))) => {
                 state.at(*offset).is_some_and(|there| there != element)
             }
@@ -304,7 +317,7 @@ impl Model for Log {
 
     fn state_bytes(&self, state: &LogState) -> usize {
         size_of::<LogState>()
-            + state.0.as_ref().map_or(0, |node| {
+            + state.last.as_ref().map_or(0, |node| {
                 32 + size_of::<LogNode>() + owned_bytes(&node.element)
             })
     }

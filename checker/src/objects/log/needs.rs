@@ -1,4 +1,4 @@
-//! The needs of answers about a log.
+//! Which appends an answer of a log must have seen, for promises about sessions.
 
 use std::rc::Rc;
 
@@ -26,7 +26,8 @@ struct LogAppends {
 
 impl LogAppends {
     fn of(initial: Option<&Value>, all: &[Recorded], updates: &Rc<[u32]>) -> Result<Self, String> {
-        let (log, appenders) = (Log::starting_as(initial)?, by_element(all, updates)?);
+        let log = Log::starting_as(initial)?;
+        let appenders = by_element(all, updates)?;
         Ok(LogAppends {
             log,
             appenders,
@@ -42,7 +43,8 @@ impl LogAppends {
                 self.whole(&seen).unwrap_or_else(Need::impossible)
             }
             (LogInput::ReadAt(offset), Some(LogOutput::Element(element))) => {
-                let (total, or_less) = (appended(offset), element == Value::Null);
+                let total = appended(offset);
+                let or_less = element == Value::Null;
                 match (self.appenders.get(&element).map(Vec::as_slice), or_less) {
                     _ if total < 0 => Need::Replay,
                     (None, true) => Need::Sum(Sum {
@@ -63,6 +65,7 @@ impl LogAppends {
         }))
     }
 
+    /// The appends that a read of the whole log must have seen; `None` if no appends explain it.
     fn whole(&self, seen: &[Value]) -> Option<Need> {
         let mut tail = Vec::new();
         for element in seen.strip_prefix(self.log.initial())? {

@@ -1,9 +1,9 @@
-//! Logs that no operation can tell apart.
+//! Merges the states of a log that no operation can tell apart.
 //!
-//! A log that begins nothing that was read as a whole never becomes such a log again, and no read
-//! fits it. All that can still be seen of it are offsets that appends were told: its length, up to
-//! the greatest of these. So of each length one such log stands for all, and of the longer ones one
-//! for all of them (a strong bisimulation).
+//! A log that is no prefix of any whole read never becomes one, so no read fits it. Only its length
+//! can still be observed, through the offsets that appends return, up to the greatest of these. So
+//! one such log of each length stands for all of that length, and one for all longer ones (a strong
+//! bisimulation).
 
 use std::sync::Arc;
 
@@ -13,7 +13,7 @@ use testimony_history::Value;
 use super::LogOp;
 use crate::objects::log::model::{LogAbstraction, LogOutput, LogState};
 
-/// The longest logs of which one stands for all.
+/// The greatest length up to which a representative log is built for each length.
 const LONGEST: u64 = 1 << 16;
 
 /// Which logs these operations can tell apart. `None` if an element was read by its offset, or an
@@ -33,13 +33,13 @@ pub(super) fn abstraction(ops: &[LogOp]) -> Option<LogAbstraction> {
         return None;
     }
     let all: FxHashSet<&Value> = read.iter().flat_map(|read| read.iter()).collect();
-    let nothing = (i64::MIN..)
+    let unread = (i64::MIN..)
         .map(Value::Int)
         .find(|value| !all.contains(value))?;
-    let nothings = vec![nothing; usize::try_from(longest).ok()?.max(1)];
+    let filler = vec![unread; usize::try_from(longest).ok()?.max(1)];
     let beginnings = read.into_iter().flat_map(|read| LogState::beginnings(read));
     Some(LogAbstraction {
         kept: beginnings.collect(),
-        others: LogState::beginnings(&nothings).collect(),
+        others: LogState::beginnings(&filler).collect(),
     })
 }

@@ -13,17 +13,17 @@ use crate::spec::partition::narrow;
 /// The element and the append at each offset, where known.
 #[derive(Debug, Default)]
 pub(super) struct LogContents<'a> {
-    /// From offset 0; `None` where it is unknown.
+    /// The element at each offset; `None` where it is unknown.
     pub(super) elements: Vec<Option<&'a Value>>,
-    /// The append that was told an offset.
-    pub(super) told: FxHashMap<u64, u32>,
+    /// For each offset that an append returned, that append.
+    pub(super) append_at: FxHashMap<u64, u32>,
 }
 
-/// Two operations that contradict each other, or one that cannot be.
+/// Two answers disagree about an offset, or one is impossible on its own.
 #[derive(Debug)]
 pub(super) struct LogContradiction;
 
-/// Collects what is known.
+/// Collects the elements that the answers reveal, and fails if they disagree.
 pub(super) fn contents<'a>(
     model: &'a Log,
     ops: &'a [LogOp],
@@ -33,7 +33,7 @@ pub(super) fn contents<'a>(
     let most = start.len() + appends;
     let mut contents = LogContents {
         elements: start.iter().map(Some).collect(),
-        told: FxHashMap::default(),
+        append_at: FxHashMap::default(),
     };
     for (number, op) in ops.iter().enumerate() {
         match (&op.input, &op.seen) {
@@ -41,20 +41,20 @@ pub(super) fn contents<'a>(
                 if read.len() < start.len() || read.len() > most {
                     return Err(LogContradiction);
                 }
-                contents.is_beginning(read)?;
+                contents.record_prefix(read)?;
             }
             (LogInput::Append(element), Some(LogOutput::Offset(offset))) => {
                 let offset = within(*offset, most)?;
-                let taken = contents.told.insert(offset as u64, narrow(number));
+                let taken = contents.append_at.insert(offset as u64, narrow(number));
                 if taken.is_some() || offset < start.len() {
                     return Err(LogContradiction);
                 }
-                contents.has(offset, element)?;
+                contents.record_element(offset, element)?;
             }
             (LogInput::ReadAt(offset), Some(LogOutput::Element(element)))
                 if *element != Value::Null =>
             {
-                contents.has(within(*offset, most)?, element)?;
+                contents.record_element(within(*offset, most)?, element)?;
             }
             _ => {}
         }
@@ -66,7 +66,7 @@ pub(super) fn is_append(op: &LogOp) -> bool {
     matches!(op.input, LogInput::Append(_))
 }
 
-/// An offset that the log can have: it is no longer than its start and all appends.
+/// Checks that an offset is below `most`, the greatest length that the log can reach.
 fn within(offset: u64, most: usize) -> Result<usize, LogContradiction> {
     usize::try_from(offset)
         .ok()
@@ -75,8 +75,8 @@ fn within(offset: u64, most: usize) -> Result<usize, LogContradiction> {
 }
 
 impl<'a> LogContents<'a> {
-    /// The log begins with these elements.
-    fn is_beginning(&mut self, read: &'a [Value]) -> Result<(), LogContradiction> {
+    /// Records that the log begins with these elements, and fails if others are known there.
+    fn record_prefix(&mut self, read: &'a [Value]) -> Result<(), LogContradiction> {
         if self.elements.len() < read.len() {
             self.elements.resize(read.len(), None);
         }
@@ -88,7 +88,11 @@ impl<'a> LogContents<'a> {
         Ok(())
     }
 
-    fn has(&mut self, offset: usize, element: &'a Value) -> Result<(), LogContradiction> {
+    fn record_element(
+        &mut self,
+        offset: usize,
+        element: &'a Value,
+    ) -> Result<(), LogContradiction> {
         if self.elements.len() <= offset {
             self.elements.resize(offset + 1, None);
         }

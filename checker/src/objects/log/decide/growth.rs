@@ -1,12 +1,11 @@
 //! A log as something that only grows: its height is its length.
 //!
-//! An append whose offset was told makes the step from there. A known element at an offset that no
-//! operation was told was appended by one of the operations that append this element, which are
-//! alike. All other appends are free, and make the steps to what is unknown. So do some of those of
-//! one element, if it was appended more often, by operations that were told nothing, than it is
-//! known to be there. Which of them does not matter where the whole log was read up to some length,
-//! and all that is not known comes after that. If something was told about the middle of what is
-//! unknown, the climber has a choice there, and may choose wrongly.
+//! An append that returned its offset makes the step from there. The other appends are *silent*. A
+//! known element at any other offset came from one of that element's silent appends, which are
+//! interchangeable. All remaining appends are free, and fill the offsets of unknown contents. These
+//! include an element's surplus, if it has more silent appends than known offsets. Which appends
+//! are the surplus does not matter if the unknown offsets all come after the known ones. Otherwise
+//! the greedy has a choice, and may choose wrongly.
 
 use rustc_hash::FxHashMap;
 use testimony_history::Value;
@@ -17,7 +16,7 @@ use crate::decide::monotone::{By, Height, MonotoneObject, Role, Step};
 use crate::objects::log::model::{LogInput, LogOutput};
 use crate::spec::partition::narrow;
 
-/// The silent appends of an element, and the places that it is known to have.
+/// The appends of an element that returned no offset, and the known offsets that they must fill.
 #[derive(Clone, Copy, Debug, Default)]
 struct Silent {
     appends: u32,
@@ -28,21 +27,24 @@ struct Silent {
     class: Option<u32>,
 }
 
-/// Elements by their silent appends.
-struct Silence<'a> {
+/// The appends that returned no offset, grouped by element.
+struct SilentAppends<'a> {
     of: FxHashMap<&'a Value, Silent>,
     classes: u32,
 }
 
 /// The result of viewing a log as a monotone object.
 pub(super) enum Growth {
-    /// And whether it proves that there is no order if it cannot be climbed.
-    MonotoneObject(MonotoneObject, bool),
+    /// The object, and whether a failure of the greedy on it proves that there is no order.
+    MonotoneObject {
+        object: MonotoneObject,
+        certain: bool,
+    },
     /// Some element is there that no operation can have appended.
     FromNowhere,
 }
 
-/// Whether nothing and the element `null` could be taken for each other.
+/// Whether the log may contain `null`, which a read past its end also returns.
 pub(super) fn null_is_an_element(start: &[Value], ops: &[LogOp]) -> bool {
     start.contains(&Value::Null)
         || ops
@@ -52,21 +54,21 @@ pub(super) fn null_is_an_element(start: &[Value], ops: &[LogOp]) -> bool {
 
 /// How the log grows, given what it is known to hold and how long it is at first.
 pub(super) fn growth(contents: &LogContents<'_>, start: usize, ops: &[LogOp]) -> Growth {
-    let silence = Silence::of(contents, start, ops);
-    if silence
+    let silent_appends = SilentAppends::of(contents, start, ops);
+    if silent_appends
         .of
         .values()
         .any(|silent| silent.appends < silent.places)
     {
         return Growth::FromNowhere;
     }
-    let spare = silence.spare();
+    let spare = silent_appends.spare();
     let is_whole = || contents.elements[start..].iter().all(Option::is_some);
     let certain = spare.iter().all(|&spare| spare == 0) || is_whole();
     let steps = (start..contents.elements.len()).filter_map(|offset| {
-        let by = match contents.told.get(&(offset as u64)) {
+        let by = match contents.append_at.get(&(offset as u64)) {
             Some(&op) => By::Op(op),
-            None => silence.of[contents.elements[offset]?].by(),
+            None => silent_appends.of[contents.elements[offset]?].by(),
         };
         Some(Step {
             from: offset as Height,
@@ -77,12 +79,12 @@ pub(super) fn growth(contents: &LogContents<'_>, start: usize, ops: &[LogOp]) ->
     let object = MonotoneObject {
         start: start as Height,
         steps: steps.collect(),
-        roles: ops.iter().map(|op| role(op, &silence)).collect(),
+        roles: ops.iter().map(|op| role(op, &silent_appends)).collect(),
         stride: 1,
         spare,
         saves: false,
     };
-    Growth::MonotoneObject(object, certain)
+    Growth::MonotoneObject { object, certain }
 }
 
 impl Silent {
@@ -91,26 +93,26 @@ impl Silent {
     }
 }
 
-impl<'a> Silence<'a> {
+impl<'a> SilentAppends<'a> {
     fn of(contents: &LogContents<'a>, start: usize, ops: &'a [LogOp]) -> Self {
-        let mut silence = Silence {
+        let mut silent_appends = SilentAppends {
             of: FxHashMap::default(),
             classes: 0,
         };
         for (offset, element) in contents.elements.iter().enumerate().skip(start) {
             if let Some(element) = element
-                && !contents.told.contains_key(&(offset as u64))
+                && !contents.append_at.contains_key(&(offset as u64))
             {
-                silence.of.entry(element).or_default().places += 1;
+                silent_appends.of.entry(element).or_default().places += 1;
             }
         }
         for (number, op) in ops.iter().enumerate() {
             if let (LogInput::Append(element), None | Some(LogOutput::Done)) = (&op.input, &op.seen)
             {
-                silence.append(element, narrow(number));
+                silent_appends.append(element, narrow(number));
             }
         }
-        silence
+        silent_appends
     }
 
     /// How many appends of each class are there beyond the places that are known.
@@ -135,11 +137,14 @@ impl<'a> Silence<'a> {
     }
 }
 
-fn role(op: &LogOp, silence: &Silence<'_>) -> Role {
+fn role(op: &LogOp, silent_appends: &SilentAppends<'_>) -> Role {
     match (&op.input, &op.seen) {
         (LogInput::Append(_), Some(LogOutput::Offset(_))) => Role::Told,
         (LogInput::Append(element), None | Some(LogOutput::Done)) => {
-            let silent = silence.of.get(element).filter(|silent| silent.places > 0);
+            let silent = silent_appends
+                .of
+                .get(element)
+                .filter(|silent| silent.places > 0);
             match silent.map(|silent| silent.by()) {
                 Some(By::Class(class)) => Role::Alike { class },
                 Some(By::Op(_)) => Role::Told,
@@ -155,7 +160,7 @@ fn role(op: &LogOp, silence: &Silence<'_>) -> Role {
             }
         }
         (LogInput::Read | LogInput::ReadAt(_), None) => Role::Dropped,
-        // No log answers so.
+        // An answer of the wrong shape gets a role that cannot be met.
         (LogInput::Read | LogInput::ReadAt(_) | LogInput::Append(_), Some(_)) => {
             Role::SeesAtMost(Height::MIN)
         }

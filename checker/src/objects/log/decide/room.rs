@@ -15,56 +15,62 @@ use crate::objects::log::model::{LogInput, LogOutput};
 
 /// The offsets that are left for unknown appends.
 pub(super) struct Room<'a> {
-    /// Those for each element that was read: where it was, and where it is unknown.
-    own: FxHashMap<&'a Value, usize>,
-    /// Those for all others together: their contents are unknown.
+    /// For each element that was read, the number of offsets that hold it or have unknown contents.
+    by_element: FxHashMap<&'a Value, usize>,
+    /// The number of offsets with unknown contents, which all other elements share.
     others: usize,
 }
 
 impl<'a> Room<'a> {
-    /// All that there is. O(n), and the length of all reads.
+    /// Counts the offsets that unknown appends may fill. O(n), plus the length of all reads.
     pub(super) fn of(start: &[Value], ops: &'a [LogOp]) -> Self {
         let reads = || ops.iter().filter_map(whole);
         let longest = reads().max_by_key(|read| read.len()).unwrap_or_default();
-        let told: FxHashSet<(usize, Option<&Value>)> = ops.iter().filter_map(told).collect();
+        let mentioned: FxHashSet<(usize, Option<&Value>)> =
+            ops.iter().filter_map(mentioned_offset).collect();
         let mut room = Room {
-            own: FxHashMap::default(),
+            by_element: FxHashMap::default(),
             // A null that is an element might be what a read past the end found.
-            others: match null_is_an_element(start, ops) {
-                true => usize::MAX,
-                false => unknown(
+            others: if null_is_an_element(start, ops) {
+                usize::MAX
+            } else {
+                unmentioned_offsets(
                     longest.len().max(start.len()),
-                    told.iter().map(|(offset, _)| *offset),
-                ),
+                    mentioned.iter().map(|(offset, _)| *offset),
+                )
             },
         };
-        longest.iter().skip(start.len()).for_each(|it| room.add(it));
-        // Where answers contradict each other, each of them was possible so far.
+        longest
+            .iter()
+            .skip(start.len())
+            .for_each(|element| room.add(element));
+        // Where answers disagree about an offset, leave room for the element of each.
         let others = reads().flat_map(|read| read.iter().zip(longest).skip(start.len()));
         let others = others.filter(|(element, known)| element != known);
         others.for_each(|(element, _)| room.add(element));
         let elsewhere = |(offset, element): (usize, Option<&'a Value>)| {
             element.filter(|element| longest.get(offset) != Some(element))
         };
-        let others = told.into_iter().filter_map(elsewhere);
+        let others = mentioned.into_iter().filter_map(elsewhere);
         others.for_each(|element| room.add(element));
         room
     }
 
     /// An element was read at one more offset.
     fn add(&mut self, element: &'a Value) {
-        let places = self.own.entry(element).or_insert(self.others);
+        let places = self.by_element.entry(element).or_insert(self.others);
         *places = places.saturating_add(1);
     }
 
-    /// Whether an operation is needed beside those before it; if it is, there is less room then.
+    /// Whether an operation must be kept. An unknown append is kept if an offset is left for it,
+    /// and then uses that up.
     pub(super) fn is_left_for(&mut self, op: &LogOp) -> bool {
         let element = match &op.input {
             _ if op.returned.is_some() => return true,
             LogInput::Append(element) => element,
             LogInput::Read | LogInput::ReadAt(_) => return false,
         };
-        let left = self.own.get_mut(element).unwrap_or(&mut self.others);
+        let left = self.by_element.get_mut(element).unwrap_or(&mut self.others);
         let is_left = *left > 0;
         // An operation that must follow another cannot stand in for every other one.
         if op.after.is_none() {
@@ -74,7 +80,7 @@ impl<'a> Room<'a> {
     }
 }
 
-/// All elements, to a read of them.
+/// The elements that a read of the whole log returned.
 fn whole(op: &LogOp) -> Option<&[Value]> {
     match &op.seen {
         Some(LogOutput::Elements(elements)) => Some(elements),
@@ -83,7 +89,7 @@ fn whole(op: &LogOp) -> Option<&[Value]> {
 }
 
 /// The offset that an answer speaks of, and the element that was read there.
-fn told(op: &LogOp) -> Option<(usize, Option<&Value>)> {
+fn mentioned_offset(op: &LogOp) -> Option<(usize, Option<&Value>)> {
     let (offset, element) = match (&op.input, &op.seen) {
         (_, Some(LogOutput::Offset(offset))) => (*offset, None),
         (LogInput::ReadAt(offset), Some(LogOutput::Element(element)))
@@ -96,10 +102,9 @@ fn told(op: &LogOp) -> Option<(usize, Option<&Value>)> {
     Some((usize::try_from(offset).unwrap_or(usize::MAX), element))
 }
 
-/// How many offsets there are that no operation speaks of, behind those that are known and before
-/// the highest that was told.
-fn unknown(known: usize, told: impl Iterator<Item = usize>) -> usize {
-    let behind: FxHashSet<usize> = told.filter(|offset| *offset >= known).collect();
+/// Counts the offsets from `known` up to the highest mentioned one that no answer mentions.
+fn unmentioned_offsets(known: usize, mentioned: impl Iterator<Item = usize>) -> usize {
+    let behind: FxHashSet<usize> = mentioned.filter(|offset| *offset >= known).collect();
     let highest = behind.iter().max().copied().unwrap_or(known);
     let spoken_of = behind.len().saturating_sub(1);
     (highest - known).saturating_sub(spoken_of)

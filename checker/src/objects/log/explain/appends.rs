@@ -1,5 +1,4 @@
-//! How often elements can have been appended to a log when an operation looked, and how often at
-//! least.
+//! Counts the appends to a log that may have, or must have, taken effect before an operation.
 
 use rustc_hash::FxHashMap;
 use testimony_history::{Answer, Call, Function, Operation, Outcome, Position, Value};
@@ -25,7 +24,7 @@ struct AppendTimes {
 }
 
 impl<'a> Appends<'a> {
-    /// The elements are those that are spoken of. O(n log n).
+    /// Indexes the times of all appends, and separately those of each of `elements`. O(n log n).
     pub(super) fn of(
         history: &'a [Operation<Call, Answer>],
         elements: impl Iterator<Item = &'a Value>,
@@ -47,7 +46,11 @@ impl<'a> Appends<'a> {
                 }
             }
         }
-        for times in of.values_mut().map(|it| &mut it.times).chain([&mut all]) {
+        for times in of
+            .values_mut()
+            .map(|element| &mut element.times)
+            .chain([&mut all])
+        {
             times.calls.sort_unstable();
             times.returns.sort_unstable();
         }
@@ -56,14 +59,17 @@ impl<'a> Appends<'a> {
 
     /// How many appends of an element, or of any, had begun when an operation ended.
     pub(super) fn begun(&self, element: Option<&Value>, by: &Operation<Call, Answer>) -> usize {
-        let (times, end) = (self.times(element), by.returned.unwrap_or(Position::MAX));
-        times.map_or(0, |it| it.calls.partition_point(|&call| call <= end))
+        let times = self.times(element);
+        let end = by.returned.unwrap_or(Position::MAX);
+        times.map_or(0, |times| times.calls.partition_point(|&call| call <= end))
     }
 
     /// How many appends of an element, or of any, had ended when an operation began.
     pub(super) fn ended(&self, element: Option<&Value>, by: &Operation<Call, Answer>) -> usize {
         let times = self.times(element);
-        times.map_or(0, |it| it.returns.partition_point(|&end| end < by.called))
+        times.map_or(0, |times| {
+            times.returns.partition_point(|&end| end < by.called)
+        })
     }
 
     /// Whether one append at most made an element.
@@ -72,9 +78,12 @@ impl<'a> Appends<'a> {
         times.is_none_or(|times| times.calls.len() <= 1)
     }
 
-    /// The one append that can have made an element, and the offset that it was told.
+    /// The only append of an element, and the offset that it returned.
     pub(super) fn placed(&self, element: &Value) -> Option<(&'a Operation<Call, Answer>, u64)> {
-        let append = self.of.get(element)?.first.filter(|_| self.once(element))?;
+        if !self.once(element) {
+            return None;
+        }
+        let append = self.of.get(element)?.first?;
         match &append.outcome {
             Outcome::Completed(answer) => Some((append, answer.result.as_ref()?.to_u64()?)),
             Outcome::Failed | Outcome::Unknown => None,
@@ -92,7 +101,8 @@ impl<'a> Appends<'a> {
 impl AppendTimes {
     fn add(&mut self, append: &Operation<Call, Answer>) {
         self.calls.push(append.called);
-        let completed = matches!(append.outcome, Outcome::Completed(_));
-        self.returns.extend(append.returned.filter(|_| completed));
+        if matches!(append.outcome, Outcome::Completed(_)) {
+            self.returns.extend(append.returned);
+        }
     }
 }

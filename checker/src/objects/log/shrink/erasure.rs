@@ -26,12 +26,16 @@ pub(super) fn elements(initial: &[Value], operations: &[Recorded]) -> Vec<Value>
         }
     });
     let mut elements = distinct(named, initial);
-    let placed: FxHashSet<Value> = operations.iter().flat_map(told).map(|it| it.0).collect();
+    let placed: FxHashSet<Value> = operations
+        .iter()
+        .flat_map(known_offsets)
+        .map(|(element, _)| element)
+        .collect();
     elements.order_by_key(|element| !placed.contains(element));
     elements
 }
 
-/// The operations without those elements.
+/// Drops the appends of the elements `gone`, removes them from reads, and lowers later offsets.
 pub(super) fn without(operations: &[Recorded], gone: &FxHashSet<Value>) -> Vec<Recorded> {
     let offsets = Offsets::without(operations, gone);
     let is_gone = |value: &Value| gone.contains(&canonical(value));
@@ -53,11 +57,12 @@ pub(super) fn without(operations: &[Recorded], gone: &FxHashSet<Value>) -> Vec<R
     select(&left, &keep)
 }
 
-/// The places of those elements of a log that are gone.
+/// The sorted offsets of the erased elements; `None` if one of them is unknown.
 struct Offsets(Option<Vec<u64>>);
 
 impl Offsets {
-    /// Nothing if one of them is nowhere told.
+    /// Looks up the offsets of the elements `gone`. They are unknown if no answer reveals one, or
+    /// if its element was appended twice.
     fn without(operations: &[Operation<Call, Answer>], gone: &FxHashSet<Value>) -> Self {
         let mut places: FxHashMap<Value, u64> = FxHashMap::default();
         let mut appended: FxHashSet<Value> = FxHashSet::default();
@@ -70,51 +75,58 @@ impl Offsets {
             {
                 return Offsets(None);
             }
-            for (element, place) in told(operation) {
+            for (element, place) in known_offsets(operation) {
                 places.entry(element).or_insert(place);
             }
         }
-        let places: Option<Vec<u64>> = gone.iter().map(|it| places.get(it).copied()).collect();
+        let places: Option<Vec<u64>> = gone
+            .iter()
+            .map(|element| places.get(element).copied())
+            .collect();
         Offsets(places.map(|mut places| {
             places.sort_unstable();
             places
         }))
     }
 
-    /// The offset of an element that is left.
+    /// The new offset of a remaining element, after the erased ones before it are gone.
     fn of(&self, offset: u64) -> Option<u64> {
         let places = self.0.as_ref()?;
         let before = places.partition_point(|&place| place < offset);
         offset.checked_sub(before as u64)
     }
 
-    /// Takes an operation to what is left. Not if it is to be left out as well.
+    /// Adjusts the offset of an operation. Returns false if the operation must be dropped too.
     fn shift(&self, call: &mut Call, answer: &mut Answer, gone: impl Fn(&Value) -> bool) -> bool {
         if call.f == Function::Append {
-            let offset = answer.result.as_ref().and_then(whole);
+            let offset = answer.result.as_ref().and_then(as_offset);
             answer.result = offset.and_then(|offset| self.of(offset)).and_then(value);
             return true;
         }
-        let Some(asked) = call.value.as_ref().and_then(whole) else {
+        let Some(asked) = call.value.as_ref().and_then(as_offset) else {
             return true;
         };
-        let there = answer
+        let is_kept = answer
             .result
             .as_ref()
-            .is_some_and(|it| *it != Value::Null && !gone(it));
-        call.value = self.of(asked).filter(|_| there).and_then(value);
+            .is_some_and(|element| *element != Value::Null && !gone(element));
+        call.value = if is_kept {
+            self.of(asked).and_then(value)
+        } else {
+            None
+        };
         call.value.is_some()
     }
 }
 
-/// The elements of a log whose places an answer tells.
-fn told(operation: &Operation<Call, Answer>) -> Vec<(Value, u64)> {
+/// The elements whose offsets an answer reveals, each with its offset.
+fn known_offsets(operation: &Operation<Call, Answer>) -> Vec<(Value, u64)> {
     let (call, Outcome::Completed(answer)) = (&operation.input, &operation.outcome) else {
         return Vec::new();
     };
     match (&call.f, &call.value, &answer.value) {
         (Function::Append, Some(element), _) => {
-            let offset = answer.result.as_ref().and_then(whole);
+            let offset = answer.result.as_ref().and_then(as_offset);
             offset
                 .map(|offset| (canonical(element), offset))
                 .into_iter()
@@ -127,7 +139,7 @@ fn told(operation: &Operation<Call, Answer>) -> Vec<(Value, u64)> {
     }
 }
 
-fn whole(value: &Value) -> Option<u64> {
+fn as_offset(value: &Value) -> Option<u64> {
     match value {
         Value::Int(number) => u64::try_from(*number).ok(),
         _ => None,

@@ -1,11 +1,11 @@
 //! An excerpt of a log: what stands at some offsets, and nothing else.
 //!
-//! The element at an offset never changes. Take an order of a history, and of each state the
-//! elements at these offsets only, behind those that the log starts with. An append that was told
-//! one of them adds there as before, and one that was told another adds nothing. Of one that was
-//! told nothing it is open whether it adds anything. A read sees the part of what it saw. So
-//! whatever explains a history explains each of its excerpts; and where hundreds of elements make
-//! an order hard to find, two that clash are easily found in the excerpt of their offset.
+//! The element at an offset never changes. Take an order of a history, and keep of each state only
+//! the initial elements and those at these offsets. An append that returned one of these offsets
+//! appends there as before, and one that returned another is dropped. An append that returned no
+//! offset gets an unknown outcome. A read sees the same part of its result. So an order of the
+//! history gives one of each excerpt. Where hundreds of elements make the search hard, two that
+//! clash are easily found in the excerpt of their offset.
 
 mod clash;
 
@@ -17,7 +17,7 @@ use super::folding::{is_append, offset, value, whole};
 use crate::spec::operations::{Recorded, open, select};
 pub(crate) use clash::clash;
 
-/// The offsets behind `start` that answers speak of. O(n).
+/// The range from `start` to the highest offset that an operation mentions. O(n).
 pub(super) fn offsets(start: usize, operations: &[Recorded]) -> Range<usize> {
     let end = |operation: &Recorded| {
         let told = place(operation).map(|place| place + 1);
@@ -35,27 +35,29 @@ pub(crate) fn excerpt(
     offsets: &Range<usize>,
 ) -> Vec<Recorded> {
     let mut left = operations.to_vec();
-    let keep = left.iter_mut().map(|it| shorten(start, it, offsets));
+    let keep = left
+        .iter_mut()
+        .map(|operation| shorten(start, operation, offsets));
     let keep: Vec<bool> = keep.collect();
     select(&left, &keep)
 }
 
-/// Takes an operation to the excerpt. Whether it has a part in it.
+/// Rewrites an operation for the excerpt of these offsets. Returns whether it is kept.
 fn shorten(start: usize, operation: &mut Recorded, offsets: &Range<usize>) -> bool {
     let place = place(operation);
     let appends = is_append(operation);
     if let Some(place) = place
         && place >= start
     {
-        let there = offsets
+        let new_offset = offsets
             .contains(&place)
             .then(|| place - offsets.start + start);
-        let shorter = there.and_then(value);
+        let shorter = new_offset.and_then(value);
         match &mut operation.outcome {
             Outcome::Completed(answer) if appends => answer.result = shorter,
             _ => operation.input.value = shorter,
         }
-        return there.is_some();
+        return new_offset.is_some();
     }
     let Outcome::Completed(answer) = &mut operation.outcome else {
         return true;
@@ -71,7 +73,7 @@ fn shorten(start: usize, operation: &mut Recorded, offsets: &Range<usize>) -> bo
     true
 }
 
-/// The offset that an operation asked for, or that it was told.
+/// The offset that a read asked for, or that an append returned.
 pub(super) fn place(operation: &Recorded) -> Option<usize> {
     match &operation.outcome {
         Outcome::Completed(answer) if is_append(operation) => offset(answer.result.as_ref()?),

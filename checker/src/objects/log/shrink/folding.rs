@@ -3,16 +3,17 @@
 //! Let an order of the history be given, each operation at a moment between its call and its
 //! return.
 //!
-//! *The beginning of a log*, of which all reads saw the same, and that ends before the first offset
-//! told. Let *n* of these elements be equal. Their appends were told nothing and were called before
-//! the first of those reads returned. Of all such appends leave out the *n* that return first,
-//! unknown ones last. Then of those left, some that made one of the *n* elements have lost their
-//! place, and as many places behind these are free, whose appends are left out. Let each take one:
-//! it is later, and not too late, since the operation that had it returns no later. If one that is
-//! left out is unknown and did not happen, then all that lost their place are unknown, and one of
-//! them need not happen. What comes later in the log has its place as before, counted from a later
-//! start. Where no operation saw any element, but offsets were told, all appends that were told
-//! nothing are alike.
+//! The *beginning* is a prefix on which all reads agree, and which ends before the first offset
+//! that an append returned. Suppose it has an element *n* times. Those appends returned no offset,
+//! and were called before the first read returned. Of all such appends, drop the *n* that return
+//! first, unknown ones last.
+//!
+//! Some remaining appends may have been in the beginning, and have lost their place. Just as many
+//! later places have lost their append. Let each take one of these: it is later, but not too late,
+//! since the dropped append returns no later. If a dropped append is unknown and did not happen,
+//! then all that lost their place are unknown too, and one of them need not happen. Later elements
+//! keep their order, at lower offsets. If no operation saw any element, all appends without an
+//! offset are interchangeable.
 
 use rustc_hash::FxHashMap;
 use testimony_history::{Answer, Call, Function, Outcome, Position, Value};
@@ -33,24 +34,24 @@ struct FoldedLog<'a> {
     operations: &'a [Recorded],
 }
 
-/// The beginning of a log behind its start, as far as it may be left out.
+/// The part of a log, right after its initial elements, that may be left out.
 struct Beginning<'a> {
     /// The elements, if any read saw them.
     seen: Option<&'a [Value]>,
     length: usize,
-    /// All of it was there when this operation returned.
+    /// The position by which all of these elements were in the log.
     by: Position,
 }
 
 impl<'a> FoldedLog<'a> {
     fn without_beginning(&self) -> Option<Folded<Call, Answer>> {
         let beginning = self.beginning()?;
-        let mut spare = self.spare(&beginning);
+        let mut droppable_appends = self.droppable_appends(&beginning);
         let mut keep = vec![true; self.operations.len()];
         let mut gone = 0;
         while gone < beginning.length {
             let element = beginning.seen.map(|seen| canonical(&seen[gone]));
-            let Some(place) = spare.get_mut(&element).and_then(Vec::pop) else {
+            let Some(place) = droppable_appends.get_mut(&element).and_then(Vec::pop) else {
                 break;
             };
             keep[place] = false;
@@ -63,7 +64,7 @@ impl<'a> FoldedLog<'a> {
         for (operation, keep) in operations.iter_mut().zip(&mut keep) {
             *keep &= self.shift(operation, gone);
         }
-        // One that takes a later place may come after what had to come after it.
+        // A remaining append may move to a later offset, so links to appends no longer hold.
         for operation in &mut operations {
             let before = operation
                 .after
@@ -80,6 +81,8 @@ impl<'a> FoldedLog<'a> {
         })
     }
 
+    /// The longest prefix on which all reads agree, and which ends before any offset that an append
+    /// returned.
     fn beginning(&self) -> Option<Beginning<'a>> {
         let null = |op: &Recorded| is_append(op) && op.input.value.as_ref() == Some(&Value::Null);
         let offsets = self.operations.iter().filter(|op| is_append(op));
@@ -102,35 +105,42 @@ impl<'a> FoldedLog<'a> {
             (Some(seen.get(self.start..)?), length.min(most), by)
         } else {
             let asked = |op: &Recorded| op.input.f == Function::Read && result(op).is_some();
-            let (offset, by) = first.filter(|_| !self.operations.iter().any(asked))?;
+            let (offset, by) = first?;
+            if self.operations.iter().any(asked) {
+                return None;
+            }
             (None, offset, by)
         };
         let length = length.checked_sub(self.start)?;
         Some(Beginning { seen, length, by })
     }
 
-    /// The appends that may have made the beginning, by element if that matters, the one that
-    /// returns first last.
-    fn spare(&self, beginning: &Beginning<'_>) -> FxHashMap<Option<Value>, Vec<usize>> {
-        let mut spare: FxHashMap<Option<Value>, Vec<usize>> = FxHashMap::default();
+    /// The appends that may have made the beginning, grouped by element if it was read. Each list
+    /// is sorted so that `pop` yields the append that returns first.
+    fn droppable_appends(&self, beginning: &Beginning<'_>) -> FxHashMap<Option<Value>, Vec<usize>> {
+        let mut droppable_appends: FxHashMap<Option<Value>, Vec<usize>> = FxHashMap::default();
         for (place, operation) in self.operations.iter().enumerate() {
             if is_append(operation)
                 && result(operation).is_none()
                 && operation.called <= beginning.by
             {
-                let element = operation.input.value.as_ref().map(canonical);
-                let element = element.filter(|_| beginning.seen.is_some());
-                spare.entry(element).or_default().push(place);
+                let element = if beginning.seen.is_some() {
+                    operation.input.value.as_ref().map(canonical)
+                } else {
+                    None
+                };
+                droppable_appends.entry(element).or_default().push(place);
             }
         }
         let end = |&place: &usize| self.operations[place].returned.unwrap_or(Position::MAX);
-        for places in spare.values_mut() {
+        for places in droppable_appends.values_mut() {
             places.order_by_key(|place| std::cmp::Reverse((end(place), *place)));
         }
-        spare
+        droppable_appends
     }
 
-    /// Takes an operation to the log without so many elements. Not if it asked for one of these.
+    /// Rewrites an operation for the log without its first `gone` appended elements. Returns false
+    /// if it read one of them by offset, and so must be dropped.
     fn shift(&self, operation: &mut Recorded, gone: usize) -> bool {
         let end = self.start + gone;
         if let Some(asked) = operation.input.value.as_ref().and_then(offset)
@@ -161,13 +171,15 @@ pub(super) fn is_append(operation: &Recorded) -> bool {
 
 /// The elements that a read of a whole log returned.
 pub(super) fn whole(operation: &Recorded) -> Option<&[Value]> {
-    let all = operation
+    let has_no_offset = operation
         .input
         .value
         .as_ref()
-        .is_none_or(|it| *it == Value::Null);
-    let whole = operation.input.f == Function::Read && all;
-    match &answer(operation).filter(|_| whole)?.value {
+        .is_none_or(|offset| *offset == Value::Null);
+    if operation.input.f != Function::Read || !has_no_offset {
+        return None;
+    }
+    match &answer(operation)?.value {
         Some(Value::List(elements)) => Some(elements),
         _ => None,
     }

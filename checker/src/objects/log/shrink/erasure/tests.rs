@@ -11,7 +11,7 @@ const OPERATIONS: u32 = 8;
 
 /// A log that answered right: each operation took effect at a moment of its own, between its call
 /// and its return, or has an unknown outcome.
-fn explained(rng: &mut impl Rng) -> Vec<Operation<Call, Answer>> {
+fn legal_history(rng: &mut impl Rng) -> Vec<Operation<Call, Answer>> {
     let mut log: Vec<Value> = Vec::new();
     let mut operations: Vec<Operation<Call, Answer>> = Vec::new();
     for number in 0..OPERATIONS {
@@ -58,9 +58,11 @@ fn next(number: u32, log: &mut Vec<Value>, rng: &mut impl Rng) -> (Call, Answer)
             );
             (call(Function::Read, value(offset)), answer)
         }
-        more => {
+        choice => {
             let element = Value::from(i64::from(number));
-            answer.result = value(log.len() as u64).filter(|_| more != 2);
+            if choice != 2 {
+                answer.result = value(log.len() as u64);
+            }
             log.push(element.clone());
             (call(Function::Append, Some(element)), answer)
         }
@@ -78,7 +80,7 @@ fn a_log_without_some_elements_is_explained_as_well() {
     let mut shorter = 0;
     for seed in prerequisites::seeds(400) {
         let rng = &mut ChaCha8Rng::seed_from_u64(seed);
-        let operations = explained(rng);
+        let operations = legal_history(rng);
         assert!(is_explained(operations.clone()), "seed {seed}");
         let mut gone: FxHashSet<Value> = FxHashSet::default();
         for element in elements(&[], &operations) {
@@ -87,8 +89,9 @@ fn a_log_without_some_elements_is_explained_as_well() {
             }
         }
         let left = without(&operations, &gone);
-        let places =
-            |op: &Operation<Call, Answer>| op.input.f == Function::Append && !told(op).is_empty();
+        let places = |op: &Operation<Call, Answer>| {
+            op.input.f == Function::Append && !known_offsets(op).is_empty()
+        };
         shorter += u32::from(!gone.is_empty() && left.iter().any(places));
         assert!(
             is_explained(left.clone()),

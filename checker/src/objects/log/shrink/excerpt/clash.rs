@@ -1,8 +1,8 @@
-//! Where a log probably contradicts itself, from one look at each answer: an offset that holds two
-//! elements, or one that was there before it can have been. It is judged before it is reported.
+//! Finds the probable contradiction of a log in one pass: an offset that holds two elements, or one
+//! that was filled too early. The shrinker judges the result before it is reported.
 //!
-//! This is for logs that are read offset by offset, which can be long. Of a whole log that was read
-//! it says more which element is missing.
+//! This is for logs that are read offset by offset, which can be long. Where the whole log was
+//! read, naming the missing element explains more.
 
 use std::ops::Range;
 
@@ -25,10 +25,10 @@ pub(crate) fn clash(start: usize, operations: &[Recorded]) -> Option<Range<usize
     if operations.iter().any(|op| whole(op).is_some()) {
         return None;
     }
-    probable(start, operations).filter(|offsets| offsets.start >= start)
+    suspect_offsets(start, operations).filter(|offsets| offsets.start >= start)
 }
 
-fn probable(start: usize, operations: &[Recorded]) -> Option<Range<usize>> {
+fn suspect_offsets(start: usize, operations: &[Recorded]) -> Option<Range<usize>> {
     let most = start + operations.iter().filter(|op| is_append(op)).count();
     let mut first: Vec<Option<Sighting<'_>>> = vec![None; most];
     for seen in operations.iter().filter_map(sighting) {
@@ -44,13 +44,15 @@ fn probable(start: usize, operations: &[Recorded]) -> Option<Range<usize>> {
     too_soon(&first, operations)
 }
 
-/// An offset that was seen before the log can have been as long, up to where it was seen.
+/// Finds an operation that found the log shorter than an earlier one had seen it. Returns the
+/// offsets from that length up to the one that was seen.
 fn too_soon(first: &[Option<Sighting<'_>>], operations: &[Recorded]) -> Option<Range<usize>> {
-    let of = first
+    let offset_of = first
         .iter()
         .flatten()
         .map(|seen| (seen.element, seen.offset));
-    let of: FxHashMap<&Value, usize> = of.collect();
+    let offset_of: FxHashMap<&Value, usize> = offset_of.collect();
+    // For each length, when an offset at or beyond it was first seen, and which.
     let mut longer = vec![(Position::MAX, 0); first.len()];
     let mut soonest = (Position::MAX, 0);
     for (place, seen) in first.iter().enumerate().rev() {
@@ -58,31 +60,30 @@ fn too_soon(first: &[Option<Sighting<'_>>], operations: &[Recorded]) -> Option<R
         longer[place] = soonest;
     }
     operations.iter().find_map(|operation| {
-        let length = length_at(operation, &of)?;
+        let length = length_at(operation, &offset_of)?;
         let (by, until) = *longer.get(length)?;
         (by < operation.called).then_some(length..until + 1)
     })
 }
 
 /// How long the log was, at most, at some time after an operation was called.
-fn length_at(operation: &Recorded, of: &FxHashMap<&Value, usize>) -> Option<usize> {
+fn length_at(operation: &Recorded, offset_of: &FxHashMap<&Value, usize>) -> Option<usize> {
     let value = operation.input.value.as_ref();
     if is_append(operation) {
         let told = answer(operation).and_then(|answer| offset(answer.result.as_ref()?));
-        return told.or_else(|| of.get(value?).copied());
+        return told.or_else(|| offset_of.get(value?).copied());
     }
     let found = answer(operation)?.result.as_ref();
-    found
-        .is_none_or(|it| *it == Value::Null)
-        .then(|| offset(value?))?
+    if found.is_some_and(|element| *element != Value::Null) {
+        return None;
+    }
+    offset(value?)
 }
 
 /// The offset and element that an answer reports.
 fn sighting(operation: &Recorded) -> Option<Sighting<'_>> {
-    let (asked, told) = (
-        operation.input.value.as_ref()?,
-        answer(operation)?.result.as_ref()?,
-    );
+    let asked = operation.input.value.as_ref()?;
+    let told = answer(operation)?.result.as_ref()?;
     let (offset, element) = match operation.input.f {
         Function::Append => (offset(told)?, asked),
         Function::Read if *told != Value::Null => (offset(asked)?, told),
