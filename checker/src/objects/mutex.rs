@@ -57,7 +57,8 @@ impl Object for Mutex {
         Guesses::all([])
     }
 
-    /// No value stands for a held lock. It was free if it was granted before any release.
+    /// An initial value cannot express a held mutex. So the start is known only if the mutex was
+    /// free, which a grant before any release proves.
     fn starts(operations: &[&Recorded]) -> Starts {
         let granted = first_return(operations, |op| {
             op.input.f == Function::Acquire && result(op) != Some(&Value::Bool(false))
@@ -72,8 +73,8 @@ impl Object for Mutex {
 
 impl Follow for Mutex {}
 
-/// Tells the anomaly of the recording that the counterexample shows. Where processes do several
-/// things at once, only the counterexample may be plain enough to have one.
+/// Explains the anomaly that the counterexample shows. It looks in the recording first, and then in
+/// the counterexample, which may lack the overlapping calls that prevent a proof.
 fn explain(scene: &Scene<'_>) -> Option<Explanation> {
     [scene.words.original(), scene.operations]
         .into_iter()

@@ -71,13 +71,14 @@ impl MutexAnomaly {
         }
     }
 
-    /// The sentence, with `words` for each operation.
+    /// The headline of the anomaly. `words` describes an operation, given its number.
     fn headline<'a>(self, words: impl Fn(usize) -> Words<'a>) -> String {
         match self {
             MutexAnomaly::HeldTwice(first, then)
                 if words(first.grant).process(0) == words(then.grant).process(0) =>
             {
-                let (first, then) = (words(first.grant), words(then.grant));
+                let first = words(first.grant);
+                let then = words(then.grant);
                 format!(
                     "{} {}, but already held it: {} had acquired it {} and had not released it",
                     then.deed(0),
@@ -92,7 +93,8 @@ impl MutexAnomaly {
                     .map_or("had not released it".to_owned(), |release| {
                         format!("did not call release before {}", words(release).began(0))
                     });
-                let (first, then) = (words(first.grant), words(then.grant));
+                let first = words(first.grant);
+                let then = words(then.grant);
                 format!(
                     "{} {}, but {} held it: {2} had acquired it {} and {until}",
                     then.deed(0),
@@ -102,7 +104,8 @@ impl MutexAnomaly {
                 )
             }
             MutexAnomaly::StaleToken(first, then) => {
-                let (first, then) = (words(first.grant), words(then.grant));
+                let first = words(first.grant);
+                let then = words(then.grant);
                 format!(
                     "{}, but {} {}, and tokens must increase",
                     then.deed_at(0),
@@ -136,7 +139,7 @@ impl MutexAnomaly {
         }
     }
 
-    /// Tells an anomaly of these operations, if the counterexample shows its answers.
+    /// Explains this anomaly of `operations`, if the counterexample contains its answers.
     pub(super) fn explain<'a>(
         self,
         operations: &'a [Recorded],
@@ -150,17 +153,17 @@ impl MutexAnomaly {
                 .of_one(place(op).map_or(&operations[op], |place| scene.words.recorded(place)))
         };
         let shown = shown?;
-        let mut told = scene.tell(self.headline(words), &shown);
+        let mut explanation = scene.tell(self.headline(words), &shown);
         let may_hold = |&op: &usize| scene.words.recorded(op).returned.is_none();
         if matches!(self, MutexAnomaly::NotBusy { .. })
             && scene.possible(&Function::Acquire).iter().any(may_hold)
         {
-            told.sentences.push(NEVER_RELEASED.to_owned());
+            explanation.sentences.push(NEVER_RELEASED.to_owned());
         }
         if self.is_reentrant(operations) {
-            told.sentences.push(REENTRANT.to_owned());
+            explanation.sentences.push(REENTRANT.to_owned());
         }
-        Some(told)
+        Some(explanation)
     }
 }
 
@@ -188,10 +191,8 @@ mod tests {
 
     #[test]
     fn a_holder_that_acquires_again_is_told_of_reentrant_locks() {
-        let (acquire, release) = (
-            "4 invoke acquire\n4 ok acquire\n",
-            "4 invoke release\n4 ok release\n",
-        );
+        let acquire = "4 invoke acquire\n4 ok acquire\n";
+        let release = "4 invoke release\n4 ok release\n";
         assert_eq!(
             headline(
                 Mutex,

@@ -28,7 +28,7 @@ use holds::Holds;
 
 type MutexOp = Op<MutexInput, MutexOutput>;
 
-/// Knows mutexes.
+/// The algorithms and simplifications for mutexes.
 pub(crate) struct MutexHints;
 
 impl Hints<Mutex> for MutexHints {
@@ -60,7 +60,7 @@ impl Hints<Mutex> for MutexHints {
 
     fn decide(&self, _model: &Mutex, ops: &[MutexOp]) -> Option<Decided> {
         let holds = Holds::of(ops);
-        // Tokens rise also where a process does several things at once, and holds say nothing.
+        // Tokens are checked separately, since holds prove nothing where a process's calls overlap.
         let judged = if tokens_rise(ops) && holds.anomalies().is_empty() {
             holds
                 .order()
@@ -71,9 +71,8 @@ impl Hints<Mutex> for MutexHints {
         judged.decided(Algorithm::MutexHolds, ops)
     }
 
-    /// Free, or held by one of the operations that do something; an operation that does nothing may
-    /// as well be one and the same. No token is smaller than the one that was told last, and allows
-    /// more.
+    /// The mutex is free, held by a process of the stretch, or held by another process, for which
+    /// one idle number stands. The states have no token, since that allows the most.
     fn possible_states(
         &self,
         _model: &Mutex,
@@ -90,7 +89,7 @@ impl Hints<Mutex> for MutexHints {
     }
 }
 
-/// Whether the tokens that were told differ, and none was told before a smaller one was asked for.
+/// Whether all fencing tokens differ, and none was returned before a smaller one was requested.
 fn tokens_rise(ops: &[MutexOp]) -> bool {
     let mut grants: Vec<(i64, &MutexOp)> = ops
         .iter()
@@ -101,7 +100,8 @@ fn tokens_rise(ops: &[MutexOp]) -> bool {
         .collect();
     grants.order_by_key(|(token, _)| *token);
     let mut last_call = 0;
-    grants.windows(2).all(|pair| pair[0].0 < pair[1].0)
+    let are_distinct = grants.is_sorted_by(|(lower, _), (higher, _)| lower < higher);
+    are_distinct
         && grants.iter().all(|(_, op)| {
             last_call = op.called.max(last_call);
             op.returned.is_none_or(|returned| returned >= last_call)

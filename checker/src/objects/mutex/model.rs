@@ -7,19 +7,19 @@ use crate::spec::model::Model;
 use crate::spec::values::unknown_word;
 
 /// A mutex that starts free. It is not reentrant, and only the holder releases it. Fencing tokens,
-/// where told, must increase.
+/// if returned, must increase.
 #[derive(Clone, Debug, Default)]
 pub struct Mutex;
 
 /// A call to a [`Mutex`]. It matters which process asks.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum MutexInput {
-    /// The process wants to hold it.
+    /// The process tries to acquire the mutex.
     Acquire {
         /// The process.
         process: u64,
     },
-    /// The process no longer wants to.
+    /// The process releases the mutex.
     Release {
         /// The process.
         process: u64,
@@ -29,11 +29,11 @@ pub enum MutexInput {
 /// An answer from a [`Mutex`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum MutexOutput {
-    /// It was free and is the caller's, perhaps with a fencing token.
+    /// The caller acquired the mutex, perhaps with a fencing token.
     Granted(Option<i64>),
-    /// It was held, by whomever.
+    /// The mutex was already held, possibly by the caller.
     Refused,
-    /// It was the caller's and is free.
+    /// The caller held the mutex and has released it.
     Released,
 }
 
@@ -42,8 +42,8 @@ pub enum MutexOutput {
 pub struct MutexState {
     /// The holder.
     pub holder: Option<u64>,
-    /// The highest token told. An acquisition whose token is unknown leaves it as it is, which is
-    /// the most permissive that it can be.
+    /// The highest token returned so far. An acquisition whose token is unknown leaves it as it is,
+    /// which is the most permissive that it can be.
     pub token: Option<i64>,
 }
 
@@ -93,7 +93,7 @@ impl Model for Mutex {
                     seen.is_none().then_some(*state)
                 }
             }
-            // An answer to another question.
+            // The answer does not fit the kind of call.
             (MutexInput::Acquire { .. } | MutexInput::Release { .. }, Some(_)) => None,
         }
     }

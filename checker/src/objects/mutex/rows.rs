@@ -29,10 +29,8 @@ impl<'a> MutexReader<'a> {
     #[inline(always)]
     fn read(&self, number: usize, row: &compact::Row) -> Option<(MutexInput, Option<MutexOutput>)> {
         let process = self.history.process(number);
-        let (acquire, release) = (
-            MutexInput::Acquire { process },
-            MutexInput::Release { process },
-        );
+        let acquire = MutexInput::Acquire { process };
+        let release = MutexInput::Release { process };
         let is_plain = || {
             [ValueId::ABSENT, ValueId::NULL].contains(&row.answer) || Some(row.answer) == self.yes
         };
@@ -50,7 +48,7 @@ impl<'a> MutexReader<'a> {
     }
 }
 
-/// `None` if the process or the token does not fit into its bits.
+/// The formula of an operation; `None` if its process or token does not fit into the state's bits.
 #[inline(always)]
 fn formula(input: MutexInput, seen: Option<MutexOutput>) -> Option<Formula> {
     if seen == Some(MutexOutput::Refused) {
@@ -82,7 +80,8 @@ impl AsFormulas for Mutex {
     }
 
     fn replay(&self, key: KeyRows<'_>, order: &[u32]) -> Result<(), String> {
-        let (reader, mut state) = (MutexReader::of(key.history), self.init());
+        let reader = MutexReader::of(key.history);
+        let mut state = self.init();
         key.replay(order, |number, row| {
             reader
                 .read(number, row)

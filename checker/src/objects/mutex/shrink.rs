@@ -10,7 +10,10 @@ use crate::spec::operations::{Recorded, answer, result};
 impl Reductions for Mutex {
     fn weaker(&self, operation: &Recorded) -> Option<Relaxed<Call, Answer>> {
         let has_token = matches!(result(operation)?, Value::Int(_));
-        let weaker = Relaxed::without_result(operation).filter(|_| has_token)?;
+        if !has_token {
+            return None;
+        }
+        let weaker = Relaxed::without_result(operation)?;
         Some(Relaxed {
             text: "its fencing token is left out",
             ..weaker
@@ -34,7 +37,7 @@ mod tests {
     use super::*;
     use crate::objects::tests::lines::history_at;
 
-    /// At a time of their own each, and all at one time.
+    /// The lead for these events with distinct timestamps, and with equal ones.
     fn found(lines: &[&str]) -> [Option<Lead>; 2] {
         let lines = lines.join("\n");
         [1, 0].map(|apart| Mutex.lead(history_at(Kind::Mutex, apart, &lines).operations()))

@@ -15,21 +15,21 @@ struct Hold {
     grant: u32,
     release: Option<u32>,
     token: Option<i64>,
-    /// The grant is not before, and not after.
+    /// The places of the grant's call and return.
     from: u32,
     certain_from: u32,
-    /// The release is not before, and not after.
+    /// The places of the release's call and return; [`NEVER`] if there is none.
     certain_until: u32,
     until: u32,
 }
 
 impl Hold {
-    /// Whether it began before the other ended, and so has to come first.
+    /// Whether this hold certainly began before `other` ended, and so has to come first.
     fn precedes(&self, other: &Hold) -> bool {
         self.certain_from < other.certain_until
     }
 
-    /// Whether it has to come first, and can.
+    /// Whether this hold must come before `next`, and the two do not overlap.
     fn yields_to(&self, next: &Hold) -> bool {
         self.precedes(next) && !next.precedes(self)
     }
@@ -55,18 +55,18 @@ struct Process {
 
 /// The operations of a mutex as holds and refusals.
 ///
-/// A process that goes on after an unknown outcome is taken for another one, which has nothing of
-/// what the one before it may have got. An order of that explains the history; a contradiction
-/// counts only if it shows before.
+/// A process that continues after an unknown outcome is treated as a new one that holds nothing. An
+/// order found that way explains the history. A contradiction counts only if it appears before the
+/// process continues.
 pub(super) struct Holds<'a> {
     ops: &'a [MutexOp],
     timeline: Timeline,
     processes: FxHashMap<u64, Process>,
-    /// In the order of their grants' returns. The last may be the unknown acquisition that was
-    /// called first: if it takes effect, the mutex is held for good.
+    /// The holds, in the order of their grants' returns. The last may be the unknown acquisition
+    /// that was called first: if it takes effect, the mutex is held for good.
     holds: Vec<Hold>,
     refused: Vec<u32>,
-    /// Contradictions, if every process did one thing after the other.
+    /// The anomalies found on the assumption that no process has overlapping operations.
     suspected: Vec<MutexAnomaly>,
     /// Whether each completed operation returned before its process called the next, and made
     /// sense.
@@ -79,7 +79,7 @@ pub(super) fn process(op: &MutexOp) -> u64 {
 }
 
 impl<'a> Holds<'a> {
-    /// O(n log n).
+    /// Pairs grants with releases, and collects the suspected anomalies. O(n log n).
     pub(super) fn of(ops: &'a [MutexOp]) -> Self {
         let mut all = Holds {
             ops,
@@ -90,24 +90,25 @@ impl<'a> Holds<'a> {
             suspected: Vec::new(),
             is_covered: true,
         };
-        let mut last_resort = None;
+        let mut unknown_acquire = None;
         for number in 0..narrow(ops.len()) {
-            all.add(number, &mut last_resort);
+            all.add(number, &mut unknown_acquire);
         }
         all.holds.order_by(|hold| hold.certain_from);
         all.compare_holds();
         let is_released = all.holds.last().is_none_or(|hold| hold.until != NEVER);
-        all.holds.extend(last_resort.filter(|_| is_released));
+        if is_released {
+            all.holds.extend(unknown_acquire);
+        }
         all.suspected.extend(all.needless_refusal());
         all
     }
 
-    fn add(&mut self, number: u32, last_resort: &mut Option<Hold>) {
-        let (op, returns) = (&self.ops[number as usize], &self.timeline.returns);
-        let (call, end) = (
-            self.timeline.calls[number as usize],
-            returns[number as usize],
-        );
+    fn add(&mut self, number: u32, unknown_acquire: &mut Option<Hold>) {
+        let op = &self.ops[number as usize];
+        let returns = &self.timeline.returns;
+        let call = self.timeline.calls[number as usize];
+        let end = returns[number as usize];
         let process = self.processes.entry(process(op)).or_default();
         if let Some(last) = process.last.replace(number)
             && returns[last as usize] > call
@@ -139,7 +140,7 @@ impl<'a> Holds<'a> {
             // A process that holds the mutex can only have been refused.
             (MutexInput::Acquire { .. }, None) => {
                 if process.holding.take().is_none() {
-                    last_resort.get_or_insert(hold(None));
+                    unknown_acquire.get_or_insert(hold(None));
                 }
             }
             (MutexInput::Release { .. }, None | Some(MutexOutput::Released)) => {
@@ -147,7 +148,9 @@ impl<'a> Holds<'a> {
                 let since = process.released.replace(release);
                 if let Some(hold) = process.holding.take() {
                     let hold = &mut self.holds[hold];
-                    (hold.release, hold.certain_until, hold.until) = (Some(number), call, end);
+                    hold.release = Some(number);
+                    hold.certain_until = call;
+                    hold.until = end;
                 } else if op.seen.is_some() {
                     self.suspected
                         .push(MutexAnomaly::NotHeld { release, since });
@@ -157,9 +160,10 @@ impl<'a> Holds<'a> {
         }
     }
 
-    /// Holds must follow each other, with rising tokens.
+    /// Records the holds that overlap, or whose fencing tokens do not rise.
     fn compare_holds(&mut self) {
-        let (mut longest, mut highest) = (None::<&Hold>, None::<&Hold>);
+        let mut longest = None::<&Hold>;
+        let mut highest = None::<&Hold>;
         for hold in &self.holds {
             if let Some(first) =
                 longest.filter(|first| first.precedes(hold) && hold.precedes(first))
@@ -174,9 +178,11 @@ impl<'a> Holds<'a> {
                     .push(MutexAnomaly::StaleToken(first.held(), hold.held()));
             }
             longest = longest
-                .filter(|it| it.certain_until > hold.certain_until)
+                .filter(|earlier| earlier.certain_until > hold.certain_until)
                 .or(Some(hold));
-            highest = highest.filter(|it| it.token > hold.token).or(Some(hold));
+            highest = highest
+                .filter(|earlier| earlier.token > hold.token)
+                .or(Some(hold));
         }
     }
 
@@ -184,33 +190,39 @@ impl<'a> Holds<'a> {
     fn needless_refusal(&self) -> Option<MutexAnomaly> {
         let unheld = self.refused.iter().filter(|&&op| self.held(op).is_none());
         let refusal = *unheld.min_by_key(|&&op| self.timeline.returns[op as usize])? as usize;
-        let (call, end) = (self.timeline.calls[refusal], self.timeline.returns[refusal]);
+        let call = self.timeline.calls[refusal];
+        let end = self.timeline.returns[refusal];
         // Bisection may miss a hold where holds clash, or a coarse clock leaves their order open.
-        let mut begun = (0..self.holds.len()).filter(|&hold| self.first(hold) <= end);
+        let mut begun = (0..self.holds.len()).filter(|&hold| self.earliest_start(hold) <= end);
         let since = begun
             .clone()
             .next_back()
             .and_then(|hold| self.holds[hold].held().release);
         begun
-            .all(|hold| self.last(hold) < call)
+            .all(|hold| self.latest_end(hold) < call)
             .then_some(MutexAnomaly::NotBusy { refusal, since })
     }
 
-    /// The contradictions that show while their processes do one thing after the other.
+    /// The suspected anomalies that are proven: they appear before their processes have overlapping
+    /// operations.
     pub(super) fn anomalies(&self) -> Vec<MutexAnomaly> {
         let is_proven = |anomaly: &MutexAnomaly| {
             let answers = anomaly.answers();
-            let shows = answers.iter().map(|&op| self.timeline.returns[op]).max();
-            let is_plain =
-                |process: &Process| process.overlaps_from.is_none_or(|from| shows < Some(from));
+            let visible_at = answers.iter().map(|&op| self.timeline.returns[op]).max();
+            let is_sequential = |process: &Process| {
+                process
+                    .overlaps_from
+                    .is_none_or(|from| visible_at < Some(from))
+            };
             match anomaly {
                 // Later holds tell how long earlier ones can have lasted.
-                MutexAnomaly::NotBusy { .. } => {
-                    self.processes.values().all(|it| it.overlaps_from.is_none())
-                }
+                MutexAnomaly::NotBusy { .. } => self
+                    .processes
+                    .values()
+                    .all(|process| process.overlaps_from.is_none()),
                 _ => answers
                     .iter()
-                    .all(|&op| is_plain(&self.processes[&process(&self.ops[op])])),
+                    .all(|&op| is_sequential(&self.processes[&process(&self.ops[op])])),
             }
         };
         self.suspected.iter().copied().filter(is_proven).collect()
@@ -236,25 +248,24 @@ impl<'a> Holds<'a> {
     /// The first place at which the mutex can be held while an operation is under way, and by which
     /// hold.
     fn held(&self, op: u32) -> Option<(u32, usize)> {
-        let (call, end) = (
-            self.timeline.calls[op as usize],
-            self.timeline.returns[op as usize],
-        );
-        let (mut low, mut high) = (0, self.holds.len());
+        let call = self.timeline.calls[op as usize];
+        let end = self.timeline.returns[op as usize];
+        let mut low = 0;
+        let mut high = self.holds.len();
         while low < high {
             let middle = (low + high) / 2;
-            if self.last(middle) < call {
+            if self.latest_end(middle) < call {
                 low = middle + 1;
             } else {
                 high = middle;
             }
         }
-        let place = (low < self.holds.len()).then(|| self.first(low).max(call))?;
+        let place = (low < self.holds.len()).then(|| self.earliest_start(low).max(call))?;
         (place <= end).then_some((place, low))
     }
 
     /// The first place at which a hold can have begun.
-    fn first(&self, number: usize) -> u32 {
+    fn earliest_start(&self, number: usize) -> u32 {
         let hold = &self.holds[number];
         let before = self.holds[..number]
             .last()
@@ -264,7 +275,7 @@ impl<'a> Holds<'a> {
     }
 
     /// The last place at which a hold can have ended.
-    fn last(&self, number: usize) -> u32 {
+    fn latest_end(&self, number: usize) -> u32 {
         let hold = &self.holds[number];
         let next = self
             .holds
@@ -273,15 +284,16 @@ impl<'a> Holds<'a> {
         hold.until.min(next.map_or(NEVER, |next| next.certain_from))
     }
 
-    /// All points; at one place a mutex is taken over before anyone is refused, and released for
-    /// good after.
+    /// The linearization points of all operations. At one place, a handover of the mutex comes
+    /// first, then the refusals, and then a release that leaves the mutex free.
     fn arranged(&self, refusals: &[Point]) -> Vec<Point> {
-        let (mut points, mut late) = (Vec::new(), Vec::new());
+        let mut points = Vec::new();
+        let mut late = Vec::new();
         for (number, hold) in self.holds.iter().enumerate() {
             let Some(op) = hold.release else { continue };
-            let last = self.last(number);
+            let last = self.latest_end(number);
             let taken_over = (number + 1 < self.holds.len())
-                .then(|| self.first(number + 1))
+                .then(|| self.earliest_start(number + 1))
                 .filter(|&place| place <= last);
             match taken_over {
                 Some(place) => points.push(Point { place, op }),
@@ -290,7 +302,7 @@ impl<'a> Holds<'a> {
             }
         }
         points.extend((0..self.holds.len()).map(|number| Point {
-            place: self.first(number),
+            place: self.earliest_start(number),
             op: self.holds[number].grant,
         }));
         points.extend_from_slice(refusals);
