@@ -11,7 +11,7 @@ use crate::spec::values::distinct;
 pub(super) struct QueueAnomaly {
     pub(super) dequeue: u32,
     pub(super) cause: Cause,
-    /// The values that were in its way.
+    /// The values that had to leave the queue before the dequeue could answer as it did.
     pub(super) values: Vec<Arrival>,
 }
 
@@ -21,7 +21,7 @@ pub(super) enum Cause {
     /// By its return, its value had been dequeued more often than enqueued. This holds where values
     /// repeat, too.
     Surplus,
-    /// The one value was enqueued before the dequeue's own, and had not left.
+    /// Another value was enqueued before the dequeued one, and had not left.
     Overtook,
     /// It found the queue empty, but at every moment one of the values was inside.
     NotEmpty,
@@ -33,9 +33,9 @@ pub(super) enum Cause {
 /// How a value came into the queue.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Arrival {
-    /// It was at this place from the start.
+    /// The value was in the initial queue, at this index.
     Initial(u32),
-    /// By this operation.
+    /// The value was enqueued by this operation.
     Enqueue(u32),
 }
 

@@ -12,7 +12,7 @@ use crate::spec::operations::{Recorded, answer};
 /// The elements that were dequeued before any enqueue of them was invoked, in the order of the
 /// calls.
 pub(super) fn guesses(operations: &[&Recorded]) -> Guesses {
-    let makers = Insertions::of(operations, &Function::Enqueue);
+    let enqueues = Insertions::of(operations, &Function::Enqueue);
     let mut first: Vec<&Recorded> = Vec::new();
     for op in operations
         .iter()
@@ -22,7 +22,7 @@ pub(super) fn guesses(operations: &[&Recorded]) -> Guesses {
         let Some(value) = value.filter(|value| **value != Value::Null) else {
             continue;
         };
-        if makers.sighted(value, op) == Sighted::Before {
+        if enqueues.sighted(value, op) == Sighted::Before {
             first.push(op);
         }
     }
@@ -31,14 +31,15 @@ pub(super) fn guesses(operations: &[&Recorded]) -> Guesses {
     if first.is_empty() {
         return Guesses::all([]);
     }
-    // Where something was left over, so may have been what was enqueued once more.
-    let are_all = makers.is_empty() && first.windows(2).all(in_turn);
+    // The guess is not exhaustive if there are enqueues, whose values may also have been initial.
+    let are_all = enqueues.is_empty() && first.windows(2).all(in_turn);
     let values = first.iter().filter_map(|op| answer(op)?.value.clone());
     let guesses = Guesses::all([Value::list(values)]);
     Guesses { are_all, ..guesses }
 }
 
-/// The start leaves first, so it is what the first dequeues of some order took.
+/// The initial elements leave first, so each candidate is what the first dequeues of some order
+/// took.
 pub(super) fn starts(operations: &[&Recorded]) -> Starts {
     let dequeues = dequeued_from_start(operations);
     let mut starts = Starts::exhaustive();
@@ -56,7 +57,7 @@ pub(super) fn starts(operations: &[&Recorded]) -> Starts {
             if !starts.add_taken(&longer) {
                 return starts;
             }
-            // The likely starts must not find their room taken.
+            // Extend the likely candidates first, since the number of candidates is limited.
             if longer.iter().all(|taken| taken.sighted != Sighted::After) {
                 orders.push_front(longer);
             } else {

@@ -30,7 +30,7 @@ use pairs::Ways;
 
 type QueueOp = Op<QueueInput, QueueOutput>;
 
-/// Knows queues.
+/// The algorithms and simplifications for queues.
 pub(crate) struct QueueHints;
 
 impl Hints<Queue> for QueueHints {
@@ -61,7 +61,7 @@ impl Hints<Queue> for QueueHints {
                 _ => {}
             }
         }
-        leave_out_idle(model.initial(), &ops, &mut keep);
+        drop_surplus_dequeues(model.initial(), &ops, &mut keep);
         Simplified::to(retain(ops, &keep))
     }
 
@@ -79,20 +79,20 @@ impl Hints<Queue> for QueueHints {
         ops: &[QueueOp],
         limits: Limits<'_>,
     ) -> Option<(Found, Algorithm)> {
-        let covered = ops.iter().all(makes_sense);
+        let covered = ops.iter().all(is_well_formed);
         let found = covered.then(|| pairs::search(model.initial(), ops, Ways::Few, limits))?;
         Some((found, Algorithm::QueuePairs))
     }
 
     fn search_plainly(&self, model: &Queue, ops: &[QueueOp], limits: Limits<'_>) -> Option<Found> {
-        let covered = ops.iter().all(makes_sense);
+        let covered = ops.iter().all(is_well_formed);
         covered.then(|| pairs::search(model.initial(), ops, Ways::Every, limits))
     }
 }
 
-/// Keeps as many unknown dequeues as there can be values that no other dequeue took: in no order
-/// more of them find one. Any that do can give their places to those that were called first.
-fn leave_out_idle(initial: &[Value], ops: &[QueueOp], keep: &mut [bool]) {
+/// Drops the surplus dequeues of unknown outcome. At most as many can succeed as there are values
+/// that no completed dequeue took, and those called first can replace any others.
+fn drop_surplus_dequeues(initial: &[Value], ops: &[QueueOp], keep: &mut [bool]) {
     let is_unknown = |op: &QueueOp| op.input == QueueInput::Dequeue && op.returned.is_none();
     if ops.iter().any(|op| is_unknown(op) && op.after.is_some()) {
         return;
@@ -115,8 +115,8 @@ fn leave_out_idle(initial: &[Value], ops: &[QueueOp], keep: &mut [bool]) {
     }
 }
 
-/// Whether a queue can have answered so at all.
-fn makes_sense(op: &QueueOp) -> bool {
+/// Whether an operation's answer has a shape that a queue can give.
+fn is_well_formed(op: &QueueOp) -> bool {
     match (&op.input, &op.seen) {
         (QueueInput::Enqueue(_), None | Some(QueueOutput::Done)) => true,
         (QueueInput::Dequeue, None) => op.returned.is_none(),
@@ -148,7 +148,7 @@ pub(super) fn anomaly(initial: &[Value], operations: &[Recorded]) -> Option<Queu
     let ops = &decode_key::<Queue>(operations);
     let timeline = Timeline::of(ops);
     surplus(initial, ops, &timeline).or_else(|| {
-        // Equal values that no answer names may as well be different ones.
+        // Copies of a value that is never dequeued can be treated as distinct values.
         let named: FxHashSet<&Value> = ops.iter().filter_map(turns::taken).collect();
         sweep::sweep(initial, ops, timeline, &(&repeated(initial, ops) & &named)).err()
     })

@@ -32,12 +32,14 @@ pub(super) fn explain(scene: &Scene<'_>) -> Option<Explanation> {
         !unknown.is_empty(),
     )?;
     let elements = anomaly.elements(scene.start(), &operations);
-    let later = taken_later(scene, dequeue, &elements)
-        .filter(|_| anomaly.cause != Cause::Surplus && !is_excerpt)
-        .unwrap_or_default();
+    let later = if anomaly.cause == Cause::Surplus || is_excerpt {
+        String::new()
+    } else {
+        taken_later(scene, dequeue, &elements).unwrap_or_default()
+    };
     let mut involved: Vec<usize> = elements
         .iter()
-        .flat_map(|value| moving(scene, value))
+        .flat_map(|value| operations_on(scene, value))
         .chain([dequeue])
         .collect();
     if anomaly.values.len() > 1 {
@@ -48,7 +50,7 @@ pub(super) fn explain(scene: &Scene<'_>) -> Option<Explanation> {
         &involved,
     );
     if anomaly.cause == Cause::Overtook {
-        let late = moving(scene, &elements[0]).find(|&op| scene.precedes(dequeue, op));
+        let late = operations_on(scene, &elements[0]).find(|&op| scene.precedes(dequeue, op));
         found.cycle = late.and_then(|late| scene.cycle(dequeue, late));
     }
     if is_excerpt && found.sentences.len() > 1 && anomaly.cause != Cause::NotEmpty {
@@ -89,7 +91,7 @@ fn because(
     };
     let because = match (anomaly.cause, &anomaly.values[..]) {
         (Cause::Surplus, _) if is_excerpt => {
-            why_not(scene, moved(&scene.operations[dequeue])?, dequeue)
+            why_not_its_turn(scene, moved(&scene.operations[dequeue])?, dequeue)
         }
         (Cause::Surplus, _) => surplus(scene, dequeue)?,
         (Cause::NotEmpty, _) if is_excerpt => {
@@ -122,9 +124,11 @@ fn because(
     Some(because)
 }
 
-/// Why dequeues of unknown outcome that are not shown did not take a value: a later one did.
+/// A clause that names the later dequeue of a value, to show that no omitted dequeue of unknown
+/// outcome took it.
 fn taken_later(scene: &Scene<'_>, dequeue: usize, values: &[Value]) -> Option<String> {
-    let (words, end) = (scene.words, scene.words.recorded(dequeue).returned);
+    let words = scene.words;
+    let end = scene.words.recorded(dequeue).returned;
     let hidden = || {
         words
             .since_anchor()
@@ -132,8 +136,9 @@ fn taken_later(scene: &Scene<'_>, dequeue: usize, values: &[Value]) -> Option<St
     };
     hidden().find(|op| op.returned.is_none() && Some(op.called) <= end)?;
     let takes = |op: &Recorded| {
-        moved(op)
-            .is_some_and(|it| values.contains(it) && Some(it) != moved(&scene.operations[dequeue]))
+        moved(op).is_some_and(|value| {
+            values.contains(value) && Some(value) != moved(&scene.operations[dequeue])
+        })
     };
     let later = hidden().find(|op| op.returned >= end && takes(op))?;
     Some(format!(", given that {}", words.of_one(later).deed_at(0)))
@@ -142,7 +147,7 @@ fn taken_later(scene: &Scene<'_>, dequeue: usize, values: &[Value]) -> Option<St
 const UNTAKEN: &str = "and no dequeue can have taken it by then";
 
 /// The operations that enqueued or dequeued a value.
-fn moving(scene: &Scene<'_>, value: &Value) -> impl Iterator<Item = usize> {
+fn operations_on(scene: &Scene<'_>, value: &Value) -> impl Iterator<Item = usize> {
     let value = Some(canonical(value));
     (0..scene.operations.len())
         .filter(move |&op| moved(&scene.operations[op]).map(canonical) == value)
@@ -151,7 +156,7 @@ fn moving(scene: &Scene<'_>, value: &Value) -> impl Iterator<Item = usize> {
 /// Why nothing was left of the value that a dequeue returned.
 fn surplus(scene: &Scene<'_>, dequeue: usize) -> Option<String> {
     let value = moved(&scene.operations[dequeue])?;
-    let (later, others): (Vec<usize>, Vec<usize>) = moving(scene, value)
+    let (later, others): (Vec<usize>, Vec<usize>) = operations_on(scene, value)
         .filter(|&op| op != dequeue)
         .partition(|&op| scene.precedes(dequeue, op));
     let is_enqueue = |op: &usize| scene.operations[*op].input.f == Function::Enqueue;
@@ -161,7 +166,8 @@ fn surplus(scene: &Scene<'_>, dequeue: usize) -> Option<String> {
         (0, _) => {
             let late = later.into_iter().find(is_enqueue);
             let when = late.map_or(when.to_owned(), |put| {
-                let (began, ended) = (scene.words.began(put), scene.words.ended(dequeue));
+                let began = scene.words.began(put);
+                let ended = scene.words.ended(dequeue);
                 format!("before {began}, and the dequeue returned at {ended}")
             });
             format!("but no process can have enqueued {} {when}", short(value))
@@ -179,19 +185,20 @@ fn surplus(scene: &Scene<'_>, dequeue: usize) -> Option<String> {
     })
 }
 
-/// Whether others can have left a value in the queue for a dequeue, though not in front.
+/// Whether a copy of `value` can have been anywhere in the queue for the dequeue `op`.
 fn was_left(scene: &Scene<'_>, value: &Value, op: usize) -> bool {
     let end = scene.words.recorded(op).returned;
     let all = scene.words.original().iter();
     let same = all.filter(|other| moved(other) == Some(value));
-    let (puts, takes): (Vec<_>, Vec<_>) = same.partition(|it| it.input.f == Function::Enqueue);
+    let (puts, takes): (Vec<_>, Vec<_>) =
+        same.partition(|other| other.input.f == Function::Enqueue);
     let possible = puts.iter().filter(|put| Some(put.called) <= end).count();
     let certain = takes.iter().filter(|take| take.returned <= end).count();
     possible >= certain
 }
 
 /// Why a dequeue cannot have taken a value that was enqueued several times.
-fn why_not(scene: &Scene<'_>, value: &Value, op: usize) -> String {
+fn why_not_its_turn(scene: &Scene<'_>, value: &Value, op: usize) -> String {
     let dequeue = scene.operations[op].call.index;
     let turn = enqueued_in_turn(scene.words.original(), dequeue);
     match turn[..] {
@@ -216,7 +223,7 @@ fn is_excerpt(scene: &Scene<'_>) -> bool {
         .words
         .since_anchor()
         .filter(|op| Some(op.called) <= end);
-    let same = |op: &Operation<Call, Answer>| moved(op).is_some_and(|it| values.contains(it));
+    let same = |op: &Operation<Call, Answer>| moved(op).is_some_and(|value| values.contains(value));
     scene.start().is_empty() && others.any(|op| same(op) && !scene.words.shows(op))
 }
 
@@ -333,17 +340,17 @@ mod tests {
 
     #[test]
     fn an_initial_value_that_leaves_twice_is_blamed() {
-        let lines = [3, 2, 3].map(|it| format!("1 invoke dequeue\n1 ok dequeue {it}\n"));
-        let told = checked("[3,2]", &lines.concat());
-        assert!(told.contains("dequeued it too"), "{told}");
+        let lines = [3, 2, 3].map(|value| format!("1 invoke dequeue\n1 ok dequeue {value}\n"));
+        let message = checked("[3,2]", &lines.concat());
+        assert!(message.contains("dequeued it too"), "{message}");
     }
 
     #[test]
     fn a_later_dequeue_that_rules_out_an_unknown_one_is_named() {
         let lines = "2 invoke dequeue\n1 invoke dequeue\n1 ok dequeue null\n\
             1 invoke dequeue\n1 ok dequeue 1";
-        let told = checked("[1]", lines);
-        assert!(told.contains("given that p1 dequeued 1"), "{told}");
+        let message = checked("[1]", lines);
+        assert!(message.contains("given that p1 dequeued 1"), "{message}");
     }
 
     #[test]

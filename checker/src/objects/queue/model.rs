@@ -1,4 +1,4 @@
-//! First in, first out.
+//! The model of a FIFO queue.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -22,20 +22,20 @@ pub struct Queue {
 /// A call to a [`Queue`].
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub enum QueueInput {
-    /// This value at the end.
+    /// Adds a value at the back.
     Enqueue(Value),
-    /// The value at the front.
+    /// Removes the value at the front.
     Dequeue,
 }
 
 /// An answer from a [`Queue`].
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub enum QueueOutput {
-    /// Done; to an enqueue.
+    /// The answer to an enqueue.
     Done,
     /// The value taken.
     Value(Value),
-    /// There was none.
+    /// The queue was empty.
     Empty,
 }
 
@@ -51,7 +51,7 @@ impl Queue {
         self.initial.is_empty()
     }
 
-    /// The front first.
+    /// The initial values, the front first.
     pub(crate) fn initial(&self) -> &[Value] {
         &self.initial
     }
@@ -60,7 +60,7 @@ impl Queue {
 impl Model for Queue {
     type Input = QueueInput;
     type Output = QueueOutput;
-    /// The front first.
+    /// The values in the queue, the front first.
     type State = Arc<VecDeque<Value>>;
 
     fn init(&self) -> Self::State {

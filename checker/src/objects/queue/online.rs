@@ -1,6 +1,6 @@
-//! Queues of a stream: followed as [loose] ones, which are in few states, until
-//! a process turns out to have done several things at one time. These do not cover that, and the
-//! states of a queue proper do. So it is followed as well, until it is in too many.
+//! Follows the queues of a stream with two models. The [loose] one has few states, but does not
+//! cover operations that only their process's order separates. The exact one does, so it runs
+//! alongside until it has too many states.
 
 pub(crate) mod drains;
 mod loose;
@@ -15,43 +15,43 @@ use crate::online::{
 use loose::LooseQueue;
 
 /// An exact queue gets the limits of a loose one, divided by this.
-const PART: usize = 4;
+const EXACT_DIVISOR: usize = 4;
 
 /// All queues of a stream.
 pub(crate) struct Queues {
-    /// Until positions do not say all about the order.
+    /// The watcher with the loose model. It is dropped at the first operation with an `after` link.
     loose: Option<WatchedKeys<LooseQueue>>,
-    proper: WatchedKeys<Queue>,
+    exact: WatchedKeys<Queue>,
 }
 
 impl Queues {
     pub(super) fn new(queue: &Queue, limits: StreamLimits) -> Self {
         let less = StreamLimits {
-            configurations: limits.configurations.div_ceil(PART),
-            steps: limits.steps.div_ceil(PART as u64),
+            configurations: limits.configurations.div_ceil(EXACT_DIVISOR),
+            steps: limits.steps.div_ceil(EXACT_DIVISOR as u64),
             ..limits
         };
         Queues {
             loose: Some(WatchedKeys::new(LooseQueue(queue.clone()), limits)),
-            proper: WatchedKeys::new(queue.clone(), less),
+            exact: WatchedKeys::new(queue.clone(), less),
         }
     }
 
     fn decisive(&self) -> &dyn Following {
         match &self.loose {
             Some(loose) => loose,
-            None => &self.proper,
+            None => &self.exact,
         }
     }
 }
 
 impl Watched for Queues {
-    /// Both number operations alike, also when one of them has given up.
+    /// Both watchers give an operation the same ticket, even after one of them has given up.
     fn call(&mut self, process: u64, call: &Call, after: &[Ticket]) -> Ticket {
         if !after.is_empty() && self.found().is_none() {
             self.loose = None;
         }
-        let ticket = self.proper.call(process, call, after);
+        let ticket = self.exact.call(process, call, after);
         if let Some(loose) = &mut self.loose {
             let same = loose.call(process, call, after);
             assert_eq!(ticket, same, "an operation has one number");
@@ -60,14 +60,14 @@ impl Watched for Queues {
     }
 
     fn end(&mut self, ticket: Ticket, call: &Call, outcome: &Outcome<Answer>, event: Origin) {
-        self.proper.end(ticket, call, outcome, event);
+        self.exact.end(ticket, call, outcome, event);
         if let Some(loose) = &mut self.loose {
             loose.end(ticket, call, outcome, event);
         }
     }
 
     fn catch_up(&mut self) {
-        self.proper.catch_up();
+        self.exact.catch_up();
         if let Some(loose) = &mut self.loose {
             loose.catch_up();
         }
@@ -86,17 +86,17 @@ impl Watched for Queues {
     }
 
     fn size(&self) -> StreamSize {
-        let proper = self.proper.size();
+        let exact = self.exact.size();
         let loose = self
             .loose
             .as_ref()
             .map(WatchedKeys::size)
             .unwrap_or_default();
         StreamSize {
-            keys: proper.keys,
-            events: proper.events + loose.events,
-            configurations: proper.configurations + loose.configurations,
-            bytes: proper.bytes + loose.bytes,
+            keys: exact.keys,
+            events: exact.events + loose.events,
+            configurations: exact.configurations + loose.configurations,
+            bytes: exact.bytes + loose.bytes,
         }
     }
 }
@@ -107,7 +107,7 @@ impl Following for Queues {
     }
 
     fn give_up(&mut self, key: u32) {
-        self.proper.give_up(key);
+        self.exact.give_up(key);
         if let Some(loose) = &mut self.loose {
             loose.give_up(key);
         }

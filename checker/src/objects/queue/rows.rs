@@ -63,8 +63,8 @@ fn enqueues(key: KeyRows<'_>) -> Option<FxHashMap<ValueId, u32>> {
     Some(enqueues)
 }
 
-/// For each operation, the other one that moves its value. `None` if a value is dequeued more often
-/// than it is enqueued.
+/// Pairs each enqueue with the dequeue of its value, and the reverse. `None` if a value is dequeued
+/// more often than it is enqueued.
 fn partners(key: KeyRows<'_>, enqueues: &FxHashMap<ValueId, u32>) -> Option<Vec<Option<u32>>> {
     let mut partners = vec![None; key.numbers.len()];
     for (op, row) in (0..).zip(key.rows()) {
@@ -135,7 +135,7 @@ impl QueuePass<'_> {
         self.dequeue_all();
     }
 
-    /// `None` if the operation that returns cannot happen.
+    /// Makes sure that a returning operation has happened; `None` if it cannot.
     fn finish(&mut self, op: u32) -> Option<()> {
         if self.done[op as usize] {
             return Some(());

@@ -19,8 +19,9 @@ use crate::spec::values::{canonical, distinct};
 use turns::Turns;
 
 impl Reductions for Queue {
-    /// A queue starts as `[3, 2]` and gives 3, 2, 3. Without the first answer, only the last can
-    /// have taken the 3, and what remains accuses the correct dequeue of 2.
+    /// Keeps the dequeues of an initial value that left too often. Suppose a queue starts as `[3,
+    /// 2]` and gives 3, 2, 3. Without the first answer, only the last can have taken the 3, and
+    /// what remains accuses the correct dequeue of 2.
     fn keeps_answer(&self, operations: &[Recorded], place: usize) -> bool {
         let Some(value) = returned_value(&operations[place]) else {
             return false;
@@ -28,7 +29,11 @@ impl Reductions for Queue {
         let mut takers = operations
             .iter()
             .filter(|op| returned_value(op) == Some(value));
-        let copies = self.initial().iter().filter(|it| *it == value).count();
+        let copies = self
+            .initial()
+            .iter()
+            .filter(|initial| *initial == value)
+            .count();
         copies > 0 && takers.nth(copies).is_some()
     }
 
@@ -47,7 +52,8 @@ impl Reductions for Queue {
         Some(filter(operations, |op| !moved(op).is_some_and(is_gone)))
     }
 
-    /// Its turns, where values repeat; where they do not, to leave out values says more.
+    /// The queue's turns, but only if values repeat. Otherwise dropping values gives a clearer
+    /// result.
     fn places(&self, operations: &[Recorded]) -> Range<usize> {
         if self.starts_empty() && turns::repeats(operations) {
             0..Turns::of(operations).len()
@@ -77,10 +83,8 @@ mod tests {
     fn a_value_that_is_a_list_stays_whole() {
         let lines = "1 invoke enqueue 1\n1 ok enqueue 1\n1 invoke dequeue\n1 ok dequeue [1,2]\n\
             1 invoke dequeue\n1 ok dequeue []";
-        let (queue, all) = (
-            Queue::default(),
-            history(Kind::Queue, lines).into_operations(),
-        );
+        let queue = Queue::default();
+        let all = history(Kind::Queue, lines).into_operations();
         let left = queue.without(&all, &FxHashSet::from_iter([Value::Int(1)]));
         assert_eq!(left.unwrap(), all[1..]);
         assert!(

@@ -3,8 +3,8 @@
 use super::sweep::{Empty, Passage};
 use crate::sorting::Sorting;
 
-/// The order. `None` would be a defect of the sweep; the search is asked
-/// then.
+/// Builds the order of all operations. `None` would mean a defect of the sweep, and leaves the
+/// history to the search.
 ///
 /// The places at which the queue was found empty cut time into segments. A value that can have left
 /// by such a place has left, all others come after it; this contradicts nothing, since a value that
@@ -20,9 +20,10 @@ pub(super) fn order(values: &[Passage], empties: &[Empty]) -> Option<Vec<u32>> {
         segments[cuts.partition_point(|&cut| cut < value.out_from)].push(value);
     }
     let mut order = Vec::with_capacity(2 * values.len() + empties.len());
-    let (mut start, mut found) = (0, empties.iter().peekable());
+    let mut start = 0;
+    let mut found = empties.iter().peekable();
     for (number, segment) in segments.into_iter().enumerate() {
-        let segment = first_come(&segment)?;
+        let segment = fifo_order(&segment)?;
         order.extend(interleaved(&segment, start));
         if let Some(&cut) = cuts.get(number) {
             while let Some(empty) = found.next_if(|empty| empty.place == cut) {
@@ -35,15 +36,20 @@ pub(super) fn order(values: &[Passage], empties: &[Empty]) -> Option<Vec<u32>> {
 }
 
 /// The values in an order in which each may be enqueued, and dequeued, after those before it.
-fn first_come<'a>(values: &[&'a Passage]) -> Option<Vec<&'a Passage>> {
+fn fifo_order<'a>(values: &[&'a Passage]) -> Option<Vec<&'a Passage>> {
     let sorted = |key: fn(&Passage) -> u32| {
         let mut numbers: Vec<usize> = (0..values.len()).collect();
         numbers.order_by(|&number| key(values[number]));
         numbers
     };
-    let (in_from, in_until) = (sorted(|v| v.in_from), sorted(|v| v.in_until));
-    let (out_from, out_until) = (sorted(|v| v.out_from), sorted(|v| v.out_until));
-    let (mut next_in, mut next_out, mut last_in, mut last_out) = (0, 0, 0, 0);
+    let in_from = sorted(|value| value.in_from);
+    let in_until = sorted(|value| value.in_until);
+    let out_from = sorted(|value| value.out_from);
+    let out_until = sorted(|value| value.out_until);
+    let mut next_in = 0;
+    let mut next_out = 0;
+    let mut last_in = 0;
+    let mut last_out = 0;
     let mut ready = vec![0_u8; values.len()];
     let mut gone = vec![false; values.len()];
     let mut queue = Vec::with_capacity(values.len());
@@ -55,7 +61,10 @@ fn first_come<'a>(values: &[&'a Passage]) -> Option<Vec<&'a Passage>> {
         while gone[out_until[last_out]] {
             last_out += 1;
         }
-        let (in_by, out_by) = (values[in_until[last_in]], values[out_until[last_out]]);
+        // A value may go next if its enqueue and its dequeue can both begin by the earliest
+        // deadlines of the remaining values.
+        let in_by = values[in_until[last_in]];
+        let out_by = values[out_until[last_out]];
         while next_in < values.len() && values[in_from[next_in]].in_from <= in_by.in_until {
             mark_ready(in_from[next_in], &mut ready, &mut queue);
             next_in += 1;
@@ -81,7 +90,8 @@ fn mark_ready(value: usize, ready: &mut [u8], queue: &mut Vec<usize>) {
 
 /// Enqueues and dequeues of values in this order, each as early as it may be after `start`.
 fn interleaved(values: &[&Passage], start: u32) -> Vec<u32> {
-    let (mut enqueued, mut dequeued) = (start, start);
+    let mut enqueued = start;
+    let mut dequeued = start;
     let mut events = Vec::with_capacity(2 * values.len());
     for value in values {
         enqueued = enqueued.max(value.in_from);

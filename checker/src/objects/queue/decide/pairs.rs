@@ -35,7 +35,7 @@
 //! A state is given up as well if by the return of some dequeue more of a value are wanted than
 //! were enqueued and are left.
 //!
-//! To judge a counterexample again there is the same without these rules; see [`Ways`].
+//! A counterexample is confirmed by the same search without these rules; see [`Ways`].
 
 mod lane;
 mod moves;
@@ -49,14 +49,14 @@ use crate::decide::timeline::Timeline;
 use crate::search::table::Settled;
 use crate::search::{Found, Limits, SearchAnswer, Work};
 use lane::{Lanes, NONE};
-use moves::{DequeueMove, PairState};
+use moves::{DequeueMove, NextReturn, PairState};
 
-/// Which ways to go on are tried.
+/// Which moves the search tries.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Ways {
-    /// Those that the rules leave.
+    /// Only the moves that the pruning rules allow.
     Few,
-    /// All.
+    /// All moves, without pruning.
     Every,
 }
 
@@ -65,27 +65,27 @@ pub(super) fn search(initial: &[Value], ops: &[QueueOp], ways: Ways, limits: Lim
     let timeline = Timeline::of(ops);
     let lanes = Lanes::of(initial, ops, &timeline);
     PairSearch {
-        met: Settled::new(lanes.unknown),
+        visited: Settled::new(lanes.unknown),
         lanes: &lanes,
         ways,
         nodes: Vec::new(),
         agenda: Agenda::default(),
         steps: 0,
-        furthest: (0, NONE),
+        furthest: NextReturn::ABSENT,
     }
     .run(&timeline, limits)
 }
 
-/// The search, by [agenda](crate::decide::agenda).
+/// The search for pairs. An [agenda](crate::decide::agenda) chooses the state to expand next.
 struct PairSearch<'a> {
     lanes: &'a Lanes,
     ways: Ways,
-    met: Settled,
+    visited: Settled,
     nodes: Vec<PairNode>,
     agenda: Agenda,
     steps: u64,
-    /// The latest return that had to be got past, and whose it is.
-    furthest: (u32, u32),
+    /// The furthest return that any state has reached.
+    furthest: NextReturn,
 }
 
 /// A state, and the move that led to it from another node.
@@ -96,7 +96,7 @@ struct PairNode {
 
 impl PairSearch<'_> {
     fn run(mut self, timeline: &Timeline, limits: Limits<'_>) -> Found {
-        self.meet(PairState::start(self.lanes), None);
+        self.visit(PairState::start(self.lanes), None);
         let mut turns = 0;
         while let Some(node) = self.agenda.next() {
             turns += 1;
@@ -118,20 +118,20 @@ impl PairSearch<'_> {
                 state.make(next, self.lanes, &mut |_| {});
                 self.steps += 1;
                 let before = &self.nodes[node as usize].state;
-                if self.ways == Ways::Every || state.is_hopeful(before, next, self.lanes) {
-                    self.meet(state, Some((node, next)));
+                if self.ways == Ways::Every || state.has_enough_values(before, next, self.lanes) {
+                    self.visit(state, Some((node, next)));
                 }
             }
         }
         self.found(SearchAnswer::NoOrder)
     }
 
-    /// Keeps a state to go on from, if it is new.
-    fn meet(&mut self, state: PairState, by: Option<(u32, DequeueMove)>) {
-        if self.met.contains(state.key(), &state.used) {
+    /// Queues a state for expansion, unless it has been visited.
+    fn visit(&mut self, state: PairState, by: Option<(u32, DequeueMove)>) {
+        if self.visited.contains(state.key(), &state.used) {
             return;
         }
-        self.met.insert(state.key(), &state.used);
+        self.visited.insert(state.key(), &state.used);
         let used: u32 = state.used.iter().map(|word| word.count_ones()).sum();
         self.agenda.add(state.dequeued, used);
         self.nodes.push(PairNode { state, by });
@@ -139,23 +139,23 @@ impl PairSearch<'_> {
 
     fn bytes(&self) -> u64 {
         let nodes: usize = self.nodes.capacity() * (size_of::<PairNode>() + PairState::USUAL_BYTES);
-        self.met.bytes() + (nodes + self.agenda.bytes()) as u64
+        self.visited.bytes() + (nodes + self.agenda.bytes()) as u64
     }
 
     fn found(&self, answer: SearchAnswer) -> Found {
-        let (_, furthest) = self.furthest;
+        let furthest = self.furthest.op;
         Found {
             answer,
             work: Work {
                 steps: self.steps,
-                stored: self.met.sets(),
+                stored: self.visited.sets(),
             },
             furthest: Some(furthest).filter(|&op| op != NONE),
-            states: self.met.asked(),
+            states: self.visited.asked(),
         }
     }
 
-    /// The order that the moves to a node stand for.
+    /// Builds the order of operations by replaying the moves that lead to the node `last`.
     fn order(&self, timeline: &Timeline, last: u32) -> Vec<u32> {
         let by = |&(node, _): &(u32, DequeueMove)| self.nodes[node as usize].by;
         let moves = std::iter::successors(self.nodes[last as usize].by, by);
@@ -166,7 +166,7 @@ impl PairSearch<'_> {
         for next in moves {
             state.make(next, self.lanes, &mut |point| points.push(point));
         }
-        state.leave(self.lanes, &mut |point| points.push(point));
+        state.emit_remaining(self.lanes, &mut |point| points.push(point));
         // Initial elements have points too, but are not operations.
         points.retain(|point| point.op != NONE);
         let shift = self.lanes.from_start;

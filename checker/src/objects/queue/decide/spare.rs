@@ -18,7 +18,7 @@ use crate::objects::queue::anomaly::{Cause, QueueAnomaly};
 
 /// Gives one of the unknown dequeues, which are in the order of their calls, to every value that
 /// needs one.
-pub(super) fn give_out(
+pub(super) fn assign_unknown_dequeues(
     values: &mut [Passage],
     unknown: &[u32],
     emptied: &[Empty],
@@ -26,32 +26,32 @@ pub(super) fn give_out(
 ) -> Result<(), QueueAnomaly> {
     let mut emptied: Vec<u32> = emptied.iter().map(|empty| empty.place).collect();
     emptied.sort_unstable();
-    let mut needy = needy(values, &emptied);
-    needy.sort_unstable();
+    let mut due_values = due_values(values, &emptied);
+    due_values.sort_unstable();
     let called = |taker: usize| {
         unknown
             .get(taker)
             .map_or(NEVER, |&op| places.calls[op as usize])
     };
-    if let Some(late) = (0..needy.len()).find(|&at| needy[at].0 < called(at)) {
-        // There are enough for every empty queue, so a value that left sets this deadline.
+    if let Some(late) = (0..due_values.len()).find(|&at| due_values[at].deadline < called(at)) {
+        // Empty answers were checked before, so this deadline comes from a dequeued value.
         let left = || {
             values
                 .iter()
-                .filter(|value| value.out_until <= needy[late].0)
+                .filter(|value| value.out_until <= due_values[late].deadline)
         };
         if let Some(dequeue) = left()
             .max_by_key(|value| value.out_until)
             .and_then(|value| value.dequeue)
             && let Some(behind) = left().max_by_key(|value| value.in_from).map(Passage::entry)
         {
-            let lost = needy[..=late]
+            let lost = due_values[..=late]
                 .iter()
-                .map(|&(_, number)| values[number].entry());
+                .map(|due| values[due.number].entry());
             return Err(QueueAnomaly::new(dequeue, Cause::Lost { behind }, lost));
         }
     }
-    for ((deadline, number), &taker) in needy.into_iter().zip(unknown) {
+    for (DueValue { deadline, number }, &taker) in due_values.into_iter().zip(unknown) {
         let given = Passage {
             dequeue: Some(taker),
             out_from: places.calls[taker as usize],
@@ -74,7 +74,8 @@ pub(super) fn emptied(
         return Ok(Vec::new());
     }
     let mut occupied = vec![0; places.count as usize + 1];
-    // Left-over values that entered for certain, without unknown dequeues that were called.
+    // The values that certainly entered and that no answer names, minus the unknown dequeues
+    // called. Like `occupied`, it holds the difference from each place to the next.
     let mut left = vec![0; places.count as usize + 1];
     for value in values {
         if value.dequeue.is_some() {
@@ -86,7 +87,8 @@ pub(super) fn emptied(
     for &op in unknown {
         left[places.calls[op as usize] as usize] -= 1;
     }
-    let (free, enough) = (next_not_above_zero(&occupied), next_not_above_zero(&left));
+    let free = next_not_above_zero(&occupied);
+    let enough = next_not_above_zero(&left);
     let mut emptied = Vec::with_capacity(empties.len());
     let mut next = vec![NEVER; free.len() + 1];
     for place in (0..free.len()).rev() {
@@ -94,16 +96,17 @@ pub(super) fn emptied(
         next[place] = if here { free[place] } else { next[place + 1] };
     }
     for &op in empties {
-        let (call, end) = (places.calls[op as usize], places.returns[op as usize]);
+        let call = places.calls[op as usize];
+        let end = places.returns[op as usize];
         let place = next[call as usize];
         if place > end {
             let inside = values
                 .iter()
-                .filter(|it| it.in_until < end && call < it.out_from);
+                .filter(|value| value.in_until < end && call < value.out_from);
             let spare = first_call(unknown, places);
             let alone = inside
                 .clone()
-                .find(|it| it.in_until < call && end < it.leaves(spare));
+                .find(|value| value.in_until < call && end < value.leaves(spare));
             let inside = alone.map_or_else(|| inside.collect(), |alone| vec![alone]);
             return Err(QueueAnomaly::new(
                 op,
@@ -116,29 +119,39 @@ pub(super) fn emptied(
     Ok(emptied)
 }
 
-/// The left-over values that must have left, with the last place for it.
-fn needy(values: &[Passage], emptied: &[u32]) -> Vec<(u32, usize)> {
-    let mut later: Vec<(u32, u32)> = values.iter().map(|v| (v.in_from, v.out_until)).collect();
+/// A value that an unknown dequeue must take by a deadline.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct DueValue {
+    deadline: u32,
+    number: usize,
+}
+
+/// The values that must have left the queue, although no completed dequeue returned them.
+fn due_values(values: &[Passage], emptied: &[u32]) -> Vec<DueValue> {
+    let mut later: Vec<(u32, u32)> = values
+        .iter()
+        .map(|value| (value.in_from, value.out_until))
+        .collect();
     later.sort_unstable();
     // For each suffix of the values by enqueue, when the first of them has left.
     let mut soonest = vec![NEVER; later.len() + 1];
     for (at, (_, out)) in later.iter().enumerate().rev() {
         soonest[at] = soonest[at + 1].min(*out);
     }
-    let mut needy = Vec::new();
+    let mut due_values = Vec::new();
     for (number, value) in values
         .iter()
         .enumerate()
-        .filter(|(_, v)| v.dequeue.is_none())
+        .filter(|(_, value)| value.dequeue.is_none())
     {
         let overtaken = soonest[later.partition_point(|(from, _)| *from <= value.in_until)];
         let missed = emptied.get(emptied.partition_point(|&place| place <= value.in_until));
         let deadline = missed.map_or(overtaken, |&place| overtaken.min(place));
         if deadline != NEVER {
-            needy.push((deadline, number));
+            due_values.push(DueValue { deadline, number });
         }
     }
-    needy
+    due_values
 }
 
 /// Where the first unknown dequeue was called.

@@ -6,7 +6,7 @@
 use rustc_hash::{FxHashMap, FxHashSet};
 use testimony_history::Value;
 
-use super::spare::give_out;
+use super::spare::assign_unknown_dequeues;
 use super::{QueueOp, spare};
 use crate::decide::timeline::{NEVER, Timeline};
 use crate::objects::queue::anomaly::{Arrival, Cause, QueueAnomaly};
@@ -18,23 +18,23 @@ use crate::spec::partition::narrow;
 pub(super) struct EventPlaces {
     pub(super) calls: Vec<u32>,
     pub(super) returns: Vec<u32>,
-    /// How many there are.
+    /// The number of places.
     pub(super) count: u32,
 }
 
-/// A value's way through the queue, as places of events.
+/// The intervals in which a value enters and leaves the queue, as places of events.
 #[derive(Clone, Debug)]
 pub(super) struct Passage {
-    /// `None` if it is there from the start.
+    /// The value's enqueue; `None` for an initial value.
     pub(super) enqueue: Option<u32>,
     pub(super) dequeue: Option<u32>,
-    /// The enqueue is not before.
+    /// The earliest place at which the value can be enqueued.
     pub(super) in_from: u32,
-    /// The enqueue is not after.
+    /// The latest place at which the value can be enqueued.
     pub(super) in_until: u32,
-    /// The dequeue is not before.
+    /// The earliest place at which the value can be dequeued.
     pub(super) out_from: u32,
-    /// The dequeue is not after.
+    /// The latest place at which the value can be dequeued.
     pub(super) out_until: u32,
 }
 
@@ -45,8 +45,8 @@ pub(super) struct Empty {
     pub(super) place: u32,
 }
 
-/// The ways of all values and the places at which the queue was empty, or why there is no order.
-/// Values that are enqueued more than once are left out, which is sound.
+/// The intervals of all values and the places at which the queue was empty, or an anomaly. Values
+/// that are enqueued more than once are left out, which is sound.
 pub(super) fn sweep(
     initial: &[Value],
     ops: &[QueueOp],
@@ -65,7 +65,7 @@ pub(super) fn sweep(
     if unknown.is_empty() {
         return Ok((values, emptied));
     }
-    give_out(&mut values, &unknown, &emptied, &places)?;
+    assign_unknown_dequeues(&mut values, &unknown, &emptied, &places)?;
     let emptied = spare::emptied(&values, &[], &empties, &places)?;
     Ok((values, emptied))
 }
@@ -82,7 +82,7 @@ fn overtaken(values: &[Passage], spare: u32) -> Result<(), QueueAnomaly> {
     for value in by_start {
         while let Some(other) = earlier.next_if(|other| other.in_until < value.in_from) {
             slowest = slowest
-                .filter(|it| leaves(it) > leaves(other))
+                .filter(|slowest| leaves(slowest) > leaves(other))
                 .or(Some(other));
         }
         if let (Some(ahead), Some(dequeue)) = (slowest, value.dequeue)
@@ -120,7 +120,8 @@ fn numbers(ops: &[QueueOp], which: impl Fn(&QueueOp) -> bool) -> Vec<u32> {
         .collect()
 }
 
-/// The ways of all values that were enqueued for certain. No value is a [`Cause::Surplus`].
+/// The intervals of all values that were certainly enqueued. The caller has ruled out
+/// [`Cause::Surplus`].
 fn passages(
     initial: &[Value],
     ops: &[QueueOp],
@@ -163,13 +164,13 @@ impl Passage {
             .map_or(Arrival::Initial(self.in_from), Arrival::Enqueue)
     }
 
-    /// The first place at which it can leave. A value that no answer names has to wait for an
-    /// unknown dequeue, the first of which was called at `spare`.
+    /// The first place at which the value can leave the queue. A value that no answer names has to
+    /// wait for an unknown dequeue, the first of which was called at `spare`.
     pub(super) fn leaves(&self, spare: u32) -> u32 {
         self.dequeue.map_or(spare, |_| self.out_from)
     }
 
-    /// A value leaves after it has come.
+    /// Narrows both intervals, since a value is dequeued only after it is enqueued.
     pub(super) fn tightened(mut self) -> Self {
         self.in_until = self.in_until.min(self.out_until);
         self.out_from = self.out_from.max(self.in_from);
@@ -197,7 +198,8 @@ impl Passage {
     /// Notes the places at which the value is in the queue for certain, as a difference to the
     /// place before.
     pub(super) fn occupies(&self, occupied: &mut [i32]) {
-        let (first, end) = (self.in_until.saturating_add(1), self.out_from);
+        let first = self.in_until.saturating_add(1);
+        let end = self.out_from;
         if first < end && (first as usize) < occupied.len() {
             occupied[first as usize] += 1;
             if let Some(after) = occupied.get_mut(end as usize) {

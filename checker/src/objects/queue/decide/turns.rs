@@ -21,20 +21,24 @@ use crate::sorting::Sorting;
 /// Judges a queue in which every value is enqueued once, and all links are between dequeues.
 /// O(n log n).
 pub(super) fn judge_linked(initial: &[Value], ops: &[QueueOp]) -> PartitionResult {
-    let Some(turns) = turns(ops).filter(|_| repeated(initial, ops).is_empty()) else {
+    let Some(turns) = turns(ops) else {
         return PartitionResult::NotCovered;
     };
+    if !repeated(initial, ops).is_empty() {
+        return PartitionResult::NotCovered;
+    }
     let Some(enqueues) = enqueues(initial, ops, &turns) else {
         return PartitionResult::Contradiction;
     };
     let mut rest: Vec<QueueOp> = ops.to_vec();
     for (number, op) in (0..).zip(&mut rest) {
-        (op.source, op.after) = (number, None);
+        op.source = number;
+        op.after = None;
     }
     let chains = || turns.iter().chain(&enqueues);
-    chains().for_each(|chain| cut(chain, &mut rest));
-    let is_over = |op: &QueueOp| op.returned.is_some_and(|returned| returned < op.called);
-    if rest.iter().any(is_over) {
+    chains().for_each(|chain| narrow_intervals(chain, &mut rest));
+    let is_impossible = |op: &QueueOp| op.returned.is_some_and(|returned| returned < op.called);
+    if rest.iter().any(is_impossible) {
         return PartitionResult::Contradiction;
     }
     rest.order_by(|op| op.called);
@@ -43,15 +47,15 @@ pub(super) fn judge_linked(initial: &[Value], ops: &[QueueOp]) -> PartitionResul
         order
             .iter_mut()
             .for_each(|op| *op = rest[*op as usize].source);
-        line_up(chains(), order, ops.len());
+        restore_chain_order(chains(), order, ops.len());
     }
     judged
 }
 
-/// The dequeues of each client that took several in turn. `None` if anything else is linked.
+/// The chains of dequeues that `after` links join. `None` if other operations are linked.
 fn turns(ops: &[QueueOp]) -> Option<Vec<Vec<u32>>> {
     let mut turns: Vec<Vec<u32>> = Vec::new();
-    // The turn that ends with an operation.
+    // For the last operation of each chain so far, the index of its chain.
     let mut ending: FxHashMap<u32, usize> = FxHashMap::default();
     for (number, op) in (0..).zip(ops) {
         let Some(before) = op.after else { continue };
@@ -63,11 +67,11 @@ fn turns(ops: &[QueueOp]) -> Option<Vec<Vec<u32>>> {
         turns[turn].push(number);
         ending.insert(number, turn);
     }
-    // Two may come after one.
+    // If two operations link to the same one, it is in two chains, which is not covered.
     let mut linked: Vec<u32> = turns.iter().flatten().copied().collect();
     linked.sort_unstable();
-    let is_one_way = linked.windows(2).all(|pair| pair[0] < pair[1]);
-    is_one_way.then_some(turns)
+    let are_disjoint = linked.windows(2).all(|pair| pair[0] < pair[1]);
+    are_disjoint.then_some(turns)
 }
 
 /// The value that an operation dequeued.
@@ -78,8 +82,8 @@ pub(super) fn taken(op: &QueueOp) -> Option<&Value> {
     }
 }
 
-/// The enqueues of what was taken in each turn. What was there from the start has none; `None` if
-/// it was taken after what came later, or in another order.
+/// For each chain of dequeues, the enqueues of its values; initial values have none. `None` if a
+/// value was never enqueued, or an initial one was dequeued out of order.
 fn enqueues(initial: &[Value], ops: &[QueueOp], turns: &[Vec<u32>]) -> Option<Vec<Vec<u32>>> {
     let from_start: FxHashMap<&Value, usize> = initial.iter().zip(0..).collect();
     let mut enqueued: FxHashMap<&Value, u32> = FxHashMap::default();
@@ -89,7 +93,8 @@ fn enqueues(initial: &[Value], ops: &[QueueOp], turns: &[Vec<u32>]) -> Option<Ve
         }
     }
     let of_turn = |turn: &Vec<u32>| {
-        let (mut enqueues, mut last) = (Vec::new(), None);
+        let mut enqueues = Vec::new();
+        let mut last = None;
         for value in turn.iter().filter_map(|&op| taken(&ops[op as usize])) {
             match (from_start.get(value), enqueued.get(value)) {
                 (Some(place), _) if enqueues.is_empty() && last < Some(place) => last = Some(place),
@@ -102,8 +107,8 @@ fn enqueues(initial: &[Value], ops: &[QueueOp], turns: &[Vec<u32>]) -> Option<Ve
     turns.iter().map(of_turn).collect()
 }
 
-/// Cuts the times of operations that happen one after the other.
-fn cut(chain: &[u32], ops: &mut [QueueOp]) {
+/// Narrows the intervals of a chain of operations, so that calls and returns both ascend.
+fn narrow_intervals(chain: &[u32], ops: &mut [QueueOp]) {
     let mut from = 0;
     for &op in chain {
         let op = &mut ops[op as usize];
@@ -118,8 +123,12 @@ fn cut(chain: &[u32], ops: &mut [QueueOp]) {
     }
 }
 
-/// Lets the operations of each chain have their places among so many in the order of the chain.
-fn line_up<'a>(chains: impl Iterator<Item = &'a Vec<u32>>, order: &mut [u32], operations: usize) {
+/// Permutes the operations of each chain among their places in `order`, to match the chain.
+fn restore_chain_order<'a>(
+    chains: impl Iterator<Item = &'a Vec<u32>>,
+    order: &mut [u32],
+    operations: usize,
+) {
     let mut places = vec![0; operations];
     for (place, &op) in (0..).zip(&*order) {
         places[op as usize] = place;

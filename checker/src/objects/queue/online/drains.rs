@@ -1,5 +1,4 @@
-//! A `drain` of a queue in a stream: as many dequeues, called when it was, each after the one
-//! before it.
+//! Expands each `drain` in a stream into a chain of dequeues, all called when the drain was.
 //!
 //! A drain's elements are known only when it returns. Later events are held until then, so that its
 //! dequeues can be passed on first. A drain that never returns took any number of elements: it
@@ -13,7 +12,7 @@ use testimony_history::{Answer, Call, Function, Origin, Outcome, Value};
 
 use crate::online::{EventId, Lost, StreamSize, Ticket, Violation, Watched};
 
-/// Queues that may be drained.
+/// Wraps a watcher of queues, and passes each drain on to it as a series of dequeues.
 pub(crate) struct Drained {
     queues: Box<dyn Watched>,
     /// How many elements each queue begins with.
@@ -27,12 +26,12 @@ pub(crate) struct Drained {
     /// The outcomes of the held drains, where known.
     drains: FxHashMap<u64, Option<Outcome<Answer>>>,
     /// The tickets under which `queues` knows the operations that have not ended.
-    told: FxHashMap<u64, Vec<Ticket>>,
+    forwarded: FxHashMap<u64, Vec<Ticket>>,
     /// The possible contents of each queue, by the number of its key.
     contents: Vec<DrainContents>,
 }
 
-/// Something that is held.
+/// A call or a return that is held back until the outcome of an earlier drain is known.
 enum HeldReport {
     Call {
         number: u64,
@@ -50,10 +49,10 @@ enum HeldReport {
 
 #[derive(Clone, Copy)]
 struct DrainContents {
-    /// Elements that may have come and did not certainly go.
+    /// An upper bound on the number of elements in the queue.
     most: u64,
     /// Whether a drain of the queue has an unknown outcome.
-    leaks: bool,
+    has_unknown_drain: bool,
 }
 
 /// The key in the ticket of an operation that was held. No key has so high a number.
@@ -68,20 +67,20 @@ impl Drained {
             held: VecDeque::new(),
             numbers: 0,
             drains: FxHashMap::default(),
-            told: FxHashMap::default(),
+            forwarded: FxHashMap::default(),
             contents: Vec::new(),
         }
     }
 
-    fn hold(&mut self, told: HeldReport) {
-        self.held.push_back(told);
+    fn hold(&mut self, report: HeldReport) {
+        self.held.push_back(report);
         while self.held.len() > self.window {
-            self.let_go();
+            self.give_up_oldest_drain();
         }
     }
 
     /// Takes the oldest drain as one whose outcome is unknown.
-    fn let_go(&mut self) {
+    fn give_up_oldest_drain(&mut self) {
         if let Some(HeldReport::Call { number, .. }) = self.held.front()
             && let Some(end @ None) = self.drains.get_mut(number)
         {
@@ -90,7 +89,7 @@ impl Drained {
         self.release();
     }
 
-    /// Tells on what is held, up to a drain whose end is not known.
+    /// Forwards the held events, up to the first drain whose outcome is still open.
     fn release(&mut self) {
         while let Some(next) = self.held.pop_front() {
             match next {
@@ -104,26 +103,29 @@ impl Drained {
                     after,
                 } => {
                     let tickets = match self.drains.remove(&number).flatten() {
-                        Some(outcome) => self.drain(number, (process, &call, &after), &outcome),
-                        None => vec![self.tell_call(process, &call, &after)],
+                        Some(outcome) => self.drain(number, process, &call, &after, &outcome),
+                        None => vec![self.forward_call(process, &call, &after)],
                     };
-                    self.told.insert(number, tickets);
+                    self.forwarded.insert(number, tickets);
                 }
                 HeldReport::End {
                     ticket,
                     call,
                     outcome,
                     event,
-                } => self.tell_end(ticket, &call, &outcome, event),
+                } => self.forward_end(ticket, &call, &outcome, event),
             }
         }
     }
 
-    /// Tells the dequeues of a drain. They have ended if nothing else happened until it returned.
+    /// Forwards a drain as dequeues, and returns the tickets of those still open. They end at once
+    /// if the drain's return is the next event.
     fn drain(
         &mut self,
         number: u64,
-        (process, call, after): (u64, &Call, &[Ticket]),
+        process: u64,
+        call: &Call,
+        after: &[Ticket],
         outcome: &Outcome<Answer>,
     ) -> Vec<Ticket> {
         let dequeue = dequeue(call);
@@ -131,7 +133,7 @@ impl Drained {
             Outcome::Completed(answer) => answer,
             Outcome::Failed => return Vec::new(),
             Outcome::Unknown => {
-                self.leak(process, &dequeue);
+                self.forward_unknown_drain(process, &dequeue);
                 return Vec::new();
             }
         };
@@ -144,45 +146,45 @@ impl Drained {
         let mut after = after.to_vec();
         let mut open = Vec::new();
         for element in elements(answer.value.as_ref()) {
-            let ticket = self.tell_call(process, &dequeue, &after);
+            let ticket = self.forward_call(process, &dequeue, &after);
             after.clear();
             match returns {
-                Some(event) => self.tell_end(ticket, &dequeue, &took(element), event),
+                Some(event) => self.forward_end(ticket, &dequeue, &took(element), event),
                 None => {
                     after.push(ticket);
                     open.push(ticket);
                 }
             }
         }
-        // To follow one needs every order in which several clients may have drained.
+        // Following overlapping drains would take every interleaving, so judge the key as a whole.
         if let [_, .., last] = open[..] {
             self.queues.judge_whole(last.key);
         }
         open
     }
 
-    /// A drain took any number of elements, from now on.
-    fn leak(&mut self, process: u64, dequeue: &Call) {
-        let first = self.tell_unknown(process, dequeue);
+    /// Forwards a drain of unknown outcome as one unknown dequeue for each possible element.
+    fn forward_unknown_drain(&mut self, process: u64, dequeue: &Call) {
+        let first = self.forward_unknown(process, dequeue);
         let contents = self.contents(first);
-        if !std::mem::replace(&mut contents.leaks, true) {
+        if !std::mem::replace(&mut contents.has_unknown_drain, true) {
             for _ in 1..contents.most {
-                self.tell_unknown(process, dequeue);
+                self.forward_unknown(process, dequeue);
             }
         }
     }
 
-    /// A dequeue that may happen at any time from now on.
-    fn tell_unknown(&mut self, process: u64, dequeue: &Call) -> Ticket {
+    /// Forwards a dequeue of unknown outcome, which may happen at any time from now on.
+    fn forward_unknown(&mut self, process: u64, dequeue: &Call) -> Ticket {
         let ticket = self.queues.call(process, dequeue, &[]);
         let event = Origin::default();
         self.queues.end(ticket, dequeue, &Outcome::Unknown, event);
         ticket
     }
 
-    fn tell_call(&mut self, process: u64, call: &Call, after: &[Ticket]) -> Ticket {
+    fn forward_call(&mut self, process: u64, call: &Call, after: &[Ticket]) -> Ticket {
         let known = |ticket: &Ticket| match ticket.key {
-            HELD => self.told.get(&ticket.op).cloned().unwrap_or_default(),
+            HELD => self.forwarded.get(&ticket.op).cloned().unwrap_or_default(),
             _ => vec![*ticket],
         };
         let after: Vec<Ticket> = after.iter().flat_map(known).collect();
@@ -190,18 +192,24 @@ impl Drained {
         let contents = self.contents(ticket);
         if call.f == Function::Enqueue {
             contents.most += 1;
-            if contents.leaks {
-                self.tell_unknown(process, &dequeue(call));
+            if contents.has_unknown_drain {
+                self.forward_unknown(process, &dequeue(call));
             }
         }
         ticket
     }
 
-    fn tell_end(&mut self, ticket: Ticket, call: &Call, outcome: &Outcome<Answer>, event: Origin) {
+    fn forward_end(
+        &mut self,
+        ticket: Ticket,
+        call: &Call,
+        outcome: &Outcome<Answer>,
+        event: Origin,
+    ) {
         if ticket.key != HELD {
-            return self.tell_known_end(ticket, call, outcome, event);
+            return self.forward_known_end(ticket, call, outcome, event);
         }
-        let tickets = self.told.remove(&ticket.op).unwrap_or_default();
+        let tickets = self.forwarded.remove(&ticket.op).unwrap_or_default();
         match outcome {
             Outcome::Completed(answer) if call.f.is_drain() => {
                 let dequeue = dequeue(call);
@@ -209,21 +217,21 @@ impl Drained {
                     .into_iter()
                     .zip(elements(answer.value.as_ref()))
                     .collect();
-                // The last first: so no check ever has to judge one that is open, and comes after
-                // one that is not.
+                // End the last dequeue first, so that no check sees an open one linked to an ended
+                // one.
                 for (ticket, element) in dequeues.into_iter().rev() {
-                    self.tell_known_end(ticket, &dequeue, &took(element), event);
+                    self.forward_known_end(ticket, &dequeue, &took(element), event);
                 }
             }
             _ => {
                 for ticket in tickets {
-                    self.tell_known_end(ticket, call, outcome, event);
+                    self.forward_known_end(ticket, call, outcome, event);
                 }
             }
         }
     }
 
-    fn tell_known_end(
+    fn forward_known_end(
         &mut self,
         ticket: Ticket,
         call: &Call,
@@ -247,7 +255,7 @@ impl Drained {
         if key >= self.contents.len() {
             let begins = DrainContents {
                 most: self.initial,
-                leaks: false,
+                has_unknown_drain: false,
             };
             self.contents.resize(key + 1, begins);
         }
@@ -265,7 +273,7 @@ impl Watched for Drained {
     fn call(&mut self, process: u64, call: &Call, after: &[Ticket]) -> Ticket {
         let is_drain = call.f.is_drain();
         if self.held.is_empty() && !is_drain {
-            return self.tell_call(process, call, after);
+            return self.forward_call(process, call, after);
         }
         let number = self.numbers;
         self.numbers += 1;
@@ -288,7 +296,8 @@ impl Watched for Drained {
         if call.f.is_drain() {
             match self.drains.get_mut(&ticket.op) {
                 Some(end) => *end = Some(outcome.clone()),
-                // It was taken as one that never returns. Its key is no longer covered.
+                // The drain was already forwarded as one that never returns, so its key is no
+                // longer covered.
                 None if *outcome != Outcome::Unknown => {
                     self.queues.call(0, call, &[]);
                 }
@@ -296,7 +305,7 @@ impl Watched for Drained {
             }
         }
         if self.held.is_empty() {
-            return self.tell_end(ticket, call, outcome, event);
+            return self.forward_end(ticket, call, outcome, event);
         }
         self.hold(HeldReport::End {
             ticket,
@@ -315,7 +324,7 @@ impl Watched for Drained {
 
     fn finish(&mut self) {
         while !self.held.is_empty() {
-            self.let_go();
+            self.give_up_oldest_drain();
         }
         self.queues.finish();
     }
@@ -363,5 +372,5 @@ fn elements(list: Option<&Value>) -> impl Iterator<Item = &Value> {
         Some(Value::List(items)) => items,
         _ => &[],
     };
-    items.iter().filter(|item| **item != Value::Null)
+    items.iter().filter(|element| **element != Value::Null)
 }

@@ -1,4 +1,4 @@
-//! A queue that leaves open in which order values came that were enqueued at the same time.
+//! A model of a queue that leaves the order of concurrently enqueued values open.
 //!
 //! A [`Queue`](Queue) has its values in an order. Each pair of overlapping enqueues has two orders,
 //! so a queue of a hundred values can have too many states to follow until they are dequeued. Here
@@ -57,7 +57,7 @@ use crate::spec::decode::Decode;
 use crate::spec::model::Model;
 use crate::spec::values::list_bytes;
 
-/// The queue.
+/// A queue whose state leaves the order of concurrently enqueued values open.
 #[derive(Clone, Debug)]
 pub(super) struct LooseQueue(pub(super) Queue);
 
@@ -66,7 +66,7 @@ pub(super) struct LooseQueue(pub(super) Queue);
 pub(super) enum LooseInput {
     Enqueue(QueuedValue),
     Dequeue,
-    /// The same, so that another finds the value gone.
+    /// A dequeue that takes effect before its return, so that another one finds the value gone.
     DequeueAhead,
 }
 
@@ -77,7 +77,7 @@ pub(super) struct QueuedValue {
     place: Place,
 }
 
-/// The number says nearly all.
+/// Hashes only the number of the enqueue, which almost determines the rest.
 impl Hash for QueuedValue {
     fn hash<H: Hasher>(&self, hasher: &mut H) {
         self.place.op.hash(hasher);
@@ -88,7 +88,8 @@ impl Hash for QueuedValue {
 #[derive(Debug, Default, PartialEq, Eq)]
 pub(super) struct QueuedValues {
     all: Vec<QueuedValue>,
-    /// Of the numbers. Many states have the same entries, and are hashed often.
+    /// The cached hash of the enqueues' numbers. Many states have the same entries, and are hashed
+    /// often.
     digest: u64,
     /// The heap size of the values.
     bytes: usize,
@@ -116,18 +117,19 @@ impl From<Vec<QueuedValue>> for QueuedValues {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub(super) struct QueueContents {
     entries: Arc<QueuedValues>,
-    /// So many are about to be taken.
+    /// How many values dequeues of unknown outcome have taken; which ones is still open.
     going: usize,
-    /// This one is about to come and be taken.
+    /// The value of an enqueue of unknown outcome, which the next dequeue must take.
     coming: Option<QueuedValue>,
-    /// These were taken ahead of time, and no operation has needed it so far.
+    /// The values that were dequeued ahead of time, although no operation has needed that yet.
     ahead: Vec<QueuedValue>,
 }
 
 impl QueuedValue {
-    /// Whether it is in front of another in every order.
+    /// Whether this value is in front of `other` in every order.
     fn precedes(&self, other: &QueuedValue) -> bool {
-        let (place, later) = (&self.place, &other.place);
+        let place = &self.place;
+        let later = &other.place;
         place.op < later.op && place.until <= later.since
     }
 }
@@ -144,7 +146,7 @@ impl QueueContents {
         self.entries.all.is_empty() && self.coming.is_none()
     }
 
-    /// Whether exactly those that are going have to be taken before an entry.
+    /// Whether the number of values in front of `entry` equals that taken by unknown dequeues.
     fn is_next(&self, entry: &QueuedValue) -> bool {
         let before = self
             .entries
@@ -154,7 +156,7 @@ impl QueueContents {
         before.count() == self.going
     }
 
-    /// With a value more, if nothing is about to happen.
+    /// The state after a completed enqueue; `None` while another operation's effect is pending.
     fn with(&self, entry: &QueuedValue) -> Option<QueueContents> {
         if self.going > 0 || self.coming.is_some() || !self.ahead.is_empty() {
             return None;
@@ -165,7 +167,7 @@ impl QueueContents {
         Some(QueueContents::of(entries))
     }
 
-    /// With a value that is to be taken next.
+    /// The state after an enqueue of unknown outcome, whose value must be dequeued next.
     fn expecting(&self, entry: &QueuedValue) -> Option<QueueContents> {
         self.coming.is_none().then(|| QueueContents {
             coming: Some(entry.clone()),
@@ -173,7 +175,8 @@ impl QueueContents {
         })
     }
 
-    /// With one more that is about to be taken. If all are, they are gone.
+    /// The state after a dequeue of unknown outcome. It is empty once as many were taken as it
+    /// holds.
     fn with_one_going(&self) -> Option<QueueContents> {
         let going = self.going + 1;
         match &self.coming {
@@ -186,7 +189,7 @@ impl QueueContents {
         }
     }
 
-    /// Without a value, and without those that are going.
+    /// The state after dequeuing `value`. The values in front of it went to unknown dequeues.
     fn without(&self, value: &Value, is_ahead: bool) -> Option<QueueContents> {
         let taken = self.next_equal(value)?;
         let stays =
@@ -208,7 +211,7 @@ impl QueueContents {
         })
     }
 
-    /// The first of those that are equal to a value and may be taken.
+    /// Of the copies of `value` that may be dequeued next, the one whose enqueue ended first.
     fn next_equal(&self, value: &Value) -> Option<&QueuedValue> {
         let all = match &self.coming {
             Some(coming) => std::slice::from_ref(coming),

@@ -18,7 +18,8 @@ use testimony_history::{Function, Outcome, Position, Value};
 
 use crate::spec::operations::{Recorded, select};
 
-/// The turns of a queue, by the number of values that came before each.
+/// The turns of a queue: batches of values that are enqueued and dequeued before all later ones.
+/// Each is given by the number of values before it.
 pub(crate) struct Turns {
     starts: Vec<usize>,
 }
@@ -28,8 +29,8 @@ pub(crate) struct Turns {
 enum QueueEffect {
     Enqueue,
     Dequeue,
-    /// It found nothing.
-    Look,
+    /// A dequeue that found the queue empty.
+    FoundEmpty,
 }
 
 impl Turns {
@@ -38,7 +39,7 @@ impl Turns {
         let taken = ends(QueueEffect::Dequeue, operations);
         let mut starts = ends(QueueEffect::Enqueue, operations);
         starts.retain(|end| *end > 0 && taken.binary_search(end).is_ok());
-        let count = |kind| operations.iter().filter(|op| deed(op) == kind).count();
+        let count = |kind| operations.iter().filter(|op| effect(op) == kind).count();
         let all = count(QueueEffect::Enqueue).max(count(QueueEffect::Dequeue));
         starts.retain(|&end| end < all);
         starts.insert(0, 0);
@@ -53,18 +54,19 @@ impl Turns {
     pub(super) fn excerpt(&self, operations: &[Recorded], turns: &Range<usize>) -> Vec<Recorded> {
         let first = self.starts.get(turns.start).copied().unwrap_or(usize::MAX);
         let end = self.starts.get(turns.end).copied().unwrap_or(usize::MAX);
-        let (mut put, mut taken) = (0, 0);
+        let mut put = 0;
+        let mut taken = 0;
         let mut belongs = |operation: &Recorded| {
-            let count = match deed(operation) {
+            let count = match effect(operation) {
                 QueueEffect::Enqueue => &mut put,
                 QueueEffect::Dequeue => &mut taken,
-                QueueEffect::Look => return false,
+                QueueEffect::FoundEmpty => return false,
             };
             *count += 1;
             (first..end).contains(&(*count - 1))
         };
         let mut keep: Vec<bool> = operations.iter().map(&mut belongs).collect();
-        keep_looks(operations, &mut keep);
+        keep_empty_dequeues(operations, &mut keep);
         select(operations, &keep)
     }
 }
@@ -73,16 +75,16 @@ impl Turns {
 pub(super) fn repeats(operations: &[Recorded]) -> bool {
     let enqueues = operations
         .iter()
-        .filter(|op| deed(op) == QueueEffect::Enqueue);
+        .filter(|op| effect(op) == QueueEffect::Enqueue);
     let mut seen = FxHashSet::default();
     let mut values = enqueues.filter_map(|op| op.input.value.as_ref());
     values.any(|value| !seen.insert(value))
 }
 
-/// The values that went in, or may have, in the turn of a dequeue that took one, before it
-/// returned; by the index of its call. O(n log n).
+/// The values that may have been enqueued in the same turn as a successful dequeue, before it
+/// returned. `dequeue` is the index of its invocation. O(n log n).
 pub(crate) fn enqueued_in_turn(operations: &[Recorded], dequeue: u64) -> Vec<&Value> {
-    let of = |kind| operations.iter().filter(move |op| deed(op) == kind);
+    let of = |kind| operations.iter().filter(move |op| effect(op) == kind);
     let mut dequeues = of(QueueEffect::Dequeue).enumerate();
     let Some((number, dequeue)) = dequeues.find(|(_, op)| op.call.index == dequeue) else {
         return Vec::new();
@@ -96,8 +98,8 @@ pub(crate) fn enqueued_in_turn(operations: &[Recorded], dequeue: u64) -> Vec<&Va
     enqueues.filter_map(|op| op.input.value.as_ref()).collect()
 }
 
-/// Keeps the dequeues that found nothing while others that are kept were busy.
-fn keep_looks(operations: &[Recorded], keep: &mut [bool]) {
+/// Also keeps the empty dequeues that overlap the time span of the kept operations.
+fn keep_empty_dequeues(operations: &[Recorded], keep: &mut [bool]) {
     let kept = || operations.iter().zip(&*keep).filter(|(_, keep)| **keep);
     let end = |operation: &Recorded| operation.returned.unwrap_or(Position::MAX);
     let Some(from) = kept().map(|(op, _)| op.called).min() else {
@@ -106,15 +108,17 @@ fn keep_looks(operations: &[Recorded], keep: &mut [bool]) {
     let until = kept().map(|(op, _)| end(op)).max().unwrap_or(from);
     for (operation, keep) in operations.iter().zip(keep) {
         let overlaps = operation.called <= until && end(operation) >= from;
-        *keep |= deed(operation) == QueueEffect::Look && overlaps;
+        *keep |= effect(operation) == QueueEffect::FoundEmpty && overlaps;
     }
 }
 
-/// Each number of operations of a kind that had all ended when any other of it began, ascending.
+/// Every `k`, ascending, for which the first `k` operations of a kind returned before any other of
+/// that kind was called.
 fn ends(kind: QueueEffect, operations: &[Recorded]) -> Vec<usize> {
     let mut ends = Vec::new();
-    let (mut count, mut last) = (0, 0);
-    for operation in operations.iter().filter(|op| deed(op) == kind) {
+    let mut count = 0;
+    let mut last = 0;
+    for operation in operations.iter().filter(|op| effect(op) == kind) {
         if count > 0 && last < operation.called {
             ends.push(count);
         }
@@ -128,11 +132,11 @@ fn ends(kind: QueueEffect, operations: &[Recorded]) -> Vec<usize> {
     ends
 }
 
-fn deed(operation: &Recorded) -> QueueEffect {
+fn effect(operation: &Recorded) -> QueueEffect {
     match (&operation.input.f, &operation.outcome) {
         (Function::Enqueue, _) => QueueEffect::Enqueue,
         (_, Outcome::Completed(answer)) if answer.value.as_ref() == Some(&Value::Null) => {
-            QueueEffect::Look
+            QueueEffect::FoundEmpty
         }
         _ => QueueEffect::Dequeue,
     }

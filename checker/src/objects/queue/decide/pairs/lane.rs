@@ -16,7 +16,7 @@ pub(super) const EMPTY: u32 = u32::MAX;
 /// An enqueue or a dequeue.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct LaneOp {
-    /// [`NONE`] for a value that is there from the start.
+    /// The operation's number; [`NONE`] for an initial value of the queue.
     pub(super) op: u32,
     /// The value's number; [`EMPTY`] if there was none.
     pub(super) value: u32,
@@ -34,16 +34,16 @@ pub(super) struct Lanes {
     /// The dequeues that must take effect, including those that found the queue empty.
     pub(super) dequeues: Vec<LaneOp>,
     /// Unknown dequeues.
-    pub(super) takers: Vec<LaneOp>,
+    pub(super) unknown_dequeues: Vec<LaneOp>,
     /// Unknown enqueues, by value.
     pub(super) spares: Vec<Vec<LaneOp>>,
-    /// The number of the first spare of each value among all unknown operations.
+    /// For each value, the number of its first unknown enqueue among all unknown operations.
     pub(super) first_spare: Vec<usize>,
     /// How many operations are unknown.
     pub(super) unknown: usize,
     /// How many values are there from the start.
     pub(super) from_start: u32,
-    /// Of each value, what is enqueued and dequeued.
+    /// The completed enqueues and dequeues of each value.
     pub(super) values: Vec<Balance>,
 }
 
@@ -53,9 +53,19 @@ pub(super) struct Balance {
     /// Enqueues, and dequeues, in the order of their calls.
     pub(super) enqueues: Vec<u32>,
     pub(super) dequeues: Vec<u32>,
-    /// The returns of dequeues, in order. Beside each: how many enqueues, unknown ones with them,
-    /// were called by then at least beyond those that are needed, and so at all later ones.
-    pub(super) ends: Vec<(u32, u32, i64)>,
+    /// The returns of the value's dequeues, in order.
+    pub(super) ends: Vec<DequeueReturn>,
+}
+
+/// The return of a dequeue of one value.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct DequeueReturn {
+    pub(super) end: u32,
+    /// The dequeue's index in its lane.
+    pub(super) at: u32,
+    /// The value's enqueues called minus its dequeues returned, at this return or any later one,
+    /// whichever is least. Enqueues of unknown outcome count.
+    pub(super) least_surplus: i64,
 }
 
 impl Lanes {
@@ -67,12 +77,11 @@ impl Lanes {
         let mut numbers: FxHashMap<&Value, u32> = FxHashMap::default();
         for (place, value) in (0..).zip(initial) {
             let value = lanes.number(&mut numbers, value);
-            let (op, call, end) = (NONE, place, place);
             lanes.enqueues.push(LaneOp {
-                op,
+                op: NONE,
                 value,
-                call,
-                end,
+                call: place,
+                end: place,
             });
         }
         for (number, op) in ops.iter().enumerate() {
@@ -86,15 +95,15 @@ impl Lanes {
                 }
                 _ => EMPTY,
             };
-            let deed = LaneOp {
+            let operation = LaneOp {
                 op: narrow(number),
                 value,
                 call: timeline.calls[number] + lanes.from_start,
                 end,
             };
-            lanes.add(deed, op.input == QueueInput::Dequeue);
+            lanes.add(operation, op.input == QueueInput::Dequeue);
         }
-        lanes.count();
+        lanes.build_indexes();
         lanes
     }
 
@@ -107,58 +116,66 @@ impl Lanes {
         number
     }
 
-    fn add(&mut self, deed: LaneOp, takes: bool) {
-        let lane = match (takes, deed.end) {
-            (true, NEVER) => &mut self.takers,
+    fn add(&mut self, operation: LaneOp, is_dequeue: bool) {
+        let lane = match (is_dequeue, operation.end) {
+            (true, NEVER) => &mut self.unknown_dequeues,
             (true, _) => &mut self.dequeues,
-            (false, NEVER) => &mut self.spares[deed.value as usize],
+            (false, NEVER) => &mut self.spares[operation.value as usize],
             (false, _) => &mut self.enqueues,
         };
-        lane.push(deed);
+        lane.push(operation);
     }
 
     /// Numbers the unknown operations, the dequeues first, and sorts the others by value.
-    fn count(&mut self) {
-        self.unknown = self.takers.len();
+    fn build_indexes(&mut self) {
+        self.unknown = self.unknown_dequeues.len();
         for spares in &self.spares {
             self.first_spare.push(self.unknown);
             self.unknown += spares.len();
         }
         self.values.resize_with(self.spares.len(), Balance::default);
-        for (at, deed) in (0..).zip(&self.enqueues) {
-            self.values[deed.value as usize].enqueues.push(at);
+        for (at, operation) in (0..).zip(&self.enqueues) {
+            self.values[operation.value as usize].enqueues.push(at);
         }
         let known = (0..)
             .zip(&self.dequeues)
-            .filter(|(_, deed)| deed.value != EMPTY);
-        for (at, deed) in known {
-            let value = &mut self.values[deed.value as usize];
+            .filter(|(_, operation)| operation.value != EMPTY);
+        for (at, operation) in known {
+            let value = &mut self.values[operation.value as usize];
             value.dequeues.push(at);
-            value.ends.push((deed.end, at, 0));
+            value.ends.push(DequeueReturn {
+                end: operation.end,
+                at,
+                least_surplus: 0,
+            });
         }
         for (value, spares) in self.values.iter_mut().zip(&self.spares) {
             value.ends.sort_unstable();
-            let (mut spare, mut needed) = (i64::MAX, value.ends.len() as i64);
-            for (end, _, least) in value.ends.iter_mut().rev() {
+            let mut surplus = i64::MAX;
+            let mut needed = value.ends.len() as i64;
+            for DequeueReturn {
+                end, least_surplus, ..
+            } in value.ends.iter_mut().rev()
+            {
                 let known = value
                     .enqueues
                     .partition_point(|&at| self.enqueues[at as usize].call <= *end);
-                let unknown = spares.partition_point(|deed| deed.call <= *end);
-                spare = spare.min((known + unknown) as i64 - needed);
+                let unknown = spares.partition_point(|operation| operation.call <= *end);
+                surplus = surplus.min((known + unknown) as i64 - needed);
                 needed -= 1;
-                *least = spare;
+                *least_surplus = surplus;
             }
         }
     }
 }
 
-/// How far one lane has got: all that was called early enough to be next has been let in, and what
-/// of that has not happened waits.
+/// The search's progress through the enqueues, or the dequeues. An operation is admitted once it
+/// can be next, and then waits until it happens.
 #[derive(Clone, Debug)]
 pub(super) struct Progress {
-    /// How many were let in.
+    /// How many operations have been admitted.
     pub(super) called: u32,
-    /// Those that wait, in the order of their calls.
+    /// The admitted operations that have not happened, in the order of their calls.
     pub(super) waiting: Vec<u32>,
 }
 
@@ -168,7 +185,7 @@ impl Progress {
             called: 0,
             waiting: Vec::new(),
         };
-        start.let_in(lane);
+        start.admit(lane);
         start
     }
 
@@ -177,33 +194,33 @@ impl Progress {
         self.waiting.is_empty()
     }
 
-    /// The first return of those that wait.
+    /// The earliest return among the waiting operations.
     pub(super) fn deadline(&self, lane: &[LaneOp]) -> u32 {
         let ends = self.waiting.iter().map(|&at| lane[at as usize].end);
         ends.min().unwrap_or(NEVER)
     }
 
-    /// The first to return of those that wait.
+    /// The waiting operation that returns first.
     pub(super) fn first(&self, lane: &[LaneOp]) -> Option<u32> {
         let waiting = self.waiting.iter().copied();
         waiting.min_by_key(|&at| lane[at as usize].end)
     }
 
-    /// One that waits happens.
+    /// Removes a waiting operation that has happened, and admits those that can now be next.
     pub(super) fn happens(&mut self, at: u32, lane: &[LaneOp]) {
         self.waiting.retain(|&other| other != at);
-        self.let_in(lane);
+        self.admit(lane);
     }
 
-    /// An operation cannot be next if it was called after a required, waiting one returned.
-    fn let_in(&mut self, lane: &[LaneOp]) {
+    /// Admits the operations that can be next: those called before any waiting one returned.
+    fn admit(&mut self, lane: &[LaneOp]) {
         let mut deadline = self.deadline(lane);
-        while let Some(deed) = lane.get(self.called as usize)
-            && deed.call <= deadline
+        while let Some(operation) = lane.get(self.called as usize)
+            && operation.call <= deadline
         {
             self.waiting.push(self.called);
             self.called += 1;
-            deadline = deadline.min(deed.end);
+            deadline = deadline.min(operation.end);
         }
     }
 }

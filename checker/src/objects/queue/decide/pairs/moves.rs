@@ -1,8 +1,8 @@
-//! Where a search for pairs is, and how it can go on.
+//! The states and moves of the search that pairs dequeues with enqueues.
 
 use rustc_hash::FxHashMap;
 
-use super::lane::{EMPTY, LaneOp, Lanes, NONE, Progress};
+use super::lane::{DequeueReturn, EMPTY, LaneOp, Lanes, NONE, Progress};
 use crate::decide::timeline::Point;
 use crate::spec::partition::narrow;
 
@@ -15,16 +15,16 @@ pub(super) struct PairState {
     pub(super) in_from: u32,
     /// The point of the last dequeue.
     pub(super) out_from: u32,
-    /// How many dequeues have happened that must.
+    /// How many of the completed dequeues have happened.
     pub(super) dequeued: u32,
     /// The unknown operations that have happened.
     pub(super) used: Vec<u64>,
 }
 
-/// A dequeue, and what it needs.
+/// One move of the search: the next dequeue, and the enqueue that it is paired with.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct DequeueMove {
-    /// How many values unknown dequeues take before.
+    /// How many values are first removed by dequeues of unknown outcome.
     pub(super) takes: u32,
     /// The operation that dequeues; [`NONE`] for the next unknown dequeue.
     pub(super) dequeue: u32,
@@ -36,10 +36,21 @@ pub(super) struct DequeueMove {
 pub(super) enum From {
     /// An enqueue that must happen.
     Lane(u32),
-    /// The next unknown one of its value.
+    /// The next unused enqueue of the value that has an unknown outcome.
     Spare,
-    /// It found nothing.
+    /// No enqueue: the dequeue found the queue empty.
     Nowhere,
+}
+
+/// The return of the dequeue that a state has to get past next.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct NextReturn {
+    place: u32,
+    pub(super) op: u32,
+}
+
+impl NextReturn {
+    pub(super) const ABSENT: NextReturn = NextReturn { place: 0, op: NONE };
 }
 
 impl PairState {
@@ -62,7 +73,8 @@ impl PairState {
         self.dequeues.is_over()
     }
 
-    /// All but the unknown operations used.
+    /// The key of this state in the table of visited ones. The unknown operations used are not in
+    /// it.
     pub(super) fn key(&self) -> Box<[u32]> {
         let PairState {
             enqueues, dequeues, ..
@@ -79,20 +91,23 @@ impl PairState {
         head.into_iter().chain(waiting.copied()).collect()
     }
 
-    /// The next return of a dequeue that has not happened, and whose it is.
-    pub(super) fn returns_next(&self, lanes: &Lanes) -> (u32, u32) {
+    /// The earliest return of a dequeue that has not happened.
+    pub(super) fn returns_next(&self, lanes: &Lanes) -> NextReturn {
         let first = self.dequeues.first(&lanes.dequeues);
         let first = first.map(|at| lanes.dequeues[at as usize]);
-        first.map_or((0, NONE), |deed| (deed.end, deed.op))
+        first.map_or(NextReturn::ABSENT, |operation| NextReturn {
+            place: operation.end,
+            op: operation.op,
+        })
     }
 
-    /// Makes a move that was listed for this state, and tells the points of all that happens.
-    pub(super) fn make(&mut self, next: DequeueMove, lanes: &Lanes, tell: &mut impl FnMut(Point)) {
+    /// Makes a move that was listed for this state, and emits the point of each operation in it.
+    pub(super) fn make(&mut self, next: DequeueMove, lanes: &Lanes, emit: &mut impl FnMut(Point)) {
         for _ in 0..next.takes {
-            self.take(lanes, tell);
+            self.take(lanes, emit);
         }
         let dequeue = match next.dequeue {
-            NONE => self.use_taker(lanes),
+            NONE => self.use_unknown_dequeue(lanes),
             at => lanes.dequeues[at as usize],
         };
         let enqueue = match next.from {
@@ -100,54 +115,54 @@ impl PairState {
                 self.enqueues.happens(at, &lanes.enqueues);
                 lanes.enqueues[at as usize]
             }
-            From::Spare => self.use_spare(dequeue.value, lanes),
-            From::Nowhere => return self.find_nothing(next.dequeue, lanes, tell),
+            From::Spare => self.use_unknown_enqueue(dequeue.value, lanes),
+            From::Nowhere => return self.find_nothing(next.dequeue, lanes, emit),
         };
-        self.pair(enqueue, dequeue, tell);
+        self.pair(enqueue, dequeue, emit);
         if next.dequeue != NONE {
             self.dequeued += 1;
             self.dequeues.happens(next.dequeue, &lanes.dequeues);
         }
     }
 
-    /// All values that no operation dequeued.
-    pub(super) fn leave(&self, lanes: &Lanes, tell: &mut impl FnMut(Point)) {
+    /// Emits the linearization points of the enqueues whose values stay in the queue.
+    pub(super) fn emit_remaining(&self, lanes: &Lanes, emit: &mut impl FnMut(Point)) {
         let waiting = self.enqueues.waiting.iter().copied();
         for at in waiting.chain(self.enqueues.called..narrow(lanes.enqueues.len())) {
             let LaneOp { op, call, .. } = lanes.enqueues[at as usize];
             let place = call.max(self.in_from);
-            tell(Point { place, op });
+            emit(Point { place, op });
         }
     }
 
-    fn pair(&mut self, enqueue: LaneOp, dequeue: LaneOp, tell: &mut impl FnMut(Point)) {
+    fn pair(&mut self, enqueue: LaneOp, dequeue: LaneOp, emit: &mut impl FnMut(Point)) {
         self.in_from = self.in_from.max(enqueue.call);
         self.out_from = self.out_from.max(self.in_from).max(dequeue.call);
         for (place, op) in [(self.in_from, enqueue.op), (self.out_from, dequeue.op)] {
-            tell(Point { place, op });
+            emit(Point { place, op });
         }
     }
 
     /// An unknown dequeue takes the value whose enqueue returns first. `None` if there is nothing
     /// to take, or no dequeue to take it.
-    fn take(&mut self, lanes: &Lanes, tell: &mut impl FnMut(Point)) -> Option<LaneOp> {
-        let number = self.unused(0, lanes.takers.len())?;
+    fn take(&mut self, lanes: &Lanes, emit: &mut impl FnMut(Point)) -> Option<LaneOp> {
+        let number = self.unused(0, lanes.unknown_dequeues.len())?;
         let at = self.enqueues.first(&lanes.enqueues)?;
         let taken = lanes.enqueues[at as usize];
         self.mark(number);
         self.enqueues.happens(at, &lanes.enqueues);
-        self.pair(taken, lanes.takers[number], tell);
+        self.pair(taken, lanes.unknown_dequeues[number], emit);
         Some(taken)
     }
 
-    fn use_taker(&mut self, lanes: &Lanes) -> LaneOp {
-        let number = self.unused(0, lanes.takers.len());
+    fn use_unknown_dequeue(&mut self, lanes: &Lanes) -> LaneOp {
+        let number = self.unused(0, lanes.unknown_dequeues.len());
         let number = number.expect("a move is listed only if what it uses is there");
         self.mark(number);
-        lanes.takers[number]
+        lanes.unknown_dequeues[number]
     }
 
-    fn use_spare(&mut self, value: u32, lanes: &Lanes) -> LaneOp {
+    fn use_unknown_enqueue(&mut self, value: u32, lanes: &Lanes) -> LaneOp {
         let spares = &lanes.spares[value as usize];
         let first = lanes.first_spare[value as usize];
         let number = self.unused(first, spares.len());
@@ -156,26 +171,28 @@ impl PairState {
         spares[number - first]
     }
 
-    /// A dequeue finds nothing, and so does any operation that can have done so just then.
-    fn find_nothing(&mut self, finder: u32, lanes: &Lanes, tell: &mut impl FnMut(Point)) {
+    /// Applies a dequeue that found the queue empty, and all others that can do so at the same
+    /// point.
+    fn find_nothing(&mut self, empty_dequeue: u32, lanes: &Lanes, emit: &mut impl FnMut(Point)) {
         let lane = &lanes.dequeues;
-        let place = self.empty_from(lane[finder as usize]);
-        (self.in_from, self.out_from) = (place, place);
+        let place = self.empty_from(lane[empty_dequeue as usize]);
+        self.in_from = place;
+        self.out_from = place;
         let finds = |&at: &u32| lane[at as usize].value == EMPTY && lane[at as usize].call <= place;
         while let Some(at) = self.dequeues.waiting.iter().copied().find(finds) {
             let op = lane[at as usize].op;
-            tell(Point { place, op });
+            emit(Point { place, op });
             self.dequeued += 1;
             self.dequeues.happens(at, lane);
         }
     }
 
-    /// From when on a dequeue can find nothing.
-    fn empty_from(&self, finder: LaneOp) -> u32 {
-        self.in_from.max(self.out_from).max(finder.call)
+    /// The earliest point at which a dequeue can find the queue empty.
+    fn empty_from(&self, empty_dequeue: LaneOp) -> u32 {
+        self.in_from.max(self.out_from).max(empty_dequeue.call)
     }
 
-    /// The next unknown operation of some that are used one after the other.
+    /// The first unused unknown operation in `first..first + count`.
     pub(super) fn unused(&self, first: usize, count: usize) -> Option<usize> {
         (first..first + count).find(|&at| self.used[at / 64] >> (at % 64) & 1 == 0)
     }
@@ -184,9 +201,14 @@ impl PairState {
         self.used[number / 64] |= 1 << (number % 64);
     }
 
-    /// Whether what was made of another state leaves enough of each value that it has touched: by
-    /// the return of each dequeue, no more may be wanted than were enqueued.
-    pub(super) fn is_hopeful(&self, before: &PairState, by: DequeueMove, lanes: &Lanes) -> bool {
+    /// Whether the move `by`, made from `before`, leaves enough copies of each value that it
+    /// touched: by each dequeue's return, no more may be needed than were enqueued.
+    pub(super) fn has_enough_values(
+        &self,
+        before: &PairState,
+        by: DequeueMove,
+        lanes: &Lanes,
+    ) -> bool {
         let gone = before
             .enqueues
             .waiting
@@ -216,11 +238,16 @@ impl PairState {
         // A dequeue that returned before `out_from` must already have taken effect.
         let mut happened = balance
             .ends
-            .partition_point(|&(end, ..)| end < self.out_from);
+            .partition_point(|dequeue| dequeue.end < self.out_from);
         let mut wanted = dequeued;
-        for &(end, at, least) in &balance.ends[happened..] {
+        for &DequeueReturn {
+            end,
+            at,
+            least_surplus,
+        } in &balance.ends[happened..]
+        {
             if happened == dequeued {
-                return least >= enqueued as i64 - dequeued as i64;
+                return least_surplus >= enqueued as i64 - dequeued as i64;
             }
             if at < self.dequeues.called && !self.dequeues.waiting.contains(&at) {
                 happened += 1;
@@ -230,8 +257,8 @@ impl PairState {
             let known = balance
                 .enqueues
                 .partition_point(|&at| lanes.enqueues[at as usize].call <= end);
-            let unknown = spares.partition_point(|deed| deed.call <= end);
-            // Of those enqueued so far, each is there for one that was dequeued, or was taken.
+            let unknown = spares.partition_point(|operation| operation.call <= end);
+            // `enqueued - dequeued` copies went to unknown dequeues, and are no longer available.
             if known + unknown < enqueued - dequeued + wanted {
                 return false;
             }
@@ -239,7 +266,7 @@ impl PairState {
         true
     }
 
-    /// Every way to go on, the most urgent last.
+    /// The moves that the pruning rules allow. The one whose dequeue returns first is last.
     pub(super) fn moves(&self, lanes: &Lanes) -> Vec<DequeueMove> {
         let mut moves = Vec::new();
         self.list_pairs(lanes, &mut moves);
@@ -248,17 +275,21 @@ impl PairState {
         moves
     }
 
+    /// Lists the pairs of a dequeue and an enqueue that can come next, after unknown dequeues have
+    /// removed no value, one value, and so on.
     fn list_pairs(&self, lanes: &Lanes, moves: &mut Vec<DequeueMove>) {
         let deadline = self.dequeues.deadline(&lanes.dequeues);
-        let mut wanted = self.dequeues.best(&lanes.dequeues, self.out_from);
+        let mut wanted = self.dequeues.undominated(&lanes.dequeues, self.out_from);
         wanted.retain(|&at| lanes.dequeues[at as usize].value != EMPTY);
         let mut then = self.clone();
-        let (mut takes, mut new, mut since) = (0, 0, None);
+        let mut takes = 0;
+        let mut new = 0;
+        let mut since = None;
         while !wanted.is_empty() {
-            let best = then.enqueues.best(&lanes.enqueues, then.in_from);
+            let best = then.enqueues.undominated(&lanes.enqueues, then.in_from);
             for &dequeue in &wanted {
                 let value = lanes.dequeues[dequeue as usize].value;
-                for from in then.givers(value, &best, new, since, lanes) {
+                for from in then.matching_enqueues(value, &best, new, since, lanes) {
                     let next = DequeueMove {
                         takes: 0,
                         dequeue,
@@ -279,13 +310,14 @@ impl PairState {
                 break;
             }
             wanted.retain(|&at| lanes.dequeues[at as usize].value != taken.value);
-            (takes, since) = (takes + 1, Some(taken.end));
+            takes += 1;
+            since = Some(taken.end);
         }
     }
 
-    /// The enqueues of a value that can be next. After something was taken, only what could not be
-    /// next before.
-    fn givers(
+    /// The enqueues of a value that can be next. After an unknown dequeue has removed a value, only
+    /// those count that could not be next before: from index `new` on, or called after `since`.
+    fn matching_enqueues(
         &self,
         value: u32,
         best: &[u32],
@@ -296,7 +328,7 @@ impl PairState {
         let lane = &lanes.enqueues;
         let of_value = |&&at: &&u32| at >= new && lane[at as usize].value == value;
         let best = best.iter().filter(of_value);
-        let mut givers: Vec<From> = best.map(|&at| From::Lane(at)).collect();
+        let mut matching_enqueues: Vec<From> = best.map(|&at| From::Lane(at)).collect();
         let first = lanes.first_spare[value as usize];
         let spares = &lanes.spares[value as usize];
         let spare = self
@@ -305,28 +337,29 @@ impl PairState {
         if let Some(spare) = spare
             && since.is_none_or(|since| spare.call > since)
             && spare.call <= self.enqueues.deadline(lane)
-            && !self.enqueues.beats(spare, lane, self.in_from)
+            && !self.enqueues.dominates(spare, lane, self.in_from)
         {
-            givers.push(From::Spare);
+            matching_enqueues.push(From::Spare);
         }
-        givers
+        matching_enqueues
     }
 
     fn list_empty(&self, lanes: &Lanes, moves: &mut Vec<DequeueMove>) {
         let deadline = self.dequeues.deadline(&lanes.dequeues);
         let from = self.in_from.max(self.out_from);
-        for dequeue in self.dequeues.best(&lanes.dequeues, from) {
-            let finder = lanes.dequeues[dequeue as usize];
-            if finder.value != EMPTY {
+        for dequeue in self.dequeues.undominated(&lanes.dequeues, from) {
+            let empty_dequeue = lanes.dequeues[dequeue as usize];
+            if empty_dequeue.value != EMPTY {
                 continue;
             }
-            let (mut then, mut takes) = (self.clone(), 0);
-            while then.enqueues.deadline(&lanes.enqueues) < then.empty_from(finder)
+            let mut then = self.clone();
+            let mut takes = 0;
+            while then.enqueues.deadline(&lanes.enqueues) < then.empty_from(empty_dequeue)
                 && then.take(lanes, &mut |_| {}).is_some()
             {
                 takes += 1;
             }
-            let place = then.empty_from(finder);
+            let place = then.empty_from(empty_dequeue);
             if place <= deadline && place <= then.enqueues.deadline(&lanes.enqueues) {
                 moves.push(DequeueMove {
                     takes,
@@ -346,8 +379,9 @@ impl Progress {
         called - self.waiting.iter().filter(waits).count()
     }
 
-    /// Those that wait, but for each that another of its value beats.
-    pub(super) fn best(&self, lane: &[LaneOp], from: u32) -> Vec<u32> {
+    /// The waiting operations, except those for which another with the same value can happen as
+    /// early and returns sooner.
+    pub(super) fn undominated(&self, lane: &[LaneOp], from: u32) -> Vec<u32> {
         let mut ends: FxHashMap<u32, u32> = FxHashMap::default();
         let mut is_first = |&at: &u32| {
             let LaneOp { value, end, .. } = lane[at as usize];
@@ -355,7 +389,7 @@ impl Progress {
             *first = end.min(*first);
             *first == end
         };
-        // Those that can be next at once are not beaten by being called sooner.
+        // Operations called by `from` can all happen equally early, so record their returns first.
         let early = |at: &&u32| lane[**at as usize].call <= from;
         self.waiting.iter().take_while(early).for_each(|at| {
             is_first(at);
@@ -363,12 +397,14 @@ impl Progress {
         self.waiting.iter().copied().filter(is_first).collect()
     }
 
-    /// Whether one that waits can be next as soon as another of its value, and returns sooner.
-    fn beats(&self, other: LaneOp, lane: &[LaneOp], from: u32) -> bool {
+    /// Whether a waiting operation with the value of `other` can happen as early, and returns
+    /// sooner.
+    fn dominates(&self, other: LaneOp, lane: &[LaneOp], from: u32) -> bool {
         self.waiting.iter().any(|&at| {
-            let deed = lane[at as usize];
-            let sooner = deed.end < other.end && deed.call.max(from) <= other.call.max(from);
-            deed.value == other.value && sooner
+            let operation = lane[at as usize];
+            let sooner =
+                operation.end < other.end && operation.call.max(from) <= other.call.max(from);
+            operation.value == other.value && sooner
         })
     }
 }

@@ -1,4 +1,4 @@
-//! Every way to go on, for a check that trusts no rule about which can be left out.
+//! Lists the moves without the pruning rules, for confirming a counterexample.
 //!
 //! Two things stay, since they cost no order: an unknown dequeue takes nothing that an unknown
 //! enqueue gave, for without the two the rest is as it was; and an operation that can have found
@@ -10,7 +10,8 @@ use super::moves::{DequeueMove, From, PairState};
 impl PairState {
     /// All moves after which whatever still waits can happen before it returns.
     pub(super) fn every_move(&self, lanes: &Lanes) -> Vec<DequeueMove> {
-        let (enqueues, dequeues) = (&self.enqueues.waiting, &self.dequeues.waiting);
+        let enqueues = &self.enqueues.waiting;
+        let dequeues = &self.dequeues.waiting;
         let of_value = |value: u32| {
             let given = enqueues.iter().copied();
             let given = given.filter(move |at| lanes.enqueues[*at as usize].value == value);
@@ -35,7 +36,7 @@ impl PairState {
                 }
             }
         }
-        if self.unused(0, lanes.takers.len()).is_some() {
+        if self.unused(0, lanes.unknown_dequeues.len()).is_some() {
             enqueues.iter().for_each(|at| list(NONE, From::Lane(*at)));
         }
         moves.retain(|next| self.is_in_time(*next, lanes));
