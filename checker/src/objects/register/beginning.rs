@@ -9,35 +9,36 @@ use crate::objects::starts::Starts;
 use crate::sorting::sorted_once;
 use crate::spec::operations::{Recorded, answer};
 
-/// Stands for a number that was there at first, and that no answer tells.
+/// A placeholder for an initial number that no answer reveals.
 const SOME_NUMBER: i64 = 1 << 40;
 
 pub(super) fn guesses(operations: &[&Recorded]) -> Guesses {
-    from_found(operations, told_of_cell)
+    from_found(operations, value_found)
 }
 
 /// A compare-and-set without an answer may also have found what it expected.
 pub(super) fn starts(operations: &[&Recorded]) -> Starts {
     let may_have_found = |op: &Recorded| match (&op.input.f, &op.input.value, answer(op)) {
         (Function::Cas, Some(Value::List(pair)), None) => pair.first().cloned(),
-        _ => told_of_cell(op),
+        _ => value_found(op),
     };
     from_found(operations, may_have_found).into()
 }
 
-/// A register, or a key of a map. Once an operation has told what was there, or surely changed it,
-/// the first value is told or gone: it is among what operations called before that have told.
+/// Guesses the initial value of a register or a map's key. The first operation to return that
+/// reveals or overwrites the value bounds the search: only operations called by then can have seen
+/// the initial value. Their adds and appends are undone in every combination.
 fn from_found(operations: &[&Recorded], found: fn(&Recorded) -> Option<Value>) -> Guesses {
-    let tells = |op: &Recorded| told_of_cell(op).is_some() || changes_cell(op);
+    let reveals_or_overwrites = |op: &Recorded| value_found(op).is_some() || changes_cell(op);
     let end = operations
         .iter()
-        .find(|op| answer(op).is_some() && tells(op));
+        .find(|op| answer(op).is_some() && reveals_or_overwrites(op));
     let end = end.and_then(|op| op.returned).unwrap_or(Position::MAX);
     let early = || operations.iter().filter(|op| op.called <= end);
     let appended = sorted_once(early().filter_map(|op| appended(op)));
-    let told: Vec<Value> = early().filter_map(|op| found(op)).collect();
+    let observed: Vec<Value> = early().filter_map(|op| found(op)).collect();
     let added = sums(early().filter_map(|op| added(op)));
-    let numbers: Vec<Value> = told
+    let numbers: Vec<Value> = observed
         .iter()
         .filter_map(|value| match value {
             Value::Int(number) => Some(number),
@@ -46,16 +47,16 @@ fn from_found(operations: &[&Recorded], found: fn(&Recorded) -> Option<Value>) -
         .flat_map(|number| added.iter().map(|sum| number.saturating_sub(*sum)))
         .map(Value::Int)
         .collect();
-    let something = (added.len() > 1).then_some(Value::Int(SOME_NUMBER));
-    let something = [Value::str(SOMETHING)].into_iter().chain(something);
-    let texts = before_appends(told, &appended).into_iter();
+    let placeholders = (added.len() > 1).then_some(Value::Int(SOME_NUMBER));
+    let placeholders = [Value::str(SOMETHING)].into_iter().chain(placeholders);
+    let texts = before_appends(observed, &appended).into_iter();
     let empty = |op: &&&Recorded| {
         let seen = answer(op).and_then(|answer| answer.value.as_ref());
         op.input.f == Function::Read && seen == Some(&Value::Null)
     };
     Guesses {
         was_empty: early().any(|op| empty(&op)),
-        ..Guesses::all(texts.chain(numbers).chain(something))
+        ..Guesses::all(texts.chain(numbers).chain(placeholders))
     }
 }
 
@@ -76,7 +77,7 @@ fn sums(numbers: impl Iterator<Item = i64>) -> Vec<i64> {
 }
 
 /// The value that an operation found when it took effect.
-fn told_of_cell(op: &Recorded) -> Option<Value> {
+fn value_found(op: &Recorded) -> Option<Value> {
     let answer = answer(op)?;
     match (&op.input.f, &op.input.value) {
         (Function::Read, _) => answer.value.clone().filter(|value| *value != Value::Null),
@@ -104,8 +105,8 @@ fn appended(op: &Recorded) -> Option<&str> {
 }
 
 /// The texts that remain when some of the appended suffixes are stripped.
-fn before_appends(told: Vec<Value>, appended: &[&str]) -> Vec<Value> {
-    let mut open: VecDeque<Value> = told.into();
+fn before_appends(observed: Vec<Value>, appended: &[&str]) -> Vec<Value> {
+    let mut open: VecDeque<Value> = observed.into();
     let mut all = Vec::new();
     while let Some(value) = open.pop_front() {
         if all.len() > MOST || all.contains(&value) {

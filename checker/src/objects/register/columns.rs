@@ -1,5 +1,5 @@
-//! The registers of a history in columns, told to their [zones](crate::objects::register::zones)
-//! all at once: row `n` is operation `n`.
+//! Feeds all registers of a history in columns to the [zone
+//! algorithm](crate::objects::register::zones) at once. Row `n` is operation `n`.
 
 mod conflict;
 pub(crate) mod replay;
@@ -14,8 +14,8 @@ use crate::decide::keys::Keys;
 use crate::parallel;
 use crate::spec::partition::narrow;
 
-/// Zones that were told the operations, on so many threads. `initial` is what registers start with;
-/// `None` is a value that the history lacks. O(n).
+/// Builds the zones of all registers in parallel. `initial` is the value that registers start with,
+/// or `None` if that value occurs nowhere in the history. O(n).
 pub(crate) fn zones(
     history: &CompactHistory,
     keys: &Keys,
@@ -29,26 +29,26 @@ pub(crate) fn zones(
             zones.excuse(keys.number(row.key));
         }
     }
-    let teller = Teller {
+    let feeder = ZoneFeeder {
         history,
         keys,
         initial: initial.map_or(INITIAL, |value| narrow(value.at())),
     };
     let stretches = zones.stretches(&cuts(history, threads));
-    let left = parallel::side_by_side(stretches, |stretch| teller.tell(stretch));
-    // Of a single register there is no more to tell once it is excused.
+    let left = parallel::side_by_side(stretches, |stretch| feeder.feed_stretch(stretch));
+    // Stop early if the only register turns out not to be covered.
     let over = |zones: &Zones| keys.len() == 1 && zones.is_excused(0);
     for number in left.into_iter().flatten() {
         if over(&zones) {
             break;
         }
-        teller.tell_one(number, &mut zones);
+        feeder.feed_row(number, &mut zones);
     }
     zones
 }
 
-/// Whether the first rows show that zones do not cover the history's only register, which saves
-/// telling them all.
+/// Whether the first rows already show that zones do not cover the history's only register, which
+/// saves building them.
 pub(crate) fn is_plainly_not_covered(history: &CompactHistory, keys: &Keys) -> bool {
     let mut written = [false; 64];
     let mut first = history
@@ -58,19 +58,19 @@ pub(crate) fn is_plainly_not_covered(history: &CompactHistory, keys: &Keys) -> b
         .take(written.len());
     keys.len() == 1
         && first.any(|row| {
-            role(row).is_none_or(|(_, made)| {
+            role(row).is_none_or(|RowValues { made, .. }| {
                 written
                     .get_mut(made.at())
-                    .is_some_and(|it| std::mem::replace(it, true))
+                    .is_some_and(|is_written| std::mem::replace(is_written, true))
             })
         })
 }
 
-/// Where threads begin: everything that was said by then is among the values before.
+/// Splits the rows among the threads. Each border also counts the values that occur before it.
 fn cuts(history: &CompactHistory, threads: usize) -> Vec<StretchBorder> {
     let mut stretches = parallel::ranges(history.len(), threads);
     stretches.pop();
-    // Each stretch in as many parts as there are threads, so that all have something to do.
+    // To count values, split each stretch again, so that every thread has work.
     let part = |at: usize| {
         let stretch = &stretches[at / threads];
         let parts = parallel::ranges(stretch.len(), threads);
@@ -78,12 +78,12 @@ fn cuts(history: &CompactHistory, threads: usize) -> Vec<StretchBorder> {
         stretch.start + start..stretch.start + end
     };
     let parts: Vec<Range<usize>> = (0..stretches.len() * threads).map(part).collect();
-    let said = parallel::map(threads, &parts, |part| {
+    let value_counts = parallel::map(threads, &parts, |part| {
         values_in(&history.rows()[part.clone()])
     });
     let mut values = 0;
-    let cut = |(stretch, said): (&Range<usize>, &[u32])| {
-        values = said.iter().copied().fold(values, u32::max);
+    let cut = |(stretch, value_counts): (&Range<usize>, &[u32])| {
+        values = value_counts.iter().copied().fold(values, u32::max);
         StretchBorder {
             rows: stretch.end,
             values: values as usize,
@@ -91,29 +91,29 @@ fn cuts(history: &CompactHistory, threads: usize) -> Vec<StretchBorder> {
     };
     stretches
         .iter()
-        .zip(said.chunks(threads))
+        .zip(value_counts.chunks(threads))
         .map(cut)
         .collect()
 }
 
-/// How many values there are up to the last that some rows say.
+/// One more than the highest value id in these rows.
 fn values_in(rows: &[compact::Row]) -> u32 {
-    // None is the highest number, which comes to 0.
+    // The id of an absent value is the highest number, and wraps to 0.
     let up_to = |value: ValueId| narrow(value.at()).wrapping_add(1);
-    let said = |row: &compact::Row| [row.argument, row.replacement, row.answer].map(up_to);
-    rows.iter().flat_map(said).fold(0, u32::max)
+    let value_counts = |row: &compact::Row| [row.argument, row.replacement, row.answer].map(up_to);
+    rows.iter().flat_map(value_counts).fold(0, u32::max)
 }
 
-struct Teller<'a> {
+struct ZoneFeeder<'a> {
     history: &'a CompactHistory,
     keys: &'a Keys,
-    /// A number that no value has, if the initial one is not in the history.
+    /// The id of the initial value, or an unused id if that value is not in the history.
     initial: u32,
 }
 
-impl Teller<'_> {
-    /// Tells a stretch its operations. Answers those that are not for it.
-    fn tell(&self, mut stretch: ZoneStretch<'_>) -> Vec<u32> {
+impl ZoneFeeder<'_> {
+    /// Adds a stretch's rows to it, and returns those that it could not take.
+    fn feed_stretch(&self, mut stretch: ZoneStretch<'_>) -> Vec<u32> {
         let mut left = Vec::new();
         let rows = stretch.rows.clone();
         for (number, row) in (narrow(rows.start)..).zip(&self.history.rows()[rows]) {
@@ -125,16 +125,16 @@ impl Teller<'_> {
         left
     }
 
-    fn tell_one(&self, number: u32, zones: &mut Zones) {
+    fn feed_row(&self, number: u32, zones: &mut Zones) {
         let row = &self.history.rows()[number as usize];
         match role(row) {
             _ if row.fate == Fate::Failed => {}
-            Some(role) => zones.tell(number, self.row(row, role)),
+            Some(role) => zones.add_row(number, self.row(row, role)),
             None => zones.excuse(self.keys.number(row.key)),
         }
     }
 
-    fn row(&self, row: &compact::Row, (saw, made): (ValueId, ValueId)) -> ZoneRow {
+    fn row(&self, row: &compact::Row, values: RowValues) -> ZoneRow {
         let id = |value: ValueId| {
             let id = narrow(value.at());
             if id == self.initial { INITIAL } else { id }
@@ -143,8 +143,8 @@ impl Teller<'_> {
             called: row.called + 1,
             returned: row.returned.saturating_add(1),
             register: self.keys.number(row.key),
-            saw: id(saw),
-            made: id(made),
+            saw: id(values.saw),
+            made: id(values.made),
         }
     }
 }
@@ -162,19 +162,26 @@ impl Times for Columns<'_> {
     }
 }
 
+/// The value that an operation read and the one that it wrote. Either may be absent.
+#[derive(Clone, Copy)]
+struct RowValues {
+    saw: ValueId,
+    made: ValueId,
+}
+
 /// The values that an operation read and wrote; `None` if they do not describe it fully.
-fn role(row: &compact::Row) -> Option<(ValueId, ValueId)> {
-    let (argument, answer) = (row.argument, row.answer);
-    match (row.action, row.fate) {
-        (Action::Read, Fate::Completed) => Some((answer, ValueId::ABSENT)),
-        (Action::Write, Fate::Completed | Fate::Unknown) => Some((ValueId::ABSENT, argument)),
-        (Action::Read | Action::Contains, Fate::Unknown) => {
-            Some((ValueId::ABSENT, ValueId::ABSENT))
-        }
-        (Action::Cas, Fate::Swapped | Fate::Unknown) => Some((argument, row.replacement)),
+fn role(row: &compact::Row) -> Option<RowValues> {
+    let argument = row.argument;
+    let answer = row.answer;
+    let (saw, made) = match (row.action, row.fate) {
+        (Action::Read, Fate::Completed) => (answer, ValueId::ABSENT),
+        (Action::Write, Fate::Completed | Fate::Unknown) => (ValueId::ABSENT, argument),
+        (Action::Read | Action::Contains, Fate::Unknown) => (ValueId::ABSENT, ValueId::ABSENT),
+        (Action::Cas, Fate::Swapped | Fate::Unknown) => (argument, row.replacement),
         (Action::Cas, Fate::NotSwapped) if answer != ValueId::ABSENT && answer != argument => {
-            Some((answer, ValueId::ABSENT))
+            (answer, ValueId::ABSENT)
         }
-        _ => None,
-    }
+        _ => return None,
+    };
+    Some(RowValues { saw, made })
 }

@@ -13,7 +13,7 @@ use crate::consistency::time::Moment;
 use crate::spec::decode::Decode;
 use versions::KeyVersions;
 
-/// Examines every key.
+/// Finds the stale answers of every key, and adds them to `found`.
 pub(super) fn examine(
     initial: Option<&Value>,
     found: &mut Findings<'_>,

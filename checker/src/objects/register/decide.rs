@@ -35,7 +35,7 @@ use writers::{Unwritten, close_writers};
 
 type CellOp = Op<CellInput, CellOutput>;
 
-/// Knows cells.
+/// The algorithms and simplifications for cells.
 pub(crate) struct CellHints;
 
 /// The most rounds of simplification; one makes room for the next, and stopping early is sound.
@@ -59,7 +59,7 @@ impl Hints<Cell> for CellHints {
         limits: Limits<'_>,
     ) -> Option<(Found, Algorithm)> {
         let (object, rows) = formulas::of(model.initial(), ops)?;
-        // It refutes little, so it must leave steps for the searches that can.
+        // The bridged search rarely proves a violation, so leave steps for the searches that can.
         let half = Limits {
             steps: limits.steps / 2,
             ..limits
@@ -71,15 +71,15 @@ impl Hints<Cell> for CellHints {
     }
 
     fn simplify(&self, model: &Cell, ops: &[CellOp], budget: &Budget) -> Simplified<Cell> {
-        let Some(told) = without_sums(model.initial(), ops) else {
+        let Some(rewritten) = without_sums(model.initial(), ops) else {
             return Simplified::to(ops.to_vec());
         };
-        let mut ops = told.into_owned();
+        let mut ops = rewritten.into_owned();
         for _ in 0..ROUNDS {
             let before = ops.len();
             ops = without_unneeded(model.initial(), ops);
             let impossible = match close_writers(model.initial(), &mut ops) {
-                Ok(sights) => zones::conflict(&ops, &sights),
+                Ok(observations) => zones::conflict(&ops, &observations),
                 Err(Unwritten { reader }) => Some(reader),
             };
             ops = without_unnoticed(model.initial(), ops);
@@ -95,7 +95,7 @@ impl Hints<Cell> for CellHints {
         }
         let abstraction = abstraction(&ops);
         for op in &mut ops {
-            blur(op, &abstraction);
+            abstract_operation(op, &abstraction);
         }
         Simplified {
             model: Some(model.with_abstraction(abstraction)),
@@ -109,8 +109,8 @@ impl Hints<Cell> for CellHints {
         grows.then(|| model.with_abstraction(abstraction(ops)))
     }
 
-    /// Texts grow; with an abstraction all become alike that have grown out of what was seen. So do
-    /// numbers, for which there is none.
+    /// Repeated operations reach few states, unless they add numbers, or append texts without an
+    /// abstraction that merges the unobserved ones.
     fn saturates(&self, model: &Cell, ops: &[CellOp]) -> bool {
         !adds(ops) && (model.others().is_some() || !appends(ops))
     }
@@ -150,20 +150,19 @@ fn appends(ops: &[CellOp]) -> bool {
         .any(|op| matches!(op.input, CellInput::Append(_)))
 }
 
+/// Chooses the representatives of all unmentioned values: an unused number, and an unused letter if
+/// texts are appended.
 fn abstraction(ops: &[CellOp]) -> RegisterAbstraction {
     let mentioned = mentioned(ops);
     let texts_matter = appends(ops);
-    let mut texts: Vec<_> = mentioned
-        .iter()
-        .filter_map(|value| {
+    let mut texts = Vec::new();
+    if texts_matter {
+        for value in &mentioned {
             if let Value::Str(text) = value {
-                Some(text.clone())
-            } else {
-                None
+                texts.push(text.clone());
             }
-        })
-        .filter(|_| texts_matter)
-        .collect();
+        }
+    }
     texts.sort();
     let something = (i64::MIN..)
         .map(Value::Int)
@@ -186,16 +185,17 @@ fn abstraction(ops: &[CellOp]) -> RegisterAbstraction {
     abstraction
 }
 
-/// Writes what stands for a value in its place, so that operations that behave alike look alike.
-fn blur(op: &mut CellOp, abstraction: &RegisterAbstraction) {
+/// Replaces the value that an operation writes by its representative, so that equivalent operations
+/// become equal.
+fn abstract_operation(op: &mut CellOp, abstraction: &RegisterAbstraction) {
     match &mut op.input {
         CellInput::Write(value) => {
-            *value = abstraction.blur(value.clone());
+            *value = abstraction.abstract_value(value.clone());
             // A write is legal everywhere, whether or not its answer was seen.
             op.seen = None;
         }
-        CellInput::Cas(_, new) => *new = abstraction.blur(new.clone()),
-        CellInput::Append(text) if abstraction.spoils(text) => {
+        CellInput::Cas(_, new) => *new = abstraction.abstract_value(new.clone()),
+        CellInput::Append(text) if abstraction.occurs_in_no_text(text) => {
             // The result is abstracted to `some_text`, whichever text is appended.
             if let Value::Str(some_text) = &abstraction.some_text {
                 *text = some_text.clone();

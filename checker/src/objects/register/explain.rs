@@ -25,7 +25,7 @@ use crate::explain::words::{Words, short};
 use crate::sorting::Sorting;
 use crate::spec::explanation::{CycleEdge, Explanation, Why};
 use crate::spec::operations::{answer, precedes};
-use circle::tell;
+use circle::explain_cycle;
 use effects::{made, made_unknown, pair, seen};
 
 /// An operation in one group ended before an operation in another began.
@@ -41,7 +41,7 @@ struct Group {
     /// The operation that made it; `None` for the initial value.
     maker: Option<usize>,
     /// The operations that saw it.
-    seers: Vec<usize>,
+    readers: Vec<usize>,
 }
 
 /// Explains an illegal history of one cell, if the groups of its values contradict one another.
@@ -54,13 +54,13 @@ pub(super) fn explain(scene: &Scene<'_>) -> Option<Explanation> {
     if operations.iter().any(|op| op.input.f == Function::Append) {
         return growth::explain(operations, words);
     }
-    let told = with_sums(operations, words)?;
-    let operations = &*told;
+    let restored = with_sums(operations, words)?;
+    let operations = &*restored;
     // The value that the anchor left serves as the initial value.
     let is_replaced = words.anchor().is_some_and(|anchor| words.shows(anchor));
     let groups = match groups((!is_replaced).then_some(initial), operations) {
         Ok(groups) => groups,
-        Err(seer) => return unmade(seer, initial, operations, words),
+        Err(reader) => return never_written(reader, initial, operations, words),
     };
     groups
         .iter()
@@ -70,13 +70,13 @@ pub(super) fn explain(scene: &Scene<'_>) -> Option<Explanation> {
         })
         .or_else(|| {
             shortest_cycle(&groups, operations)
-                .map(|cycle| tell(&cycle, &groups, operations, words))
+                .map(|cycle| explain_cycle(&cycle, &groups, operations, words))
         })
         .or_else(|| recurrence::explain(initial, operations, words))
 }
 
-/// The operations with sums that were told, also where the contradiction does without. `None` if
-/// one was not: then it is unknown what can have made a value.
+/// The operations with the recorded sums of their adds restored, which shrinking may have dropped.
+/// `None` if some add returned no sum, since the writers of values are then unknown.
 fn with_sums<'a>(
     operations: &'a [Operation<Call, Answer>],
     words: &Words<'_>,
@@ -90,8 +90,8 @@ fn with_sums<'a>(
     if !operations.iter().any(made_unknown) {
         return Some(Cow::Borrowed(operations));
     }
-    let mut told = operations.to_vec();
-    for (number, operation) in told.iter_mut().enumerate() {
+    let mut restored = operations.to_vec();
+    for (number, operation) in restored.iter_mut().enumerate() {
         let recorded = words.recorded(number);
         if made_unknown(operation) {
             operation.outcome = recorded.outcome.clone();
@@ -100,7 +100,7 @@ fn with_sums<'a>(
         operation.called = recorded.called;
         operation.returned = answer(operation).and(recorded.returned);
     }
-    Some(Cow::Owned(told))
+    Some(Cow::Owned(restored))
 }
 
 /// The groups of the values that were made once. An error is an operation that saw a value that
@@ -116,22 +116,22 @@ fn groups(
             makers.entry(value).or_default().push(Some(number));
         }
     }
-    let mut seers: FxHashMap<Value, Vec<usize>> = FxHashMap::default();
+    let mut readers: FxHashMap<Value, Vec<usize>> = FxHashMap::default();
     for (number, operation) in operations.iter().enumerate() {
         if let Some(value) = seen(operation) {
             if !makers.contains_key(&value) {
                 return Err(number);
             }
-            seers.entry(value).or_default().push(number);
+            readers.entry(value).or_default().push(number);
         }
     }
     let once = makers.into_iter().filter(|(_, makers)| makers.len() == 1);
     let group = |(value, makers): (Value, Vec<Option<usize>>)| {
-        let seers = seers.remove(&value).unwrap_or_default();
+        let readers = readers.remove(&value).unwrap_or_default();
         Group {
             value,
             maker: makers[0],
-            seers,
+            readers,
         }
     };
     let mut groups: Vec<Group> = once.map(group).collect();
@@ -139,64 +139,65 @@ fn groups(
     Ok(groups)
 }
 
-/// An operation saw a value that nothing in the history makes: nothing that had been called by
-/// then, or nothing after another value was there, where what came before that was cut off.
-fn unmade(
-    seer: usize,
+/// Explains a read of a value that no operation of the counterexample writes. Either nothing had
+/// written it by then, or it was written earlier and overwritten.
+fn never_written(
+    reader: usize,
     initial: &Value,
     operations: &[Operation<Call, Answer>],
     words: &Words<'_>,
 ) -> Option<Explanation> {
-    let value = seen(&operations[seer])?;
-    let recorded = words.recorded(seer);
+    let value = seen(&operations[reader])?;
+    let recorded = words.recorded(reader);
     let makes = |op: &Operation<Call, Answer>| {
         let is_in_time = Some(op.called) <= recorded.returned;
         is_in_time && op.input.key == recorded.input.key && made(op).as_ref() == Some(&value)
     };
     let was_there = value == *initial || words.original().iter().any(makes);
-    let gone = was_there.then(|| gone(seer, &value, operations, words));
+    if was_there && let Some(explanation) = overwritten(reader, &value, operations, words) {
+        return Some(explanation);
+    }
     let when = words.by_then();
-    gone.flatten().or_else(|| {
-        Some(Explanation {
-            headline: format!(
-                "{} at {}, but no operation can have written {} {when}",
-                words.deed(seer),
-                words.began(seer),
-                short(&value)
-            ),
-            sentences: vec![format!("{}.", words.sentence(seer))],
-            marked: vec![operations[seer].call.index],
-            ..Explanation::default()
-        })
+    Some(Explanation {
+        headline: format!(
+            "{} at {}, but no operation can have written {} {when}",
+            words.deed(reader),
+            words.began(reader),
+            short(&value)
+        ),
+        sentences: vec![format!("{}.", words.sentence(reader))],
+        marked: vec![operations[reader].call.index],
+        ..Explanation::default()
     })
 }
 
 /// The value had given way to another before an operation saw it, and nothing made it again.
-fn gone(
-    seer: usize,
+fn overwritten(
+    reader: usize,
     value: &Value,
     operations: &[Operation<Call, Answer>],
     words: &Words<'_>,
 ) -> Option<Explanation> {
-    let others = (0..operations.len()).filter(|&op| precedes(operations, op, seer));
+    let others = (0..operations.len()).filter(|&op| precedes(operations, op, reader));
     let last = others.max_by_key(|&op| operations[op].returned)?;
     let current = made(&operations[last]).or_else(|| seen(&operations[last]))?;
-    let (how, value) = (words.written_or_seen(last), short(value));
+    let how = words.written_or_seen(last);
+    let value = short(value);
     Some(Explanation {
         headline: format!(
             "{} at {}, but {} had already {how} {} (returned at {}), and no operation had written {value} \
              again",
-            words.deed(seer),
-            words.began(seer),
+            words.deed(reader),
+            words.began(reader),
             words.process(last),
             words.value(last, &current),
             words.ended(last)
         ),
         sentences: vec![
             format!("{}.", words.sentence(last)),
-            format!("{}.", words.sentence(seer)),
+            format!("{}.", words.sentence(reader)),
         ],
-        marked: vec![operations[last].call.index, operations[seer].call.index],
+        marked: vec![operations[last].call.index, operations[reader].call.index],
         ..Explanation::default()
     })
 }
@@ -208,44 +209,46 @@ fn seen_too_early(
     words: &Words<'_>,
 ) -> Option<Explanation> {
     let maker = group.maker?;
-    let seer = *group
-        .seers
+    let reader = *group
+        .readers
         .iter()
-        .find(|&&seer| precedes(operations, seer, maker))?;
+        .find(|&&reader| precedes(operations, reader, maker))?;
     Some(Explanation {
         headline: format!(
             "{} (returned at {}) before {} began at {}; no other operation wrote that value",
-            words.deed(seer),
-            words.ended(seer),
+            words.deed(reader),
+            words.ended(reader),
             words.doing(maker),
             words.began(maker)
         ),
         sentences: vec![
-            format!("{}.", words.sentence(seer)),
+            format!("{}.", words.sentence(reader)),
             format!("{}.", words.sentence(maker)),
         ],
-        marked: vec![operations[seer].call.index, operations[maker].call.index],
+        marked: vec![operations[reader].call.index, operations[maker].call.index],
         cycle: Some(vec![
-            edge(operations, seer, maker, Why::RealTime),
-            edge(operations, maker, seer, Why::ReadsFrom),
+            edge(operations, reader, maker, Why::RealTime),
+            edge(operations, maker, reader, Why::ReadsFrom),
         ]),
         ..Explanation::default()
     })
 }
 
-/// Two swapped from a value that was there once.
+/// Explains two successful compare-and-sets from a value that was present only once.
 fn swapped_twice(
     group: &Group,
     operations: &[Operation<Call, Answer>],
     words: &Words<'_>,
 ) -> Option<Explanation> {
     let replaces = |&&op: &&usize| {
-        let (call, answer) = (&operations[op].input, answer(&operations[op]));
+        let call = &operations[op].input;
+        let answer = answer(&operations[op]);
         let swapped = answer.is_some_and(|answer| answer.swapped == Some(true));
         swapped && pair(call).is_some_and(|(old, new)| old != new)
     };
-    let mut winners = group.seers.iter().filter(replaces);
-    let (&first, &second) = (winners.next()?, winners.next()?);
+    let mut winners = group.readers.iter().filter(replaces);
+    let &first = winners.next()?;
+    let &second = winners.next()?;
     let value = short(&group.value);
     Some(Explanation {
         headline: format!(
@@ -282,7 +285,7 @@ enum Precedence {
     Initial,
     /// An operation in the first ended before an operation in the second began.
     Time(Before),
-    /// This operation made the second value of the first.
+    /// This compare-and-set replaced the first value by the second.
     Swap(usize),
 }
 
@@ -302,7 +305,7 @@ impl Precedence {
     }
 }
 
-/// The fewest groups that go round in a circle.
+/// The shortest cycle in the graph of which value must come before which.
 fn shortest_cycle(
     groups: &[Group],
     operations: &[Operation<Call, Answer>],
@@ -316,7 +319,7 @@ fn shortest_cycle(
             }
         }
     }
-    let shortest = graph
+    let (_, from, to) = graph
         .edge_references()
         .filter_map(|edge| {
             let back = dijkstra(&graph, edge.target(), Some(edge.source()), |_| 1_u32);
@@ -324,7 +327,7 @@ fn shortest_cycle(
                 .map(|length| (*length, edge.source(), edge.target()))
         })
         .min()?;
-    Some(steps(&graph, shortest.1, shortest.2))
+    Some(steps(&graph, from, to))
 }
 
 /// Why all of one group stand before all of another, if they do. Of several reasons the latest end,
@@ -344,10 +347,10 @@ fn stands_before(
                 std::cmp::Reverse(pair.began),
             )
         });
-    // The group of an unknown update that no operation saw may be nowhere at all.
+    // An unknown update whose value was never read need not have happened.
     let happened = second
         .maker
-        .filter(|&maker| answer(&operations[maker]).is_some() || !second.seers.is_empty());
+        .filter(|&maker| answer(&operations[maker]).is_some() || !second.readers.is_empty());
     let swap = happened.filter(|&maker| {
         let call = &operations[maker].input;
         call.f == Function::Cas && pair(call).is_some_and(|(old, _)| old == first.value)
@@ -359,13 +362,14 @@ fn stands_before(
 }
 
 fn members(group: &Group) -> impl Iterator<Item = usize> {
-    group.maker.into_iter().chain(group.seers.iter().copied())
+    group.maker.into_iter().chain(group.readers.iter().copied())
 }
 
-/// The edge, and the shortest way back.
+/// The cycle made of the edge from `from` to `to`, and the shortest path back.
 fn steps(graph: &DiGraph<(), Precedence>, from: NodeIndex, to: NodeIndex) -> Vec<CycleStep> {
     let mut steps = Vec::new();
-    let (mut at, mut next) = (from, to);
+    let mut at = from;
+    let mut next = to;
     loop {
         let Some(edge) = graph.find_edge(at, next) else {
             return steps;
@@ -390,7 +394,8 @@ fn steps(graph: &DiGraph<(), Precedence>, from: NodeIndex, to: NodeIndex) -> Vec
         let Some((_, onward)) = nearest else {
             return steps;
         };
-        (at, next) = (next, onward);
+        at = next;
+        next = onward;
     }
 }
 
@@ -428,7 +433,7 @@ mod tests {
 
     #[test]
     fn a_stale_read_is_a_cycle_of_two_values() {
-        let told = explained(
+        let explanation = explained(
             Model::Register,
             &[
                 (0, "invoke", WRITE_1),
@@ -440,18 +445,18 @@ mod tests {
                 (2, "ok", READ_1),
             ],
         );
-        let told = told.unwrap();
-        insta::assert_snapshot!(told.headline, @"p2 read 1 at 0.600 s, but p1 had already seen 2 (returned at 0.500 s)");
+        let explanation = explanation.unwrap();
+        insta::assert_snapshot!(explanation.headline, @"p2 read 1 at 0.600 s, but p1 had already seen 2 (returned at 0.500 s)");
         let sentences = [
             "p0 wrote 1 (returned at 0.200 s) before p0's write of 2 began at 0.300 s, so the value was 1 before it was 2.",
             "By then each of these values had appeared only once, so none can have come back.",
         ];
-        assert_eq!(told.sentences, sentences);
-        let edges: Vec<_> = told
+        assert_eq!(explanation.sentences, sentences);
+        let edges: Vec<_> = explanation
             .cycle
             .unwrap()
             .iter()
-            .map(|e| (e.from, e.to, e.why))
+            .map(|edge| (edge.from, edge.to, edge.why))
             .collect();
         assert_eq!(edges, [(3, 5, Why::RealTime), (5, 3, Why::WriteOrder)]);
     }
@@ -485,7 +490,7 @@ mod tests {
 
     #[test]
     fn the_initial_value_does_not_come_back() {
-        let told = explained(
+        let explanation = explained(
             Model::Register,
             &[
                 (0, "invoke", WRITE_1),
@@ -494,12 +499,12 @@ mod tests {
                 (1, "ok", READ_NULL),
             ],
         );
-        insta::assert_snapshot!(told.unwrap().headline, @"p1 read null at 0.300 s, but p0 had already written 1 (returned at 0.200 s)");
+        insta::assert_snapshot!(explanation.unwrap().headline, @"p1 read null at 0.300 s, but p0 had already written 1 (returned at 0.200 s)");
     }
 
     #[test]
     fn a_value_is_not_seen_before_it_is_made() {
-        let told = explained(
+        let explanation = explained(
             Model::Register,
             &[
                 (1, "invoke", READ),
@@ -508,13 +513,13 @@ mod tests {
                 (0, "ok", WRITE_1),
             ],
         );
-        insta::assert_snapshot!(told.unwrap().headline, @"p1 read 1 (returned at 0.200 s) before p0's write of 1 began at 0.300 s; no other operation wrote that value");
+        insta::assert_snapshot!(explanation.unwrap().headline, @"p1 read 1 (returned at 0.200 s) before p0's write of 1 began at 0.300 s; no other operation wrote that value");
     }
 
     #[test]
-    fn a_value_that_nobody_made_is_said_to_be_so() {
-        let told = explained(Model::Register, &[(1, "invoke", READ), (1, "ok", READ_1)]);
-        insta::assert_snapshot!(told.unwrap().headline, @"p1 read 1 at 0.100 s, but no operation can have written 1 by then");
+    fn a_value_that_was_never_written_is_named() {
+        let explanation = explained(Model::Register, &[(1, "invoke", READ), (1, "ok", READ_1)]);
+        insta::assert_snapshot!(explanation.unwrap().headline, @"p1 read 1 at 0.100 s, but no operation can have written 1 by then");
     }
 
     #[test]
@@ -541,7 +546,7 @@ mod tests {
     }
 
     #[test]
-    fn an_unknown_write_that_nobody_saw_orders_nothing() {
+    fn an_unread_unknown_write_orders_nothing() {
         let unseen = [
             (0, "invoke", WRITE_1),
             (0, "info", WRITE_1),
@@ -554,7 +559,7 @@ mod tests {
     #[test]
     fn what_a_swap_replaced_does_not_come_back() {
         let swap = r#""f":"cas","value":[1,2]"#;
-        let told = explained(
+        let explanation = explained(
             Model::CasRegister,
             &[
                 (0, "invoke", WRITE_1),
@@ -565,22 +570,23 @@ mod tests {
                 (2, "ok", READ_1),
             ],
         );
-        insta::assert_snapshot!(told.unwrap().headline, @"p2 read 1 at 0.500 s, but p1 had already seen 2 (returned at 0.400 s)");
+        insta::assert_snapshot!(explanation.unwrap().headline, @"p2 read 1 at 0.500 s, but p1 had already seen 2 (returned at 0.400 s)");
     }
 
     #[test]
     fn a_value_is_swapped_away_only_once() {
         let swap = |to| format!(r#""f":"cas","value":[null,{to}]"#);
         let swapped = |to| format!(r#""f":"cas","value":[null,{to}],"swapped":true"#);
-        let (a, b, c, d) = (swap(1), swap(2), swapped(1), swapped(2));
+        let calls = [1, 2].map(swap);
+        let answers = [1, 2].map(swapped);
         let events = [
-            (0, "invoke", &*a),
-            (1, "invoke", &*b),
-            (0, "ok", &*c),
-            (1, "ok", &*d),
+            (0, "invoke", &*calls[0]),
+            (1, "invoke", &*calls[1]),
+            (0, "ok", &*answers[0]),
+            (1, "ok", &*answers[1]),
         ];
-        let told = explained(Model::CasRegister, &events).unwrap();
-        insta::assert_snapshot!(told.headline, @"p0 swapped the register from null to 1 and p1 swapped the register from null to 2, but the value was null only once, so only one swap can have matched");
+        let explanation = explained(Model::CasRegister, &events).unwrap();
+        insta::assert_snapshot!(explanation.headline, @"p0 swapped the register from null to 1 and p1 swapped the register from null to 2, but the value was null only once, so only one swap can have matched");
     }
 
     #[test]
@@ -595,8 +601,8 @@ mod tests {
             (1, "invoke", r#""f":"read","key":"k""#),
             (1, "ok", r#""f":"read","key":"k","value":"a;""#),
         ];
-        let told = explained(Model::Kv, &events).unwrap();
-        insta::assert_snapshot!(told.headline, @r#"p1 read k="a;" at 0.500 s, but p0's append of "b;" to k (returned at 0.400 s) is not in it"#);
+        let explanation = explained(Model::Kv, &events).unwrap();
+        insta::assert_snapshot!(explanation.headline, @r#"p1 read k="a;" at 0.500 s, but p0's append of "b;" to k (returned at 0.400 s) is not in it"#);
     }
 
     #[test]
@@ -610,7 +616,7 @@ mod tests {
             (1, "invoke", read),
             (1, "ok", empty),
         ];
-        let told = explained(Model::Kv, &events).unwrap();
-        insta::assert_snapshot!(told.headline, @r#"p1 read k=null at 0.300 s, but p0's append of "a;" to k (returned at 0.200 s) is not in it"#);
+        let explanation = explained(Model::Kv, &events).unwrap();
+        insta::assert_snapshot!(explanation.headline, @r#"p1 read k=null at 0.300 s, but p0's append of "a;" to k (returned at 0.200 s) is not in it"#);
     }
 }

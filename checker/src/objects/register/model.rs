@@ -22,34 +22,34 @@ pub struct Cell {
 /// A call to a [`Cell`]. Later releases may add variants.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub enum CellInput {
-    /// Its value?
+    /// Reads the value.
     Read,
-    /// This value, whatever it had.
+    /// Writes a value.
     Write(Value),
-    /// The second value, if it has the first.
+    /// Writes the second value if the cell holds the first.
     Cas(Value, Value),
-    /// Is there a value?
+    /// Asks whether a value is present.
     Contains,
-    /// No value.
+    /// Removes the value.
     Remove,
-    /// This text at the end of the text it has; absent counts as empty.
+    /// Appends a text. An absent value counts as the empty text.
     Append(Arc<str>),
-    /// As much more as this; absent counts as 0.
+    /// Adds a number. An absent value counts as 0.
     Add(i64),
 }
 
 /// An answer from a [`Cell`].
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub enum CellOutput {
-    /// Done; to a write, an append, and whatever tells nothing.
+    /// The answer to a write, an append, or any other call that returns nothing.
     Done,
-    /// The value read, or what something was added up to.
+    /// The value read, or the sum after an add.
     Value(Value),
     /// The compare-and-set matched.
     Swapped,
-    /// It did not match; perhaps with the value found.
+    /// The compare-and-set did not match. It may report the value that it found.
     NotSwapped(Option<Value>),
-    /// Whether there was a value; to `contains`, and a remove that tells.
+    /// Whether a value was present: the answer to `contains`, and optionally to a remove.
     Was(bool),
 }
 
@@ -59,12 +59,11 @@ pub enum CellOutput {
 pub(crate) struct RegisterAbstraction {
     /// Values that some operation mentions, and that must be kept apart from all others.
     pub(crate) mentioned: FxHashSet<Value>,
-    /// Texts among them, sorted, where texts may grow: what begins one of them must be kept as
-    /// well.
+    /// The mentioned texts, sorted, if the history has appends. Their prefixes stay distinct too.
     pub(crate) texts: Vec<Arc<str>>,
-    /// Stands for every text that need not.
+    /// The representative of all texts that need not stay distinct.
     pub(crate) some_text: Value,
-    /// Stands for everything else that need not.
+    /// The representative of all other values that need not stay distinct.
     pub(crate) something: Value,
 }
 
@@ -88,15 +87,15 @@ impl Cell {
         }
     }
 
-    /// Values that stand for all that no operation mentions, if some do.
+    /// The two representatives of unmentioned values, if this cell has an abstraction.
     pub(crate) fn others(&self) -> Option<[Value; 2]> {
         let abstraction = self.abstraction.as_ref()?;
         Some([abstraction.some_text.clone(), abstraction.something.clone()])
     }
 
-    fn blur(&self, value: Value) -> Value {
+    fn abstract_value(&self, value: Value) -> Value {
         match &self.abstraction {
-            Some(abstraction) => abstraction.blur(value),
+            Some(abstraction) => abstraction.abstract_value(value),
             None => value,
         }
     }
@@ -116,16 +115,16 @@ impl RegisterAbstraction {
             .is_some_and(|other| other.starts_with(text))
     }
 
-    /// Whether nothing that this text is appended to becomes a text that must be kept. Not looked
-    /// at closely where there is much text.
-    pub(crate) fn spoils(&self, text: &str) -> bool {
+    /// Whether no mentioned text contains `text`, so that appending it never leads to one. To save
+    /// time, it answers false if the mentioned texts are very long.
+    pub(crate) fn occurs_in_no_text(&self, text: &str) -> bool {
         const MOST: usize = 1 << 18;
         self.texts.iter().map(|other| other.len()).sum::<usize>() < MOST
             && !self.texts.iter().any(|other| other.contains(text))
     }
 
     /// The abstract value that represents `value`.
-    pub(crate) fn blur(&self, value: Value) -> Value {
+    pub(crate) fn abstract_value(&self, value: Value) -> Value {
         match value {
             Value::Null => Value::Null,
             value if self.keeps(&value) => value,
@@ -135,7 +134,7 @@ impl RegisterAbstraction {
     }
 }
 
-/// The text with more at its end; `None` where there is something that is no text.
+/// The value after appending `text`; `None` if the value is neither a text nor absent.
 pub(crate) fn appended(value: &Value, text: &str) -> Option<Value> {
     match value {
         Value::Null => Some(Value::str(text)),
@@ -156,7 +155,7 @@ fn added(value: &Value, more: i64) -> Option<Value> {
     number.checked_add(more).map(Value::Int)
 }
 
-/// Whether a value is one already, or becomes it when texts are appended.
+/// Whether `state` equals `value`, or can become it through appends.
 fn may_grow_into(state: &Value, value: &Value) -> bool {
     match (state, value) {
         (Value::Null, Value::Str(_)) => true,
@@ -171,7 +170,7 @@ impl Model for Cell {
     type State = Value;
 
     fn init(&self) -> Value {
-        self.blur(self.initial.clone())
+        self.abstract_value(self.initial.clone())
     }
 
     fn step(&self, state: &Value, input: &CellInput, seen: Option<&CellOutput>) -> Option<Value> {
@@ -185,11 +184,11 @@ impl Model for Cell {
             }
             (In::Read, Some(Out::Value(value))) => same(state == value),
             (In::Contains, Some(Out::Was(was))) => same(present == *was),
-            (In::Write(value), None | Some(Out::Done)) => Some(self.blur(value.clone())),
-            (In::Cas(old, new), None) if state == old => Some(self.blur(new.clone())),
+            (In::Write(value), None | Some(Out::Done)) => Some(self.abstract_value(value.clone())),
+            (In::Cas(old, new), None) if state == old => Some(self.abstract_value(new.clone())),
             (In::Cas(..), None) => Some(state.clone()),
             (In::Cas(old, new), Some(Out::Swapped)) => {
-                (state == old).then(|| self.blur(new.clone()))
+                (state == old).then(|| self.abstract_value(new.clone()))
             }
             (In::Cas(old, _), Some(Out::NotSwapped(None))) => same(state != old),
             (In::Cas(old, _), Some(Out::NotSwapped(Some(actual)))) => {
@@ -197,19 +196,23 @@ impl Model for Cell {
             }
             (In::Remove, None | Some(Out::Done)) => Some(Value::Null),
             (In::Remove, Some(Out::Was(was))) => (present == *was).then_some(Value::Null),
-            (In::Append(text), None) => {
-                Some(appended(state, text).map_or_else(|| state.clone(), |value| self.blur(value)))
-            }
+            (In::Append(text), None) => Some(
+                appended(state, text)
+                    .map_or_else(|| state.clone(), |value| self.abstract_value(value)),
+            ),
             (In::Append(text), Some(Out::Done)) => {
-                appended(state, text).map(|value| self.blur(value))
+                appended(state, text).map(|value| self.abstract_value(value))
             }
-            (In::Add(more), None) => {
-                Some(added(state, *more).map_or_else(|| state.clone(), |value| self.blur(value)))
+            (In::Add(more), None) => Some(
+                added(state, *more)
+                    .map_or_else(|| state.clone(), |value| self.abstract_value(value)),
+            ),
+            (In::Add(more), Some(Out::Done)) => {
+                added(state, *more).map(|value| self.abstract_value(value))
             }
-            (In::Add(more), Some(Out::Done)) => added(state, *more).map(|value| self.blur(value)),
             (In::Add(more), Some(Out::Value(sum))) => {
                 let sum = added(state, *more).filter(|found| found == sum);
-                sum.map(|value| self.blur(value))
+                sum.map(|value| self.abstract_value(value))
             }
             (In::Read, Some(Out::Done | Out::Swapped | Out::NotSwapped(_) | Out::Was(_)))
             | (
@@ -306,12 +309,15 @@ impl Decode for Cell {
                 let value = answer.value.as_ref().ok_or("it has no `value`")?;
                 Ok(CellOutput::Value(canonical(value)))
             }
-            Function::Cas => match answer.swapped.ok_or("it has no `swapped`")? {
-                true => Ok(CellOutput::Swapped),
-                false => Ok(CellOutput::NotSwapped(
-                    answer.actual.as_ref().map(canonical),
-                )),
-            },
+            Function::Cas => {
+                if answer.swapped.ok_or("it has no `swapped`")? {
+                    Ok(CellOutput::Swapped)
+                } else {
+                    Ok(CellOutput::NotSwapped(
+                        answer.actual.as_ref().map(canonical),
+                    ))
+                }
+            }
             Function::Contains | Function::Remove => {
                 Ok(truth(answer.result.as_ref())?.map_or(CellOutput::Done, CellOutput::Was))
             }

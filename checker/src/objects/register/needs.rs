@@ -1,4 +1,4 @@
-//! The needs of answers about a register, or one key of a map.
+//! Which updates an answer of a register must have seen, for promises about sessions.
 
 use std::cell::RefCell;
 use std::rc::Rc;
@@ -28,7 +28,8 @@ struct Values {
     updates: Rc<[u32]>,
     writers: FxHashMap<Value, Vec<u32>>,
     speller: RefCell<Speller>,
-    /// Whether it is added to, or an append may find no text or leave no trace.
+    /// Whether answers cannot be traced to updates: the key has adds, empty appends, or both
+    /// appends and values that are not texts.
     is_mixed: bool,
 }
 
@@ -42,7 +43,8 @@ impl Values {
         };
         let speller = key.speller.get_mut();
         for &op in updates.iter() {
-            match decode_one::<Cell>(&all[op as usize])?.0 {
+            let (input, _) = decode_one::<Cell>(&all[op as usize])?;
+            match input {
                 In::Write(new) | In::Cas(_, new) => key.writers.entry(new).or_default().push(op),
                 In::Remove => key.writers.entry(Value::Null).or_default().push(op),
                 In::Append(text) if !text.is_empty() => speller.may_append(text.as_bytes(), op),
@@ -88,7 +90,8 @@ impl Values {
                     .collect()
             }
         };
-        let (among, from_start) = (self.updates.clone(), (self.initial == value) == is_equal);
+        let among = self.updates.clone();
+        let from_start = (self.initial == value) == is_equal;
         Ok(Some(Need::Ending(Ending {
             among,
             bases,
@@ -97,7 +100,7 @@ impl Values {
         })))
     }
 
-    /// The need of a text on a key that is appended to.
+    /// The write and the appends that a read of the text `whole` must have seen.
     fn spelling(&self, whole: &str) -> Need {
         let (length, tail) = match self.speller.borrow_mut().spell(whole.as_bytes()) {
             Spelling::Impossible => return Need::impossible(),
@@ -106,7 +109,9 @@ impl Values {
         };
         let mut beginnings = vec![Value::str(&whole[..length])];
         beginnings.extend((length == 0).then_some(Value::Null));
-        let bases = beginnings.iter().filter_map(|it| self.writers.get(it));
+        let bases = beginnings
+            .iter()
+            .filter_map(|beginning| self.writers.get(beginning));
         Need::ending(Ending {
             among: self.updates.clone(),
             bases: sorted_once(bases.flatten().copied()),

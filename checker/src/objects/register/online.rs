@@ -72,7 +72,7 @@ pub(crate) struct ZonedRegister {
     now: RegisterMoment,
     /// The number of the next operation.
     next: u64,
-    open: FxHashMap<u64, Doing>,
+    open: FxHashMap<u64, OpenAccess>,
     /// The reads that were called since the oldest open one, and when.
     reads: VecDeque<(u64, RegisterMoment)>,
     /// The values that may be there, now or later.
@@ -83,7 +83,7 @@ pub(crate) struct ZonedRegister {
 
 /// An operation that has not ended.
 #[derive(Clone, Debug)]
-enum Doing {
+enum OpenAccess {
     Read {
         called: RegisterMoment,
     },
@@ -109,7 +109,7 @@ struct Written {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Past {
     access: PastAccess,
-    /// Its number, if it is open.
+    /// The operation's number, if it is still open.
     op: Option<u64>,
     called: RegisterMoment,
     /// If it neither returned nor is open, its outcome is unknown.
@@ -120,7 +120,7 @@ pub(crate) struct Past {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum PastAccess {
     Write(Value),
-    /// It read this value, if that is known.
+    /// A read, with its value if it has returned.
     Read(Option<Value>),
 }
 
@@ -143,12 +143,12 @@ impl ZonedRegister {
         }
     }
 
-    /// How much is held because of open reads.
+    /// The number of zones and reads that are kept because of open reads.
     fn window(&self) -> usize {
         self.line.len() + self.reads.len()
     }
 
-    /// How much is held.
+    /// The number of values and reads in memory.
     fn held(&self) -> usize {
         self.values.len() + self.reads.len()
     }
@@ -156,13 +156,13 @@ impl ZonedRegister {
     /// Bytes in use, apart from what values own.
     fn bytes(&self) -> usize {
         self.line.bytes()
-            + self.open.capacity() * size_of::<(u64, Doing)>()
+            + self.open.capacity() * size_of::<(u64, OpenAccess)>()
             + self.values.capacity() * size_of::<(Value, Written)>()
             + self.reads.capacity() * size_of::<(u64, RegisterMoment)>()
     }
 
-    /// A read that was called at a moment has seen a value.
-    fn saw(&mut self, value: &Value, called: RegisterMoment) -> Judged {
+    /// Judges a read that was called at `called` and has just returned `value`.
+    fn read_returned(&mut self, value: &Value, called: RegisterMoment) -> Judged {
         let Some(written) = self.values.get_mut(value) else {
             return Judged::Illegal;
         };
@@ -178,7 +178,7 @@ impl ZonedRegister {
         self.line
             .begin(now, called.max(written.called), value.clone());
         if let Some(op) = written.writer
-            && let Some(Doing::Write { seen, .. }) = self.open.get_mut(&op)
+            && let Some(OpenAccess::Write { seen, .. }) = self.open.get_mut(&op)
         {
             *seen = true;
         }
@@ -186,7 +186,7 @@ impl ZonedRegister {
     }
 
     /// A write has returned. If its value was read, that says nothing new.
-    fn wrote(&mut self, op: u64, value: &Value, called: RegisterMoment) -> Judged {
+    fn write_returned(&mut self, op: u64, value: &Value, called: RegisterMoment) -> Judged {
         let now = self.now + 1;
         if let Some(written) = self.ended(op, value)
             && written.began.is_none()
@@ -197,7 +197,7 @@ impl ZonedRegister {
         Judged::Legal
     }
 
-    /// The writer of a value has ended. Answers nothing if the value is forgotten.
+    /// Marks the write `op` as no longer open. Returns `None` if its value has been forgotten.
     fn ended(&mut self, op: u64, value: &Value) -> Option<&mut Written> {
         let written = self.values.get_mut(value)?;
         (written.writer == Some(op)).then(|| {
@@ -206,7 +206,8 @@ impl ZonedRegister {
         })
     }
 
-    /// Forgets what no operation can speak of any more.
+    /// Moves the horizon to the oldest open read, and forgets the values that no read may still
+    /// see.
     fn move_horizon(&mut self) {
         let ZonedRegister {
             open,
@@ -229,7 +230,7 @@ impl ZonedRegister {
     }
 
     /// Takes the outcome of the oldest open read as unknown for good. Whether there was one.
-    fn let_go(&mut self) -> bool {
+    fn give_up_oldest_read(&mut self) -> bool {
         let Some((op, _)) = self.reads.front() else {
             return false;
         };
@@ -238,20 +239,37 @@ impl ZonedRegister {
         true
     }
 
-    /// A history of which the same may follow as of the one that was told, in the order of calls;
-    /// and the open writes that it takes for done, since their values were read.
+    /// A short history, in the order of calls, that allows the same continuations as the real one.
+    /// Also returns the open writes that it treats as completed because their values were read.
     fn past(&self) -> (Vec<Past>, Vec<u64>) {
         let mut past = Vec::new();
-        for WrittenZone { f, s, value } in self.line.iter() {
-            // Of the initial value no more is known than that it was there from the start.
-            if *f > 0 {
-                past.push(Past::done(PastAccess::Write(value.clone()), *f.min(s), *f));
+        for WrittenZone {
+            first_return,
+            last_call,
+            value,
+        } in self.line.iter()
+        {
+            // The zone of the initial value needs no write.
+            if *first_return > 0 {
+                past.push(Past::done(
+                    PastAccess::Write(value.clone()),
+                    *first_return.min(last_call),
+                    *first_return,
+                ));
             }
-            if f < s {
-                past.push(Past::done(PastAccess::Read(Some(value.clone())), *s, *s));
+            if first_return < last_call {
+                past.push(Past::done(
+                    PastAccess::Read(Some(value.clone())),
+                    *last_call,
+                    *last_call,
+                ));
             }
         }
-        for (value, written) in self.values.iter().filter(|(_, it)| it.began.is_none()) {
+        for (value, written) in self
+            .values
+            .iter()
+            .filter(|(_, written)| written.began.is_none())
+        {
             past.push(Past {
                 access: PastAccess::Write(value.clone()),
                 op: written.writer,
@@ -260,18 +278,18 @@ impl ZonedRegister {
             });
         }
         let mut done = Vec::new();
-        for (&op, doing) in &self.open {
-            match doing {
-                Doing::Read { called } => past.push(Past {
+        for (&op, access) in &self.open {
+            match access {
+                OpenAccess::Read { called } => past.push(Past {
                     access: PastAccess::Read(None),
                     op: Some(op),
                     called: *called,
                     returned: None,
                 }),
-                Doing::Write { seen, .. } => done.extend(seen.then_some(op)),
+                OpenAccess::Write { seen, .. } => done.extend(seen.then_some(op)),
             }
         }
-        // No two are called at one moment, so the order is not that of the tables.
+        // All calls have distinct moments, so the hash maps' order does not affect the result.
         past.order_by(|past| past.called);
         done.sort_unstable();
         (past, done)
@@ -295,10 +313,10 @@ impl FastPath<Cell> for ZonedRegister {
             return None;
         }
         let called = self.now + 1;
-        let doing = match input {
+        let access = match input {
             CellInput::Read => {
                 self.reads.push_back((self.next, called));
-                Doing::Read { called }
+                OpenAccess::Read { called }
             }
             CellInput::Write(value) => {
                 if self.values.contains_key(value) {
@@ -310,7 +328,7 @@ impl FastPath<Cell> for ZonedRegister {
                     began: None,
                 };
                 self.values.insert(value.clone(), written);
-                Doing::Write {
+                OpenAccess::Write {
                     value: value.clone(),
                     called,
                     seen: false,
@@ -319,30 +337,30 @@ impl FastPath<Cell> for ZonedRegister {
             _ => return None,
         };
         self.now = called;
-        self.open.insert(self.next, doing);
+        self.open.insert(self.next, access);
         self.next += 1;
         Some(self.next - 1)
     }
 
     fn end(&mut self, op: u64, outcome: &Outcome<CellOutput>) -> Judged {
-        let Some(doing) = self.open.remove(&op) else {
+        let Some(access) = self.open.remove(&op) else {
             self.late |= !matches!(outcome, Outcome::Unknown);
             return Judged::Legal;
         };
-        let judged = match (&doing, outcome) {
-            (Doing::Read { .. }, Outcome::Failed | Outcome::Unknown) => Judged::Legal,
-            (Doing::Read { called }, Outcome::Completed(CellOutput::Value(value))) => {
-                self.saw(value, *called)
+        let judged = match (&access, outcome) {
+            (OpenAccess::Read { .. }, Outcome::Failed | Outcome::Unknown) => Judged::Legal,
+            (OpenAccess::Read { called }, Outcome::Completed(CellOutput::Value(value))) => {
+                self.read_returned(value, *called)
             }
-            (Doing::Write { value, called, .. }, Outcome::Completed(CellOutput::Done)) => {
-                self.wrote(op, value, *called)
+            (OpenAccess::Write { value, called, .. }, Outcome::Completed(CellOutput::Done)) => {
+                self.write_returned(op, value, *called)
             }
-            (Doing::Write { seen: true, .. }, Outcome::Failed) => Judged::Illegal,
-            (Doing::Write { value, .. }, Outcome::Failed) => {
+            (OpenAccess::Write { seen: true, .. }, Outcome::Failed) => Judged::Illegal,
+            (OpenAccess::Write { value, .. }, Outcome::Failed) => {
                 self.values.remove(value);
                 Judged::Legal
             }
-            (Doing::Write { value, .. }, Outcome::Unknown) => {
+            (OpenAccess::Write { value, .. }, Outcome::Unknown) => {
                 self.ended(op, value);
                 Judged::Legal
             }
@@ -352,7 +370,7 @@ impl FastPath<Cell> for ZonedRegister {
             self.now += 1;
             self.move_horizon();
         } else {
-            self.open.insert(op, doing);
+            self.open.insert(op, access);
         }
         judged
     }
@@ -361,9 +379,9 @@ impl FastPath<Cell> for ZonedRegister {
         self.late
     }
 
-    /// Lets reads go that have been open for too long.
+    /// Treats the oldest open reads as unknown, until what they hold fits half of the window.
     fn trim(&mut self, window: usize) -> Result<(), Reason> {
-        while self.window() > window / 2 && self.let_go() {}
+        while self.window() > window / 2 && self.give_up_oldest_read() {}
         if self.held() > window {
             let unknown = "more writes with unknown outcomes than a stream remembers";
             return Err(Reason::NotCovered(unknown.to_owned()));

@@ -31,7 +31,7 @@ impl AsFormulas for Cell {
         ))
     }
 
-    /// The model has the last word; most orders are accepted before, by the numbers of values.
+    /// Replays the order on value ids, which is fast. If that fails, the full model decides.
     fn replay(&self, key: KeyRows<'_>, order: &[u32]) -> Result<(), String> {
         let mut value = key
             .history
@@ -57,7 +57,7 @@ fn named(value: ValueId) -> Option<u64> {
     (value != ValueId::ABSENT).then(|| name(value))
 }
 
-/// Reads and writes come at random, so no branch tells them apart.
+/// The formula of a row. Reads and writes alternate unpredictably, so no branch tells them apart.
 #[inline(always)]
 fn formula(values: &Values, row: &compact::Row) -> Option<Formula> {
     let is_read = row.action == Action::Read;
@@ -104,7 +104,7 @@ fn rarer_formula(values: &Values, row: &compact::Row) -> Option<Formula> {
     })
 }
 
-/// Lets a read, a write or a compare-and-set happen; whether it is one of these, and legal.
+/// Applies a read, write or compare-and-set. Returns false if it is illegal or of another kind.
 #[inline(always)]
 fn happens(row: &compact::Row, value: &mut ValueId) -> bool {
     let before = *value;

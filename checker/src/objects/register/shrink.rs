@@ -5,7 +5,7 @@ use testimony_history::{Answer, Call, Function, Outcome, Value};
 use crate::shrink::reductions::{Anchor, GIVEN, OVERWRITES, Reductions, Relaxed};
 use crate::spec::operations::{Recorded, answer, unanswered};
 
-/// The steps of a register, or of a key of a map.
+/// The shrinking steps for a register, or a key of a map.
 pub(super) struct CellReductions {
     pub(super) initial: Value,
     /// Only a map has `remove` and `add`, and a counterexample must be a history of its model.
@@ -14,7 +14,8 @@ pub(super) struct CellReductions {
 
 impl Reductions for CellReductions {
     fn weaker(&self, operation: &Recorded) -> Option<Relaxed<Call, Answer>> {
-        let (call, answer) = (&operation.input, answer(operation)?);
+        let call = &operation.input;
+        let answer = answer(operation)?;
         let (value, text) = match (&call.f, &answer.result) {
             (Function::Cas, _) if answer.swapped == Some(true) => (as_write(call)?.value, AS_WRITE),
             (Function::Add, Some(Value::Int(_))) if self.is_map => {
@@ -28,7 +29,10 @@ impl Reductions for CellReductions {
 
     fn looser(&self, operation: &Recorded) -> Option<Relaxed<Call, Answer>> {
         let is_open = operation.outcome == Outcome::Unknown && operation.input.f == Function::Cas;
-        let input = is_open.then(|| as_write(&operation.input)).flatten()?;
+        if !is_open {
+            return None;
+        }
+        let input = as_write(&operation.input)?;
         Some(Relaxed {
             input,
             outcome: Outcome::Unknown,
@@ -58,7 +62,8 @@ impl Reductions for CellReductions {
     }
 }
 
-/// The value of a cell after an operation.
+/// The value of a cell after an operation, if that is known, and the note for using it as an
+/// anchor.
 fn known_after(call: &Call, answer: &Answer) -> Option<(Value, &'static str)> {
     match (&call.f, &call.value) {
         (Function::Read, _) => Some((answer.value.clone()?, GIVEN)),

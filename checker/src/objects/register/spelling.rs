@@ -15,7 +15,8 @@ pub(super) fn text(value: &Value) -> Option<&[u8]> {
 /// How the updates of a key can have made a text.
 pub(super) enum Spelling {
     Impossible,
-    /// The length of the beginning, and the appends in their order. One of them may occur twice.
+    /// The only split: the length of the written beginning, and the appends in order. An append may
+    /// occur twice.
     Only(usize, Vec<u32>),
     Several,
 }
@@ -26,15 +27,28 @@ struct TextPrefix {
     /// The number of its splits, up to 2.
     splits: u8,
     /// The last append of one split, and the length before it.
-    last: Option<(u32, usize)>,
+    last: Option<LastAppend>,
+}
+
+#[derive(Clone, Copy)]
+struct LastAppend {
+    op: u32,
+    length_before: usize,
+}
+
+/// The operations that append one text.
+struct TextAppenders {
+    first: u32,
+    /// Their number, counted up to 2.
+    count: u8,
 }
 
 /// The beginnings and the appends of one key.
 #[derive(Default)]
 pub(super) struct Speller {
     beginnings: FxHashSet<Vec<u8>>,
-    /// By text: an operation that appends it, and their number up to 2.
-    appenders: FxHashMap<Vec<u8>, (u32, u8)>,
+    /// The operations that append each text.
+    appenders: FxHashMap<Vec<u8>, TextAppenders>,
     /// The lengths of the beginnings and of the appended texts, sorted.
     lengths: [Vec<usize>; 2],
     /// The last text, and its prefixes by length. The next read usually shares most of them.
@@ -45,14 +59,19 @@ pub(super) struct Speller {
 impl Speller {
     pub(super) fn may_begin(&mut self, text: &[u8]) {
         self.beginnings.insert(text.to_vec());
-        note(&mut self.lengths[0], text.len());
+        insert_sorted(&mut self.lengths[0], text.len());
     }
 
-    /// Takes an append of a text that is not empty.
+    /// Registers an operation that appends a non-empty text.
     pub(super) fn may_append(&mut self, text: &[u8], op: u32) {
         let known = self.appenders.entry(text.to_vec());
-        known.and_modify(|it| it.1 = 2).or_insert((op, 1));
-        note(&mut self.lengths[1], text.len());
+        known
+            .and_modify(|appenders| appenders.count = 2)
+            .or_insert(TextAppenders {
+                first: op,
+                count: 1,
+            });
+        insert_sorted(&mut self.lengths[1], text.len());
     }
 
     pub(super) fn has_appends(&self) -> bool {
@@ -61,14 +80,15 @@ impl Speller {
 
     /// Splits a text, once all beginnings and appends are known.
     pub(super) fn spell(&mut self, whole: &[u8]) -> Spelling {
-        self.go_through(whole);
+        self.count_splits(whole);
         match self.prefixes[whole.len()].splits {
             0 => Spelling::Impossible,
             1 => {
-                let (mut length, mut appends) = (whole.len(), Vec::new());
-                while let Some((append, before)) = self.prefixes[length].last {
-                    appends.push(append);
-                    length = before;
+                let mut length = whole.len();
+                let mut appends = Vec::new();
+                while let Some(append) = self.prefixes[length].last {
+                    appends.push(append.op);
+                    length = append.length_before;
                 }
                 appends.reverse();
                 Spelling::Only(length, appends)
@@ -78,7 +98,7 @@ impl Speller {
     }
 
     /// Counts the splits of those prefixes that the last text did not have.
-    fn go_through(&mut self, whole: &[u8]) {
+    fn count_splits(&mut self, whole: &[u8]) {
         let mut shared = whole.len().min(self.whole.len());
         if whole[..shared] != self.whole[..shared] {
             let pairs = whole.iter().zip(&self.whole);
@@ -90,7 +110,7 @@ impl Speller {
         let new = self.prefixes.len()..whole.len() + 1;
         self.prefixes.resize(new.end, TextPrefix::default());
         let [beginnings, pieces] = &self.lengths;
-        for &end in beginnings.iter().filter(|it| new.contains(it)) {
+        for &end in beginnings.iter().filter(|end| new.contains(end)) {
             self.prefixes[end].splits = self.beginnings.contains(&whole[..end]).into();
         }
         for start in new.start.saturating_sub(*pieces.last().unwrap_or(&0))..whole.len() {
@@ -98,11 +118,16 @@ impl Speller {
                 continue;
             };
             let ends = pieces.iter().map(|length| start + length);
-            for end in ends.filter(|it| new.contains(it)) {
-                if let Some(&(append, count)) = self.appenders.get(&whole[start..end]) {
+            for end in ends.filter(|end| new.contains(end)) {
+                if let Some(&TextAppenders { first, count }) =
+                    self.appenders.get(&whole[start..end])
+                {
                     self.prefixes[end] = TextPrefix {
                         splits: (self.prefixes[end].splits + splits * count).min(2),
-                        last: Some((append, start)),
+                        last: Some(LastAppend {
+                            op: first,
+                            length_before: start,
+                        }),
                     };
                 }
             }
@@ -110,7 +135,7 @@ impl Speller {
     }
 }
 
-fn note(lengths: &mut Vec<usize>, length: usize) {
+fn insert_sorted(lengths: &mut Vec<usize>, length: usize) {
     if let Err(place) = lengths.binary_search(&length) {
         lengths.insert(place, length);
     }

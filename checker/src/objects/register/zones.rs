@@ -50,7 +50,7 @@ use cluster::{Cluster, START};
 pub(crate) use conflict::Conflict;
 pub(crate) use stretch::{StretchBorder, ZoneStretch};
 
-/// No value, no row, no return.
+/// Marks an absent value, row or return.
 pub(crate) const NONE: u32 = u32::MAX;
 
 /// The value that a register starts with.
@@ -72,13 +72,13 @@ pub(crate) struct ZoneRow {
 /// The result of the zone algorithm for some registers.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Zoned {
-    /// The rows of all registers that have an order, in one, which is cut into pieces: those of
-    /// each register, by themselves, are its order. Rows that did not happen are absent. Empty if
-    /// there is a conflict.
+    /// One order for all covered registers, cut into consecutive pieces. The rows of each register
+    /// within it are that register's order. Rows that did not happen are absent. Empty if there is
+    /// a conflict.
     pub(crate) order: Vec<Vec<u32>>,
-    /// Registers that have none.
+    /// One conflict for each register that has no order.
     pub(crate) conflicts: Vec<Conflict>,
-    /// Registers, by number, of which zones say nothing.
+    /// For each register, whether the zone algorithm does not cover it.
     pub(crate) excused: Vec<bool>,
 }
 
@@ -88,19 +88,19 @@ pub(crate) trait Times: Sync {
     fn returned(&self, row: u32) -> u32;
 }
 
-/// Judges registers: first they are told their rows, in the order of the calls.
+/// The zone algorithm for many registers. Add their rows in the order of the calls, and then judge.
 pub(crate) struct Zones {
-    /// Those of the initial values, by register; then by value; then those of values that are met
-    /// in a second register.
+    /// The clusters: first that of each register's initial value, then one for each value id, then
+    /// those of values that occur in a second register.
     clusters: Vec<Cluster>,
-    /// The clusters of values that another register has as well.
+    /// By register and value, the cluster of a value that another register had first.
     elsewhere: FxHashMap<(u32, u32), u32>,
-    /// For each row that read: the last one before it that read the same.
+    /// For each read, the previous read of the same value.
     earlier: Vec<u32>,
     swaps: Vec<Swap>,
     /// The compare-and-set links of each cluster; empty if there are none.
     links: Vec<ClusterLink>,
-    /// Registers that zones say nothing of, or that have clashed.
+    /// For each register, whether it is not covered or already has a clash.
     out_of_play: Vec<bool>,
     clashes: Vec<Clash>,
 }
@@ -116,29 +116,30 @@ struct Swap {
 /// The links that compare-and-sets give a cluster.
 #[derive(Clone, Copy, Debug)]
 struct ClusterLink {
-    /// Whether one wrote it.
+    /// Whether a compare-and-set wrote the cluster's value.
     is_target: bool,
-    /// The cluster that one put behind it.
+    /// The cluster of the value by which a compare-and-set replaced this one.
     successor: u32,
 }
 
-/// Why there is no order; by clusters.
+/// Why a register has no order. The numbers identify clusters.
 #[derive(Clone, Copy, Debug)]
 enum Clash {
     /// An operation saw a value that no operation wrote, or saw it before it was written.
     Unwritten(u32),
-    /// Two compare-and-sets took a value, and put these in its place.
+    /// Two compare-and-sets replaced the same value; these are the clusters of their new values.
     TakenTwice(u32, u32),
-    /// A value made from itself, by compare-and-sets only.
+    /// Compare-and-sets form a cycle of values that no write starts.
     Circle(u32),
     /// Of two chains (by their first clusters) each would have to come first.
     Between(u32, u32),
-    /// A value was seen after the one that replaced it; the chain's first, and that.
+    /// A value was seen after its replacement. The numbers are the chain's first cluster and the
+    /// replacement's.
     Inside(u32, u32),
 }
 
 impl Zones {
-    /// For so many registers, values and rows.
+    /// Empty zones for these numbers of registers, values and rows.
     pub(super) fn new(registers: u32, values: usize, rows: usize) -> Self {
         let mut clusters = vec![Cluster::EMPTY; values + registers as usize];
         for (register, cluster) in (0..registers).zip(&mut clusters) {
@@ -155,7 +156,7 @@ impl Zones {
         }
     }
 
-    /// A register has an operation that a row cannot say.
+    /// Marks a register as not covered, which leaves it to other algorithms.
     pub(super) fn excuse(&mut self, register: u32) {
         self.out_of_play[register as usize] = true;
     }
@@ -164,16 +165,17 @@ impl Zones {
         self.out_of_play[register as usize]
     }
 
-    /// Whether there is no register that zones say anything of.
+    /// Whether the zone algorithm covers none of the registers.
     pub(crate) fn excuse_all(&self) -> bool {
         !self.out_of_play.contains(&false)
     }
 
-    /// Takes the next row that no [`ZoneStretch`] took; one that neither saw nor made anything is
-    /// not to be told. A value that is written twice puts its register out of play.
-    pub(super) fn tell(&mut self, number: u32, row: ZoneRow) {
+    /// Adds the next row that no [`ZoneStretch`] took. A row that neither reads nor writes is
+    /// ignored. A second write of a value marks its register as not covered.
+    pub(super) fn add_row(&mut self, number: u32, row: ZoneRow) {
         let mut cluster = |value| (value != NONE).then(|| self.cluster(row.register, value));
-        let (made, saw) = (cluster(row.made), cluster(row.saw));
+        let made = cluster(row.made);
+        let saw = cluster(row.saw);
         let Some(at) = made.or(saw) else { return };
         let cluster = &mut self.clusters[at as usize];
         cluster.widen(&row);
@@ -184,18 +186,21 @@ impl Zones {
         } else {
             cluster.writer = number;
             if let Some(from) = saw {
-                let (row, to) = (number, at);
-                self.swaps.push(Swap { row, from, to });
+                self.swaps.push(Swap {
+                    row: number,
+                    from,
+                    to: at,
+                });
             }
         }
     }
 
-    /// Judges what it was told, on so many threads. O(n), but for sorting.
+    /// Judges the rows that were added, in parallel. O(n), except for sorting.
     pub(crate) fn judge(mut self, times: &impl Times, threads: usize) -> Zoned {
         self.link_up(times);
         let blocks = self.lay_out(times, threads);
         for clash in blocks::clashes(&blocks, self.out_of_play.len()) {
-            self.clashed(clash);
+            self.record_clash(clash);
         }
         let order = if self.clashes.is_empty() {
             self.order(&blocks, threads)
@@ -235,8 +240,8 @@ impl Zones {
         &self.clusters[cluster as usize]
     }
 
-    /// A register has no order. Only its first clash counts.
-    fn clashed(&mut self, clash: Clash) {
+    /// Records that a register has no order. Only its first clash counts.
+    fn record_clash(&mut self, clash: Clash) {
         let register = self.at(clash.cluster()).register as usize;
         if !std::mem::replace(&mut self.out_of_play[register], true) {
             self.clashes.push(clash);
@@ -269,7 +274,8 @@ impl Zones {
         }
     }
 
-    /// A compare-and-set happened, and so did an unknown one that made the value that it took.
+    /// Links the clusters of a compare-and-set that happened, and those of the unknown ones that
+    /// led to its old value.
     fn happened(&mut self, times: &impl Times, mut swap: Swap) {
         let register = self.at(swap.to).register as usize;
         while !self.out_of_play[register] {
@@ -277,7 +283,7 @@ impl Zones {
             match link.successor {
                 NONE => link.successor = swap.to,
                 same if same == swap.to => return,
-                other => return self.clashed(Clash::TakenTwice(other, swap.to)),
+                other => return self.record_clash(Clash::TakenTwice(other, swap.to)),
             }
             let writer = self.at(swap.from).writer;
             if !self.link(swap.from).is_target || times.returned(writer) != NONE {
@@ -297,7 +303,7 @@ impl Zones {
     fn lay_out(&mut self, times: &impl Times, threads: usize) -> Vec<ClusterChain> {
         let parts = parallel::ranges(self.clusters.len(), threads);
         let parts = parallel::side_by_side(parts, |part| {
-            // The first will take all the others.
+            // The other parts are merged into the first, so it gets the capacity for all.
             let room = if part.start == 0 {
                 part.len() * threads
             } else {
@@ -311,7 +317,10 @@ impl Zones {
             layout
         });
         let layout = BlockLayout::together(parts);
-        layout.clashes.into_iter().for_each(|it| self.clashed(it));
+        layout
+            .clashes
+            .into_iter()
+            .for_each(|clash| self.record_clash(clash));
         if !self.swaps.is_empty() {
             self.find_circles(&layout.blocks);
         }
@@ -322,8 +331,8 @@ impl Zones {
     /// compare-and-set, and an operation noticed.
     fn block(&self, times: &impl Times, first: u32) -> Result<Option<ClusterChain>, Clash> {
         let &Cluster {
-            f,
-            s,
+            first_return,
+            last_call,
             writer,
             reader,
             register,
@@ -337,32 +346,36 @@ impl Zones {
             return Err(Clash::Unwritten(first));
         }
         // Only a forward zone can have ended before its writer was called.
-        if f < s && writer != START && f < times.called(writer) {
+        if first_return < last_call && writer != START && first_return < times.called(writer) {
             return Err(Clash::Unwritten(first));
         }
-        // An unknown writer, and an initial value, are of interest if an operation saw what they
-        // left.
-        if link.is_target || ((f == NONE || writer == START) && !seen) {
+        // A swap's target starts no block. An unknown write or an initial value does only if it was
+        // seen.
+        if link.is_target || ((first_return == NONE || writer == START) && !seen) {
             return Ok(None);
         }
         let block = ClusterChain {
-            f,
-            s,
+            first_return,
+            last_call,
             first,
             register,
         };
         self.with_chain(block, link.successor).map(Some)
     }
 
-    /// A block with all that compare-and-sets put behind its first cluster.
+    /// Extends a block by the clusters that compare-and-sets chain to it, and checks their order.
     fn with_chain(&self, mut block: ClusterChain, mut next: u32) -> Result<ClusterChain, Clash> {
         while next != NONE {
-            let &Cluster { f, s, .. } = self.at(next);
-            if block.s > f {
+            let &Cluster {
+                first_return,
+                last_call,
+                ..
+            } = self.at(next);
+            if block.last_call > first_return {
                 return Err(Clash::Inside(block.first, next));
             }
-            block.f = block.f.min(f);
-            block.s = block.s.max(s);
+            block.first_return = block.first_return.min(first_return);
+            block.last_call = block.last_call.max(last_call);
             next = self.link(next).successor;
         }
         Ok(block)
@@ -382,7 +395,8 @@ impl Zones {
         std::iter::successors(Some(first), next)
     }
 
-    /// Compare-and-sets whose chain has no beginning.
+    /// Records a clash for the compare-and-sets that happened but are in no block: they form a
+    /// cycle.
     fn find_circles(&mut self, blocks: &[ClusterChain]) {
         let mut in_chain = vec![false; self.clusters.len()];
         for block in blocks {
@@ -392,7 +406,7 @@ impl Zones {
         for at in 0..self.swaps.len() {
             let Swap { from, to, .. } = self.swaps[at];
             if !in_chain[to as usize] && self.link(from).successor == to {
-                self.clashed(Clash::Circle(to));
+                self.record_clash(Clash::Circle(to));
             }
         }
     }
@@ -440,7 +454,7 @@ impl ClusterLink {
 }
 
 impl Clash {
-    /// A cluster of the register.
+    /// One of the clusters involved, which identifies the register.
     fn cluster(self) -> u32 {
         match self {
             Clash::Unwritten(at)

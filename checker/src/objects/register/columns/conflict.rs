@@ -1,5 +1,4 @@
-//! A few operations of a history in columns that no order explains, on their way to a
-//! counterexample.
+//! Turns a conflict that the zones found in a history in columns into input for the shrinker.
 
 use testimony_history::compact::CompactHistory;
 use testimony_history::{Answer, Call, Operation, RecordedHistory};
@@ -23,8 +22,8 @@ impl Conflict {
         RecordedHistory::from_operations(operations)
     }
 
-    /// The verdict with what this took for granted: what was weakened, and of how many operations
-    /// these are the rest.
+    /// Completes a counterexample with the original number of operations, and with a note for each
+    /// compare-and-set that was weakened to a write.
     pub(crate) fn note(
         &self,
         mut verdict: Verdict,

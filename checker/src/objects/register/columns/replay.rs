@@ -1,9 +1,9 @@
 //! The verifier of orders in columns: replays one and believes nothing. It shares no code with what
 //! finds orders; [`crate::spec::witness`] does the same with operations.
 //!
-//! An order comes in pieces, each of which a thread replays. What happened before its piece it
-//! cannot know. So it notes for each register what the piece needs to find there and what it
-//! leaves, and whether the pieces fit is seen in the end.
+//! An order comes in pieces, and each is replayed on its own thread, without knowing the state
+//! before it. So each notes, for each register, the value that it needs and the value that it
+//! leaves. At the end, neighbouring pieces are checked to fit.
 
 #[cfg(test)]
 mod tests;
@@ -13,10 +13,10 @@ use testimony_history::compact::{Action, CompactHistory, Fate, Row, ValueId};
 use crate::decide::keys::Keys;
 use crate::parallel;
 
-/// Whether an order of operations explains every register that is not excused, each of which starts
-/// with a value (`None`: with one that the history lacks): it has every completed operation on them
-/// once, unknown ones at most once, and no others; and for each register it is as real time allows
-/// and as a register answers. An error says what does not hold. O(n).
+/// Verifies an order for every register that is not `excused`. It must have each completed
+/// operation once, unknown ones at most once, and no others, and it must respect real time and the
+/// register's answers. `initial` is `None` if the initial value occurs nowhere in the history.
+/// O(n).
 pub(crate) fn registers(
     history: &CompactHistory,
     keys: &Keys,
@@ -29,9 +29,9 @@ pub(crate) fn registers(
         register.left = initial.unwrap_or(ValueId::ABSENT);
     }
     for piece in parallel::side_by_side(order.iter().collect(), |piece| {
-        PartReplay::new(history, keys).with(piece)
+        PartReplay::new(history, keys).replay(piece)
     }) {
-        whole.go_on(&piece?)?;
+        whole.append_piece(&piece?)?;
     }
     whole.nothing_is_missing(excused)
 }
@@ -75,12 +75,12 @@ impl<'a> PartReplay<'a> {
         }
     }
 
-    /// Lets some operations happen, one after the other.
-    fn with(mut self, order: &[u32]) -> Result<Self, String> {
+    /// Replays one piece of the order.
+    fn replay(mut self, order: &[u32]) -> Result<Self, String> {
         for &op in order {
             let op = op as usize;
             if self.is_placed(op) {
-                return Err(self.complain(op, "stands in the order twice"));
+                return Err(self.error_at(op, "stands in the order twice"));
             }
             self.placed[op / 64] |= 1 << (op % 64);
             self.place(op)?;
@@ -92,15 +92,15 @@ impl<'a> PartReplay<'a> {
         let row = &self.history.rows()[op];
         let register = &mut self.registers[self.keys.number(row.key) as usize];
         if row.returned < register.last_call {
-            return Err(self.complain(op, "comes after one called when it had returned"));
+            return Err(self.error_at(op, "comes after one called when it had returned"));
         }
-        let Some((saw, left)) = effect(row) else {
-            return Err(self.complain(op, "cannot be in an order"));
+        let Some(RowEffect { saw, left }) = effect(row) else {
+            return Err(self.error_at(op, "cannot be in an order"));
         };
         if register.left == ValueId::ABSENT {
             register.needed = saw;
         } else if saw != ValueId::ABSENT && saw != register.left {
-            return Err(self.complain(op, "cannot happen at its place"));
+            return Err(self.error_at(op, "cannot happen at its place"));
         }
         register.left = left;
         register.first_return = register.first_return.min(row.returned);
@@ -108,8 +108,8 @@ impl<'a> PartReplay<'a> {
         Ok(())
     }
 
-    /// Lets a piece of the order happen that was replayed by itself.
-    fn go_on(&mut self, piece: &PartReplay<'_>) -> Result<(), String> {
+    /// Appends a separately replayed piece, and checks that its values and times fit.
+    fn append_piece(&mut self, piece: &PartReplay<'_>) -> Result<(), String> {
         for (placed, more) in self.placed.iter_mut().zip(&piece.placed) {
             if *placed & more != 0 {
                 return Err("an operation stands in two pieces of the order".to_owned());
@@ -140,7 +140,7 @@ impl<'a> PartReplay<'a> {
             row.fate.happened() && !excused[self.keys.number(row.key) as usize]
         });
         match missing.next() {
-            Some(op) => Err(self.complain(op, "completed, but the order lacks it")),
+            Some(op) => Err(self.error_at(op, "completed, but the order lacks it")),
             None => Ok(()),
         }
     }
@@ -149,20 +149,26 @@ impl<'a> PartReplay<'a> {
         self.placed[op / 64] >> (op % 64) & 1 == 1
     }
 
-    fn complain(&self, op: usize, problem: &str) -> String {
+    fn error_at(&self, op: usize, problem: &str) -> String {
         format!("operation {} {problem}", self.history.index(op))
     }
 }
 
-/// The value that an operation found (absent if it does not say) and the value that it left; `None`
-/// if it cannot have taken effect on a register.
-fn effect(row: &Row) -> Option<(ValueId, ValueId)> {
-    let effect = match (row.action, row.fate) {
+struct RowEffect {
+    /// The value that the operation found; absent if any would do.
+    saw: ValueId,
+    /// The register's value afterwards.
+    left: ValueId,
+}
+
+/// The effect of an operation on a register; `None` if it cannot have taken effect.
+fn effect(row: &Row) -> Option<RowEffect> {
+    let (saw, left) = match (row.action, row.fate) {
         (Action::Read, Fate::Completed) => (row.answer, row.answer),
         (Action::Write, Fate::Completed | Fate::Unknown) => (ValueId::ABSENT, row.argument),
         (Action::Cas, Fate::Swapped | Fate::Unknown) => (row.argument, row.replacement),
         (Action::Cas, Fate::NotSwapped) if row.answer != row.argument => (row.answer, row.answer),
         _ => return None,
     };
-    (effect.1 != ValueId::ABSENT).then_some(effect)
+    (left != ValueId::ABSENT).then_some(RowEffect { saw, left })
 }

@@ -15,11 +15,11 @@ use crate::consistency::time::{Moment, NEVER};
 /// When the operations of one version were under way.
 #[derive(Clone, Copy, Debug)]
 struct VersionZone {
-    /// When its maker was called.
+    /// When the update that wrote the version was called.
     made: Moment,
     /// When the last operation that saw it was called.
     last_read: Moment,
-    /// When the first of all of them had ended.
+    /// The earliest return of that update and of the operations that saw the version.
     first_end: Moment,
 }
 
@@ -30,8 +30,8 @@ impl VersionZone {
 }
 
 impl LeastDelta {
-    /// Looks at one more key. O(n log n), and as much again for each bit of Δ and every version
-    /// that is part of a conflict.
+    /// Raises Δ until the zones of this key do not conflict. O(n log n), and the same for the
+    /// conflicting zones in each step of the bisection.
     pub(super) fn add(&mut self, key: &KeyVersions, answers: &Answers) {
         self.hopeless |= answers.unexplained > 0;
         self.inexact |= answers.ambiguous + answers.partial + key.unattributed() > 0 || key.grows;
@@ -48,8 +48,9 @@ impl LeastDelta {
         ) else {
             return;
         };
-        // No read is called after the first end if all are called so much earlier.
-        let (mut too_little, mut enough) = (self.least, last.saturating_sub(first).max(self.least));
+        // The upper bound moves every read's call before the first end, which leaves no conflict.
+        let mut too_little = self.least;
+        let mut enough = last.saturating_sub(first).max(self.least);
         while enough - too_little > 1 {
             let middle = too_little + (enough - too_little) / 2;
             if conflicting(&zones, middle).is_empty() {
@@ -72,10 +73,10 @@ fn zones(key: &KeyVersions) -> Vec<VersionZone> {
             first_end: version.effect,
         })
         .collect();
-    for deed in &key.deeds {
-        if let Some(version) = key.seen(deed).or_else(|| seen_unnoticed(key, deed)) {
+    for access in &key.accesses {
+        if let Some(version) = key.seen(access).or_else(|| seen_unnoticed(key, access)) {
             let zone = &mut zones[version as usize];
-            zone.last_read = zone.last_read.max(deed.start);
+            zone.last_read = zone.last_read.max(access.start);
         }
     }
     zones.retain(|zone| zone.first_end < NEVER);
@@ -83,8 +84,8 @@ fn zones(key: &KeyVersions) -> Vec<VersionZone> {
 }
 
 /// The version that a compare-and-set of unknown outcome replaced, if its new value was observed.
-fn seen_unnoticed(key: &KeyVersions, deed: &RegisterEffect) -> Option<u32> {
-    match (deed.end, deed.made, deed.sight) {
+fn seen_unnoticed(key: &KeyVersions, access: &RegisterEffect) -> Option<u32> {
+    match (access.end, access.made, access.observation) {
         (None, Some(made), VersionObservation::Version(version)) => {
             let made = &key.versions[made as usize];
             let known = made.effect < NEVER && key.versions[version as usize].effect < NEVER;
@@ -94,18 +95,36 @@ fn seen_unnoticed(key: &KeyVersions, deed: &RegisterEffect) -> Option<u32> {
     }
 }
 
+/// The last call in a zone, and the zone's index.
+#[derive(Clone, Copy)]
+struct LastCall {
+    moment: Moment,
+    zone: usize,
+}
+
 /// The zones, sorted by their first ends, that conflict with another one if reads are called
 /// `delta` earlier.
 fn conflicting(zones: &[VersionZone], delta: Moment) -> Vec<VersionZone> {
+    // For each prefix, keep the two latest calls, since a zone is not compared with itself.
     let mut latest = Vec::with_capacity(zones.len() + 1);
-    latest.push([(Moment::MIN, usize::MAX); 2]);
+    latest.push(
+        [LastCall {
+            moment: Moment::MIN,
+            zone: usize::MAX,
+        }; 2],
+    );
     for (at, zone) in zones.iter().enumerate() {
         let [first, second] = latest[at];
-        let call = (zone.last_call(delta), at);
-        latest.push(match (call.0 > first.0, call.0 > second.0) {
-            (true, _) => [call, first],
-            (false, true) => [first, call],
-            (false, false) => [first, second],
+        let call = LastCall {
+            moment: zone.last_call(delta),
+            zone: at,
+        };
+        latest.push(if call.moment > first.moment {
+            [call, first]
+        } else if call.moment > second.moment {
+            [first, call]
+        } else {
+            [first, second]
         });
     }
     let conflicts = |at: usize| {
@@ -113,8 +132,8 @@ fn conflicting(zones: &[VersionZone], delta: Moment) -> Vec<VersionZone> {
         let call = zone.last_call(delta);
         let before = zones.partition_point(|other| other.first_end < call);
         let [first, second] = latest[before];
-        let other = if first.1 == at { second } else { first };
-        other.0 > zone.first_end
+        let other = if first.zone == at { second } else { first };
+        other.moment > zone.first_end
     };
     let numbers = (0..zones.len()).filter(|&at| conflicts(at));
     numbers.map(|at| zones[at]).collect()

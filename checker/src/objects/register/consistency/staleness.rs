@@ -17,7 +17,7 @@ use crate::consistency::findings::Findings;
 use crate::consistency::staleness::Stale;
 use crate::consistency::time::{Moment, NEVER};
 
-/// A version was made: called at `start` or later, and surely there at `end`.
+/// An update that took effect between `start` and `end`. The return of operation `by` proves it.
 #[derive(Clone, Copy)]
 struct Update {
     start: Moment,
@@ -38,13 +38,13 @@ pub(super) fn stale_reads(key: &KeyVersions, found: &Findings<'_>) -> Vec<Stale>
     let earliest = earliest_from(&updates);
     let mut stale = Vec::new();
     let mut queries = Vec::new();
-    for deed in &key.deeds {
-        let Some(version) = key.seen(deed) else {
+    for access in &key.accesses {
+        let Some(version) = key.seen(access) else {
             continue;
         };
-        let there = key.versions[version as usize].effect;
-        // The maker of the version itself was called before it was there.
-        let after = updates.partition_point(|update| update.start <= there);
+        let present_at = key.versions[version as usize].effect;
+        // This excludes the version's own update, which was called before the version was present.
+        let after = updates.partition_point(|update| update.start <= present_at);
         let replacers = earliest
             .get(after)
             .into_iter()
@@ -52,12 +52,15 @@ pub(super) fn stale_reads(key: &KeyVersions, found: &Findings<'_>) -> Vec<Stale>
         let Some(other) = replacers.min_by_key(|update| update.end) else {
             continue;
         };
-        if other.end < deed.start {
-            queries.push((there, deed.start));
+        if other.end < access.start {
+            queries.push(ReadWindow {
+                present_at,
+                called: access.start,
+            });
             stale.push(Stale {
-                read: deed.source,
-                by: key.deeds[other.by as usize].source,
-                lag: deed.start.abs_diff(other.end),
+                read: access.source,
+                by: key.accesses[other.by as usize].source,
+                lag: access.start.abs_diff(other.end),
                 versions: 0,
             });
         }
@@ -90,12 +93,12 @@ fn successors(
 ) -> FxHashMap<u32, Update> {
     let mut successors: FxHashMap<u32, Update> = FxHashMap::default();
     let mut last_known: FxHashMap<u64, u32> = FxHashMap::default();
-    for deed in &key.deeds {
-        let operation = &history.operations()[deed.source as usize];
+    for access in &key.accesses {
+        let operation = &history.operations()[access.source as usize];
         let client = history.client(operation.process);
         if operation.after.is_some()
             && let Some(&known) = last_known.get(&client)
-            && let Some(made) = deed.made.filter(|made| *made != known)
+            && let Some(made) = access.made.filter(|made| *made != known)
             && let Ok(place) = updates.binary_search_by_key(&made, |update| update.version)
         {
             let successor = successors.entry(known).or_insert(updates[place]);
@@ -103,8 +106,8 @@ fn successors(
                 *successor = updates[place];
             }
         }
-        if deed.end.is_some()
-            && let Some(version) = deed.made.or(key.seen(deed))
+        if access.end.is_some()
+            && let Some(version) = access.made.or(key.seen(access))
         {
             last_known.insert(client, version);
         }
@@ -123,9 +126,16 @@ fn earliest_from(updates: &[Update]) -> Vec<Update> {
     earliest
 }
 
-/// For each pair of moments, how many versions were called after the first and surely there before
-/// the second. A sweep over the second moment, with a Fenwick tree over the first.
-fn newer_versions(key: &KeyVersions, queries: &[(Moment, Moment)]) -> Vec<u64> {
+/// The time from when a version was surely present to the call of a stale read of it.
+#[derive(Clone, Copy)]
+struct ReadWindow {
+    present_at: Moment,
+    called: Moment,
+}
+
+/// For each window, how many updates were called and surely took effect within it. It sweeps over
+/// the windows' ends, with a Fenwick tree over the updates' calls.
+fn newer_versions(key: &KeyVersions, queries: &[ReadWindow]) -> Vec<u64> {
     if queries.is_empty() {
         return Vec::new();
     }
@@ -138,23 +148,25 @@ fn newer_versions(key: &KeyVersions, queries: &[(Moment, Moment)]) -> Vec<u64> {
     let mut starts: Vec<Moment> = made.iter().map(|&(_, start)| start).collect();
     starts.sort_unstable();
     let mut order: Vec<usize> = (0..queries.len()).collect();
-    order.sort_unstable_by_key(|&query| queries[query].1);
+    order.sort_unstable_by_key(|&query| queries[query].called);
     let mut counts = vec![0; queries.len()];
     let mut tree = Fenwick::new(starts.len());
     let mut added = 0;
     for query in order {
-        let (there, called) = queries[query];
-        while added < made.len() && made[added].0 < called {
-            tree.add(starts.partition_point(|&start| start < made[added].1));
+        let ReadWindow { present_at, called } = queries[query];
+        while let Some(&(effect, update_start)) = made.get(added)
+            && effect < called
+        {
+            tree.add(starts.partition_point(|&start| start < update_start));
             added += 1;
         }
-        let before = tree.sum(starts.partition_point(|&start| start <= there));
+        let before = tree.sum(starts.partition_point(|&start| start <= present_at));
         counts[query] = added as u64 - before;
     }
     counts
 }
 
-/// Counts of places (Fenwick 1994).
+/// A Fenwick tree (1994): counts insertions by position, with prefix sums in O(log n).
 struct Fenwick(Vec<u64>);
 
 impl Fenwick {
@@ -170,9 +182,10 @@ impl Fenwick {
         }
     }
 
-    /// How many were added to places below this one.
+    /// The number of insertions at positions below `place`.
     fn sum(&self, place: usize) -> u64 {
-        let (mut at, mut sum) = (place, 0);
+        let mut at = place;
+        let mut sum = 0;
         while at > 0 {
             sum += self.0[at];
             at &= at - 1;

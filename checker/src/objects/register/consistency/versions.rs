@@ -19,11 +19,11 @@ const INITIAL: u32 = 0;
 /// The version information that an answer reveals.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum VersionObservation {
-    /// Nothing of the value.
+    /// The answer reveals nothing about the value.
     Nothing,
-    /// That there is a value, or which it is not.
+    /// The answer reveals only that a value is present, or that it is not a certain one.
     Part,
-    /// This version.
+    /// The answer shows exactly this version.
     Version(u32),
     /// A value that several updates can have made.
     Several,
@@ -35,12 +35,12 @@ pub(super) enum VersionObservation {
 /// An operation that may have happened.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct RegisterEffect {
-    /// Its number in the history.
+    /// The operation's number in the history.
     pub(super) source: u32,
     pub(super) start: Moment,
     /// `None` for an unknown outcome.
     pub(super) end: Option<Moment>,
-    pub(super) sight: VersionObservation,
+    pub(super) observation: VersionObservation,
     /// The version that it makes if it takes effect.
     pub(super) made: Option<u32>,
 }
@@ -48,26 +48,26 @@ pub(super) struct RegisterEffect {
 /// The value written by one update, or the initial value.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Version {
-    /// When its maker was called.
+    /// When the update that wrote the version was called.
     pub(super) start: Moment,
     /// When it was surely there: its update, or an operation that saw it, had ended. [`NEVER`] if
     /// that is not known.
     pub(super) effect: Moment,
-    /// The deed whose end that was.
+    /// The index of the operation whose return is `effect`.
     pub(super) effect_by: u32,
-    /// The version that its maker saw.
+    /// The version that this one is known to have replaced.
     pub(super) before: Option<u32>,
-    /// Whether its maker surely took effect.
+    /// Whether the version's update surely took effect.
     pub(super) happened: bool,
-    /// Whether the maker surely changes the value: an append of nothing does not.
+    /// Whether the update surely changes the value, which appending an empty text does not.
     pub(super) changes: bool,
 }
 
-/// One key.
+/// The operations and the versions of one key.
 #[derive(Clone, Debug)]
 pub(crate) struct KeyVersions {
-    /// In the order of their calls.
-    pub(super) deeds: Vec<RegisterEffect>,
+    /// The operations, in the order of their calls.
+    pub(super) accesses: Vec<RegisterEffect>,
     pub(super) versions: Vec<Version>,
     /// Whether there are appends.
     pub(super) grows: bool,
@@ -84,31 +84,37 @@ impl KeyVersions {
         spans: &[Span],
     ) -> Self {
         let mut makers = Makers::new(initial);
-        let mut deeds = Vec::with_capacity(numbers.len());
+        let mut accesses = Vec::with_capacity(numbers.len());
         for &source in numbers {
             let operation = &history.operations()[source as usize];
             let (start, end) = spans[source as usize];
-            let deed = narrow(deeds.len());
-            deeds.push(RegisterEffect {
+            let access = narrow(accesses.len());
+            accesses.push(RegisterEffect {
                 source,
                 start,
                 end,
-                sight: VersionObservation::Nothing,
-                made: makers.add(operation, deed, start, end),
+                observation: VersionObservation::Nothing,
+                made: makers.add(operation, access, start, end),
             });
         }
-        // Unknown ones last: what they ask for is no observation, and names no text.
+        // Resolve completed operations first. An unknown one observed nothing, so it can only refer
+        // to texts that they have shown.
         for known in [true, false] {
-            for deed in deeds.iter_mut().filter(|deed| deed.end.is_some() == known) {
-                let operation = &history.operations()[deed.source as usize];
-                deed.sight = makers.sight(operation);
-                if let (Some(made), VersionObservation::Version(before)) = (deed.made, deed.sight) {
+            for access in accesses
+                .iter_mut()
+                .filter(|access| access.end.is_some() == known)
+            {
+                let operation = &history.operations()[access.source as usize];
+                access.observation = makers.observation(operation);
+                if let (Some(made), VersionObservation::Version(before)) =
+                    (access.made, access.observation)
+                {
                     makers.versions[made as usize].before = Some(before);
                 }
             }
         }
         let mut versions = KeyVersions {
-            deeds,
+            accesses,
             versions: makers.versions,
             grows: !makers.appended.is_empty(),
         };
@@ -116,17 +122,17 @@ impl KeyVersions {
         versions
     }
 
-    /// How many answers show what.
+    /// Counts the answers that can be examined, or are partial, ambiguous or unexplained.
     pub(super) fn answers(&self) -> Answers {
         let mut answers = Answers::default();
-        for deed in self.deeds.iter().filter(|deed| deed.end.is_some()) {
-            answers.all += u64::from(deed.sight != VersionObservation::Nothing);
-            match deed.sight {
+        for access in self.accesses.iter().filter(|access| access.end.is_some()) {
+            answers.all += u64::from(access.observation != VersionObservation::Nothing);
+            match access.observation {
                 VersionObservation::Nothing => {}
                 VersionObservation::Part => answers.partial += 1,
                 VersionObservation::Several => answers.ambiguous += 1,
                 VersionObservation::Unmade => answers.unexplained += 1,
-                VersionObservation::Version(_) if self.seen(deed).is_none() => {
+                VersionObservation::Version(_) if self.seen(access).is_none() => {
                     answers.unexplained += 1;
                 }
                 VersionObservation::Version(_) => answers.asked += 1,
@@ -138,24 +144,27 @@ impl KeyVersions {
     /// How many compare-and-sets of unknown outcome took effect, and found what cannot be
     /// attributed to one update.
     pub(super) fn unattributed(&self) -> u64 {
-        let found = self.deeds.iter().filter(|deed| {
+        let found = self.accesses.iter().filter(|access| {
             let happened = |made: u32| self.versions[made as usize].happened;
             let hidden = matches!(
-                deed.sight,
+                access.observation,
                 VersionObservation::Several | VersionObservation::Unmade
             );
-            hidden && deed.end.is_none() && deed.made.is_some_and(happened)
+            hidden && access.end.is_none() && access.made.is_some_and(happened)
         });
         found.count() as u64
     }
 
-    /// The version that a completed deed shows, unless its maker was called only later: such an
-    /// answer is wrong, but says nothing of when its version was there.
-    pub(super) fn seen(&self, deed: &RegisterEffect) -> Option<u32> {
-        match deed.sight {
+    /// The version that a completed operation saw, unless its update was called only later. Such an
+    /// answer is wrong, but says nothing about when the version was present.
+    pub(super) fn seen(&self, access: &RegisterEffect) -> Option<u32> {
+        match access.observation {
             VersionObservation::Version(version) => {
                 let start = self.versions[version as usize].start;
-                deed.end.is_some_and(|end| start <= end).then_some(version)
+                access
+                    .end
+                    .is_some_and(|end| start <= end)
+                    .then_some(version)
             }
             VersionObservation::Nothing
             | VersionObservation::Part
@@ -164,30 +173,34 @@ impl KeyVersions {
         }
     }
 
-    /// When each version was surely there. A version that the maker of another saw was there when
-    /// that other one was.
+    /// Computes by when each version had surely been written. A replaced version was written no
+    /// later than its successor.
     fn find_effects(&mut self) {
-        for (number, deed) in (0..).zip(&self.deeds) {
-            if let (Some(end), VersionObservation::Version(version)) = (deed.end, deed.sight) {
-                let seen = self.seen(deed).is_some();
+        for (number, access) in (0..).zip(&self.accesses) {
+            if let (Some(end), VersionObservation::Version(version)) =
+                (access.end, access.observation)
+            {
+                let seen = self.seen(access).is_some();
                 let version = &mut self.versions[version as usize];
                 version.happened = true;
                 if seen && end < version.effect {
-                    (version.effect, version.effect_by) = (end, number);
+                    version.effect = end;
+                    version.effect_by = number;
                 }
             }
         }
-        // In the order of the effects, so that each version is lowered once at most.
+        // Start with the earliest effects, so that each version's time is lowered at most once.
         let happened = (0..narrow(self.versions.len()))
             .filter(|&version| self.versions[version as usize].happened);
         let mut order: Vec<u32> = happened.collect();
         order.order_by_key(|&version| self.versions[version as usize].effect);
         for version in order {
-            self.hand_back(version);
+            self.propagate_backwards(version);
         }
     }
 
-    fn hand_back(&mut self, mut version: u32) {
+    /// Marks the predecessors of a version as having happened, no later than it did.
+    fn propagate_backwards(&mut self, mut version: u32) {
         let Version {
             effect, effect_by, ..
         } = self.versions[version as usize];
@@ -199,7 +212,8 @@ impl KeyVersions {
             }
             earlier.happened = true;
             if lowers {
-                (earlier.effect, earlier.effect_by) = (effect, effect_by);
+                earlier.effect = effect;
+                earlier.effect_by = effect_by;
             }
             version = before;
         }
@@ -211,6 +225,20 @@ impl KeyVersions {
 enum Maker {
     One(u32),
     Several,
+}
+
+/// Where a value can have come from.
+struct ValueSource {
+    maker: Maker,
+    /// If an append made the value, the length of the text before that append.
+    prefix: Option<usize>,
+}
+
+impl ValueSource {
+    const AMBIGUOUS: ValueSource = ValueSource {
+        maker: Maker::Several,
+        prefix: None,
+    };
 }
 
 /// The updates of a key, by what they make.
@@ -256,23 +284,23 @@ impl Makers {
     fn add(
         &mut self,
         op: &KeyedCellOp,
-        deed: u32,
+        access: u32,
         start: Moment,
         end: Option<Moment>,
     ) -> Option<u32> {
         let made = made(op)?;
         let version = narrow(self.versions.len());
         let several = |maker: &mut Maker| *maker = Maker::Several;
-        let one = Maker::One(version);
+        let only = Maker::One(version);
         let mut changes = true;
         match made {
             Made::Value(value) => {
                 let entry = self.direct.entry(value.clone());
-                entry.and_modify(several).or_insert(one);
+                entry.and_modify(several).or_insert(only);
             }
             Made::Longer(text) => {
                 let entry = self.appended.entry(text.clone());
-                entry.and_modify(several).or_insert(one);
+                entry.and_modify(several).or_insert(only);
                 if let Err(at) = self.lengths.binary_search(&text.len()) {
                     self.lengths.insert(at, text.len());
                 }
@@ -282,7 +310,7 @@ impl Makers {
         self.versions.push(Version {
             start,
             effect: end.unwrap_or(NEVER),
-            effect_by: deed,
+            effect_by: access,
             before: None,
             happened: end.is_some(),
             changes,
@@ -291,7 +319,7 @@ impl Makers {
     }
 
     /// The version that an operation observed, or observes if it takes effect.
-    fn sight(&mut self, op: &KeyedCellOp) -> VersionObservation {
+    fn observation(&mut self, op: &KeyedCellOp) -> VersionObservation {
         let seen = match &op.outcome {
             testimony_history::Outcome::Completed(output) => Some(output),
             _ => None,
@@ -303,7 +331,7 @@ impl Makers {
             (CellInput::Read, Some(CellOutput::Value(value)))
             | (CellInput::Cas(..), Some(CellOutput::NotSwapped(Some(value))))
             | (CellInput::Cas(value, _), Some(CellOutput::Swapped)) => self.resolve(value),
-            (CellInput::Cas(value, _), None) => self.named(value),
+            (CellInput::Cas(value, _), None) => self.known_version(value),
             (_, Some(CellOutput::Was(false))) => self.resolve(&Value::Null),
             (_, Some(CellOutput::NotSwapped(None) | CellOutput::Was(true))) => {
                 VersionObservation::Part
@@ -314,35 +342,45 @@ impl Makers {
 
     /// The version with this value.
     fn resolve(&mut self, value: &Value) -> VersionObservation {
-        match self.maker_of(value) {
-            None => VersionObservation::Unmade,
-            Some((Maker::Several, _)) => VersionObservation::Several,
-            Some((Maker::One(version), None)) => VersionObservation::Version(version),
-            Some((Maker::One(version), Some(rest))) => self.resolve_grown(version, value, rest),
+        let Some(source) = self.maker_of(value) else {
+            return VersionObservation::Unmade;
+        };
+        match (source.maker, source.prefix) {
+            (Maker::Several, _) => VersionObservation::Several,
+            (Maker::One(version), None) => VersionObservation::Version(version),
+            (Maker::One(version), Some(rest)) => self.resolve_grown(version, value, rest),
         }
     }
 
     /// The version with this value, if earlier operations have shown it.
-    fn named(&self, value: &Value) -> VersionObservation {
-        match (self.maker_of(value), value) {
-            (Some((Maker::One(version), None)), _) => VersionObservation::Version(version),
-            (Some((Maker::One(version), Some(_))), Value::Str(text))
-                if self.grown.get(&version) == Some(text) =>
-            {
+    fn known_version(&self, value: &Value) -> VersionObservation {
+        let Some(ValueSource {
+            maker: Maker::One(version),
+            prefix,
+        }) = self.maker_of(value)
+        else {
+            return VersionObservation::Several;
+        };
+        match (prefix, value) {
+            (None, _) => VersionObservation::Version(version),
+            (Some(_), Value::Str(text)) if self.grown.get(&version) == Some(text) => {
                 VersionObservation::Version(version)
             }
             _ => VersionObservation::Several,
         }
     }
 
-    /// An append takes effect once, so it makes one text. Whatever was there before it is the
-    /// version that it saw.
+    /// Attributes an observed text to the append `version`, whose suffix begins at byte `rest`, and
+    /// links the earlier appends in the text as its predecessors. An append takes effect once, so a
+    /// second, different text for it is ambiguous.
     fn resolve_grown(&mut self, version: u32, value: &Value, rest: usize) -> VersionObservation {
         let Value::Str(text) = value else {
             return VersionObservation::Several;
         };
-        let (mut text, mut rest, mut version) = (text.clone(), rest, version);
-        let sight = match self.grown.get(&version) {
+        let mut text = text.clone();
+        let mut rest = rest;
+        let mut version = version;
+        let observation = match self.grown.get(&version) {
             Some(known) if *known != text => return VersionObservation::Several,
             Some(_) => return VersionObservation::Version(version),
             None => VersionObservation::Version(version),
@@ -355,28 +393,30 @@ impl Makers {
             } else {
                 let earlier: Arc<str> = before.into();
                 let found = self.maker_of(&Value::Str(earlier.clone()));
-                let (maker, shorter) = found.unwrap_or((Maker::Several, None));
-                (maker, shorter, earlier)
+                let source = found.unwrap_or(ValueSource::AMBIGUOUS);
+                (source.maker, source.prefix, earlier)
             };
-            let known = |maker| self.grown.get(&maker).is_none_or(|it| *it == earlier);
+            let known = |maker| self.grown.get(&maker).is_none_or(|grown| *grown == earlier);
             let Maker::One(maker) = maker else {
-                return sight;
+                return observation;
             };
             if shorter.is_some() && !known(maker) {
-                return sight;
+                return observation;
             }
             self.versions[version as usize].before = Some(maker);
             match shorter {
                 Some(shorter) if !self.grown.contains_key(&maker) => {
-                    (text, rest, version) = (earlier, shorter, maker);
+                    text = earlier;
+                    rest = shorter;
+                    version = maker;
                 }
-                _ => return sight,
+                _ => return observation,
             }
         }
     }
 
-    /// The updates that can have made what an append finds where the text starts with its own: no
-    /// value, or an empty one.
+    /// The update before an append whose suffix is the whole text: one that left no value or an
+    /// empty text.
     fn maker_of_nothing(&self) -> Maker {
         let empty = Value::str("");
         let mut makers = [&Value::Null, &empty]
@@ -388,19 +428,25 @@ impl Makers {
         }
     }
 
-    /// The updates that can have made a value; of an append also how much of the text was there
-    /// before it.
-    fn maker_of(&self, value: &Value) -> Option<(Maker, Option<usize>)> {
-        let mut found = self.direct.get(value).map(|&maker| (maker, None));
+    /// The update that can have made a value, by writing it or by appending its end; `None` if none
+    /// can.
+    fn maker_of(&self, value: &Value) -> Option<ValueSource> {
+        let mut found = self.direct.get(value).map(|&maker| ValueSource {
+            maker,
+            prefix: None,
+        });
         if let Value::Str(text) = value {
             for (rest, maker) in self.appenders(text) {
-                if !self.can_be(&text[..rest]) {
+                if !self.can_exist(&text[..rest]) {
                     continue;
                 }
                 if found.is_some() {
-                    return Some((Maker::Several, None));
+                    return Some(ValueSource::AMBIGUOUS);
                 }
-                found = Some((maker, Some(rest)));
+                found = Some(ValueSource {
+                    maker,
+                    prefix: Some(rest),
+                });
             }
         }
         found
@@ -417,7 +463,7 @@ impl Makers {
 
     /// Whether anything at all can have made a text that an append found. No value counts as the
     /// empty text.
-    fn can_be(&self, text: &str) -> bool {
+    fn can_exist(&self, text: &str) -> bool {
         (text.is_empty() && self.direct.contains_key(&Value::Null))
             || self.appenders(text).next().is_some()
             || self.direct.contains_key(&Value::str(text))
@@ -428,12 +474,12 @@ impl Makers {
 /// with itself writes nothing.
 fn made(op: &KeyedCellOp) -> Option<Made<'_>> {
     const NOTHING: &Value = &Value::Null;
-    let told_no = matches!(
+    let had_no_effect = matches!(
         op.outcome,
         testimony_history::Outcome::Completed(CellOutput::NotSwapped(_) | CellOutput::Was(false))
     );
     match &op.input.input {
-        _ if told_no => None,
+        _ if had_no_effect => None,
         CellInput::Write(value) => Some(Made::Value(value)),
         CellInput::Cas(old, new) => (old != new).then_some(Made::Value(new)),
         CellInput::Remove => Some(Made::Value(NOTHING)),

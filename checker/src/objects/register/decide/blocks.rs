@@ -1,4 +1,4 @@
-//! Values that are made once, with all that saw them.
+//! Groups the operations of a cell into blocks: a value that is written once, with its readers.
 //!
 //! A value that one operation made and no other can have made is there once, without interruption:
 //! any operation that saw it, saw it then. A compare-and-set from it ends that time and begins the
@@ -23,38 +23,38 @@ const INITIAL: u32 = 0;
 /// An operation's role in building blocks.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum BlockRole {
-    /// It is one of a block: it makes or sees its value.
+    /// The operation writes or sees a value, and belongs to that value's block.
     OfBlock,
-    /// It leaves nothing; `found` if it says that there was something.
+    /// The operation removes the value. `found` is true if it reported that one was present.
     Removes { found: bool },
-    /// It saw nothing.
+    /// The operation saw that the cell was empty.
     SawNothing,
-    /// It saw that there was something.
+    /// The operation saw that the cell had a value, but not which.
     SawSomething,
-    /// It says nothing.
+    /// The operation completed, but neither observed nor changed anything.
     Blind,
-    /// It is unknown and no operation notices it.
+    /// The operation has an unknown outcome, and no answer depends on it.
     Dropped,
 }
 
 /// All operations on one value, or on several that follow one another.
 #[derive(Clone, Debug)]
 pub(super) struct Block {
-    /// Where its operations are among the members of all blocks.
+    /// The range of the block's operations in `members`.
     pub(super) start: u32,
     pub(super) end: u32,
-    /// Whether it is there from the start.
+    /// Whether the block begins with the initial value.
     pub(super) from_start: bool,
-    /// The first return of all.
+    /// The earliest return among the block's operations.
     pub(super) first_return: u32,
-    /// The last call of all.
+    /// The latest call among the block's operations.
     pub(super) last_call: u32,
 }
 
 /// A cell as blocks, and what else happens to it.
 pub(super) struct Blocks {
     /// The role of each operation.
-    pub(super) parts: Vec<BlockRole>,
+    pub(super) roles: Vec<BlockRole>,
     pub(super) all: Vec<Block>,
     /// The operations of each block in their order, one block after the other.
     pub(super) members: Vec<u32>,
@@ -62,7 +62,7 @@ pub(super) struct Blocks {
 
 /// The result of building the blocks of a cell.
 pub(super) enum Built {
-    /// With the places of the operations, which are not needed before there are blocks.
+    /// The blocks, and the timeline, which is built only once the cell is known to be covered.
     Blocks(Blocks, Timeline),
     Contradiction,
     /// A value that was seen may have been made by several operations, or some operation is not
@@ -75,12 +75,12 @@ pub(super) enum Built {
 struct ValueFacts {
     by: u32,
     /// Whether several operations can have made it.
-    often: bool,
+    has_several_writers: bool,
     seen: bool,
     /// The value it was swapped from, and to.
     from: u32,
     to: u32,
-    /// Where its operations start, in the list of all.
+    /// Where the value's readers start in the list of all readers.
     start: u32,
 }
 
@@ -91,7 +91,7 @@ struct Builder<'a> {
     /// The value that each operation sees, and the one that it makes.
     sees: Vec<u32>,
     makes: Vec<u32>,
-    parts: Vec<BlockRole>,
+    roles: Vec<BlockRole>,
     blocks: Vec<Block>,
     members: Vec<u32>,
 }
@@ -110,7 +110,7 @@ pub(super) fn build(initial: &Value, ops: &[CellOp]) -> Built {
         made: Vec::new(),
         sees: vec![NONE; ops.len()],
         makes: vec![NONE; ops.len()],
-        parts: Vec::with_capacity(ops.len()),
+        roles: Vec::with_capacity(ops.len()),
         blocks: Vec::new(),
         members: Vec::with_capacity(ops.len()),
     };
@@ -118,7 +118,7 @@ pub(super) fn build(initial: &Value, ops: &[CellOp]) -> Built {
     match builder.build(*initial == Value::Null) {
         Ok(timeline) => {
             let blocks = Blocks {
-                parts: builder.parts,
+                roles: builder.roles,
                 all: builder.blocks,
                 members: builder.members,
             };
@@ -136,7 +136,7 @@ impl<'a> Builder<'a> {
         if number == new {
             self.made.push(ValueFacts {
                 by: NONE,
-                often: false,
+                has_several_writers: false,
                 seen: false,
                 from: NONE,
                 to: NONE,
@@ -148,15 +148,15 @@ impl<'a> Builder<'a> {
 
     fn build(&mut self, starts_empty: bool) -> Result<Timeline, NoBlocks> {
         for number in 0..self.ops.len() {
-            let part = self.part(number)?;
-            self.parts.push(part);
+            let role = self.role(number)?;
+            self.roles.push(role);
         }
         self.link()?;
-        for (number, part) in self.parts.iter_mut().enumerate() {
+        for (number, role) in self.roles.iter_mut().enumerate() {
             let makes = self.makes[number];
             let unseen = makes != NONE && !self.made[makes as usize].seen;
             if unseen && self.ops[number].returned.is_none() {
-                *part = BlockRole::Dropped;
+                *role = BlockRole::Dropped;
             }
         }
         let timeline = Timeline::of(self.ops);
@@ -164,10 +164,10 @@ impl<'a> Builder<'a> {
         Ok(timeline)
     }
 
-    /// Understands an operation.
-    fn part(&mut self, number: usize) -> Result<BlockRole, NoBlocks> {
+    /// Classifies an operation, and records the values that it sees and writes.
+    fn role(&mut self, number: usize) -> Result<BlockRole, NoBlocks> {
         let ops = self.ops;
-        let part = match (&ops[number].input, &ops[number].seen) {
+        let role = match (&ops[number].input, &ops[number].seen) {
             (CellInput::Read, Some(CellOutput::Value(value))) => self.sees_value(number, value),
             (CellInput::Contains, Some(CellOutput::Was(true))) => BlockRole::SawSomething,
             (CellInput::Contains | CellInput::Remove, Some(CellOutput::Was(false))) => {
@@ -195,7 +195,7 @@ impl<'a> Builder<'a> {
             (CellInput::Read | CellInput::Contains, None) => BlockRole::Dropped,
             _ => return Err(NoBlocks::NotCovered),
         };
-        Ok(part)
+        Ok(role)
     }
 
     fn sees_value(&mut self, number: usize, value: &'a Value) -> BlockRole {
@@ -225,11 +225,12 @@ impl<'a> Builder<'a> {
                 BlockRole::Dropped
             });
         }
-        let (old, new) = (self.number(old), self.number(new));
+        let old = self.number(old);
+        let new = self.number(new);
         self.makes[number] = new;
         self.made[new as usize].from = old;
         if swapped {
-            // It is a proof that both were there.
+            // A successful swap proves that both values were present.
             self.made[old as usize].seen = true;
             self.made[new as usize].seen = true;
         }
@@ -245,17 +246,17 @@ impl<'a> Builder<'a> {
             .filter(|(_, value)| **value != NONE)
         {
             let made = &mut self.made[value as usize];
-            made.often |= made.by != NONE || value == INITIAL;
+            made.has_several_writers |= made.by != NONE || value == INITIAL;
             made.by = narrow(number);
         }
-        // A value that was seen was made, from what was there before.
+        // An observed value proves its write. If that is a swap, its old value was present too.
         let mut open: Vec<u32> = (0..narrow(self.made.len()))
             .filter(|&value| self.made[value as usize].seen)
             .collect();
         let mut contradiction = false;
         while let Some(value) = open.pop() {
             let made = self.made[value as usize];
-            if made.often {
+            if made.has_several_writers {
                 return Err(NoBlocks::NotCovered);
             }
             if made.by == NONE {
@@ -290,7 +291,7 @@ impl<'a> Builder<'a> {
             }
         }
         if assembled < self.made.iter().filter(|made| made.seen).count() {
-            // Values that were swapped in a circle, with no beginning.
+            // The remaining values are swapped into each other in a cycle that no write starts.
             return Err(NoBlocks::Contradiction);
         }
         if !starts_empty && !self.made[INITIAL as usize].seen {
@@ -372,7 +373,8 @@ impl<'a> Builder<'a> {
             let next = self.made.get(value as usize + 1);
             let end = next.map_or(readers.len(), |next| next.start as usize);
             let before = self.blocks.last().map_or(0, |block| block.last_call);
-            let (mut call, mut first_return) = (0, NEVER);
+            let mut call = 0;
+            let mut first_return = NEVER;
             if made.by != NONE {
                 call = timeline.calls[made.by as usize];
                 first_return = self.join(made.by, timeline);
@@ -380,11 +382,12 @@ impl<'a> Builder<'a> {
             for &reader in &readers[made.start as usize..end] {
                 first_return = first_return.min(self.join(reader, timeline));
             }
-            // Any operation that saw it did not return before it can have been there.
+            // No operation on this value may return before the value can have been written.
             if first_return < before.max(call) {
                 return Err(NoBlocks::Contradiction);
             }
-            (value, values) = (made.to, values + 1);
+            value = made.to;
+            values += 1;
         }
         Ok(values)
     }

@@ -37,12 +37,11 @@ impl Times for Operations<'_> {
     }
 }
 
-/// Zones that were told the operations; `None` if some operation is not covered, or a value was
-/// written twice.
+/// Builds the zones of a cell; `None` if an operation is not covered, or a value is written twice.
 fn zones(initial: &Value, ops: &[CellOp]) -> Option<Zones> {
     let times = Operations(ops);
     let mut values: FxHashMap<&Value, u32> = FxHashMap::default();
-    // As many as the operations can name.
+    // Each operation names at most two values.
     let mut zones = Zones::new(1, 2 * ops.len(), ops.len());
     values.insert(initial, INITIAL);
     for (number, op) in (0..).zip(ops) {
@@ -64,7 +63,7 @@ fn zones(initial: &Value, ops: &[CellOp]) -> Option<Zones> {
             saw: id(saw),
             made: id(made),
         };
-        zones.tell(number, row);
+        zones.add_row(number, row);
         if zones.is_excused(0) {
             return None;
         }
@@ -74,15 +73,15 @@ fn zones(initial: &Value, ops: &[CellOp]) -> Option<Zones> {
 
 /// Whether an operation reads a value, writes one, or both.
 enum ClusterRole<'a> {
-    /// It saw a value.
+    /// The operation read this value.
     Reader(&'a Value),
-    /// It made one, or perhaps did.
+    /// The operation wrote this value, or may have.
     Writer(&'a Value),
-    /// It saw one and replaced it by another, or perhaps did.
+    /// The operation replaced the first value by the second, or may have.
     Both(&'a Value, &'a Value),
-    /// It says nothing.
+    /// A read of unknown outcome, which constrains nothing.
     Bystander,
-    /// It does something that cannot be said so.
+    /// An operation that zones do not cover.
     Other,
 }
 

@@ -10,7 +10,8 @@ use crate::objects::register::model::{CellInput as In, CellOutput as Out};
 use crate::search::lazy::Row;
 use crate::search::lazy::arithmetic::{Arithmetic, Formula, States};
 
-/// `None` if values are appended or added to, or an answer does not fit its call.
+/// Translates the operations into formulas. `None` if values are appended or added to, or an answer
+/// does not fit its call.
 pub(super) fn of(initial: &Value, ops: &[CellOp]) -> Option<(Arithmetic, Vec<Row<Formula>>)> {
     let mut names = FxHashMap::default();
     let mut name = |value| {

@@ -32,15 +32,15 @@ use crate::spec::partition::narrow;
 #[derive(Clone, Copy)]
 enum Turn {
     Nothing,
-    /// A certain block begins; ends.
+    /// From here until `Ends`, the block's value is certainly present.
     Begins(u32),
     Ends,
-    /// An uncertain block can happen from here; by here.
-    Comes(u32),
-    Leaves(u32),
+    /// From here until `IsDue`, all operations of the block can happen at one moment.
+    BecomesPossible(u32),
+    IsDue(u32),
 }
 
-/// Why there is no order, perhaps.
+/// Why the greedy stopped without an order.
 enum Stuck {
     Contradiction,
     NotCovered,
@@ -75,15 +75,22 @@ pub(super) fn judge(initial: &Value, ops: &[CellOp]) -> PartitionResult {
     }
 }
 
+/// An open operation, ordered by the place of its return.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct OpenByReturn {
+    returns: u32,
+    op: u32,
+}
+
 struct GapFiller<'a> {
     blocks: &'a Blocks,
     timeline: &'a Timeline,
     place: u32,
     /// Whether there is some value.
     present: bool,
-    /// The end of the certain block that lasts.
+    /// If a block's value is certainly present now, the place until which it is.
     certain: Option<u32>,
-    /// Whether something was done that is not forced.
+    /// Whether the greedy made an unforced choice, so that its failure proves nothing.
     guessed: bool,
     done: Vec<bool>,
     /// Which blocks have happened.
@@ -91,8 +98,8 @@ struct GapFiller<'a> {
     /// Blocks that can happen at any moment.
     uncertain: Vec<u32>,
     /// Open removals, and the operations that saw nothing, by the place of their return.
-    removals: BinaryHeap<Reverse<(u32, u32)>>,
-    saw_nothing: BinaryHeap<Reverse<(u32, u32)>>,
+    removals: BinaryHeap<Reverse<OpenByReturn>>,
+    saw_nothing: BinaryHeap<Reverse<OpenByReturn>>,
     saw_something: Vec<u32>,
     points: Vec<Point>,
 }
@@ -106,8 +113,8 @@ impl GapFiller<'_> {
                 Turn::Nothing => {}
                 Turn::Begins(block) => self.begin(block)?,
                 Turn::Ends => self.end(),
-                Turn::Comes(block) => self.come(block),
-                Turn::Leaves(block) => self.leave(block)?,
+                Turn::BecomesPossible(block) => self.admit_block(block),
+                Turn::IsDue(block) => self.meet_deadline(block)?,
             }
             match self.timeline.events[place as usize] {
                 Event::Call(op) => self.call(op),
@@ -132,12 +139,12 @@ impl GapFiller<'_> {
                 turns[block.first_return as usize] = Turn::Begins(number);
                 turns[block.last_call as usize] = Turn::Ends;
             } else {
-                turns[block.last_call as usize] = Turn::Comes(number);
+                turns[block.last_call as usize] = Turn::BecomesPossible(number);
                 if block.first_return == NEVER {
                     // Only what was seen is in a block, and the operations that saw it returned.
                     return Err(Stuck::NotCovered);
                 }
-                turns[block.first_return as usize] = Turn::Leaves(number);
+                turns[block.first_return as usize] = Turn::IsDue(number);
             }
         }
         Ok(turns)
@@ -148,14 +155,15 @@ impl GapFiller<'_> {
             return Err(Stuck::Contradiction);
         }
         let end = self.blocks.all[block as usize].last_call;
-        let too_late = |open: &BinaryHeap<Reverse<(u32, u32)>>| {
+        // Operations that need an empty cell and return before the block ends must happen now.
+        let too_late = |open: &BinaryHeap<Reverse<OpenByReturn>>| {
             open.peek()
-                .is_some_and(|Reverse((returns, _))| *returns < end)
+                .is_some_and(|Reverse(first)| first.returns < end)
         };
         while too_late(&self.removals) || too_late(&self.saw_nothing) {
             self.remove()?;
         }
-        self.bury();
+        self.apply_uncertain_blocks();
         self.certain = Some(end);
         self.present = true;
         self.emit(&self.blocks.all[block as usize], self.place);
@@ -165,30 +173,33 @@ impl GapFiller<'_> {
 
     fn end(&mut self) {
         self.certain = None;
-        self.bury();
+        self.apply_uncertain_blocks();
     }
 
-    fn come(&mut self, block: u32) {
+    fn admit_block(&mut self, block: u32) {
         self.uncertain.push(block);
         if self.present && self.certain.is_none() {
-            self.bury();
+            self.apply_uncertain_blocks();
         }
     }
 
-    fn leave(&mut self, block: u32) -> Result<(), Stuck> {
+    fn meet_deadline(&mut self, block: u32) -> Result<(), Stuck> {
         if self.happened[block as usize] {
             return Ok(());
         }
         if self.certain.is_some() {
             return Err(Stuck::Contradiction);
         }
-        self.bury();
+        self.apply_uncertain_blocks();
         Ok(())
     }
 
     fn call(&mut self, op: u32) {
-        let by_return = Reverse((self.timeline.returns[op as usize], op));
-        match self.blocks.parts[op as usize] {
+        let by_return = Reverse(OpenByReturn {
+            returns: self.timeline.returns[op as usize],
+            op,
+        });
+        match self.blocks.roles[op as usize] {
             BlockRole::OfBlock | BlockRole::Dropped => {}
             BlockRole::Blind => self.happens(op),
             BlockRole::Removes { .. } => self.removals.push(by_return),
@@ -202,7 +213,7 @@ impl GapFiller<'_> {
         if self.done[op as usize] {
             return Ok(());
         }
-        match self.blocks.parts[op as usize] {
+        match self.blocks.roles[op as usize] {
             BlockRole::OfBlock | BlockRole::Blind | BlockRole::Dropped => Ok(()),
             BlockRole::Removes { .. } | BlockRole::SawNothing if self.certain.is_some() => {
                 Err(Stuck::Contradiction)
@@ -211,7 +222,7 @@ impl GapFiller<'_> {
             BlockRole::SawSomething if self.uncertain.is_empty() => Err(Stuck::NotCovered),
             BlockRole::SawSomething => {
                 self.guessed = true;
-                self.bury();
+                self.apply_uncertain_blocks();
                 Ok(())
             }
         }
@@ -219,23 +230,23 @@ impl GapFiller<'_> {
 
     /// Lets the next removal happen, and all operations that wait for it.
     fn remove(&mut self) -> Result<(), Stuck> {
-        let Some(Reverse((_, op))) = self.removals.pop() else {
+        let Some(Reverse(OpenByReturn { op, .. })) = self.removals.pop() else {
             return Err(Stuck::Contradiction);
         };
-        self.bury();
-        if self.blocks.parts[op as usize] == (BlockRole::Removes { found: true }) && !self.present {
+        self.apply_uncertain_blocks();
+        if self.blocks.roles[op as usize] == (BlockRole::Removes { found: true }) && !self.present {
             return Err(Stuck::NotCovered);
         }
         self.happens(op);
         self.present = false;
-        while let Some(Reverse((_, op))) = self.saw_nothing.pop() {
+        while let Some(Reverse(OpenByReturn { op, .. })) = self.saw_nothing.pop() {
             self.happens(op);
         }
         Ok(())
     }
 
-    /// Lets all open uncertain blocks happen.
-    fn bury(&mut self) {
+    /// Applies every open block whose operations can all happen at this moment.
+    fn apply_uncertain_blocks(&mut self) {
         while let Some(block) = self.uncertain.pop() {
             self.happened[block as usize] = true;
             self.emit(&self.blocks.all[block as usize], self.place);
@@ -250,7 +261,7 @@ impl GapFiller<'_> {
         }
     }
 
-    /// Gives the operations of a block points, not before a place.
+    /// Gives each operation of a block its earliest linearization point from `place` on.
     fn emit(&mut self, block: &Block, place: u32) {
         let mut place = place;
         for &op in &self.blocks.members[block.start as usize..block.end as usize] {

@@ -1,9 +1,9 @@
 //! The possible states of a cell before some operations, as far as those can distinguish them.
 //!
-//! An operation tells one value from another only if it was answered it or compares with it, but
-//! that `contains` and `remove` tell whether there is one, and an append whether it is a text. So
-//! one value that none of the operations mentions stands for all of its kind. Where texts grow, one
-//! that begins a mentioned text may grow into it, so it is told from the others as well.
+//! An operation distinguishes a value only by returning it or comparing with it. Besides,
+//! `contains` and `remove` notice whether a value is present, and an append whether it is a text.
+//! So one unmentioned value stands for all of its kind. With appends, a prefix of a mentioned text
+//! may grow into that text, so it stays distinct too.
 
 use rustc_hash::FxHashSet;
 use testimony_history::Value;
@@ -14,7 +14,7 @@ use crate::objects::register::model::Cell;
 use crate::sorting::sorted_once;
 use crate::spec::model::Model;
 
-/// The states; `None` if there are too many.
+/// One state for each group of values that the operations distinguish; `None` if too many.
 pub(super) fn possible(model: &Cell, ops: &[CellOp]) -> Option<Vec<Value>> {
     let others = model.others()?;
     let mut states: FxHashSet<Value> = mentioned(ops).into_iter().collect();

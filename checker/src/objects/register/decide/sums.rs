@@ -1,10 +1,10 @@
-//! Increments that were told the new number: compare-and-sets.
+//! Rewrites increments that returned the new number as compare-and-sets.
 //!
-//! An increment that adds 2 and is told 7 found 5 and left 7: a compare-and-set that matched. All
-//! that is known of these holds for it. Only an increment that is told no more than it added found
-//! 0 or nothing; it found the one if the other can never be there.
+//! An increment that adds 2 and returns 7 found 5 and left 7, like a successful compare-and-set. If
+//! it returns just its own amount, it found either 0 or no value. It can then be rewritten only if
+//! one of the two can never occur.
 //!
-//! An increment that was told nothing, or whose outcome is unknown, is left to the search.
+//! An increment that returned no number, or whose outcome is unknown, is left to the search.
 
 use std::borrow::Cow;
 
@@ -13,20 +13,21 @@ use testimony_history::Value;
 use super::{CellOp, adds};
 use crate::objects::register::model::{CellInput, CellOutput};
 
-/// The operations of a cell without increments; `None` if one has to stay.
+/// The operations with each increment as a compare-and-set; `None` if one cannot be rewritten.
 pub(super) fn without_sums<'a>(initial: &Value, ops: &'a [CellOp]) -> Option<Cow<'a, [CellOp]>> {
     if !adds(ops) {
         return Some(Cow::Borrowed(ops));
     }
     let can_be = |value: &Value| initial == value || ops.iter().any(|op| may_make(op, value));
-    let (nothing, zero) = (Value::Null, Value::Int(0));
+    let nothing = Value::Null;
+    let zero = Value::Int(0);
     // The previous value of an add whose sum equals its amount: zero or nothing.
     let from = match (can_be(&nothing), can_be(&zero)) {
         (true, true) => None,
         (false, _) => Some(zero),
         (true, false) => Some(nothing),
     };
-    let told = |op: &CellOp| {
+    let rewritten = |op: &CellOp| {
         let (CellInput::Add(more), Some(CellOutput::Value(Value::Int(sum)))) =
             (&op.input, &op.seen)
         else {
@@ -42,7 +43,10 @@ pub(super) fn without_sums<'a>(initial: &Value, ops: &'a [CellOp]) -> Option<Cow
             ..op.clone()
         })
     };
-    ops.iter().map(told).collect::<Option<_>>().map(Cow::Owned)
+    ops.iter()
+        .map(rewritten)
+        .collect::<Option<_>>()
+        .map(Cow::Owned)
 }
 
 /// Whether an operation may leave a value.

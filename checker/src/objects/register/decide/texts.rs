@@ -1,4 +1,4 @@
-//! Appends whose order the reads name: compare-and-sets and writes.
+//! Rewrites appends as compare-and-sets and writes, where the reads reveal their order.
 //!
 //! Name each state of the cell after the update that made it. If a text that was read splits in one
 //! way only, into a beginning with one writer and appends, then exactly these updates made it, with
@@ -31,8 +31,9 @@ pub(super) fn without_appends(initial: &Value, ops: &[CellOp]) -> Option<Vec<Cel
         match (&op.input, &op.seen) {
             (CellInput::Read, None | Some(CellOutput::Value(_))) => {}
             (CellInput::Write(value), None | Some(CellOutput::Done)) => {
-                let (known, only) = (writers.entry(text(value)?), Some((number.into(), value)));
-                known.and_modify(|it| *it = None).or_insert(only);
+                let known = writers.entry(text(value)?);
+                let only = Some((number.into(), value));
+                known.and_modify(|writer| *writer = None).or_insert(only);
             }
             (CellInput::Append(more), None | Some(CellOutput::Done)) if !more.is_empty() => {
                 speller.may_append(more.as_bytes(), number);
@@ -40,7 +41,9 @@ pub(super) fn without_appends(initial: &Value, ops: &[CellOp]) -> Option<Vec<Cel
             _ => return None,
         }
     }
-    writers.keys().for_each(|it| speller.may_begin(it));
+    writers
+        .keys()
+        .for_each(|written| speller.may_begin(written));
     // By operation: the state that it found, if a read tells.
     let mut found = vec![None; ops.len()];
     for (number, op) in ops.iter().enumerate() {
@@ -57,16 +60,28 @@ pub(super) fn without_appends(initial: &Value, ops: &[CellOp]) -> Option<Vec<Cel
                     (*found[append as usize].get_or_insert(state) == state).then_some(append.into())
                 };
                 let last = appends.iter().try_fold(state, follow);
-                // No value is appended to like the empty text, but a read tells the two apart.
-                let last = last.filter(|_| !appends.is_empty() || written == value);
-                last.unwrap_or(UNREACHED)
+                // An append treats an absent value as the empty text, but a read tells the two
+                // apart.
+                if appends.is_empty() && written != value {
+                    UNREACHED
+                } else {
+                    last.unwrap_or(UNREACHED)
+                }
             }
         });
     }
-    Some((0..).zip(ops).zip(found).map(renamed).collect())
+    Some(
+        (0..)
+            .zip(ops)
+            .zip(found)
+            .map(|((number, op), found)| renamed(number, op, found))
+            .collect(),
+    )
 }
 
-fn renamed(((number, op), found): ((i64, &CellOp), Option<i64>)) -> CellOp {
+/// Rewrites operation `number` in terms of named states. An append becomes a compare-and-set if a
+/// read reveals the state that it `found`, and otherwise a write.
+fn renamed(number: i64, op: &CellOp, found: Option<i64>) -> CellOp {
     let (input, seen) = match (&op.input, found.map(Value::Int)) {
         (CellInput::Read, found) => (CellInput::Read, found.map(CellOutput::Value)),
         (_, None) => (CellInput::Write(Value::Int(number)), op.seen.clone()),

@@ -55,15 +55,15 @@ pub(super) fn without_unneeded(initial: &Value, ops: Vec<CellOp>) -> Vec<CellOp>
 /// The values that the required operations need.
 #[derive(Debug, Default)]
 struct Demand<'a> {
-    /// How many ask for each value.
+    /// For each value, how many completed operations need exactly that value.
     of: FxHashMap<&'a Value, usize>,
-    /// How many ask for any but a certain one.
+    /// How many completed operations accept every value except one.
     of_any: usize,
-    /// How many of these ask for any but this one.
+    /// For each value, how many operations accept every value except that one.
     but: FxHashMap<&'a Value, usize>,
-    /// How many ask for something.
+    /// How many completed operations depend on the value at all.
     all: usize,
-    /// Values of which an unknown compare-and-set makes a wanted one.
+    /// The values that an unknown compare-and-set turns into a needed value.
     passed_on: FxHashSet<&'a Value>,
 }
 
@@ -102,7 +102,7 @@ impl<'a> Demand<'a> {
         count(&self.of) + self.of_any - count(&self.but)
     }
 
-    /// How many unknown operations are needed at most that do this.
+    /// The most operations of unknown outcome with this input that any order needs.
     fn most(&self, input: &CellInput) -> usize {
         let made = match input {
             CellInput::Read | CellInput::Contains => return 0,
@@ -137,7 +137,7 @@ fn swaps(ops: &[CellOp]) -> impl Iterator<Item = (&Value, &Value)> {
     })
 }
 
-/// The values that steps lead to, and those among the first from which some step leads on.
+/// The values reachable from `first` along the edges `steps`. A start without an edge is omitted.
 fn reached<'a>(
     first: impl Iterator<Item = &'a Value>,
     steps: impl Iterator<Item = (&'a Value, &'a Value)>,
@@ -160,7 +160,7 @@ fn asks(op: &CellOp) -> Asks<'_> {
             Asks::For(value)
         }
         (CellInput::Cas(old, _), Some(CellOutput::NotSwapped(None))) => Asks::ForAnyBut(old),
-        // One that must have taken effect was told so.
+        // A required compare-and-set that did not mismatch has swapped, so it needs `old`.
         (CellInput::Cas(old, _), _) => Asks::For(old),
         (_, Some(CellOutput::Was(true))) => Asks::ForAnyBut(&Value::Null),
         (_, Some(CellOutput::Was(false))) => Asks::For(&Value::Null),

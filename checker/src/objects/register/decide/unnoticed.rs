@@ -24,17 +24,17 @@ use super::{CellOp, appends, mentioned};
 use crate::objects::register::model::{CellInput, CellOutput, RegisterAbstraction};
 use crate::spec::partition::retain;
 
-/// Which operations may notice what, among the operations of a partition.
+/// The ways in which the operations of a partition could notice an unknown update.
 struct Witnesses {
-    /// An operation was told that the value was not a certain one, and no more.
+    /// Some compare-and-set failed without reporting the value that it found.
     of_difference: bool,
-    /// An operation was told that there was a value, and no more.
+    /// Some operation saw that a value was present, but not which.
     of_presence: bool,
     /// An operation appended, and there may be values that are no texts.
     of_texts: bool,
     /// An operation may notice that there is no value.
     of_absence: bool,
-    /// An operation may have replaced a certain value by nothing.
+    /// Some compare-and-set of unknown outcome may have emptied the cell.
     erasing: bool,
     /// The values that an operation mentions.
     values: RegisterAbstraction,
@@ -74,14 +74,15 @@ impl Witnesses {
         }
     }
 
-    /// Whether an operation may notice an unknown operation; it may be replaced by a weaker one.
+    /// Whether any answer can depend on the unknown operation `op`. If only the presence of its
+    /// value matters, `op` is rewritten as "create if absent".
     fn may_notice(&self, op: &mut CellOp) -> bool {
         let junk = match &op.input {
             CellInput::Read | CellInput::Contains => return false,
             CellInput::Add(_) => return true,
             CellInput::Remove => return self.of_absence || self.of_difference,
             CellInput::Write(value) | CellInput::Cas(_, value) => self.is_junk(value),
-            CellInput::Append(text) => self.values.spoils(text),
+            CellInput::Append(text) => self.values.occurs_in_no_text(text),
         };
         if !junk || self.of_difference || self.of_texts {
             return true;

@@ -33,15 +33,15 @@ struct Seen {
 /// Which operations can make which values.
 struct Writers<'a> {
     initial: &'a Value,
-    /// One operation that makes the value (nothing, for a remove), and whether there are more.
-    direct: FxHashMap<Value, (u32, bool)>,
-    /// The same for texts appended.
-    appended: FxHashMap<String, (u32, bool)>,
+    /// The writer of each value. A remove counts as a write of null.
+    direct: FxHashMap<Value, Writer>,
+    /// The append of each text.
+    appended: FxHashMap<String, Writer>,
     /// The lengths of the texts appended, in bytes.
     lengths: Vec<usize>,
 }
 
-#[derive(PartialEq, Eq)]
+#[derive(Clone, Copy, PartialEq, Eq)]
 enum Writer {
     Missing,
     One(u32),
@@ -50,7 +50,7 @@ enum Writer {
 
 /// An operation that made a value that only it can have made, or saw such a value.
 pub(super) struct UniqueObservation {
-    /// By number in the partition.
+    /// The operation's number in the partition.
     pub(super) op: u32,
     pub(super) value: Value,
 }
@@ -63,15 +63,16 @@ pub(super) struct UniqueObservations {
     pub(super) initial: Option<Value>,
 }
 
-/// Closes the only writer of each value that was seen.
+/// Makes the only writer of each observed value required, with the first observation as its
+/// deadline. Fails if no operation can have written an observed value.
 pub(super) fn close_writers(
     initial: &Value,
     ops: &mut [CellOp],
 ) -> Result<UniqueObservations, Unwritten> {
     let writers = Writers::of(initial, ops);
-    let mut sights = UniqueObservations::default();
+    let mut observations = UniqueObservations::default();
     if writers.of_initial() == Writer::Missing {
-        sights.initial = Some(initial.clone());
+        observations.initial = Some(initial.clone());
     }
     let mut open: BinaryHeap<Reverse<Seen>> = BinaryHeap::new();
     for (number, op) in ops.iter().enumerate() {
@@ -85,8 +86,8 @@ pub(super) fn close_writers(
     }
     let mut made: Vec<Option<Value>> = vec![None; ops.len()];
     while let Some(Reverse(seen)) = open.pop() {
-        if sights.initial.as_ref() == Some(&seen.value) {
-            sights.all.push(UniqueObservation {
+        if observations.initial.as_ref() == Some(&seen.value) {
+            observations.all.push(UniqueObservation {
                 op: seen.reader,
                 value: seen.value,
             });
@@ -106,13 +107,14 @@ pub(super) fn close_writers(
                 let first = made[writer as usize].is_none();
                 let other = made[writer as usize].get_or_insert_with(|| seen.value.clone());
                 if *other != seen.value {
-                    // It happens once, and cannot have made both.
+                    // An append happens once, so it cannot have produced two different texts.
                     return Err(Unwritten {
                         reader: ops[seen.reader as usize].source,
                     });
                 }
-                if let (true, Some(value), Some(by)) =
-                    (sooner || first, before(op, &seen.value), op.returned)
+                if (sooner || first)
+                    && let Some(value) = before(op, &seen.value)
+                    && let Some(by) = op.returned
                 {
                     open.push(Reverse(Seen {
                         by,
@@ -120,18 +122,18 @@ pub(super) fn close_writers(
                         reader: writer,
                     }));
                 }
-                sights.all.push(UniqueObservation {
+                observations.all.push(UniqueObservation {
                     op: seen.reader,
                     value: seen.value.clone(),
                 });
-                sights.all.push(UniqueObservation {
+                observations.all.push(UniqueObservation {
                     op: writer,
                     value: seen.value,
                 });
             }
         }
     }
-    Ok(sights)
+    Ok(observations)
 }
 
 /// The value that must be there for a completed operation to be legal.
@@ -158,7 +160,7 @@ fn before(op: &CellOp, made: &Value) -> Option<Value> {
     }
 }
 
-/// An unknown operation that must have taken effect has the answer that it gives then.
+/// Gives an operation that must have taken effect the answer of a successful one.
 fn took_effect(op: &mut CellOp) {
     match op.input {
         CellInput::Cas(..) => op.seen = Some(CellOutput::Swapped),
@@ -173,7 +175,8 @@ fn took_effect(op: &mut CellOp) {
 
 impl<'a> Writers<'a> {
     fn of(initial: &'a Value, ops: &[CellOp]) -> Self {
-        let (mut direct, mut appended) = (FxHashMap::default(), FxHashMap::default());
+        let mut direct = FxHashMap::default();
+        let mut appended = FxHashMap::default();
         let mut lengths = Vec::new();
         for (number, op) in ops.iter().enumerate() {
             let number = narrow(number);
@@ -223,13 +226,13 @@ impl<'a> Writers<'a> {
             .chain(self.appenders(value));
         match (writers.next(), writers.next()) {
             (None, _) => Writer::Missing,
-            (Some((writer, false)), None) => Writer::One(writer),
+            (Some(writer), None) => writer,
             (Some(_), _) => Writer::Several,
         }
     }
 
     /// The appends whose text the value ends with.
-    fn appenders<'v>(&'v self, value: &'v Value) -> impl Iterator<Item = (u32, bool)> + 'v {
+    fn appenders<'v>(&'v self, value: &'v Value) -> impl Iterator<Item = Writer> + 'v {
         let text = if let Value::Str(text) = value {
             Some(&**text)
         } else {
@@ -243,9 +246,9 @@ impl<'a> Writers<'a> {
     }
 }
 
-fn add<K: std::hash::Hash + Eq>(writers: &mut FxHashMap<K, (u32, bool)>, key: K, writer: u32) {
+fn add<K: std::hash::Hash + Eq>(writers: &mut FxHashMap<K, Writer>, key: K, writer: u32) {
     writers
         .entry(key)
-        .and_modify(|(_, more)| *more = true)
-        .or_insert((writer, false));
+        .and_modify(|known| *known = Writer::Several)
+        .or_insert(Writer::One(writer));
 }

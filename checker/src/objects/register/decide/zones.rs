@@ -24,33 +24,35 @@ struct Zone {
     last: u32,
 }
 
-/// An operation (by number in the history) of two values that cannot both be ordered, if there are
-/// any.
-pub(super) fn conflict(ops: &[CellOp], sights: &UniqueObservations) -> Option<u32> {
+/// Looks for two values whose zones conflict, and returns one of their operations, by its number in
+/// the history.
+pub(super) fn conflict(ops: &[CellOp], observations: &UniqueObservations) -> Option<u32> {
     let mut zones: FxHashMap<&Value, Zone> = FxHashMap::default();
-    for sight in &sights.all {
-        let op = &ops[sight.op as usize];
+    for observation in &observations.all {
+        let op = &ops[observation.op as usize];
         let Some(returned) = op.returned else {
             continue;
         };
-        let (called, returned) = (Time::from(op.called), Time::from(returned));
-        let from_start = sights.initial.as_ref() == Some(&sight.value);
-        let zone = zones.entry(&sight.value).or_insert(Zone {
+        let called = Time::from(op.called);
+        let returned = Time::from(returned);
+        let from_start = observations.initial.as_ref() == Some(&observation.value);
+        let zone = zones.entry(&observation.value).or_insert(Zone {
             first_return: if from_start { Time::MIN } else { returned },
             last_call: called,
             last: op.source,
         });
         zone.first_return = zone.first_return.min(returned);
         if called > zone.last_call {
-            (zone.last_call, zone.last) = (called, op.source);
+            zone.last_call = called;
+            zone.last = op.source;
         }
     }
-    between(zones.into_values().collect())
+    first_conflict(zones.into_values().collect())
 }
 
 /// A zone is *forward* if its value is known to be current from its first return to its last call.
 /// Forward zones must not overlap, and no other zone may lie inside one.
-fn between(mut zones: Vec<Zone>) -> Option<u32> {
+fn first_conflict(mut zones: Vec<Zone>) -> Option<u32> {
     zones.sort_unstable_by_key(|zone| (zone.first_return, zone.last_call));
     let (forward, backward): (Vec<Zone>, Vec<Zone>) = zones
         .into_iter()

@@ -1,4 +1,4 @@
-//! Values that go round in a circle, in words and as steps from one operation to the next.
+//! Explains a cycle in the order of a cell's values, in sentences and as edges between operations.
 
 use testimony_history::{Answer, Call, Operation, Outcome};
 
@@ -7,8 +7,8 @@ use super::{Before, CycleStep, Group, Precedence, edge};
 use crate::explain::words::{Words, short};
 use crate::spec::explanation::{Accusation, CycleEdge, Explanation, Why};
 
-/// Says why the groups go round in a circle, step by step.
-pub(super) fn tell(
+/// Explains a cycle of values, each of which must come before the next, step by step.
+pub(super) fn explain_cycle(
     cycle: &[CycleStep],
     groups: &[Group],
     operations: &[Operation<Call, Answer>],
@@ -18,9 +18,9 @@ pub(super) fn tell(
     let mut sentences: Vec<String> = Vec::new();
     let mut marked = Vec::new();
     for (place, step) in cycle.iter().enumerate() {
-        // Of two steps, the headline tells one.
+        // In a cycle of two steps, do not repeat the one that the headline states.
         if cycle.len() > 2 || place != accusing || step.why.before().is_none() {
-            sentences.push(told_step(step, groups, words));
+            sentences.push(step_sentence(step, groups, words));
         }
         let makers = [groups[step.from].maker, groups[step.to].maker];
         let pair = step
@@ -36,8 +36,10 @@ pub(super) fn tell(
     // The step from the initial value says already that this value did not come back.
     let is_initial = |step: &CycleStep| matches!(step.why, Precedence::Initial);
     if !cycle.iter().any(is_initial) {
-        sentences
-            .extend(told_once(cycle, groups, words).or_else(|| told_over(cycle, groups, words)));
+        sentences.extend(
+            written_once_sentence(cycle, groups, words)
+                .or_else(|| writes_over_sentence(cycle, groups, words)),
+        );
     }
     marked.sort_unstable();
     marked.dedup();
@@ -50,7 +52,7 @@ pub(super) fn tell(
     }
 }
 
-/// The contradiction told of every operation that answered too late or too early for another.
+/// One headline for each real-time step of the cycle, which blames the step's later operation.
 fn accusations(
     cycle: &[CycleStep],
     groups: &[Group],
@@ -68,7 +70,7 @@ fn accusations(
     cycle.iter().filter_map(accuse).collect()
 }
 
-/// The step that says it best: one into a read or another answer, the last of them in time.
+/// The step for the headline: preferably one that ends at a read, and of those the latest.
 fn accusation(cycle: &[CycleStep], operations: &[Operation<Call, Answer>]) -> usize {
     let rank = |step: &CycleStep| {
         let began = step.why.before().map(|pair| pair.began);
@@ -85,10 +87,11 @@ fn headline(step: &CycleStep, groups: &[Group], words: &Words<'_>) -> String {
         return "the order of the values has a cycle".to_owned();
     };
     let value = words.value(ended, &groups[step.from].value);
-    // A swap made another value of the one that it saw.
-    let already = match groups[step.from].maker == Some(ended) {
-        true => words.written_or_seen(ended),
-        false => "seen",
+    // A swap may be in the group as a reader of this value, having written another.
+    let already = if groups[step.from].maker == Some(ended) {
+        words.written_or_seen(ended)
+    } else {
+        "seen"
     };
     format!(
         "{} at {}, but {} had already {already} {value} (returned at {})",
@@ -99,8 +102,9 @@ fn headline(step: &CycleStep, groups: &[Group], words: &Words<'_>) -> String {
     )
 }
 
-fn told_step(step: &CycleStep, groups: &[Group], words: &Words<'_>) -> String {
-    let (first, then) = (&groups[step.from].value, &groups[step.to].value);
+fn step_sentence(step: &CycleStep, groups: &[Group], words: &Words<'_>) -> String {
+    let first = &groups[step.from].value;
+    let then = &groups[step.to].value;
     match step.why {
         Precedence::Initial if words.anchor().is_some() => {
             format!(
@@ -128,11 +132,15 @@ fn told_step(step: &CycleStep, groups: &[Group], words: &Words<'_>) -> String {
     }
 }
 
-/// Why the values cannot come one after the other all the same. Nothing is said of one that may
-/// have been there more often: it takes no part but as something in between.
-fn told_once(cycle: &[CycleStep], groups: &[Group], words: &Words<'_>) -> Option<String> {
+/// A sentence saying that the cycle's values were written only once, and so cannot have come back.
+/// It omits values that were written more often or never read.
+fn written_once_sentence(
+    cycle: &[CycleStep],
+    groups: &[Group],
+    words: &Words<'_>,
+) -> Option<String> {
     let groups = cycle.iter().map(|step| &groups[step.from]);
-    let once = groups.filter(|group| !group.seers.is_empty() && was_made_once(group, words));
+    let once = groups.filter(|group| !group.readers.is_empty() && was_made_once(group, words));
     let once: Vec<String> = once.map(|group| short(&group.value)).collect();
     let when = match words.anchor() {
         Some(_) => "From there on",
@@ -144,25 +152,35 @@ fn told_once(cycle: &[CycleStep], groups: &[Group], words: &Words<'_>) -> Option
             format!("{when} {value} had appeared only once, so it cannot have come back.")
         }
         all => {
-            let which = match all.len() == cycle.len() {
-                true => "these values".to_owned(),
-                false => all.join(", "),
+            let which = if all.len() == cycle.len() {
+                "these values".to_owned()
+            } else {
+                all.join(", ")
             };
             format!("{when} each of {which} had appeared only once, so none can have come back.")
         }
     })
 }
 
-/// The same of two values, of which one may have been made several times, but not after the other.
-fn told_over(cycle: &[CycleStep], groups: &[Group], words: &Words<'_>) -> Option<String> {
-    let [one, other] = cycle else { return None };
+/// For a cycle of two values, a sentence saying that all writes of one ended before any of the
+/// other.
+fn writes_over_sentence(
+    cycle: &[CycleStep],
+    groups: &[Group],
+    words: &Words<'_>,
+) -> Option<String> {
+    let [step, back] = cycle else { return None };
     let is_over = |(before, after): &(&Group, &Group)| {
         let begins = makers(after, words).map(|op| op.called).min();
         makers(before, words).all(|op| op.returned.is_some() && op.returned < begins)
     };
-    let pair = (&groups[one.from], &groups[other.from]);
-    let (before, after) = [pair, (pair.1, pair.0)].into_iter().find(is_over)?;
-    let (before, after) = (short(&before.value), short(&after.value));
+    let first = &groups[step.from];
+    let second = &groups[back.from];
+    let (before, after) = [(first, second), (second, first)]
+        .into_iter()
+        .find(is_over)?;
+    let before = short(&before.value);
+    let after = short(&after.value);
     Some(format!(
         "Every write of {before} had returned before any write of {after} began, so it cannot have \
          come back."
@@ -176,7 +194,7 @@ fn was_made_once(group: &Group, words: &Words<'_>) -> bool {
     makers.count() + usize::from(group.maker.is_none()) <= 1
 }
 
-/// All that was recorded and can have made a value.
+/// The recorded operations since the anchor that can have written the group's value.
 fn makers<'a>(
     group: &'a Group,
     words: &'a Words<'_>,

@@ -26,7 +26,7 @@ pub(super) fn made(operation: &Operation<Call, Answer>) -> Option<Value> {
     }
 }
 
-/// Whether it is unknown what an operation made: it added something, and was not told the sum.
+/// Whether an operation is an add that did not return its sum, so that the new value is unknown.
 pub(super) fn made_unknown(operation: &Operation<Call, Answer>) -> bool {
     let is_sum = operation.input.f == Function::Add && operation.outcome != Outcome::Failed;
     is_sum && !matches!(made(operation), Some(Value::Int(_)))
@@ -50,6 +50,7 @@ pub(super) fn seen(operation: &Operation<Call, Answer>) -> Option<Value> {
     }
 }
 
+/// The old and the new value of a compare-and-set.
 pub(super) fn pair(call: &Call) -> Option<(Value, Value)> {
     match &call.value {
         Some(Value::List(pair)) if pair.len() == 2 => Some((pair[0].clone(), pair[1].clone())),

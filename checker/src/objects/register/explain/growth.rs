@@ -22,15 +22,20 @@ pub(super) fn explain(
     // A counterexample that begins at a read has a write of that text in its place.
     let write = operations.iter().position(shrinks);
     let start = write.map(|op| (op, words.recorded(op)));
-    let reads: Vec<(usize, String)> = grows().chain(start).filter_map(read).collect();
-    let appends: Vec<(usize, Arc<str>)> = grows().filter_map(append).collect();
+    let reads: Vec<(usize, String)> = grows()
+        .chain(start)
+        .filter_map(|(number, op)| read(number, op))
+        .collect();
+    let appends: Vec<(usize, Arc<str>)> = grows()
+        .filter_map(|(number, op)| append(number, op))
+        .collect();
     shrunk(operations, &reads, words)
         .or_else(|| forgotten(operations, &appends, &reads, words))
         .or_else(|| forked(operations, &reads, words))
 }
 
-/// The operations between which the text only grows: all, or those that were called after it was
-/// written for the last time, where that happened once.
+/// The operations during which the text only grows: all if it is never overwritten, or those after
+/// its only write. `None` if there are several writes.
 fn growing(operations: &[Operation<Call, Answer>]) -> Option<Vec<usize>> {
     let all = 0..operations.len();
     let mut writes = all.clone().filter(|&op| shrinks(&operations[op]));
@@ -51,9 +56,11 @@ fn shrinks(operation: &Operation<Call, Answer>) -> bool {
 }
 
 /// A completed read of a text, or of nothing, and what it saw.
-fn read(numbered: (usize, &Operation<Call, Answer>)) -> Option<(usize, String)> {
-    let (number, operation) = numbered;
-    let answer = answer(operation).filter(|_| operation.input.f == Function::Read)?;
+fn read(number: usize, operation: &Operation<Call, Answer>) -> Option<(usize, String)> {
+    if operation.input.f != Function::Read {
+        return None;
+    }
+    let answer = answer(operation)?;
     match answer.value.as_ref().unwrap_or(&Value::Null) {
         Value::Null => Some((number, String::new())),
         Value::Str(text) => Some((number, text.to_string())),
@@ -62,15 +69,14 @@ fn read(numbered: (usize, &Operation<Call, Answer>)) -> Option<(usize, String)> 
 }
 
 /// An append, and its text.
-fn append(numbered: (usize, &Operation<Call, Answer>)) -> Option<(usize, Arc<str>)> {
-    let (number, operation) = numbered;
+fn append(number: usize, operation: &Operation<Call, Answer>) -> Option<(usize, Arc<str>)> {
     match (&operation.input.f, &operation.input.value) {
         (Function::Append, Some(Value::Str(text))) => Some((number, Arc::clone(text))),
         _ => None,
     }
 }
 
-/// A read saw what an earlier one saw, or more, gone.
+/// Explains a read whose text does not begin with the text of an earlier read.
 fn shrunk(
     operations: &[Operation<Call, Answer>],
     reads: &[(usize, String)],
@@ -97,7 +103,7 @@ fn shrunk(
             words.ended(*early),
             where_they_differ(sees, saw)
         ),
-        ..both(
+        ..explain_pair(
             operations,
             *early,
             *late,
@@ -128,7 +134,7 @@ fn forgotten(
             words.doing(*append),
             words.ended(*append)
         ),
-        ..both(
+        ..explain_pair(
             operations,
             *append,
             *read,
@@ -146,22 +152,22 @@ fn forked(
 ) -> Option<Explanation> {
     let pairs = reads
         .iter()
-        .flat_map(|one| reads.iter().map(move |other| (one, other)));
-    let ((one, saw), (other, sees)) = pairs.into_iter().find(|((_, saw), (_, sees))| {
+        .flat_map(|first| reads.iter().map(move |second| (first, second)));
+    let ((first, saw), (second, sees)) = pairs.into_iter().find(|((_, saw), (_, sees))| {
         !saw.starts_with(sees.as_str()) && !sees.starts_with(saw.as_str())
     })?;
     Some(Explanation {
         headline: format!(
             "{} and {}: neither is the beginning of the other{}",
-            words.deed(*one),
-            words.deed(*other),
+            words.deed(*first),
+            words.deed(*second),
             where_they_differ(saw, sees)
         ),
         cycle: None,
-        ..both(
+        ..explain_pair(
             operations,
-            *one,
-            *other,
+            *first,
+            *second,
             words,
             "A text that is only appended to keeps its beginning.",
         )
@@ -169,15 +175,17 @@ fn forked(
 }
 
 /// Ends a headline about two texts. Long ones lose their middle there, and may look alike.
-fn where_they_differ(one: &str, other: &str) -> String {
-    first_difference(one, other).map_or_else(String::new, |[one, other]| {
-        format!("; the first text has {one} where the second has {other}")
+fn where_they_differ(first: &str, second: &str) -> String {
+    first_difference(first, second).map_or_else(String::new, |[first, second]| {
+        format!("; the first text has {first} where the second has {second}")
     })
 }
 
-/// Whether an operation wrote something else meanwhile, of which the counterexample says nothing.
+/// Whether the recording has an overwrite that may lie between two operations of the
+/// counterexample.
 fn was_written(first: usize, then: usize, words: &Words<'_>) -> bool {
-    let (first, then) = (words.recorded(first), words.recorded(then));
+    let first = words.recorded(first);
+    let then = words.recorded(then);
     words.since_anchor().any(|op| {
         let is_meanwhile = op.returned.is_none_or(|end| end >= first.called)
             && then.returned.is_none_or(|end| op.called <= end);
@@ -185,7 +193,7 @@ fn was_written(first: usize, then: usize, words: &Words<'_>) -> bool {
     })
 }
 
-fn both(
+fn explain_pair(
     operations: &[Operation<Call, Answer>],
     first: usize,
     then: usize,
@@ -193,9 +201,10 @@ fn both(
     law: &str,
 ) -> Explanation {
     let index = |op: usize| operations[op].call.index;
-    let law = match was_written(first, then, words) {
-        true => "No other write can have led to the text that was read.",
-        false => law,
+    let law = if was_written(first, then, words) {
+        "No other write can have led to the text that was read."
+    } else {
+        law
     };
     Explanation {
         headline: String::new(),
@@ -230,7 +239,8 @@ mod tests {
 
     #[test]
     fn long_texts_are_quoted_where_they_differ_also_if_the_first_read_became_a_write() {
-        let (head, tail) = ("a".repeat(30), "b".repeat(50));
+        let head = "a".repeat(30);
+        let tail = "b".repeat(50);
         let beginning_with = |f: &str| {
             let lines = format!(
                 r#"1 invoke append "x" "key":"k"

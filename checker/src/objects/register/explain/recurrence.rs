@@ -1,4 +1,4 @@
-//! A cell was made some value more often than anything can have made it so.
+//! Explains a value that came back more often than operations can have written it.
 //!
 //! An operation saw the value, then an operation found another one, and then an operation saw the
 //! first again: so it was made in between. Of operations each of which ended before the next began,
@@ -16,13 +16,12 @@ use crate::spec::explanation::Explanation;
 use crate::spec::operations::answer;
 use crate::spec::operations::precedes;
 
-/// Operations that say by turns that a cell was a value and that it was not, each of which ended
-/// before the next began.
+/// A sequence of non-overlapping operations that alternately show a value present and absent.
 struct Alternation<'a> {
     value: &'a Value,
     operations: &'a [Operation<Call, Answer>],
     all: Vec<usize>,
-    /// How often it was made the value between them.
+    /// How often the value must have been written along the sequence.
     made: usize,
 }
 
@@ -46,13 +45,13 @@ pub(super) fn explain(
         .iter()
         .map(|value| Alternation::of(value, operations, &start, first));
     turns
-        .filter_map(|turns| turns.tell(words))
+        .filter_map(|turns| turns.explanation(words))
         .min_by_key(|explanation| explanation.marked.len())
 }
 
 impl<'a> Alternation<'a> {
-    /// As many turns as there are, of what began after the `first`. The one that ends first is
-    /// always as good as any other.
+    /// Builds the longest alternation after the operation `first`, greedily: the candidate that
+    /// ends first is always as good as any other.
     fn of(
         value: &'a Value,
         operations: &'a [Operation<Call, Answer>],
@@ -65,7 +64,8 @@ impl<'a> Alternation<'a> {
             all: Vec::new(),
             made: 0,
         };
-        let (mut last, mut is_there) = (first, start == value);
+        let mut last = first;
+        let mut is_there = start == value;
         while let Some(next) = turns.next(last, !is_there) {
             is_there = !is_there;
             turns.made += usize::from(is_there);
@@ -78,9 +78,12 @@ impl<'a> Alternation<'a> {
     /// The completed operation that ends first of those that began after the last and say that the
     /// cell was the value, or that it was not.
     fn next(&self, last: Option<usize>, is_there: bool) -> Option<usize> {
-        let says = |op: &Operation<Call, Answer>| match is_there {
-            true => says_there(op, self.value),
-            false => says_gone(op, self.value),
+        let says = |op: &Operation<Call, Answer>| {
+            if is_there {
+                says_there(op, self.value)
+            } else {
+                says_gone(op, self.value)
+            }
         };
         (0..self.operations.len())
             .filter(|&op| answer(&self.operations[op]).is_some() && says(&self.operations[op]))
@@ -89,7 +92,7 @@ impl<'a> Alternation<'a> {
     }
 
     /// The contradiction, if fewer operations can have made the value.
-    fn tell(&self, words: &Words<'_>) -> Option<Explanation> {
+    fn explanation(&self, words: &Words<'_>) -> Option<Explanation> {
         let last = words.recorded(*self.all.last()?);
         let makes = |op: &&Operation<Call, Answer>| {
             let is_in_time = Some(op.called) <= last.returned;
@@ -99,7 +102,8 @@ impl<'a> Alternation<'a> {
         if self.made <= makers.len() {
             return None;
         }
-        let (object, value) = (words.object(), short(self.value));
+        let object = words.object();
+        let value = short(self.value);
         let by_whom = match makers.len() {
             0 => "no operation can have written that by then".to_owned(),
             1 => "only one operation can have written that by then".to_owned(),
@@ -139,9 +143,9 @@ fn says_there(operation: &Operation<Call, Answer>, value: &Value) -> bool {
     seen(operation).as_ref() == Some(value) || made(operation).as_ref() == Some(value)
 }
 
-/// Whether it says that the cell was another.
+/// Whether a completed operation shows that the cell held something other than `value`.
 fn says_gone(operation: &Operation<Call, Answer>, value: &Value) -> bool {
-    let other = |it: Option<Value>| it.is_some_and(|it| it != *value);
+    let other = |found: Option<Value>| found.is_some_and(|found| found != *value);
     let unmatched = answer(operation).is_some_and(|answer| answer.swapped == Some(false))
         && pair(&operation.input).is_some_and(|(old, _)| old == *value);
     unmatched || other(seen(operation)) || other(made(operation))
@@ -164,7 +168,7 @@ mod tests {
         explain(&Value::Null, history.operations(), &words)
     }
 
-    /// Two unknown writes of 1 and one that came back.
+    /// Two updates to 1 of unknown outcome, and two reads that see 1 after a write of 2.
     const UNKNOWN: &str = "
         1 invoke write 1
         2 invoke cas [3,1]
@@ -232,7 +236,7 @@ mod tests {
 
     /// The initial value needs no write.
     #[test]
-    fn the_initial_value_is_there_once_for_nothing() {
+    fn the_initial_value_needs_no_write() {
         let lines = "
         0 invoke read null
         0 ok read null

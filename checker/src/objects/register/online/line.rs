@@ -14,9 +14,9 @@ pub(crate) type RegisterMoment = u64;
 pub(super) struct WrittenZone {
     /// The first return of an operation that wrote or read it. It never changes, and names the
     /// zone.
-    pub(super) f: RegisterMoment,
-    /// The last call of such an operation.
-    pub(super) s: RegisterMoment,
+    pub(super) first_return: RegisterMoment,
+    /// The last call of an operation that wrote or read the value.
+    pub(super) last_call: RegisterMoment,
     pub(super) value: Value,
 }
 
@@ -24,27 +24,30 @@ pub(super) struct WrittenZone {
 #[derive(Debug)]
 pub(super) struct Line {
     zones: VecDeque<WrittenZone>,
-    /// No operation that was called earlier can still say what it read.
+    /// The call of the oldest open read, or the present. No read that was called earlier is open.
     horizon: RegisterMoment,
-    /// The last call in a zone that began before the horizon, and the zone.
-    last: (RegisterMoment, RegisterMoment),
-    /// The last call in any other such zone.
-    second: RegisterMoment,
+    /// The latest call in any zone that began before the horizon.
+    latest_call: RegisterMoment,
+    /// The zone of `latest_call`, named by its first return.
+    latest_zone: RegisterMoment,
+    /// The latest call in the zones before the horizon other than `latest_zone`.
+    second_latest_call: RegisterMoment,
 }
 
 impl Line {
     /// The line with the zone of the initial value, which was written before everything.
     pub(super) fn starting_with(initial: Value) -> Self {
         let initial = WrittenZone {
-            f: 0,
-            s: 0,
+            first_return: 0,
+            last_call: 0,
             value: initial,
         };
         Line {
             zones: VecDeque::from([initial]),
             horizon: 0,
-            last: (0, 0),
-            second: 0,
+            latest_call: 0,
+            latest_zone: 0,
+            second_latest_call: 0,
         }
     }
 
@@ -64,38 +67,40 @@ impl Line {
     /// nothing has been called after now.
     pub(super) fn begin(&mut self, now: RegisterMoment, last_call: RegisterMoment, value: Value) {
         self.zones.push_back(WrittenZone {
-            f: now,
-            s: last_call,
+            first_return: now,
+            last_call,
             value,
         });
     }
 
-    /// The zone that began at `f` had another operation, called no earlier than the horizon.
-    /// Whether it and all others can still be put in order.
+    /// Extends the zone that began at `first_return` by an operation called at or after the
+    /// horizon. Returns false if the zone then conflicts with another.
     ///
     /// Only zones that began between its last call so far and this one have to be looked at: with
     /// the earlier ones it was compared before. Until there is a conflict, those of them that began
-    /// after `f` have an operation that was open at `f`, and the others began while one operation
-    /// of this zone was open. So the time is O(operations open at once), amortized.
-    pub(super) fn extend(&mut self, f: RegisterMoment, called: RegisterMoment) -> bool {
-        let at = self.began_before(f);
-        let last_call = self.zones[at].s;
+    /// after `first_return` have an operation that was open at `first_return`, and the others began
+    /// while one operation of this zone was open. So the time is O(operations open at once),
+    /// amortized.
+    pub(super) fn extend(&mut self, first_return: RegisterMoment, called: RegisterMoment) -> bool {
+        let at = self.began_before(first_return);
+        let last_call = self.zones[at].last_call;
         if called <= last_call {
             return true;
         }
         let from = self.began_before(last_call.max(self.horizon));
         let mut since = self.zones.range(from..);
-        let conflict = |zone: &WrittenZone| zone.f != f && zone.s > f;
+        let conflict =
+            |zone: &WrittenZone| zone.first_return != first_return && zone.last_call > first_return;
         if since
             .by_ref()
-            .take_while(|zone| zone.f < called)
+            .take_while(|zone| zone.first_return < called)
             .any(conflict)
         {
             return false;
         }
-        self.zones[at].s = called;
-        if f < self.horizon {
-            self.note(f, called);
+        self.zones[at].last_call = called;
+        if first_return < self.horizon {
+            self.record_call(first_return, called);
         }
         true
     }
@@ -107,20 +112,24 @@ impl Line {
         mut forget: impl FnMut(WrittenZone),
     ) {
         for at in self.began_before(self.horizon)..self.began_before(horizon) {
-            let WrittenZone { f, s, .. } = self.zones[at];
-            self.note(f, s);
+            let WrittenZone {
+                first_return,
+                last_call,
+                ..
+            } = self.zones[at];
+            self.record_call(first_return, last_call);
         }
         self.horizon = horizon;
         let mut at = 0;
         while let Some(zone) = self.zones.get(at)
-            && zone.f < self.last.0
+            && zone.first_return < self.latest_call
         {
-            let another = if zone.f == self.last.1 {
-                self.second
+            let another = if zone.first_return == self.latest_zone {
+                self.second_latest_call
             } else {
-                self.last.0
+                self.latest_call
             };
-            if zone.f < another {
+            if zone.first_return < another {
                 self.zones.remove(at).into_iter().for_each(&mut forget);
             } else {
                 at += 1;
@@ -128,20 +137,22 @@ impl Line {
         }
     }
 
-    /// The last call in a zone that began before the horizon is this, at least.
-    fn note(&mut self, f: RegisterMoment, called: RegisterMoment) {
-        if f == self.last.1 {
-            self.last.0 = self.last.0.max(called);
-        } else if called > self.last.0 {
-            self.second = self.last.0;
-            self.last = (called, f);
+    /// Updates the two latest calls with a call in a zone that began before the horizon.
+    fn record_call(&mut self, first_return: RegisterMoment, called: RegisterMoment) {
+        if first_return == self.latest_zone {
+            self.latest_call = self.latest_call.max(called);
+        } else if called > self.latest_call {
+            self.second_latest_call = self.latest_call;
+            self.latest_call = called;
+            self.latest_zone = first_return;
         } else {
-            self.second = self.second.max(called);
+            self.second_latest_call = self.second_latest_call.max(called);
         }
     }
 
     /// How many zones began before a moment.
     fn began_before(&self, moment: RegisterMoment) -> usize {
-        self.zones.partition_point(|zone| zone.f < moment)
+        self.zones
+            .partition_point(|zone| zone.first_return < moment)
     }
 }

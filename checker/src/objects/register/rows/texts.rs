@@ -1,4 +1,4 @@
-//! A text as the number that its bytes spell, so that an append multiplies and adds.
+//! Represents a text by a polynomial hash, so that an append is a multiplication and an addition.
 
 use testimony_history::Value;
 use testimony_history::compact::{Action, Fate, ValueId};
@@ -7,12 +7,12 @@ use crate::objects::object::rows::KeyRows;
 use crate::search::lazy::Row;
 use crate::search::lazy::arithmetic::{Arithmetic, Formula, States};
 
-/// Odd, so that no power is zero and no append looks like a write.
+/// The base of the hash. It is odd, so that no power is zero and no append looks like a write.
 const BASE: u64 = 0x9e37_79b9_7f4a_7c15;
 /// How many bytes are multiplied at once, since reads are long.
 const BLOCK: usize = 8;
 
-/// `None` unless the key has only reads, writes and appends of texts.
+/// The formulas over hashes; `None` unless the key has only reads, writes and appends of texts.
 pub(super) fn formulas(
     initial: &Value,
     key: KeyRows<'_>,
@@ -27,7 +27,7 @@ pub(super) fn formulas(
         Action::Append => match value(row.argument)? {
             Value::Str(text) => Some(Formula {
                 times: BASE.wrapping_pow(text.len().try_into().ok()?),
-                ..Formula::ALWAYS.adding(spelled(text.as_bytes()))
+                ..Formula::ALWAYS.adding(polynomial_hash(text.as_bytes()))
             }),
             _ => None,
         },
@@ -42,16 +42,16 @@ pub(super) fn formulas(
     ))
 }
 
-/// No value is appended to like an empty text, so the two collide.
+/// The hash of a text. An absent value hashes like the empty text, since appends treat it so.
 fn hash(value: &Value) -> Option<u64> {
     match value {
         Value::Null => Some(0),
-        Value::Str(text) => Some(spelled(text.as_bytes())),
+        Value::Str(text) => Some(polynomial_hash(text.as_bytes())),
         _ => None,
     }
 }
 
-fn spelled(bytes: &[u8]) -> u64 {
+fn polynomial_hash(bytes: &[u8]) -> u64 {
     let digit = |number: u64, &byte: &u8| number.wrapping_mul(BASE).wrapping_add(byte.into());
     let shift = [0; BLOCK].iter().fold(1, digit);
     let (blocks, rest) = bytes.as_chunks::<BLOCK>();

@@ -1,4 +1,4 @@
-//! Blocks (chains of clusters) in order, and those that stand in each other's way.
+//! Sorts the blocks (chains of clusters), and finds those whose zones conflict.
 
 use super::{Clash, NONE, nearly};
 
@@ -6,9 +6,9 @@ use super::{Clash, NONE, nearly};
 #[derive(Clone, Copy, Debug)]
 pub(super) struct ClusterChain {
     /// The first return in it.
-    pub(super) f: u32,
+    pub(super) first_return: u32,
     /// The last call in it.
-    pub(super) s: u32,
+    pub(super) last_call: u32,
     /// Its first cluster.
     pub(super) first: u32,
     pub(super) register: u32,
@@ -16,13 +16,14 @@ pub(super) struct ClusterChain {
 
 impl ClusterChain {
     fn is_forward(&self) -> bool {
-        self.f < self.s
+        self.first_return < self.last_call
     }
 
-    /// Blocks are in the order of this. A forward zone stands where it begins. A backward one takes
-    /// the first moment that it can have, its last call, and comes before a zone that begins there.
+    /// The key by which blocks are sorted. A forward zone stands where it begins. A backward one
+    /// takes the first moment that it can have, its last call, and comes before a zone that begins
+    /// there.
     fn place(&self) -> u64 {
-        u64::from(self.f.min(self.s)) << 1 | u64::from(self.is_forward())
+        u64::from(self.first_return.min(self.last_call)) << 1 | u64::from(self.is_forward())
     }
 }
 
@@ -33,7 +34,7 @@ pub(super) struct BlockLayout {
 }
 
 impl BlockLayout {
-    /// Nothing yet, and room for what comes of so many clusters.
+    /// An empty layout with capacity for the blocks of this many clusters.
     pub(super) fn of(clusters: usize) -> Self {
         BlockLayout {
             blocks: Vec::with_capacity(clusters),
@@ -41,7 +42,7 @@ impl BlockLayout {
         }
     }
 
-    /// Takes what was made of the next cluster.
+    /// Adds the block or the clash that a cluster gave, if any.
     pub(super) fn add(&mut self, made: Result<Option<ClusterChain>, Clash>) {
         match made {
             Ok(None) => {}
@@ -55,7 +56,7 @@ impl BlockLayout {
         nearly::sort_by_key(&mut self.blocks, ClusterChain::place);
     }
 
-    /// All parts, each of which is in order, as one that is.
+    /// Merges sorted layouts into one sorted layout.
     pub(super) fn together(parts: Vec<BlockLayout>) -> BlockLayout {
         parts
             .into_iter()
@@ -63,8 +64,8 @@ impl BlockLayout {
             .unwrap_or(BlockLayout::of(0))
     }
 
-    /// Takes more, which is in order as well. Few blocks of the one belong among those of the
-    /// other, and only these are looked at.
+    /// Merges another sorted layout into this one. Only the short overlap of the two is sorted
+    /// again.
     fn with(mut self, more: BlockLayout) -> BlockLayout {
         let last = self.blocks.last().map(ClusterChain::place);
         let first = more.blocks.first().map(ClusterChain::place);
@@ -79,20 +80,20 @@ impl BlockLayout {
     }
 }
 
-/// Passes over the blocks, which are in order: nothing of a register may return before the last
-/// call of a forward zone that has begun.
+/// Finds the conflicts among sorted blocks: no block may have a return before the last call of the
+/// preceding forward zone of its register.
 pub(super) fn clashes(blocks: &[ClusterChain], registers: usize) -> Vec<Clash> {
     let mut clashes = Vec::new();
     // The last call and the first cluster of the last forward block of each register.
     let mut last = vec![(0, NONE); registers];
     for block in blocks {
         let last = &mut last[block.register as usize];
-        let (s, first) = *last;
-        if s > block.f {
+        let (last_call, first) = *last;
+        if last_call > block.first_return {
             clashes.push(Clash::Between(first, block.first));
         }
         if block.is_forward() {
-            *last = (block.s, block.first);
+            *last = (block.last_call, block.first);
         }
     }
     clashes

@@ -6,9 +6,9 @@ use super::{NONE, ZoneRow};
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Cluster {
     /// The first return.
-    pub(super) f: u32,
+    pub(super) first_return: u32,
     /// The last call.
-    pub(super) s: u32,
+    pub(super) last_call: u32,
     /// The row that wrote it.
     pub(super) writer: u32,
     /// The last row that read it.
@@ -21,16 +21,16 @@ pub(super) struct Cluster {
 pub(super) const START: u32 = NONE - 1;
 
 impl Cluster {
-    /// No operations, of no register yet.
+    /// An empty cluster that no register has claimed.
     pub(super) const EMPTY: Cluster = Cluster {
-        f: NONE,
-        s: 0,
+        first_return: NONE,
+        last_call: 0,
         writer: NONE,
         reader: NONE,
         register: NONE,
     };
 
-    /// No operations yet.
+    /// An empty cluster of a register.
     pub(super) fn of(register: u32) -> Self {
         Cluster {
             register,
@@ -41,13 +41,14 @@ impl Cluster {
     /// The cluster of a register's initial value.
     pub(super) fn initial(register: u32) -> Self {
         Cluster {
-            f: 0,
+            first_return: 0,
             writer: START,
             ..Cluster::of(register)
         }
     }
 
-    /// Whether the cluster is that of this register's operations. The first to ask has it.
+    /// Claims the cluster for a register if it is unclaimed, and returns whether that register has
+    /// it.
     pub(super) fn belongs_to(&mut self, register: u32) -> bool {
         let first = if self.register == NONE {
             register
@@ -58,9 +59,9 @@ impl Cluster {
         first == register
     }
 
-    /// One more operation.
+    /// Extends the cluster's zone by an operation.
     pub(super) fn widen(&mut self, row: &ZoneRow) {
-        self.f = self.f.min(row.returned);
-        self.s = self.s.max(row.called);
+        self.first_return = self.first_return.min(row.returned);
+        self.last_call = self.last_call.max(row.called);
     }
 }

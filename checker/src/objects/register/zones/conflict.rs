@@ -13,13 +13,14 @@ use super::{Clash, NONE, Times, Zones};
 pub(crate) struct Conflict {
     pub(crate) register: u32,
     pub(crate) rows: Vec<u32>,
-    /// Those among them that are compare-and-sets to be taken for writes, since the writer of the
-    /// value that they saw was left out.
+    /// The compare-and-sets among `rows` that count as writes, since the writer of their old value
+    /// was left out.
     pub(crate) weakened: Vec<u32>,
 }
 
 impl Zones {
-    /// Rows that clash: a few for each cluster involved, and for each chain what links them.
+    /// Selects the rows that show a clash: a few of each cluster involved, and the swaps between
+    /// them.
     pub(super) fn conflict(&self, times: &impl Times, clash: Clash) -> Conflict {
         let mut core = Core {
             zones: self,
@@ -28,15 +29,15 @@ impl Zones {
         };
         match clash {
             Clash::Unwritten(at) => core.unwritten(at),
-            Clash::TakenTwice(one, other) => {
-                core.cluster(self.swap_of(self.at(one).writer).from);
-                core.cluster(one);
-                core.cluster(other);
+            Clash::TakenTwice(first, second) => {
+                core.cluster(self.swap_of(self.at(first).writer).from);
+                core.cluster(first);
+                core.cluster(second);
             }
             Clash::Circle(at) => core.circle(at),
-            Clash::Between(one, other) => {
-                core.chain(one);
-                core.chain(other);
+            Clash::Between(first, second) => {
+                core.chain(first);
+                core.chain(second);
             }
             Clash::Inside(first, at) => core.inside(first, at),
         }
@@ -71,13 +72,13 @@ impl<T: Times> Core<'_, T> {
 
     /// The rows that read a cluster's value.
     fn readers(&self, at: u32) -> impl Iterator<Item = u32> {
-        let some = |row: u32| (row != NONE).then_some(row);
-        let earlier = move |&row: &u32| some(self.zones.earlier[row as usize]);
-        std::iter::successors(some(self.zones.at(at).reader), earlier)
+        let present = |row: u32| (row != NONE).then_some(row);
+        let earlier = move |&row: &u32| present(self.zones.earlier[row as usize]);
+        std::iter::successors(present(self.zones.at(at).reader), earlier)
     }
 
-    /// Takes the writer of a cluster, and the operation that shows that it happened if that is not
-    /// known.
+    /// Selects a cluster's write. If its outcome is unknown, also selects an operation that proves
+    /// it.
     fn cluster(&mut self, at: u32) {
         let mut at = at;
         while at != NONE {
@@ -96,8 +97,7 @@ impl<T: Times> Core<'_, T> {
         }
     }
 
-    /// Takes the writer of a value and the first operation that saw it; without a writer that is
-    /// enough.
+    /// Selects the write of a value, if there is one, and the first operation that saw the value.
     fn unwritten(&mut self, at: u32) {
         self.cluster(at);
         let returned = |&reader: &u32| self.times.returned(reader);
@@ -118,43 +118,55 @@ impl<T: Times> Core<'_, T> {
         }
     }
 
-    /// Takes of a chain the row that returned first, and the one called last.
+    /// Selects the row of a chain that returned first, and the one that was called last.
     fn chain(&mut self, first: u32) {
         let chain: Vec<u32> = self.zones.chain_from(first).collect();
-        let f = (0..chain.len()).min_by_key(|&at| self.zones.at(chain[at]).f);
-        let s = (0..chain.len()).max_by_key(|&at| self.zones.at(chain[at]).s);
-        if let (Some(f), Some(s)) = (f, s) {
-            self.stretch(&chain, f, s);
+        let first_return = (0..chain.len()).min_by_key(|&at| self.zones.at(chain[at]).first_return);
+        let last_call = (0..chain.len()).max_by_key(|&at| self.zones.at(chain[at]).last_call);
+        if let (Some(first_return), Some(last_call)) = (first_return, last_call) {
+            self.stretch(&chain, first_return, last_call);
         }
     }
 
-    /// Takes of a chain the row of a cluster that returned first, and the one called last of those
-    /// that come before.
+    /// Selects the first return of cluster `at`, and the last call of the clusters before it in its
+    /// chain.
     fn inside(&mut self, first: u32, at: u32) {
-        let before = self.zones.chain_from(first).take_while(|&it| it != at);
+        let before = self
+            .zones
+            .chain_from(first)
+            .take_while(|&cluster| cluster != at);
         let mut chain: Vec<u32> = before.collect();
-        let s = (0..chain.len()).max_by_key(|&at| self.zones.at(chain[at]).s);
+        let last_call = (0..chain.len()).max_by_key(|&at| self.zones.at(chain[at]).last_call);
         chain.push(at);
-        if let Some(s) = s {
-            self.stretch(&chain, chain.len() - 1, s);
+        if let Some(last_call) = last_call {
+            self.stretch(&chain, chain.len() - 1, last_call);
         }
     }
 
     /// Takes the extreme rows of two clusters of a chain, and the writers from the one to the
     /// other.
-    fn stretch(&mut self, chain: &[u32], one: usize, other: usize) {
-        self.extremes(chain[one]);
-        self.extremes(chain[other]);
-        for &at in &chain[one.min(other)..=one.max(other)] {
+    fn stretch(&mut self, chain: &[u32], first: usize, second: usize) {
+        self.extremes(chain[first]);
+        self.extremes(chain[second]);
+        for &at in &chain[first.min(second)..=first.max(second)] {
             self.cluster(at);
         }
     }
 
-    /// Takes the rows that make a zone what it is.
+    /// Selects the reads that bound a cluster's zone: with its first return, and with its last
+    /// call.
     fn extremes(&mut self, at: u32) {
-        let Cluster { f, s, .. } = *self.zones.at(at);
-        let first = self.readers(at).find(|&it| self.times.returned(it) == f);
-        let last = self.readers(at).find(|&it| self.times.called(it) == s);
+        let Cluster {
+            first_return,
+            last_call,
+            ..
+        } = *self.zones.at(at);
+        let first = self
+            .readers(at)
+            .find(|&reader| self.times.returned(reader) == first_return);
+        let last = self
+            .readers(at)
+            .find(|&reader| self.times.called(reader) == last_call);
         self.chosen.extend(first);
         self.chosen.extend(last);
     }

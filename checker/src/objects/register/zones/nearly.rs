@@ -1,29 +1,29 @@
-//! Sorting what is nearly sorted: things in the order of their calls, wanted in the order of their
-//! returns. With ten clients a thing is a few places from where it belongs.
+//! A sort for nearly sorted data, such as operations in the order of calls that are needed in the
+//! order of returns. With ten clients, each is only a few places from where it belongs.
 
-/// Sorts by a key; what has the same one stays in its order. O(n + d), where d is how far all
-/// things together are from their places, as long as that is little; else O(n log n).
-pub(super) fn sort_by_key<T: Copy, K: Copy + Ord>(things: &mut [T], key: impl Fn(&T) -> K) {
-    let mut patience = 8 * things.len();
-    let Some(mut highest) = things.first().map(&key) else {
+/// A stable insertion sort in O(n + d), where d is the total displacement. If d is large, it falls
+/// back to the standard sort.
+pub(super) fn sort_by_key<T: Copy, K: Copy + Ord>(elements: &mut [T], key: impl Fn(&T) -> K) {
+    let mut moves_left = 8 * elements.len();
+    let Some(mut highest) = elements.first().map(&key) else {
         return;
     };
-    for end in 1..things.len() {
-        let thing = things[end];
-        let its = key(&thing);
-        if highest <= its {
-            highest = its;
+    for end in 1..elements.len() {
+        let element = elements[end];
+        let own_key = key(&element);
+        if highest <= own_key {
+            highest = own_key;
             continue;
         }
         let mut at = end;
-        while at > 0 && key(&things[at - 1]) > its {
-            things[at] = things[at - 1];
+        while at > 0 && key(&elements[at - 1]) > own_key {
+            elements[at] = elements[at - 1];
             at -= 1;
         }
-        things[at] = thing;
-        match patience.checked_sub(end - at) {
-            Some(left) => patience = left,
-            None => return things.sort_by_key(key),
+        elements[at] = element;
+        match moves_left.checked_sub(end - at) {
+            Some(left) => moves_left = left,
+            None => return elements.sort_by_key(key),
         }
     }
 }
@@ -38,11 +38,11 @@ mod tests {
         let swapped = |n: u32| n ^ 3;
         let last_first = |n: u32| if n == 999 { 0 } else { n + 1 };
         for order in [scattered, swapped, last_first] {
-            let mut things: Vec<u32> = (0..1000).map(order).collect();
-            let mut expected = things.clone();
+            let mut elements: Vec<u32> = (0..1000).map(order).collect();
+            let mut expected = elements.clone();
             expected.sort_unstable();
-            sort_by_key(&mut things, |thing| *thing);
-            assert_eq!(things, expected);
+            sort_by_key(&mut elements, |element| *element);
+            assert_eq!(elements, expected);
         }
     }
 }

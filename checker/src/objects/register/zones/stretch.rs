@@ -1,9 +1,9 @@
-//! Telling zones their rows on several threads.
+//! Adds the rows to the zones on several threads.
 //!
 //! Values are numbered as they first appear, and most are read soon after they were written, if at
-//! all. So a thread that has a stretch of the rows needs little more than the clusters of the
-//! values that first appear there, and no other thread needs these: what others have to say of them
-//! comes later in the order of the calls, and is told when all stretches are done.
+//! all. So each thread takes a stretch of the rows, and owns the clusters of the values that first
+//! appear there. Rows of other stretches that name these values come later in the order of the
+//! calls, and are added when all threads are done.
 
 use std::ops::Range;
 
@@ -16,7 +16,7 @@ use crate::spec::partition::narrow;
 pub(crate) struct StretchBorder {
     /// How many rows come before.
     pub(crate) rows: usize,
-    /// How many values: all that appear in these rows are among them.
+    /// A bound on the value ids: every value in the rows before the border is below it.
     pub(crate) values: usize,
 }
 
@@ -30,7 +30,7 @@ pub(crate) struct ZoneStretch<'z> {
 }
 
 impl Zones {
-    /// All rows and values in stretches.
+    /// Splits the rows and the clusters at `cuts` into disjoint stretches, one for each thread.
     pub(crate) fn stretches(&mut self, cuts: &[StretchBorder]) -> Vec<ZoneStretch<'_>> {
         let registers = self.out_of_play.len();
         let mut clusters = &mut self.clusters[registers..];
@@ -42,7 +42,8 @@ impl Zones {
         let mut start = StretchBorder { rows: 0, values: 0 };
         let mut stretches = Vec::with_capacity(cuts.len() + 1);
         for &cut in cuts.iter().chain([&end]) {
-            let (values, rows) = (cut.values - start.values, cut.rows - start.rows);
+            let values = cut.values - start.values;
+            let rows = cut.rows - start.rows;
             stretches.push(ZoneStretch {
                 rows: start.rows..cut.rows,
                 first: narrow(start.values),
@@ -56,11 +57,11 @@ impl Zones {
 }
 
 impl ZoneStretch<'_> {
-    /// Takes the next row, if it only read or only wrote a value that first appears here. Whether
-    /// it did: the others are for [`Zones::tell`], in their order.
+    /// Adds the next row, if it only reads or only writes a value that first appears in this
+    /// stretch. Otherwise returns false, and the row must later go to [`Zones::add_row`].
     pub(crate) fn take(&mut self, number: u32, row: ZoneRow) -> bool {
         if row.saw != NONE && row.made != NONE {
-            // Which stretch has a value first must not depend on where the stretches begin.
+            // Claim the clusters anyway: which register gets one must not depend on the borders.
             self.cluster(row.register, row.made);
             self.cluster(row.register, row.saw);
             return false;

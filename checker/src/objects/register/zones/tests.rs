@@ -52,7 +52,8 @@ impl ZoneRows {
         let id = |value| if value == 0 { INITIAL } else { value };
         let row = |number: u32| {
             let row = &self.rows[number as usize];
-            let (saw, made) = (id(row.saw), id(row.made));
+            let saw = id(row.saw);
+            let made = id(row.made);
             ZoneRow { saw, made, ..*row }
         };
         let mut left = Vec::new();
@@ -61,7 +62,7 @@ impl ZoneRows {
             left.extend(rows.filter(|&number| !stretch.take(number, row(number))));
         }
         for number in left {
-            zones.tell(number, row(number));
+            zones.add_row(number, row(number));
         }
         zones.judge(self, threads)
     }
@@ -92,23 +93,35 @@ impl Times for ZoneRows {
     }
 }
 
-/// A register under random load: each operation takes effect at a moment between its call and its
-/// return, so there is an order; then some saw something else after all.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct DrawnTimes {
+    called: u32,
+    effect: u32,
+    returned: u32,
+}
+
+/// Draws a linearizable history of a register, and then replaces each observed value by a random
+/// one with the probability `lies`.
 fn register(operations: u32, width: u32, lies: f64, rng: &mut impl Rng) -> ZoneRows {
-    let mut spans: Vec<(u32, u32, u32)> = (0..operations)
+    let mut spans: Vec<DrawnTimes> = (0..operations)
         .map(|at| {
             let called = 10 * at + rng.random_range(0..10);
             let long = if rng.random_bool(0.1) { 10 } else { 1 };
             let returned = called + 1 + rng.random_range(0..10 * width * long);
-            (called, rng.random_range(called..returned), returned)
+            DrawnTimes {
+                called,
+                effect: rng.random_range(called..returned),
+                returned,
+            }
         })
         .collect();
     spans.sort_unstable();
     let places = places(&spans, rng.random_bool(0.2));
     let mut by_effect: Vec<usize> = (0..spans.len()).collect();
-    by_effect.sort_by_key(|&number| spans[number].1);
-    let mut deeds = vec![(NONE, NONE, true); spans.len()];
-    let (mut current, mut values) = (0, 1);
+    by_effect.sort_by_key(|&number| spans[number].effect);
+    let mut accesses = vec![(NONE, NONE, true); spans.len()];
+    let mut current = 0;
+    let mut values = 1;
     for number in by_effect {
         let known = !rng.random_bool(0.15);
         let happens = known || rng.random_bool(0.5);
@@ -121,10 +134,10 @@ fn register(operations: u32, width: u32, lies: f64, rng: &mut impl Rng) -> ZoneR
         if happens && made != NONE {
             current = made;
         }
-        deeds[number] = (saw, made, known);
+        accesses[number] = (saw, made, known);
     }
     let mut rows = with_values(values);
-    for ((saw, made, known), (called, returned)) in deeds.into_iter().zip(places) {
+    for ((saw, made, known), (called, returned)) in accesses.into_iter().zip(places) {
         let lie = saw != NONE && rng.random_bool(lies);
         let saw = if lie {
             rng.random_range(0..values)
@@ -138,7 +151,7 @@ fn register(operations: u32, width: u32, lies: f64, rng: &mut impl Rng) -> ZoneR
     rows
 }
 
-/// No operations yet, of one register with so many values.
+/// An empty history of one register with this number of `values`.
 fn with_values(values: u32) -> ZoneRows {
     ZoneRows {
         rows: Vec::new(),
@@ -147,11 +160,11 @@ fn with_values(values: u32) -> ZoneRows {
 }
 
 /// Dense places of calls and returns; where tied, several have one place.
-fn places(spans: &[(u32, u32, u32)], tied: bool) -> Vec<(u32, u32)> {
+fn places(spans: &[DrawnTimes], tied: bool) -> Vec<(u32, u32)> {
     let coarse = |time: u32| if tied { time / 8 } else { time };
     let events = spans
         .iter()
-        .flat_map(|span| [(coarse(span.0), false), (coarse(span.2), true)]);
+        .flat_map(|span| [(coarse(span.called), false), (coarse(span.returned), true)]);
     let mut order: Vec<(u32, bool)> = events.collect();
     order.sort_unstable();
     order.dedup();
@@ -160,8 +173,8 @@ fn places(spans: &[(u32, u32, u32)], tied: bool) -> Vec<(u32, u32)> {
         .iter()
         .map(|span| {
             (
-                place((coarse(span.0), false)),
-                place((coarse(span.2), true)),
+                place((coarse(span.called), false)),
+                place((coarse(span.returned), true)),
             )
         })
         .collect()
@@ -215,10 +228,11 @@ fn has_order(ops: &[RegisterOp]) -> bool {
     }
 }
 
-/// Replays an order and believes nothing.
+/// Whether an order respects real time and the model, and has every completed operation once.
 fn explains(ops: &[RegisterOp], order: &[u32]) -> bool {
     let model = Cell::new(Value::Int(0));
-    let (mut state, mut latest) = (model.init(), 0);
+    let mut state = model.init();
+    let mut latest = 0;
     let mut seen = BTreeMap::new();
     for &number in order {
         let op = &ops[number as usize];
@@ -235,7 +249,7 @@ fn explains(ops: &[RegisterOp], order: &[u32]) -> bool {
         .all(|(number, op)| op.returned.is_none() || seen.contains_key(&number))
 }
 
-/// Judges and checks what is said; whether there is an order.
+/// Runs the zone algorithm, verifies its order or conflict, and returns whether there is an order.
 fn judged(rows: &ZoneRows, seed: u64) -> bool {
     let all: Vec<u32> = (0..).zip(&rows.rows).map(|(number, _)| number).collect();
     let whole = ops(rows, &all, &[]);
@@ -265,11 +279,13 @@ fn count() -> u64 {
 
 #[test]
 fn small_registers_are_judged_as_by_the_search() {
-    let (mut legal, mut illegal) = (0, 0);
+    let mut legal = 0;
+    let mut illegal = 0;
     for seed in 0..count() {
         let rng = &mut ChaCha8Rng::seed_from_u64(seed);
         let lies = [0.0, 0.1, 0.3][rng.random_range(0..3)];
-        let (operations, width) = (rng.random_range(0..12), rng.random_range(1..6));
+        let operations = rng.random_range(0..12);
+        let width = rng.random_range(1..6);
         let rows = register(operations, width, lies, rng);
         if judged(&rows, seed) {
             legal += 1;
@@ -285,7 +301,8 @@ fn small_registers_are_judged_as_by_the_search() {
 
 #[test]
 fn long_registers_are_judged_as_by_the_search() {
-    let (mut legal, mut illegal) = (0, 0);
+    let mut legal = 0;
+    let mut illegal = 0;
     for seed in 0..count() / 100 {
         let rng = &mut ChaCha8Rng::seed_from_u64(seed);
         let lies = [0.0, 0.002, 0.02][rng.random_range(0..3)];
@@ -303,11 +320,12 @@ fn long_registers_are_judged_as_by_the_search() {
 }
 
 /// The rows of two registers in the order of their calls. Times of the second are a little later.
-fn side_by_side(one: &ZoneRows, other: &ZoneRows) -> (ZoneRows, Vec<(u32, u32)>) {
+fn side_by_side(first: &ZoneRows, second: &ZoneRows) -> (ZoneRows, Vec<(u32, u32)>) {
     let mut all: Vec<(ZoneRow, (u32, u32))> = Vec::new();
-    for (register, rows) in [(0, one), (1, other)] {
+    for (register, rows) in [(0, first), (1, second)] {
         for (number, row) in (0..).zip(&rows.rows) {
-            let (called, returned) = (2 * row.called + register, row.returned.saturating_mul(2));
+            let called = 2 * row.called + register;
+            let returned = row.returned.saturating_mul(2);
             let row = ZoneRow {
                 called,
                 returned: returned.saturating_add(register),
@@ -319,7 +337,7 @@ fn side_by_side(one: &ZoneRows, other: &ZoneRows) -> (ZoneRows, Vec<(u32, u32)>)
     }
     all.sort_by_key(|(row, _)| row.called);
     let (rows, numbers) = all.into_iter().unzip();
-    let values = one.values.max(other.values);
+    let values = first.values.max(second.values);
     (ZoneRows { rows, values }, numbers)
 }
 
@@ -332,7 +350,11 @@ fn registers_with_the_same_values_are_judged_each_for_itself() {
         let alone = [register(), register()];
         let (both, numbers) = side_by_side(&alone[0], &alone[1]);
         let zoned = both.judge();
-        let clashes: Vec<u32> = zoned.conflicts.iter().map(|it| it.register).collect();
+        let clashes: Vec<u32> = zoned
+            .conflicts
+            .iter()
+            .map(|conflict| conflict.register)
+            .collect();
         let mut orders = [Vec::new(), Vec::new()];
         for row in zoned.order.concat() {
             let (register, number) = numbers[row as usize];

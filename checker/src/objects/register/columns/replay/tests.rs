@@ -1,4 +1,4 @@
-//! The verifier in columns against that of operations, on orders of which few are right.
+//! Compares the verifier for columns with the general one, on right and wrong orders.
 
 use rand::seq::SliceRandom;
 use rand::{RngExt, SeedableRng};
@@ -51,7 +51,8 @@ fn history(rng: &mut ChaCha8Rng) -> RecordedHistory {
 
 #[test]
 fn an_order_is_right_in_pieces_if_it_is_right_as_a_whole() {
-    let (mut right, mut wrong) = (0, 0);
+    let mut right = 0;
+    let mut wrong = 0;
     for seed in prerequisites::seeds(2_000) {
         let rng = &mut ChaCha8Rng::seed_from_u64(seed);
         let recorded = history(rng);
@@ -85,11 +86,11 @@ fn an_order_is_right_in_pieces_if_it_is_right_as_a_whole() {
                 "{seed}: {found:?}, {expected:?}"
             );
         }
-        *(if expected.is_ok() {
-            &mut right
+        if expected.is_ok() {
+            right += 1;
         } else {
-            &mut wrong
-        }) += 1;
+            wrong += 1;
+        }
     }
     assert!(right > 200 && wrong > 200, "{right} {wrong}");
 }
