@@ -10,15 +10,15 @@ use crate::spec::operations::{Recorded, answer, result};
 
 /// An element was there at first if it was seen before any call that adds it.
 pub(super) fn guesses(operations: &[&Recorded]) -> Guesses {
-    let makers = Insertions::of(operations, &Function::Add);
+    let adds = Insertions::of(operations, &Function::Add);
     let mut surely = FxHashSet::default();
     let mut perhaps = Vec::new();
     for op in operations {
         for element in seen_in_set(op) {
-            match makers.sighted(element, op) {
+            match adds.sighted(element, op) {
                 Sighted::Before => surely.extend([element.clone()]),
-                // Of the additions that found an element there, one has come first.
-                Sighted::During if op.input.f == Function::Add && makers.is_first(element, op) => {
+                // If even the first add found the element present, it was there initially.
+                Sighted::During if op.input.f == Function::Add && adds.is_first(element, op) => {
                     surely.insert(element.clone());
                 }
                 Sighted::During => perhaps.push(element.clone()),
@@ -38,8 +38,8 @@ pub(super) fn guesses(operations: &[&Recorded]) -> Guesses {
     }
 }
 
-/// The start of an element matters only to the first completed operation on it. So it is open only
-/// if one that may be the first saw the element, and another missed it.
+/// Whether an element was there initially matters only to the first completed operation on it. So
+/// both cases are tried only if, of the operations that may be first, one saw it and one did not.
 pub(super) fn starts(operations: &[&Recorded]) -> Starts {
     let first_read = first_return(operations, |op| op.input.f == Function::Read);
     let mut reads = Vec::new();
@@ -83,6 +83,7 @@ pub(super) fn starts(operations: &[&Recorded]) -> Starts {
     starts
 }
 
+/// The elements that an operation found present.
 fn seen_in_set(op: &Recorded) -> &[Value] {
     let Some(answer) = answer(op) else {
         return &[];

@@ -1,4 +1,4 @@
-//! A set, entry by entry.
+//! Turns the operations of a set into the entries and observations by which staleness is measured.
 
 mod toggles;
 
@@ -21,9 +21,9 @@ pub(super) type KeyedSetOp = Operation<KeyedInput<SetInput>, SetOutput>;
 /// Lookup tables over the elements of one set.
 struct SetIndex<'a> {
     added: FxHashMap<&'a Value, u32>,
-    /// Those that may have been removed.
+    /// The elements that may have been removed.
     removed: FxHashSet<&'a Value>,
-    /// Those that are always there, sorted.
+    /// The initial elements that are never removed, sorted.
     constant: Vec<&'a Value>,
 }
 
@@ -36,15 +36,20 @@ impl Growing {
         spans: &[Span],
     ) -> Self {
         let operation = |source: u32| &history.operations()[source as usize];
-        let mut elements = SetIndex::of(set.initial(), numbers.iter().map(|&it| operation(it)));
-        let deeds = numbers
-            .iter()
-            .map(|&it| (it, operation(it), spans[it as usize]));
+        let mut elements = SetIndex::of(
+            set.initial(),
+            numbers.iter().map(|&source| operation(source)),
+        );
+        let effects = numbers.iter().map(|&source| ToggleEffect {
+            source,
+            operation: operation(source),
+            span: spans[source as usize],
+        });
         let mut growing = Growing {
             acts: Vec::with_capacity(numbers.len()),
             entries: Vec::new(),
             log: None,
-            toggled: elements.stale(set.initial(), &deeds.collect::<Vec<_>>()),
+            toggled: elements.stale(set.initial(), &effects.collect::<Vec<_>>()),
         };
         for &source in numbers {
             let added = operation(source);
@@ -57,13 +62,13 @@ impl Growing {
             }
         }
         for act in growing.acts.iter_mut().filter(|act| act.end.is_some()) {
-            act.sight = elements.sight(operation(act.source));
+            act.sight = elements.observation(operation(act.source));
         }
         growing.settle();
         growing
     }
 
-    /// The last act adds an element.
+    /// Records that the last operation adds `element`.
     fn add<'a>(&mut self, element: &'a Value, elements: &mut SetIndex<'a>) {
         if elements.constant.binary_search(&element).is_ok() {
             return;
@@ -83,7 +88,7 @@ impl Growing {
     }
 }
 
-/// Whether a completed operation was told this.
+/// Whether an operation completed with the boolean result `was`.
 pub(super) fn says(operation: &KeyedSetOp, was: bool) -> bool {
     operation.outcome == Outcome::Completed(SetOutput::Was(was))
 }
@@ -96,7 +101,8 @@ impl<'a> SetIndex<'a> {
                 added.entry(element).or_insert(operation.called);
             }
         }
-        // An answer that it was not there may be wrong, unless it cannot have been there.
+        // A remove that reported no change may be wrong, unless the element cannot have been
+        // present.
         let was_there = |element: &Value, by: &KeyedSetOp| {
             let added = added
                 .get(element)
@@ -119,45 +125,45 @@ impl<'a> SetIndex<'a> {
         }
     }
 
-    /// The stale answers about those that may have been removed.
-    fn stale(&self, initial: &[Value], deeds: &[ToggleEffect<'_>]) -> Option<Vec<Stale>> {
+    /// The stale answers about the elements that may have been removed.
+    fn stale(&self, initial: &[Value], effects: &[ToggleEffect<'_>]) -> Option<Vec<Stale>> {
         let toggle = |&element: &&'a Value| (element, initial.binary_search(element).is_ok());
         let mut removed: Vec<(&Value, bool)> = self.removed.iter().map(toggle).collect();
         removed.sort_unstable();
-        toggles::stale(&removed, deeds)
+        toggles::stale(&removed, effects)
     }
 
     /// The observation of a completed operation.
-    fn sight(&self, operation: &KeyedSetOp) -> Observation {
+    fn observation(&self, operation: &KeyedSetOp) -> Observation {
         let Outcome::Completed(output) = &operation.outcome else {
             return Observation::Nothing;
         };
         match (&operation.input.input, output) {
-            (SetInput::Read, SetOutput::Elements(all)) => self.all(all),
-            (SetInput::Add(element), SetOutput::Was(was)) => self.one(element, !was),
+            (SetInput::Read, SetOutput::Elements(all)) => self.whole_read(all),
+            (SetInput::Add(element), SetOutput::Was(was)) => self.single_element(element, !was),
             (SetInput::Contains(element) | SetInput::Remove(element), SetOutput::Was(was)) => {
-                self.one(element, *was)
+                self.single_element(element, *was)
             }
             _ => Observation::Nothing,
         }
     }
 
-    fn one(&self, element: &Value, there: bool) -> Observation {
+    fn single_element(&self, element: &Value, there: bool) -> Observation {
         if self.removed.contains(element) {
             return Observation::Hidden;
         }
         let always = self.constant.binary_search(&element).is_ok();
-        let one = self.added.get(element).map(|&entry| (entry, there));
-        if one.is_none() && always != there {
+        let entry = self.added.get(element).map(|&entry| (entry, there));
+        if entry.is_none() && always != there {
             return Observation::Wrong;
         }
         Observation::Shown(Shown {
-            one,
+            one: entry,
             ..Shown::nothing()
         })
     }
 
-    fn all(&self, elements: &[Value]) -> Observation {
+    fn whole_read(&self, elements: &[Value]) -> Observation {
         let mut all = Vec::with_capacity(elements.len());
         let mut constant = 0;
         for (number, element) in elements.iter().enumerate() {
@@ -181,7 +187,7 @@ impl<'a> SetIndex<'a> {
     }
 }
 
-/// Examines every key.
+/// Finds the stale answers of every key, and adds them to `found`.
 pub(super) fn examine(
     initial: Option<&Value>,
     found: &mut Findings<'_>,

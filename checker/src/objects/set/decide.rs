@@ -24,13 +24,13 @@ use crate::spec::model::Model;
 use crate::spec::partition::{Op, narrow, retain};
 use crate::spec::verdict::Algorithm;
 use apart::search_each;
-use elements::{Elements, SetEffect, deed};
+use elements::{Elements, SetEffect, effect};
 use growing::grow;
 use toggles::toggle;
 
 type SetOp = Op<SetInput, SetOutput>;
 
-/// Knows sets.
+/// The algorithms and simplifications for sets.
 pub(crate) struct SetHints;
 
 /// The elements that completed operations found present or missing.
@@ -111,7 +111,8 @@ fn judge(model: &Set, ops: &[SetOp], elements: &Elements<'_>) -> PartitionResult
         };
     };
     let by = |algorithm| -> Vec<bool> { covers.iter().map(|by| *by == algorithm).collect() };
-    let (growing, toggling) = (by(Covered::Growing), by(Covered::Toggling));
+    let growing = by(Covered::Growing);
+    let toggling = by(Covered::Toggling);
     let timeline = Timeline::of(ops);
     let mut points = Vec::with_capacity(ops.len());
     let explained = grow(model, ops, elements, &growing, &timeline, &mut points)
@@ -140,12 +141,12 @@ enum Covered {
 fn covers(ops: &[SetOp], elements: &Elements<'_>) -> Option<Vec<Covered>> {
     let mut facts = vec![ElementUsage::default(); elements.count()];
     for (number, op) in ops.iter().enumerate() {
-        let deed = deed(op);
-        if deed == SetEffect::Nonsense {
+        let effect = effect(op);
+        if effect == SetEffect::Nonsense {
             return None;
         }
         if let Some(element) = elements.about(narrow(number)) {
-            facts[element as usize].note(deed);
+            facts[element as usize].note(effect);
         }
     }
     let together = elements.together;
@@ -161,19 +162,19 @@ fn covers(ops: &[SetOp], elements: &Elements<'_>) -> Option<Vec<Covered>> {
 /// The kinds of operation that occur on one element.
 #[derive(Clone, Copy, Default)]
 struct ElementUsage {
-    /// A completed operation changed it, or not, and was not told which.
+    /// Some completed add or remove did not report whether it changed the set.
     silent: bool,
     /// A completed operation removed it, or may have.
     removed: bool,
-    /// An unknown one may have.
+    /// Some remove of the element has an unknown outcome.
     maybe_removed: bool,
     /// Some operation on it alone found it missing.
     missed: bool,
 }
 
 impl ElementUsage {
-    fn note(&mut self, deed: SetEffect) {
-        match deed {
+    fn note(&mut self, effect: SetEffect) {
+        match effect {
             SetEffect::Saw(there) => self.missed |= !there,
             SetEffect::Changed(there) => {
                 self.missed |= there;
@@ -188,8 +189,8 @@ impl ElementUsage {
         }
     }
 
-    /// Whether it is never removed, as far as anyone can notice: an unknown remove is not noticed
-    /// where no operation misses the element.
+    /// Whether no answer can depend on a remove of the element. An unknown remove does not count if
+    /// no operation can have found the element absent.
     fn grows(self, together: bool) -> bool {
         !self.removed && (!self.maybe_removed || !self.missed && !together)
     }
@@ -204,10 +205,10 @@ fn seen_from_nowhere(ops: &[SetOp], elements: &Elements<'_>) -> bool {
         .collect();
     for (number, op) in ops.iter().enumerate() {
         let adds = matches!(
-            deed(op),
+            effect(op),
             SetEffect::Changed(true) | SetEffect::Made(true) | SetEffect::MayHaveMade(true)
         );
-        if let (true, Some(element)) = (adds, elements.about(narrow(number))) {
+        if adds && let Some(element) = elements.about(narrow(number)) {
             let from = &mut added_from[element as usize];
             *from = op.called.min(*from);
         }
@@ -221,7 +222,7 @@ fn seen_from_nowhere(ops: &[SetOp], elements: &Elements<'_>) -> bool {
             read.windows(2).any(|pair| pair[0] == pair[1])
                 || read.iter().any(|element| by(op, elements.number(element)))
         }
-        _ => deed(op) == SetEffect::Saw(true) && by(op, elements.about(narrow(number))),
+        _ => effect(op) == SetEffect::Saw(true) && by(op, elements.about(narrow(number))),
     })
 }
 

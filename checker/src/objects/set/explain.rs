@@ -30,48 +30,54 @@ pub(super) fn explain(scene: &Scene<'_>) -> Option<Explanation> {
     })
 }
 
-/// Two reads at the same time, each of which misses what only the other can have seen later.
+/// Explains two concurrent reads of which neither can be first: each order needs an update that
+/// cannot have happened.
 fn neither_first(
     scene: &Scene<'_>,
     reads: &[usize],
     elements: &[ElementFacts<'_>],
 ) -> Option<Explanation> {
-    let lacks = |first, then| elements.iter().find_map(|it| it.lacks_change(first, then));
-    pairs(reads).find_map(|(one, other)| {
-        let (first, second) = (lacks(one, other)?, lacks(other, one)?);
+    let lacks = |first, then| {
+        elements
+            .iter()
+            .find_map(|facts| facts.lacks_change(first, then))
+    };
+    pairs(reads).find_map(|(read, other)| { let first = lacks(read, other)?;
+let second = lacks(other, read)?;
         let headline = format!(
             "{} and {}, but neither can have been first: no process can have {first} after the read of {}, \
-            or {second} after the read of {}",
-            scene.deed_at(one),
+             or {second} after the read of {}",
+            scene.deed_at(read),
             scene.deed_at(other),
-            scene.words.process(one),
+            scene.words.process(read),
             scene.words.process(other),
         );
-        Some(scene.tell(headline, &[one, other]))
+        Some(scene.tell(headline, &[read, other]))
     })
 }
 
-/// A read that one element puts before a moment, and another after it.
+/// Explains a read that must precede an operation because of one element, but follow a later one
+/// because of another.
 fn no_time(scene: &Scene<'_>, read: usize, elements: &[ElementFacts<'_>]) -> Option<Explanation> {
-    let (one, before) = elements
+    let (early, before) = elements
         .iter()
-        .filter_map(|it| Some((it, it.is_before(read)?)))
+        .filter_map(|facts| Some((facts, facts.must_precede(read)?)))
         .min_by_key(|(_, before)| scene.words.recorded(*before).returned)?;
     let ended = scene.words.recorded(before).returned;
-    let (other, since, change) = elements.iter().find_map(|it| {
-        let (since, change) = it.is_after(read)?;
-        (ended < Some(change.called)).then_some((it, since, change))
+    let (other, since, change) = elements.iter().find_map(|facts| {
+        let (since, change) = facts.must_follow(read)?;
+        (ended < Some(change.called)).then_some((facts, since, change))
     })?;
     let had = since.map_or_else(String::new, |since| {
         format!(" after {},", scene.words.deed(since))
     });
     let headline = format!(
         "{}, so before {} (returned at {}), but {}, and{had} no process can have {} it before {}",
-        one.about(read, one.found(read)?),
+        early.about(read, early.found(read)?),
         scene.words.deed(before),
         scene.words.ended(before),
         other.seen(other.found(read)?),
-        done(other.found(read)?),
+        update_verb(other.found(read)?),
         scene.words.time(&change.call),
     );
     let involved: Vec<usize> = [before, read].into_iter().chain(since).collect();
@@ -79,7 +85,7 @@ fn no_time(scene: &Scene<'_>, read: usize, elements: &[ElementFacts<'_>]) -> Opt
 }
 
 /// The verb for the update that leaves an element present or missing.
-fn done(there: bool) -> &'static str {
+fn update_verb(there: bool) -> &'static str {
     if there { "added" } else { "removed" }
 }
 
@@ -99,7 +105,7 @@ fn shown<'a>(scene: &'a Scene<'_>, op: usize) -> Option<&'a [Value]> {
     }
 }
 
-/// All elements that anything is said of.
+/// All elements that the operations or the initial set mention.
 fn elements(scene: &Scene<'_>) -> Vec<Value> {
     let named = [Function::Add, Function::Remove, Function::Contains]
         .iter()
@@ -117,11 +123,11 @@ fn elements(scene: &Scene<'_>) -> Vec<Value> {
 struct ElementFacts<'a> {
     scene: &'a Scene<'a>,
     element: &'a Value,
-    /// All that was recorded and may have taken it out, and put it in: also what is not shown.
+    /// The recorded removes and adds that may have changed the element, including those not shown.
     changes: [Vec<&'a Recorded>; 2],
     /// The operations that found it there, or not there, when they took effect.
     found: Vec<(usize, bool)>,
-    /// Those after which it was there, or not there, for certain.
+    /// The operations after which the element was certainly present (`true`) or absent.
     left: Vec<(usize, bool)>,
 }
 
@@ -131,17 +137,17 @@ impl<'a> ElementFacts<'a> {
             let all = scene.possible(&f).into_iter();
             all.filter(|&op| scene.argument(op) == element)
         };
-        let told = |op: usize| match scene.result(op) {
+        let reported = |op: usize| match scene.result(op) {
             Some(Value::Bool(truth)) => Some(*truth),
             _ => None,
         };
         let happened = |op: &usize| scene.answer(*op).is_some();
         let reads = scene.certain(&Function::Read).into_iter();
         let seen = reads.filter_map(|op| Some((op, shown(scene, op)?.contains(element))));
-        let asked = about(Function::Contains).filter_map(|op| Some((op, told(op)?)));
+        let asked = about(Function::Contains).filter_map(|op| Some((op, reported(op)?)));
         let looked: Vec<(usize, bool)> = seen.chain(asked).collect();
-        let new = about(Function::Add).filter_map(|op| Some((op, !told(op)?)));
-        let old = about(Function::Remove).filter_map(|op| Some((op, told(op)?)));
+        let new = about(Function::Add).filter_map(|op| Some((op, !reported(op)?)));
+        let old = about(Function::Remove).filter_map(|op| Some((op, reported(op)?)));
         let added = about(Function::Add).filter(happened).map(|op| (op, true));
         let removed = about(Function::Remove).filter(happened);
         let removed = removed.map(|op| (op, false));
@@ -165,20 +171,24 @@ impl<'a> ElementFacts<'a> {
         })
     }
 
-    /// Whether an operation can have made it so between two operations.
+    /// Whether an update between `since` and `op` can have made the element present (`there`) or
+    /// absent.
     fn changed(&self, since: Option<usize>, op: usize, there: bool) -> bool {
         self.first_change(since, op, there).is_some()
     }
 
-    /// The first to be called of those that can have made it so between two operations.
+    /// The first update that can have made the element present (`there`) or absent between `since`
+    /// and `op`.
     fn first_change(&self, since: Option<usize>, op: usize, there: bool) -> Option<&'a Recorded> {
         let words = self.scene.words;
-        let (since, until) = (since.map(|op| words.recorded(op)), words.recorded(op));
+        let since = since.map(|op| words.recorded(op));
+        let until = words.recorded(op);
         let is_between = |change: &&&Recorded| {
-            let others = change.call != until.call && since.is_none_or(|it| it.call != change.call);
+            let others =
+                change.call != until.call && since.is_none_or(|since| since.call != change.call);
             others
                 && !words.ends_before(until, change)
-                && !since.is_some_and(|it| words.ends_before(change, it))
+                && !since.is_some_and(|since| words.ends_before(change, since))
         };
         // They are in the order of their calls.
         let changes = self.changes[usize::from(there)].iter();
@@ -187,13 +197,13 @@ impl<'a> ElementFacts<'a> {
 
     /// Whether an operation found the element present.
     fn found(&self, op: usize) -> Option<bool> {
-        let found = self.found.iter().find(|(other, _)| *other == op)?;
-        Some(found.1)
+        let &(_, there) = self.found.iter().find(|(other, _)| *other == op)?;
+        Some(there)
     }
 
-    /// An operation that a read must come before: it made the element otherwise, and no operation
-    /// can have changed that by the end of the read.
-    fn is_before(&self, read: usize) -> Option<usize> {
+    /// An operation that the read must precede: it left the element in the opposite state, which
+    /// nothing can have reversed by the read's return.
+    fn must_precede(&self, read: usize) -> Option<usize> {
         let there = self.found(read)?;
         let others = self
             .left
@@ -205,9 +215,9 @@ impl<'a> ElementFacts<'a> {
         others.min_by_key(|&op| self.scene.operations[op].returned)
     }
 
-    /// The first operation that can have made the element what a read found, and the one that had
-    /// made it otherwise, if it was not so from the start.
-    fn is_after(&self, read: usize) -> Option<(Option<usize>, &'a Recorded)> {
+    /// The last earlier operation that left the element in the opposite state (`None` for the
+    /// initial state), and the first update after it that explains the read.
+    fn must_follow(&self, read: usize) -> Option<(Option<usize>, &'a Recorded)> {
         let there = self.found(read)?;
         let had_ended =
             |&&(op, was): &&(usize, bool)| was != there && self.scene.precedes(op, read);
@@ -219,7 +229,7 @@ impl<'a> ElementFacts<'a> {
         (since.is_some() || otherwise).then_some((since, change))
     }
 
-    /// It was not so at the start, and no operation can have changed that.
+    /// Explains an answer that contradicts the initial state, which no update can have changed.
     fn since_start(&self, op: usize, there: bool) -> Option<Explanation> {
         let at_start = self.scene.starts_with(self.element) > 0;
         if at_start == there || self.changed(None, op, there) {
@@ -234,24 +244,24 @@ impl<'a> ElementFacts<'a> {
         Some(self.scene.tell(headline, &[op]))
     }
 
-    /// It was not so after an earlier operation, and no operation can have changed that since.
+    /// Explains an answer that contradicts an earlier operation, with no possible update between
+    /// them.
     fn since(&self, op: usize, there: bool) -> Option<Explanation> {
         let scene = self.scene;
         let witness = |&&(other, was): &&(usize, bool)| {
             was != there && scene.precedes(other, op) && !self.changed(Some(other), op, there)
         };
-        let earlier = self
+        let &(earlier, _) = self
             .left
             .iter()
             .filter(witness)
-            .max_by_key(|(other, _)| scene.operations[*other].returned)?
-            .0;
+            .max_by_key(|(other, _)| scene.operations[*other].returned)?;
         let headline = format!(
             "{}, but {} (returned at {}), and no process can have {} it since",
             self.about(op, there),
             scene.words.deed(earlier),
             scene.words.ended(earlier),
-            done(there)
+            update_verb(there)
         );
         Some(scene.tell(headline, &[earlier, op]))
     }
@@ -259,9 +269,10 @@ impl<'a> ElementFacts<'a> {
     /// Describes the change that the element needs between two reads, if no operation can have made
     /// it.
     fn lacks_change(&self, first: usize, then: usize) -> Option<String> {
-        let (was, there) = (self.found(first)?, self.found(then)?);
+        let was = self.found(first)?;
+        let there = self.found(then)?;
         let lacks = was != there && !self.changed(Some(first), then, there);
-        lacks.then(|| format!("{} {}", done(there), self.element))
+        lacks.then(|| format!("{} {}", update_verb(there), self.element))
     }
 
     /// Describes the operation and its observation of the element.
@@ -282,27 +293,30 @@ impl<'a> ElementFacts<'a> {
     }
 }
 
-/// Whether an operation may have changed an element: told `false`, it did not.
+/// Whether an operation is a call of `f` on the element that neither failed nor returned `false`.
 fn may_change(operation: &Recorded, f: &Function, element: &Value) -> bool {
-    let told = match &operation.outcome {
+    let reported = match &operation.outcome {
         Outcome::Completed(answer) => answer.result.as_ref(),
         Outcome::Unknown => None,
         Outcome::Failed => return false,
     };
     let about = operation.input.value.as_ref().map(canonical);
-    operation.input.f == *f && about.as_ref() == Some(element) && told != Some(&Value::Bool(false))
+    operation.input.f == *f
+        && about.as_ref() == Some(element)
+        && reported != Some(&Value::Bool(false))
 }
 
 /// Describes an operation on one element of a set.
 pub(super) fn predicate(words: &Words<'_>, op: usize) -> Option<String> {
     let operation = words.recorded(op);
-    let (f, set) = (&operation.input.f, words.it(op));
+    let f = &operation.input.f;
+    let set = words.it(op);
     let element = short(operation.input.value.as_ref().unwrap_or(&Value::Null));
-    let told = match result(operation) {
-        Some(Value::Bool(told)) => Some(*told),
+    let reported = match result(operation) {
+        Some(Value::Bool(reported)) => Some(*reported),
         _ => None,
     };
-    Some(match (f, told) {
+    Some(match (f, reported) {
         (Function::Contains, Some(true)) => format!("found {element} in {set}"),
         (Function::Contains, Some(false)) => format!("did not find {element} in {set}"),
         (Function::Contains, None) => format!("asked for {element} in {set}"),
@@ -373,7 +387,7 @@ mod tests {
 
     #[test]
     fn a_read_for_which_there_is_no_time() {
-        // Without 5 it was before the addition of 5 had ended, and with 6 after that.
+        // The read lacks 5, so it preceded that add's return. It has 6, which was added only later.
         let late =
             "1 invoke add 5\n3 invoke read\n1 ok add 5\n2 invoke add 6\n3 ok read [6]\n2 ok add 6";
         assert_eq!(

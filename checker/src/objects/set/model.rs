@@ -16,20 +16,20 @@ pub(crate) use members::Members;
 /// A set.
 #[derive(Clone, Debug, Default)]
 pub struct Set {
-    /// Sorted, each once.
+    /// The initial elements, sorted and distinct.
     initial: Arc<[Value]>,
 }
 
 /// A call to a [`Set`].
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub enum SetInput {
-    /// This element too.
+    /// Adds an element.
     Add(Value),
-    /// No longer this element.
+    /// Removes an element.
     Remove(Value),
-    /// Is this element there?
+    /// Asks whether an element is present.
     Contains(Value),
-    /// All elements?
+    /// Reads all elements.
     Read,
 }
 
@@ -48,9 +48,9 @@ impl SetInput {
 /// An answer from a [`Set`].
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub enum SetOutput {
-    /// Done; to whatever tells nothing.
+    /// The answer to a call that returns no result.
     Done,
-    /// Whether the element was added, was removed, was there.
+    /// Whether an add or a remove changed the set, or whether `contains` found the element.
     Was(bool),
     /// All elements, sorted. A list that has one twice is no set, so no set answers it.
     Elements(Arc<[Value]>),
@@ -68,7 +68,7 @@ impl Set {
         }
     }
 
-    /// Sorted, each once.
+    /// The initial elements, sorted and distinct.
     pub(crate) fn initial(&self) -> &[Value] {
         &self.initial
     }
@@ -109,7 +109,7 @@ impl Model for Set {
             None => true,
             Some(SetOutput::Done) => *input != SetInput::Read,
             Some(SetOutput::Was(seen)) => was == Some(*seen),
-            Some(SetOutput::Elements(seen)) => *input == SetInput::Read && state.are(seen),
+            Some(SetOutput::Elements(seen)) => *input == SetInput::Read && state.equals(seen),
         }
     }
 
@@ -153,14 +153,17 @@ impl Decode for Set {
 
     #[inline]
     fn decode_plain(values: &Values, row: &Row) -> Option<(SetInput, Option<SetOutput>)> {
-        let element = numbered(values, row.argument).filter(|_| row.fate == Fate::Completed)?;
+        if row.fate != Fate::Completed {
+            return None;
+        }
+        let element = numbered(values, row.argument)?;
         let input = match row.action {
             Action::Add => SetInput::Add(element),
             Action::Remove => SetInput::Remove(element),
             Action::Contains => SetInput::Contains(element),
             _ => return None,
         };
-        let told = truth(numbered(values, row.answer).as_ref()).ok()?;
-        Some((input, Some(told.map_or(SetOutput::Done, SetOutput::Was))))
+        let result = truth(numbered(values, row.answer).as_ref()).ok()?;
+        Some((input, Some(result.map_or(SetOutput::Done, SetOutput::Was))))
     }
 }

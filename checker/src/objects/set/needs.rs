@@ -1,4 +1,4 @@
-//! The needs of answers about a set.
+//! Which updates an answer of a set must have seen, for promises about sessions.
 
 use std::rc::Rc;
 
@@ -19,11 +19,18 @@ pub(super) fn reader(
 }
 
 /// The elements that a set may have, sorted, with the needs of finding each absent and present.
-struct PossibleMembers(Vec<(Value, [Rc<Need>; 2])>);
+struct PossibleMembers(Vec<PossibleMember>);
+
+struct PossibleMember {
+    element: Value,
+    /// The needs of finding the element absent, and of finding it present.
+    needs: [Rc<Need>; 2],
+}
 
 impl PossibleMembers {
     fn of(initial: Option<&Value>, all: &[Recorded], updates: &[u32]) -> Result<Self, String> {
-        let (set, elements) = (Set::starting_as(initial)?, by_element(all, updates)?);
+        let set = Set::starting_as(initial)?;
+        let elements = by_element(all, updates)?;
         let member = |element: Value| {
             let among: Rc<[u32]> = elements.get(&element).cloned().unwrap_or_default().into();
             let needs = [false, true].map(|present| {
@@ -35,7 +42,7 @@ impl PossibleMembers {
                     tail: Vec::new(),
                 }))
             });
-            (element, needs)
+            PossibleMember { element, needs }
         };
         let possible = sorted_once(elements.keys().chain(set.initial()).cloned());
         Ok(PossibleMembers(possible.into_iter().map(member).collect()))
@@ -45,13 +52,25 @@ impl PossibleMembers {
 impl Reader for PossibleMembers {
     fn needs(&self, op: &Recorded) -> Result<Vec<Rc<Need>>, String> {
         let impossible = || vec![Rc::new(Need::impossible())];
-        let place = |element: &Value| self.0.binary_search_by(|it| it.0.cmp(element)).ok();
+        let place = |element: &Value| {
+            self.0
+                .binary_search_by(|member| member.element.cmp(element))
+                .ok()
+        };
         Ok(match decode_one::<Set>(op)? {
             (_, Some(SetOutput::Elements(seen))) => {
-                let mut needs: Vec<_> = self.0.iter().map(|it| it.1[0].clone()).collect();
+                let mut needs: Vec<_> = self
+                    .0
+                    .iter()
+                    .map(|member| member.needs[0].clone())
+                    .collect();
                 for (at, element) in seen.iter().enumerate() {
-                    match place(element).filter(|_| seen.get(at + 1) != Some(element)) {
-                        Some(place) => needs[place] = self.0[place].1[1].clone(),
+                    // No set has an element twice.
+                    if seen.get(at + 1) == Some(element) {
+                        return Ok(impossible());
+                    }
+                    match place(element) {
+                        Some(place) => needs[place] = self.0[place].needs[1].clone(),
                         None => return Ok(impossible()),
                     }
                 }
@@ -60,7 +79,7 @@ impl Reader for PossibleMembers {
             (input, Some(SetOutput::Was(was))) => {
                 let present = was != matches!(input, SetInput::Add(_));
                 match input.element().and_then(place) {
-                    Some(place) => vec![self.0[place].1[usize::from(present)].clone()],
+                    Some(place) => vec![self.0[place].needs[usize::from(present)].clone()],
                     None if present => impossible(),
                     None => Vec::new(),
                 }

@@ -34,7 +34,7 @@ impl OnRows for Set {
         let mut all = Found::impossible();
         let mut rows = Vec::new();
         let mut points = Vec::with_capacity(grouped.len());
-        for ops in grouped.chunk_by(|&one, &next| element_of(one) == element_of(next)) {
+        for ops in grouped.chunk_by(|&op, &next| element_of(op) == element_of(next)) {
             rows.clear();
             rows.extend(ops.iter().map(|&op| {
                 let row = key.row(op);
@@ -77,7 +77,8 @@ fn add_points(order: &[u32], ops: &[u32], points: &mut Vec<Point>) {
 
 /// The elements of a key, numbered.
 struct ByElement {
-    /// Each operation, with the number of its element for a place.
+    /// Each operation as a point whose `place` is its element's number, so that sorting groups
+    /// them.
     elements: Vec<Point>,
     starts_present: Vec<bool>,
 }
@@ -131,10 +132,10 @@ impl Truths {
 
     fn covers(self, row: &compact::Row) -> bool {
         let is_silent = (row.answer == ValueId::ABSENT) | (row.answer == ValueId::NULL);
-        let tells = (self.number(row) != 0) & row.fate.happened();
+        let has_result = (self.number(row) != 0) & row.fate.happened();
         matches!(row.action, Action::Add | Action::Remove | Action::Contains)
             & (row.argument != ValueId::ABSENT)
-            & (is_silent | tells)
+            & (is_silent | has_result)
     }
 }
 
@@ -143,7 +144,7 @@ fn action_number(row: &compact::Row) -> usize {
     usize::from(row.action == Action::Add) + 2 * usize::from(row.action == Action::Remove)
 }
 
-/// By the numbers of action and answer. These come at random, so a table is faster than branches.
+/// The formulas, indexed by action and answer. Both are unpredictable, so a table beats branches.
 fn formulas() -> [[Formula; 3]; 3] {
     let missing = Formula::at(MISSING);
     let present = Formula::at(PRESENT);
@@ -171,6 +172,7 @@ fn replay(set: &Set, key: KeyRows<'_>, truths: Truths, order: &[u32]) -> Result<
         let adds = row.action == Action::Add;
         let result = *is_present != adds;
         *is_present = adds | (*is_present & (row.action == Action::Contains));
+        // The answer may be missing, but must not be the opposite of the result.
         Some(row.answer) != [truths.yes, truths.no][usize::from(result)]
     })
 }

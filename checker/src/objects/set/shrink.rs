@@ -24,7 +24,7 @@ impl Reductions for Set {
 
     fn anchor(&self, operation: &Recorded, only: Option<&Value>) -> Option<Anchor<Call, Answer>> {
         let answer = answer(operation)?;
-        let of_only = only.and_then(|only| only_of_a_set(only, &operation.input, answer));
+        let of_only = only.and_then(|only| anchor_of_only_element(only, &operation.input, answer));
         of_only.or_else(|| Anchor::if_empty(self.initial(), operation))
     }
 
@@ -59,7 +59,11 @@ impl Reductions for Set {
 
     fn without(&self, operations: &[Recorded], gone: &FxHashSet<Value>) -> Option<Vec<Recorded>> {
         let is_gone = |value: &Value| gone.contains(&canonical(value));
-        let stay: Vec<&Value> = self.initial().iter().filter(|it| is_gone(it)).collect();
+        let stay: Vec<&Value> = self
+            .initial()
+            .iter()
+            .filter(|element| is_gone(element))
+            .collect();
         let mut left = filter(operations, |op| !element(op).is_some_and(is_gone));
         for operation in &mut left {
             if let Outcome::Completed(answer) = &mut operation.outcome
@@ -81,13 +85,20 @@ impl Reductions for Set {
 /// The one element that an operation is about.
 fn element(operation: &Recorded) -> Option<&Value> {
     let call = &operation.input;
-    call.value.as_ref().filter(|_| call.f != Function::Read)
+    if call.f == Function::Read {
+        return None;
+    }
+    call.value.as_ref()
 }
 
 /// The state of a set after an operation, if no other element ever changes. It is given as an
 /// update of the element even where the set equals its initial value, so that the reader sees both
 /// of the contradicting operations.
-fn only_of_a_set(only: &Value, call: &Call, answer: &Answer) -> Option<Anchor<Call, Answer>> {
+fn anchor_of_only_element(
+    only: &Value,
+    call: &Call,
+    answer: &Answer,
+) -> Option<Anchor<Call, Answer>> {
     let has = |elements: &[Value]| elements.iter().any(|element| canonical(element) == *only);
     let (there, text) = match (&call.f, &answer.result, &answer.value) {
         (Function::Add, ..) => (true, OVERWRITES),
@@ -109,13 +120,12 @@ fn only_of_a_set(only: &Value, call: &Call, answer: &Answer) -> Option<Anchor<Ca
     )))
 }
 
-/// Elements as they are found, each once.
+/// Collects the distinct elements that play a part, in the order of their first appearance.
 struct FoundElements {
-    /// Those that are there from the start.
+    /// The initial elements.
     from_start: FxHashSet<Value>,
-    /// Of these, the ones that nothing was found about yet. What a set starts with is found when an
-    /// operation has to do with it, or misses it.
-    quiet: FxHashSet<Value>,
+    /// The initial elements that no operation has named so far, and that no read has missed.
+    untouched: FxHashSet<Value>,
     seen: FxHashSet<Value>,
     found: Vec<Value>,
 }
@@ -124,7 +134,7 @@ impl FoundElements {
     fn beginning_with(start: &[Value]) -> Self {
         let from_start: FxHashSet<Value> = start.iter().map(canonical).collect();
         FoundElements {
-            quiet: from_start.clone(),
+            untouched: from_start.clone(),
             from_start,
             seen: FxHashSet::default(),
             found: Vec::new(),
@@ -134,13 +144,13 @@ impl FoundElements {
     fn find(&mut self, element: &Value) {
         let element = canonical(element);
         if self.seen.insert(element.clone()) {
-            self.quiet.remove(&element);
+            self.untouched.remove(&element);
             self.found.push(element);
         }
     }
 
     fn find_all(&mut self, read: &[Value]) {
-        let mut missing = self.quiet.clone();
+        let mut missing = self.untouched.clone();
         for element in read {
             let element = canonical(element);
             missing.remove(&element);

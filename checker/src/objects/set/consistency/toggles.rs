@@ -1,4 +1,4 @@
-//! How long ago what an answer says of elements that come and go had been true.
+//! Measures the staleness of answers about elements that are both added and removed.
 //!
 //! An answer is stale if an update had made it untrue before it was asked for, and no update can
 //! have made it true again since. That another operation found it untrue is not enough: that one
@@ -9,45 +9,66 @@ use testimony_history::{Outcome, Value};
 
 use super::{KeyedSetOp, says};
 use crate::consistency::staleness::Stale;
-use crate::consistency::time::{Moment, NEVER};
+use crate::consistency::time::{Moment, NEVER, Span};
 use crate::objects::set::model::{SetInput, SetOutput};
 
-/// The most looks at an element of an answer: a few seconds of them.
-const MOST: usize = 100_000_000;
+/// The limit on reads times elements, which is a few seconds of work.
+const MOST_LOOKUPS: usize = 100_000_000;
 
 /// The adds and removes of one element.
 #[derive(Default)]
 struct ElementToggles {
     from_start: bool,
-    /// The updates that may have taken it out, and put it in: the call, and the latest end of these
-    /// so far.
-    changes: [Vec<(Moment, Moment)>; 2],
-    /// The same of updates that were told that it was so already, which may have been wrong.
-    doubtful: [Vec<(Moment, Moment)>; 2],
-    /// The updates that certainly took it out, and put it in: the call, the first end of these and
-    /// later ones, and the update with that end.
-    made: [Vec<(Moment, Moment, u32)>; 2],
+    /// The removes (index 0) and adds (index 1) that may have taken effect, in the order of calls.
+    changes: [Vec<PossibleToggle>; 2],
+    /// The removes and adds that reported no change, an answer that may itself be wrong.
+    doubtful: [Vec<PossibleToggle>; 2],
+    /// The removes and adds that certainly took effect.
+    made: [Vec<CertainToggle>; 2],
+}
+
+/// An add or remove that may have taken effect.
+struct PossibleToggle {
+    called: Moment,
+    /// The latest end of this update and of those before it in its list.
+    latest_end: Moment,
+}
+
+/// An add or remove that completed.
+struct CertainToggle {
+    called: Moment,
+    /// The earliest end of this update and of those after it in its list.
+    first_end: Moment,
+    /// The operation with that end.
+    by: u32,
 }
 
 /// An operation that completed, or may have happened: its number and its span.
-pub(super) type ToggleEffect<'a> = (u32, &'a KeyedSetOp, (Moment, Option<Moment>));
+pub(super) struct ToggleEffect<'a> {
+    pub(super) source: u32,
+    pub(super) operation: &'a KeyedSetOp,
+    pub(super) span: Span,
+}
 
 /// The stale answers about elements that come and go, in the order of their calls; `None` if there
 /// are too many to look at. O(answers · elements · log n).
-pub(super) fn stale(elements: &[(&Value, bool)], deeds: &[ToggleEffect<'_>]) -> Option<Vec<Stale>> {
-    let reads = deeds
+pub(super) fn stale(
+    elements: &[(&Value, bool)],
+    effects: &[ToggleEffect<'_>],
+) -> Option<Vec<Stale>> {
+    let reads = effects
         .iter()
-        .filter(|deed| deed.1.input.input == SetInput::Read);
-    if elements.len().saturating_mul(reads.count()) > MOST {
+        .filter(|effect| effect.operation.input.input == SetInput::Read);
+    if elements.len().saturating_mul(reads.count()) > MOST_LOOKUPS {
         return None;
     }
     let mut toggles = Toggles::of(elements);
-    deeds.iter().for_each(|deed| toggles.see(deed));
+    effects.iter().for_each(|effect| toggles.record(effect));
     toggles.settle();
     Some(
-        deeds
+        effects
             .iter()
-            .filter_map(|deed| toggles.stale(deed))
+            .filter_map(|effect| toggles.stale(effect))
             .collect(),
     )
 }
@@ -65,14 +86,20 @@ impl<'a> Toggles<'a> {
             ..ElementToggles::default()
         };
         Toggles {
-            numbers: elements.iter().map(|it| it.0).zip(0..).collect(),
-            elements: elements.iter().map(|it| it.0).collect(),
+            numbers: elements
+                .iter()
+                .map(|&(element, _)| element)
+                .zip(0..)
+                .collect(),
+            elements: elements.iter().map(|&(element, _)| element).collect(),
             all: elements.iter().map(toggle).collect(),
         }
     }
 
-    /// Takes note of an operation, in the order of calls.
-    fn see(&mut self, &(source, operation, (start, end)): &ToggleEffect<'_>) {
+    /// Records an add or a remove. Operations must arrive in the order of their calls.
+    fn record(&mut self, effect: &ToggleEffect<'_>) {
+        let operation = effect.operation;
+        let (start, end) = effect.span;
         let (element, there) = match &operation.input.input {
             SetInput::Add(element) => (element, 1),
             SetInput::Remove(element) => (element, 0),
@@ -81,15 +108,23 @@ impl<'a> Toggles<'a> {
         let Some(&number) = self.numbers.get(element) else {
             return;
         };
-        let (toggle, doubtful) = (&mut self.all[number], says(operation, false));
+        let toggle = &mut self.all[number];
+        let doubtful = says(operation, false);
         let changes = if doubtful {
             &mut toggle.doubtful[there]
         } else {
-            toggle.made[there].extend(end.map(|end| (start, end, source)));
+            toggle.made[there].extend(end.map(|end| CertainToggle {
+                called: start,
+                first_end: end,
+                by: effect.source,
+            }));
             &mut toggle.changes[there]
         };
-        let latest = changes.last().map_or(Moment::MIN, |last| last.1);
-        changes.push((start, end.unwrap_or(NEVER).max(latest)));
+        let latest = changes.last().map_or(Moment::MIN, |last| last.latest_end);
+        changes.push(PossibleToggle {
+            called: start,
+            latest_end: end.unwrap_or(NEVER).max(latest),
+        });
     }
 
     /// The elements that a completed operation observed, each with whether it was present.
@@ -105,42 +140,47 @@ impl<'a> Toggles<'a> {
             }
             (input, SetOutput::Was(was)) => {
                 let there = *was != matches!(input, SetInput::Add(_));
-                let number = input.element().and_then(|it| self.numbers.get(it));
+                let number = input
+                    .element()
+                    .and_then(|element| self.numbers.get(element));
                 Box::new(number.map(|&number| (number, there)).into_iter())
             }
             _ => Box::new(std::iter::empty()),
         }
     }
 
-    /// Each entry holds the first end of all that were called later.
+    /// Gives each completed update the earliest end among itself and those called later.
     fn settle(&mut self) {
         for made in self.all.iter_mut().flat_map(|toggle| &mut toggle.made) {
             let mut first = (NEVER, 0);
-            for deed in made.iter_mut().rev() {
-                first = first.min((deed.1, deed.2));
-                (deed.1, deed.2) = first;
+            for update in made.iter_mut().rev() {
+                first = first.min((update.first_end, update.by));
+                (update.first_end, update.by) = first;
             }
         }
     }
 
-    fn stale(&self, &(read, operation, (start, end)): &ToggleEffect<'_>) -> Option<Stale> {
+    fn stale(&self, effect: &ToggleEffect<'_>) -> Option<Stale> {
+        let operation = effect.operation;
+        let (start, end) = effect.span;
         let end = end?;
         // An operation is never the reason to doubt its own answer.
         let doubts = !says(operation, false);
-        let since = |(element, there): (usize, bool)| {
+        let contradiction = |(element, there): (usize, bool)| {
             let toggle = &self.all[element];
-            toggle.untrue(there, start, toggle.changed(there, end, doubts)?)
+            toggle.contradicting_update(there, start, toggle.last_made_true(there, end, doubts)?)
         };
         let mut stale: Option<Stale> = None;
-        for (since, by) in self.found(operation).filter_map(since) {
-            let lag = start.abs_diff(since);
+        for &CertainToggle { first_end, by, .. } in self.found(operation).filter_map(contradiction)
+        {
+            let lag = start.abs_diff(first_end);
             let versions = stale.map_or(0, |stale| stale.versions) + 1;
             let worst = stale.filter(|stale| stale.lag >= lag);
-            let worst = worst.map_or((lag, by), |stale| (stale.lag, stale.by));
+            let (lag, by) = worst.map_or((lag, by), |stale| (stale.lag, stale.by));
             stale = Some(Stale {
-                read,
-                by: worst.1,
-                lag: worst.0,
+                read: effect.source,
+                by,
+                lag,
                 versions,
             });
         }
@@ -149,25 +189,33 @@ impl<'a> Toggles<'a> {
 }
 
 impl ElementToggles {
-    /// When the last update ended that may have made it so by the end of an answer. `None` if it
-    /// had never been so: that is wrong, but not stale.
-    fn changed(&self, there: bool, by: Moment, doubts: bool) -> Option<Moment> {
-        let latest = |changes: &[(Moment, Moment)]| {
-            let called = changes.partition_point(|change| change.0 <= by);
-            called.checked_sub(1).map(|last| changes[last].1)
+    /// The latest end of the updates called by `by` that may have made the element present
+    /// (`there`) or absent. `None` if it never was: such an answer is wrong, but not stale.
+    fn last_made_true(&self, there: bool, by: Moment, doubts: bool) -> Option<Moment> {
+        let latest = |changes: &[PossibleToggle]| {
+            let called = changes.partition_point(|change| change.called <= by);
+            called.checked_sub(1).map(|last| changes[last].latest_end)
         };
         let certain = latest(&self.changes[usize::from(there)]);
-        let doubtful = latest(&self.doubtful[usize::from(there)]).filter(|_| doubts);
+        let doubtful = if doubts {
+            latest(&self.doubtful[usize::from(there)])
+        } else {
+            None
+        };
         let from_start = (self.from_start == there).then_some(Moment::MIN);
         certain.max(doubtful).max(from_start)
     }
 
-    /// Since when it had surely not been so when an answer was asked for, if no update can have
-    /// made it so after `latest`, and the operation that shows that.
-    fn untrue(&self, there: bool, asked: Moment, latest: Moment) -> Option<(Moment, u32)> {
+    /// The earliest end of an opposite update that was called after `latest`, if that end is before
+    /// `asked`. From then on, the answer `there` was certainly untrue.
+    fn contradicting_update(
+        &self,
+        there: bool,
+        asked: Moment,
+        latest: Moment,
+    ) -> Option<&CertainToggle> {
         let made = &self.made[usize::from(!there)];
-        let later = made.partition_point(|deed| deed.0 <= latest);
-        let &(_, since, by) = made.get(later)?;
-        (since < asked).then_some((since, by))
+        let later = made.partition_point(|update| update.called <= latest);
+        made.get(later).filter(|update| update.first_end < asked)
     }
 }

@@ -1,8 +1,8 @@
 //! Elements that are left to the search, each on its own.
 //!
-//! Completed adds and removes that told nothing, of one element, leave a choice that no special
-//! algorithm here makes. But linearizability is local (Herlihy and Wing 1990): the element is
-//! searched alone, among the few operations on it.
+//! If completed adds and removes of an element returned no result, no special algorithm applies.
+//! But linearizability is local (Herlihy and Wing 1990): the element is searched alone, among the
+//! few operations on it.
 
 use super::SetOp;
 use super::elements::Elements;
@@ -13,11 +13,11 @@ use crate::search::{Limits, Prunings, SearchAnswer, search};
 use crate::spec::budget::Budget;
 use crate::spec::partition::narrow;
 
-/// The steps that may be spent, beyond some for each operation.
+/// The fixed part of the step budget for searching all elements.
 const STEPS: u64 = 1 << 12;
 const STEPS_PER_OPERATION: u64 = 8;
 
-/// Gives every operation on the chosen elements a point. Gives up soon.
+/// Searches each chosen element alone, with a small budget, and merges the orders with `points`.
 pub(super) fn search_each(
     ops: &[SetOp],
     elements: &Elements<'_>,
@@ -58,7 +58,7 @@ pub(super) fn search_each(
     PartitionResult::Order(timeline.in_order(points))
 }
 
-/// A set of the element of an operation alone, if it is there from the start.
+/// The initial set restricted to the element of `op`.
 fn alone(op: &SetOp, element: Option<u32>, elements: &Elements<'_>) -> Set {
     let from_start = element.is_some_and(|element| elements.from_start[element as usize]);
     match &op.input {
@@ -71,7 +71,7 @@ fn alone(op: &SetOp, element: Option<u32>, elements: &Elements<'_>) -> Set {
     }
 }
 
-/// The operations on each chosen element, of which there are some.
+/// The operations grouped by chosen element, without empty groups.
 fn by_element(ops: &[SetOp], elements: &Elements<'_>, chosen: &[bool]) -> Vec<Vec<u32>> {
     let mut members: Vec<Vec<u32>> = vec![Vec::new(); elements.count()];
     for op in 0..narrow(ops.len()) {

@@ -7,23 +7,23 @@ use super::SetOp;
 use crate::objects::set::model::{Set, SetInput, SetOutput};
 use crate::spec::partition::narrow;
 
-/// No element: a read of all, or of something unknown.
+/// Marks an operation that reads the whole set, and so has no single element.
 const ALL: u32 = u32::MAX;
 
 /// How an operation observes or changes its element.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum SetEffect {
-    /// It found the element there, or missing.
+    /// The operation found the element present (`true`) or absent.
     Saw(bool),
-    /// It changed whether the element is there, to this.
+    /// The operation added an absent element (`true`), or removed a present one.
     Changed(bool),
-    /// It made it be there, or be missing, whatever was before.
+    /// The operation left the element present (`true`) or absent, whatever it was before.
     Made(bool),
-    /// It may have.
+    /// An add (`true`) or a remove of unknown outcome.
     MayHaveMade(bool),
-    /// Nothing.
+    /// The operation neither observes nor changes a single element.
     Nothing,
-    /// No set answers so.
+    /// The answer does not fit the call.
     Nonsense,
 }
 
@@ -32,9 +32,9 @@ pub(super) enum SetEffect {
 pub(super) struct Elements<'a> {
     numbers: FxHashMap<&'a Value, u32>,
     of: Vec<u32>,
-    /// Whether some operation saw all of them at once.
+    /// Whether some operation read the whole set.
     pub(super) together: bool,
-    /// Whether each is there from the start.
+    /// For each element, whether it is in the initial set.
     pub(super) from_start: Vec<bool>,
 }
 
@@ -87,7 +87,7 @@ impl<'a> Elements<'a> {
 }
 
 /// Classifies how an operation observes or changes its element.
-pub(super) fn deed(op: &SetOp) -> SetEffect {
+pub(super) fn effect(op: &SetOp) -> SetEffect {
     let makes = match op.input {
         SetInput::Add(_) => Some(true),
         SetInput::Remove(_) => Some(false),

@@ -1,4 +1,4 @@
-//! Elements that are added and never removed.
+//! Judges the elements of a set that are added and never removed, without a search.
 //!
 //! Then nothing is left to choose. A read of all elements comes before all adds of elements that it
 //! lacks and after one of each that it has; so the reads form a chain, each with the elements of
@@ -14,7 +14,7 @@
 use testimony_history::Value;
 
 use super::SetOp;
-use super::elements::{Elements, SetEffect, deed};
+use super::elements::{Elements, SetEffect, effect};
 use crate::decide::timeline::{NEVER, Point, Timeline};
 use crate::objects::set::model::{Set, SetOutput};
 use crate::sorting::Sorting;
@@ -28,11 +28,11 @@ const NONE: u32 = u32::MAX;
 struct Insertion {
     /// The operation that adds it; [`NONE`] if none can.
     by: u32,
-    /// Whether that operation told so.
-    told: bool,
+    /// Whether that operation reported that it changed the set.
+    is_reported: bool,
     /// Whether the element must be added.
     needed: bool,
-    /// The last call of those that missed it.
+    /// The last call of an operation that found the element absent.
     not_before: u32,
     /// When it is added.
     place: u32,
@@ -40,7 +40,7 @@ struct Insertion {
     stage: u32,
 }
 
-/// Reads of all elements that saw the same, and the elements that those before them had not.
+/// Whole reads with the same result, and the elements that the next smaller result lacks.
 struct EqualReads<'a> {
     reads: Vec<u32>,
     new: Vec<&'a Value>,
@@ -68,7 +68,7 @@ pub(super) fn grow(
         additions: vec![
             Insertion {
                 by: NONE,
-                told: false,
+                is_reported: false,
                 needed: false,
                 not_before: 0,
                 place: 0,
@@ -80,8 +80,8 @@ pub(super) fn grow(
     growing.grow(&groups).is_some()
 }
 
-/// The reads in the order of what they saw; `None` if they are no chain that starts with what was
-/// there.
+/// Groups the whole reads by result, smallest first. `None` unless the results form a chain of
+/// supersets of the initial set.
 fn groups<'a>(model: &'a Set, ops: &'a [SetOp]) -> Option<Vec<EqualReads<'a>>> {
     let mut reads: Vec<(&[Value], u32)> = Vec::new();
     for (number, op) in ops.iter().enumerate() {
@@ -101,7 +101,8 @@ fn groups<'a>(model: &'a Set, ops: &'a [SetOp]) -> Option<Vec<EqualReads<'a>>> {
             }
             group.reads.push(op);
         } else {
-            let (reads, new) = (vec![op], more(last, read)?);
+            let reads = vec![op];
+            let new = difference(last, read)?;
             groups.push(EqualReads { reads, new });
             last = read;
         }
@@ -111,7 +112,7 @@ fn groups<'a>(model: &'a Set, ops: &'a [SetOp]) -> Option<Vec<EqualReads<'a>>> {
 
 /// The elements of a set that a smaller one lacks; both are sorted. `None` if the smaller one is
 /// not part of it, or if it has an element twice and is no set.
-fn more<'a>(small: &[Value], large: &'a [Value]) -> Option<Vec<&'a Value>> {
+fn difference<'a>(small: &[Value], large: &'a [Value]) -> Option<Vec<&'a Value>> {
     let twice = large.windows(2).any(|pair| pair[0] == pair[1]);
     let mut small = small.iter().peekable();
     let new = large
@@ -121,7 +122,7 @@ fn more<'a>(small: &[Value], large: &'a [Value]) -> Option<Vec<&'a Value>> {
     (!twice && small.next().is_none()).then_some(new)
 }
 
-/// Each method gives `None` where there is no order.
+/// Computes the earliest point of each operation. Its methods return `None` on a contradiction.
 struct GrowingSet<'a> {
     ops: &'a [SetOp],
     elements: &'a Elements<'a>,
@@ -134,14 +135,16 @@ struct GrowingSet<'a> {
 impl GrowingSet<'_> {
     fn grow(&mut self, groups: &[EqualReads<'_>]) -> Option<()> {
         for op in 0..narrow(self.ops.len()) {
-            self.note(op)?;
+            self.record_constraints(op)?;
         }
-        let (mut added, mut read) = (0, 0);
+        let mut added = 0;
+        let mut read = 0;
         for (stage, group) in groups.iter().enumerate() {
             for element in &group.new {
                 let element = self.elements.number(element)?;
                 let addition = &mut self.additions[element as usize];
-                (addition.needed, addition.stage) = (true, narrow(stage));
+                addition.needed = true;
+                addition.stage = narrow(stage);
                 added = added.max(self.add(element, read)?);
             }
             for &op in &group.reads {
@@ -162,18 +165,21 @@ impl GrowingSet<'_> {
         self.chosen[element as usize].then_some(element)
     }
 
-    /// Records the constraints of an operation. Those that miss an element need nothing.
-    fn note(&mut self, op: u32) -> Option<()> {
+    /// Records the constraints of an operation. One that found its element absent is placed at
+    /// once.
+    fn record_constraints(&mut self, op: u32) -> Option<()> {
         let Some(element) = self.about(op) else {
             return Some(());
         };
         let from_start = self.elements.from_start[element as usize];
         let addition = &mut self.additions[element as usize];
-        match deed(&self.ops[op as usize]) {
+        match effect(&self.ops[op as usize]) {
             SetEffect::Saw(false) | SetEffect::Changed(true) if from_start => return None,
-            SetEffect::Changed(true) if addition.told => return None,
+            SetEffect::Changed(true) if addition.is_reported => return None,
             SetEffect::Changed(true) => {
-                (addition.by, addition.told, addition.needed) = (op, true, true);
+                addition.by = op;
+                addition.is_reported = true;
+                addition.needed = true;
             }
             SetEffect::Saw(false) => {
                 let place = self.happens(op, 0)?;
@@ -214,7 +220,7 @@ impl GrowingSet<'_> {
         let addition = self.additions[element as usize];
         let from_start = self.elements.from_start[element as usize];
         let adds = addition.by == op && !from_start;
-        match deed(&self.ops[op as usize]) {
+        match effect(&self.ops[op as usize]) {
             SetEffect::Saw(true) | SetEffect::Made(true) if !adds => {
                 self.happens(op, addition.place)?;
             }
@@ -226,7 +232,8 @@ impl GrowingSet<'_> {
         Some(())
     }
 
-    /// An operation happens as early as it may.
+    /// Places an operation at its earliest point from `not_before` on; `None` if it has returned by
+    /// then.
     fn happens(&mut self, op: u32, not_before: u32) -> Option<u32> {
         let place = self.timeline.calls[op as usize].max(not_before);
         self.points.push(Point { place, op });

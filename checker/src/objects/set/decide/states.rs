@@ -16,7 +16,7 @@ use crate::objects::set::model::{Set, SetInput, SetOutput, SetState};
 use crate::sorting::Sorting;
 use crate::spec::model::Model;
 
-/// The states; `None` if there are too many, or if nothing reads all elements.
+/// The possible states at the start of a stretch; `None` if there are too many, or no whole read.
 pub(super) fn possible(
     model: &Set,
     stretch: &Stretch<'_, SetInput, SetOutput>,

@@ -1,5 +1,4 @@
-//! Sets of which some operations read all elements, and from which elements are removed: searched
-//! for the moments of these reads alone.
+//! The search for sets with both whole reads and removes. It chooses only the moments of the reads.
 //!
 //! Between two reads of all elements, what is done to one takes no notice of the others. So once it
 //! is known when each read happened, every element is an object of its own, which is easy; and a
@@ -33,7 +32,7 @@ use rustc_hash::FxHashMap;
 use testimony_history::Value;
 
 use super::SetOp;
-use super::elements::{Elements, SetEffect, deed};
+use super::elements::{Elements, SetEffect, effect};
 use crate::decide::agenda::Agenda;
 use crate::decide::timeline::{Event, Timeline};
 use crate::objects::set::model::{Set, SetInput, SetOutput};
@@ -47,20 +46,20 @@ use shelf::{Node, Shelf};
 
 /// No number.
 const NONE: u32 = u32::MAX;
-/// How many ways may be looked at at the price of a step.
+/// How many computed states of elements count as one step of the budget.
 const LOOKS_PER_STEP: u64 = 8;
-/// How many times an open read may be asked about an element at that price.
-const HOPES_PER_STEP: u64 = 128;
+/// How many checks of an open read against an element count as one step of the budget.
+const CHECKS_PER_STEP: u64 = 128;
 /// The approximate heap size of a frame.
 const USUAL_BYTES: usize = 128;
-/// The outlook of no element, where a row is longer than needed.
+/// Pads a row of outlooks beyond the last element.
 const PADDING: u32 = u32::MAX - 1;
 
-/// Looks for an order of the operations of a set. Positions must say all about order. `None` if it
-/// is not for this search.
+/// Looks for an order of a set's operations, which must have no `after` links. `None` if this
+/// search does not cover them.
 pub(super) fn search(model: &Set, ops: &[SetOp], limits: Limits<'_>) -> Option<Found> {
     let elements = Elements::of(model, ops);
-    let covered = elements.together && ops.iter().all(|op| deed(op) != SetEffect::Nonsense);
+    let covered = elements.together && ops.iter().all(|op| effect(op) != SetEffect::Nonsense);
     let timeline = covered.then(|| Timeline::of(ops))?;
     let outlooks = Outlooks::of(ops, &elements, &timeline)?;
     let Some(reads) = Reads::of(ops, &elements) else {
@@ -70,7 +69,7 @@ pub(super) fn search(model: &Set, ops: &[SetOp], limits: Limits<'_>) -> Option<F
     let mut found = search.run(limits);
     let alone = Alone::new(ops, &elements, &timeline, &reads, limits);
     match found.answer {
-        SearchAnswer::Order(_) => found.answer = alone.order(&search.all_sights()),
+        SearchAnswer::Order(_) => found.answer = alone.order(&search.all_placed_reads()),
         SearchAnswer::GaveUp(Reason::Steps) => alone.refute(&mut found),
         SearchAnswer::NoOrder | SearchAnswer::GaveUp(_) => {}
     }
@@ -79,9 +78,9 @@ pub(super) fn search(model: &Set, ops: &[SetOp], limits: Limits<'_>) -> Option<F
 
 /// The results of the full reads.
 struct Reads {
-    /// For each operation, the number of what it saw; [`NONE`] if it did not read all.
+    /// For each operation, the index of its result in `seen`; [`NONE`] unless it is a whole read.
     of: Vec<u32>,
-    /// For each thing that was seen, whether each element was there.
+    /// For each distinct result, whether each element is in it.
     seen: Vec<Vec<bool>>,
 }
 
@@ -136,21 +135,21 @@ struct SetSearch<'a> {
     outlooks: Outlooks,
     /// Outlooks of all elements, and what was seen of them.
     shelf: Shelf,
-    /// The row of each thing that was seen.
+    /// The tree of each distinct result of a whole read.
     rows: Vec<Node>,
     /// The branch that results from a height, a branch and an observation; [`NONE`] if they
     /// conflict.
     after: FxHashMap<(u32, Node, Node), Node>,
     agenda: Agenda,
     frames: Vec<SetFrame>,
-    /// When reads happened since the last frame.
-    sights: Vec<WholeRead>,
+    /// The whole reads that were placed since the last frame.
+    placed_reads: Vec<WholeRead>,
     met: Settled,
     /// The frame before the end, once that was reached.
     last_frame: Option<u32>,
     steps: u64,
-    /// How many times an open read was asked about an element.
-    hoped: u64,
+    /// How often an open read was checked against an element.
+    feasibility_checks: u64,
     /// The last return that was not got past.
     furthest: u32,
 }
@@ -164,18 +163,25 @@ struct SetProgress {
     waiting: Vec<u32>,
 }
 
+/// A whole read that has just happened, and the outlooks of all elements before it.
+#[derive(Clone, Copy)]
+struct LastRead {
+    read: u32,
+    before: Node,
+}
+
 /// A state just before a return.
 struct SetFrame {
     place: u32,
     state: SetProgress,
-    /// The read that has just happened at this place, and the outlooks before.
-    last: Option<(u32, Node)>,
+    /// The whole read that led to this frame, if one did.
+    last: Option<LastRead>,
     /// How many unknown operations have happened at least.
     used: u32,
     /// The frame before, and when reads happened since.
     from: Option<u32>,
-    sights: Vec<WholeRead>,
-    /// Whether it was tried to let the operation return.
+    placed_reads: Vec<WholeRead>,
+    /// Whether the search has tried to pass the return without a further read.
     returned: bool,
 }
 
@@ -202,16 +208,17 @@ impl<'a> SetSearch<'a> {
             after: FxHashMap::default(),
             agenda: Agenda::default(),
             frames: Vec::new(),
-            sights: Vec::new(),
+            placed_reads: Vec::new(),
             met: Settled::new(0),
             last_frame: None,
             steps: 0,
-            hoped: 0,
+            feasibility_checks: 0,
             furthest: 0,
         }
     }
 
-    /// When reads can have happened; no order of them if they cannot.
+    /// Searches for moments of the whole reads. On success the order is empty, and the caller
+    /// builds it from those moments.
     fn run(&mut self, limits: Limits<'_>) -> Found {
         let from_start = (0..).zip(&self.elements.from_start);
         let firsts = from_start.map(|(element, &there)| self.outlooks.first(element, there));
@@ -220,19 +227,21 @@ impl<'a> SetSearch<'a> {
             row: self.shelf.row(&firsts, PADDING),
             waiting: Vec::new(),
         };
-        let mut over = self.go_to(0, start, None);
+        let mut reached_end = self.advance_to_return(0, start, None);
         let mut turns = 0;
-        while !over && let Some(number) = self.agenda.next() {
+        while !reached_end && let Some(number) = self.agenda.next() {
             turns += 1;
             if let Some(reason) = limits.exhausted(self.steps(), turns, || self.bytes()) {
                 return self.found(SearchAnswer::GaveUp(reason));
             }
-            over = self.go_on(number);
+            reached_end = self.expand(number);
         }
-        let answer = match over {
-            true => SearchAnswer::Order(Vec::new()),
-            false if self.outlooks.too_many => SearchAnswer::GaveUp(Reason::Steps),
-            false => SearchAnswer::NoOrder,
+        let answer = if reached_end {
+            SearchAnswer::Order(Vec::new())
+        } else if self.outlooks.too_many {
+            SearchAnswer::GaveUp(Reason::Steps)
+        } else {
+            SearchAnswer::NoOrder
         };
         self.found(answer)
     }
@@ -242,9 +251,11 @@ impl<'a> SetSearch<'a> {
         self.met.bytes() + (frames + self.agenda.bytes() + self.shelf.bytes()) as u64
     }
 
-    /// Steps taken. What is looked at counts as well.
+    /// The steps taken, including the work on the states of elements.
     fn steps(&self) -> u64 {
-        self.steps + self.outlooks.looked / LOOKS_PER_STEP + self.hoped / HOPES_PER_STEP
+        self.steps
+            + self.outlooks.looked / LOOKS_PER_STEP
+            + self.feasibility_checks / CHECKS_PER_STEP
     }
 
     fn found(&self, answer: SearchAnswer) -> Found {
@@ -260,17 +271,18 @@ impl<'a> SetSearch<'a> {
         }
     }
 
-    /// Goes through calls, to the next return. Whether there is none.
-    fn go_to(&mut self, place: u32, mut state: SetProgress, from: Option<u32>) -> bool {
+    /// Processes the calls up to the next return, and queues that state. Returns true at the
+    /// history's end.
+    fn advance_to_return(&mut self, place: u32, mut state: SetProgress, from: Option<u32>) -> bool {
         for place in place.. {
-            self.settle(place, &mut state);
+            self.apply_free_reads(place, &mut state);
             match self.timeline.events.get(place as usize) {
                 Some(&Event::Call(op)) if self.reads.seen(op).is_some() => state.waiting.push(op),
                 Some(&Event::Call(op)) => {
                     state.row = self.after_event(state.row, op).unwrap_or(state.row);
                 }
                 Some(Event::Return(_)) => {
-                    self.meet(place, state, None, from);
+                    self.visit(place, state, None, from);
                     return false;
                 }
                 None => {
@@ -283,37 +295,33 @@ impl<'a> SetSearch<'a> {
         false
     }
 
-    /// Goes on from a frame: first as if no read happened now, and some time later with each of
-    /// those that can. Whether that led to the end.
-    fn go_on(&mut self, number: u32) -> bool {
+    /// Expands a frame. The first visit passes the return without a read; a second one tries each
+    /// open read before it. Returns whether the end of the history was reached.
+    fn expand(&mut self, number: u32) -> bool {
         self.steps += 1;
-        self.sights.clear();
+        self.placed_reads.clear();
         let frame = &mut self.frames[number as usize];
-        let (place, used) = (frame.place, frame.used);
+        let place = frame.place;
+        let used = frame.used;
         if !std::mem::replace(&mut frame.returned, true) {
             self.agenda.again(number, place, used + 1);
             let state = self.let_return(number);
-            return state.is_some_and(|state| self.go_to(place + 1, state, Some(number)));
+            return state
+                .is_some_and(|state| self.advance_to_return(place + 1, state, Some(number)));
         }
         for read in self.list(number) {
             self.steps += 1;
-            self.sights.clear();
-            if let Some(state) = self.look(number, read) {
+            self.placed_reads.clear();
+            if let Some(state) = self.apply_read(number, read) {
                 let before = self.frames[number as usize].state.row;
-                self.meet(place, state, Some((read, before)), Some(number));
+                self.visit(place, state, Some(LastRead { read, before }), Some(number));
             }
         }
         false
     }
 
     /// Keeps a state just before a return, if it is new.
-    fn meet(
-        &mut self,
-        place: u32,
-        state: SetProgress,
-        last: Option<(u32, Node)>,
-        from: Option<u32>,
-    ) {
+    fn visit(&mut self, place: u32, state: SetProgress, last: Option<LastRead>, from: Option<u32>) {
         let mut used = 0;
         if let Some(from) = from {
             let before = &self.frames[from as usize];
@@ -329,7 +337,7 @@ impl<'a> SetSearch<'a> {
             last,
             used,
             from,
-            sights: std::mem::take(&mut self.sights),
+            placed_reads: std::mem::take(&mut self.placed_reads),
             returned: false,
         };
         if !self.met.contains(frame.key(), &[]) {
@@ -339,15 +347,15 @@ impl<'a> SetSearch<'a> {
         }
     }
 
-    /// When reads happened on the way to the end.
-    fn all_sights(&self) -> Vec<WholeRead> {
+    /// The moments of all whole reads on the path that reached the end.
+    fn all_placed_reads(&self) -> Vec<WholeRead> {
         let before = |&frame: &u32| self.frames[frame as usize].from;
         let frames: Vec<u32> = std::iter::successors(self.last_frame, before).collect();
-        let sights = frames
+        let placed_reads = frames
             .iter()
             .rev()
-            .flat_map(|&frame| &self.frames[frame as usize].sights);
-        sights.chain(&self.sights).copied().collect()
+            .flat_map(|&frame| &self.frames[frame as usize].placed_reads);
+        placed_reads.chain(&self.placed_reads).copied().collect()
     }
 
     /// The state after the next return; `None` if the operation cannot return, or need not yet.
@@ -362,9 +370,10 @@ impl<'a> SetSearch<'a> {
             return (!waiting.contains(&op)).then_some(SetProgress { row, waiting });
         }
         let after = self.after_event(row, op)?;
-        if let Some((read, before)) = last
+        // If the last read could as well follow this return, another branch covers that.
+        if let Some(LastRead { read, before }) = last
             && let Some(without) = self.after_event(before, op)
-            && self.after_sight(without, read) == Some(after)
+            && self.after_read(without, read) == Some(after)
         {
             return None;
         }
@@ -372,53 +381,56 @@ impl<'a> SetSearch<'a> {
             row: after,
             waiting,
         };
-        self.is_hopeful(row, &state, place).then_some(state)
+        self.open_reads_are_feasible(row, &state, place)
+            .then_some(state)
     }
 
     /// The state after `read` takes effect next; `None` if it cannot.
-    fn look(&mut self, frame: u32, read: u32) -> Option<SetProgress> {
+    fn apply_read(&mut self, frame: u32, read: u32) -> Option<SetProgress> {
         let place = self.frames[frame as usize].place;
         let before = self.frames[frame as usize].state.clone();
-        let row = self.after_sight(before.row, read)?;
+        let row = self.after_read(before.row, read)?;
         let others = before.waiting.into_iter();
         let mut state = SetProgress {
             row,
             waiting: others.filter(|&other| other != read).collect(),
         };
-        self.is_hopeful(before.row, &state, place).then(|| {
-            self.sights.push(WholeRead { read, place });
-            self.settle(place, &mut state);
-            state
-        })
+        self.open_reads_are_feasible(before.row, &state, place)
+            .then(|| {
+                self.placed_reads.push(WholeRead { read, place });
+                self.apply_free_reads(place, &mut state);
+                state
+            })
     }
 
-    /// The reads that may happen next, the one that returns first last.
+    /// The reads that may happen next, in descending order of their returns.
     fn list(&mut self, frame: u32) -> Vec<u32> {
         let SetFrame { state, last, .. } = &self.frames[frame as usize];
-        let (mut next, last) = (state.waiting.clone(), *last);
-        if let Some((last, before)) = last {
-            next.retain(|&read| read > last || !self.change_places(before, last, read));
+        let mut next = state.waiting.clone();
+        let last = *last;
+        if let Some(LastRead { read: last, before }) = last {
+            next.retain(|&read| read > last || !self.commute(before, last, read));
         }
         next.sort_unstable_by_key(|&read| std::cmp::Reverse(self.timeline.returns[read as usize]));
         next
     }
 
     /// Whether it makes no difference which of two reads happens first.
-    fn change_places(&mut self, row: Node, one: u32, other: u32) -> bool {
+    fn commute(&mut self, row: Node, read: u32, other: u32) -> bool {
         let mut both = |first, then| {
-            let row = self.after_sight(row, first)?;
-            self.after_sight(row, then)
+            let row = self.after_read(row, first)?;
+            self.after_read(row, then)
         };
-        both(one, other) == both(other, one)
+        both(read, other) == both(other, read)
     }
 
-    /// Lets those reads happen that make no difference.
-    fn settle(&mut self, place: u32, state: &mut SetProgress) {
+    /// Applies the open reads that rule out no state of any element.
+    fn apply_free_reads(&mut self, place: u32, state: &mut SetProgress) {
         let mut waiting = std::mem::take(&mut state.waiting);
         waiting.retain(|&read| {
-            let waits = self.after_sight(state.row, read) != Some(state.row);
+            let waits = self.after_read(state.row, read) != Some(state.row);
             if !waits {
-                self.sights.push(WholeRead { read, place });
+                self.placed_reads.push(WholeRead { read, place });
             }
             waits
         });
@@ -426,9 +438,9 @@ impl<'a> SetSearch<'a> {
     }
 
     /// Whether each element that has changed can still be what each open read saw of it.
-    fn is_hopeful(&mut self, before: Node, state: &SetProgress, now: u32) -> bool {
+    fn open_reads_are_feasible(&mut self, before: Node, state: &SetProgress, now: u32) -> bool {
         let changed = self.shelf.differences(before, state.row);
-        self.hoped += (changed.len() * state.waiting.len()) as u64;
+        self.feasibility_checks += (changed.len() * state.waiting.len()) as u64;
         changed.iter().all(|&element| {
             let outlook = self.shelf.get(state.row, element);
             state.waiting.iter().all(|&read| {
@@ -452,7 +464,7 @@ impl<'a> SetSearch<'a> {
     }
 
     /// The outlooks after a read of all elements.
-    fn after_sight(&mut self, row: Node, read: u32) -> Option<Node> {
+    fn after_read(&mut self, row: Node, read: u32) -> Option<Node> {
         let seen = self.rows[self.reads.of[read as usize] as usize];
         let after = self.see(row, seen, self.shelf.height());
         Some(after).filter(|&after| after != NONE)
@@ -469,12 +481,13 @@ impl<'a> SetSearch<'a> {
         if let Some(&after) = self.after.get(&(height, branch, seen)) {
             return after;
         }
-        let (halves, parts) = (self.shelf.halves(branch), self.shelf.halves(seen));
-        let left = self.see(halves.0, parts.0, below);
+        let (left_branch, right_branch) = self.shelf.halves(branch);
+        let (left_seen, right_seen) = self.shelf.halves(seen);
+        let left = self.see(left_branch, left_seen, below);
         let right = if left == NONE {
             NONE
         } else {
-            self.see(halves.1, parts.1, below)
+            self.see(right_branch, right_seen, below)
         };
         let after = if right == NONE {
             NONE
@@ -488,7 +501,8 @@ impl<'a> SetSearch<'a> {
 
 impl SetFrame {
     fn key(&self) -> Box<[u32]> {
-        let (last, before) = self.last.unwrap_or((NONE, NONE));
+        let last = self.last.map_or(NONE, |last| last.read);
+        let before = self.last.map_or(NONE, |last| last.before);
         let head = [self.place, self.state.row, last, before];
         head.into_iter()
             .chain(self.state.waiting.iter().copied())

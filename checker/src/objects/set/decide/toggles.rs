@@ -1,4 +1,4 @@
-//! Elements that come and go, where every completed operation told what it found.
+//! Judges elements that are added and removed, if every completed update reported its effect.
 //!
 //! Operations that change an element alternate: one adds it, the next one removes it. So the only
 //! choice is which of several adds is next, and when. The greedy changes an element only where a
@@ -12,16 +12,23 @@ use std::cmp::Reverse;
 use std::collections::BinaryHeap;
 
 use super::SetOp;
-use super::elements::{Elements, SetEffect, deed};
+use super::elements::{Elements, SetEffect, effect};
 use crate::decide::timeline::{Event, Point, Timeline};
 use crate::spec::partition::narrow;
+
+/// An open add or remove, ordered by the place of its return.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct OpenChange {
+    returns: u32,
+    op: u32,
+}
 
 /// One element while the greedy goes through its events.
 #[derive(Default)]
 struct Toggle {
     there: bool,
     /// The available removes and adds of the element, each by the place of its return.
-    changes: [BinaryHeap<Reverse<(u32, u32)>>; 2],
+    changes: [BinaryHeap<Reverse<OpenChange>>; 2],
     /// The operations that wait to find the element missing, and those that wait to find it
     /// present.
     waiting: [Vec<u32>; 2],
@@ -94,7 +101,7 @@ impl EventsByElement {
 }
 
 impl Toggle {
-    /// Takes up the next element.
+    /// Resets the state for the next element, which is initially present if `there`.
     fn begin(&mut self, there: bool) {
         self.there = there;
         self.changes.iter_mut().for_each(BinaryHeap::clear);
@@ -122,11 +129,14 @@ impl ToggleGreedy<'_> {
     }
 
     fn call(&mut self, op: u32) -> Option<()> {
-        match deed(&self.ops[op as usize]) {
+        match effect(&self.ops[op as usize]) {
             SetEffect::Saw(there) if there == self.here.there => self.happens(op),
             SetEffect::Saw(there) => self.here.waiting[usize::from(there)].push(op),
             SetEffect::Changed(there) | SetEffect::MayHaveMade(there) => {
-                let by_return = (self.timeline.returns[op as usize], op);
+                let by_return = OpenChange {
+                    returns: self.timeline.returns[op as usize],
+                    op,
+                };
                 self.here.changes[usize::from(there)].push(Reverse(by_return));
             }
             SetEffect::Nothing if self.ops[op as usize].returned.is_some() => self.happens(op),
@@ -137,7 +147,8 @@ impl ToggleGreedy<'_> {
     }
 
     fn finish(&mut self, op: u32) -> Option<()> {
-        let effect = deed(&self.ops[op as usize]);
+        let effect = effect(&self.ops[op as usize]);
+        // An update that leads to the present state needs the opposite update before it.
         if matches!(effect, SetEffect::Changed(there) if there == self.here.there) {
             self.change()?;
         }
@@ -145,10 +156,11 @@ impl ToggleGreedy<'_> {
         self.done[op as usize].then_some(())
     }
 
-    /// Makes the element come or go.
+    /// Flips the element with the open update that returns first; `None` if there is no such
+    /// update.
     fn change(&mut self) -> Option<()> {
         let there = !self.here.there;
-        let Reverse((_, op)) = self.here.changes[usize::from(there)].pop()?;
+        let Reverse(OpenChange { op, .. }) = self.here.changes[usize::from(there)].pop()?;
         self.here.there = there;
         self.happens(op);
         while let Some(op) = self.here.waiting[usize::from(there)].pop() {

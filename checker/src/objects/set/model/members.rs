@@ -8,7 +8,7 @@ use testimony_history::Value;
 
 use crate::spec::values::owned_bytes;
 
-/// One element in so many ends a run.
+/// The average length of a run: one element in this many ends a run, by its hash.
 const USUAL_RUN: u64 = 32;
 
 /// Elements: sorted, each once.
@@ -20,11 +20,11 @@ const USUAL_RUN: u64 = 32;
 pub struct Members {
     /// The sum of the elements' hashes. Compared first.
     digest: u64,
-    /// How many there are.
+    /// The number of elements.
     len: usize,
     /// The size of the members, in bytes.
     bytes: usize,
-    /// None is empty.
+    /// The sorted elements, in non-empty runs that sets can share.
     runs: Vec<Arc<Vec<Value>>>,
 }
 
@@ -34,19 +34,20 @@ impl Members {
         run.is_some_and(|run| run.binary_search(element).is_ok())
     }
 
-    /// In order.
+    /// The elements in ascending order.
     pub(crate) fn iter(&self) -> impl Iterator<Item = &Value> {
         self.runs.iter().flat_map(|run| run.iter())
     }
 
     /// Whether these are the elements of a sorted list.
-    pub(super) fn are(&self, list: &[Value]) -> bool {
+    pub(super) fn equals(&self, list: &[Value]) -> bool {
         self.len == list.len() && self.iter().eq(list)
     }
 
-    /// The elements that a sorted list has more, and those that it lacks.
+    /// The elements that only a sorted list has, and those that only this set has.
     pub(crate) fn differences<'a>(&'a self, list: &'a [Value]) -> (Vec<&'a Value>, Vec<&'a Value>) {
-        let (mut more, mut less) = (Vec::new(), Vec::new());
+        let mut more = Vec::new();
+        let mut less = Vec::new();
         let mut list = list.iter().peekable();
         for member in self.iter() {
             more.extend(std::iter::from_fn(|| list.next_if(|other| *other < member)));
@@ -58,7 +59,7 @@ impl Members {
         (more, less)
     }
 
-    /// Whether the element was missing.
+    /// Inserts an element, and returns whether it was absent.
     pub(super) fn insert(&mut self, element: &Value) -> bool {
         let run = self.run_of(element);
         let place = self.runs.get(run).map(|run| run.binary_search(element));
@@ -81,7 +82,7 @@ impl Members {
         true
     }
 
-    /// Whether the element was there.
+    /// Removes an element, and returns whether it was present.
     pub(super) fn remove(&mut self, element: &Value) -> bool {
         let run = self.run_of(element);
         let place = self.runs.get(run).map(|run| run.binary_search(element));
@@ -104,8 +105,8 @@ impl Members {
         true
     }
 
-    /// The run that an element belongs to: the first that does not end before it. Behind the last
-    /// one, unless that is open.
+    /// The index of the run for an element: the first that does not end before it. A new greatest
+    /// element joins the last run, unless that run's last element ends it.
     fn run_of(&self, element: &Value) -> usize {
         let ends_before = |run: &Arc<Vec<Value>>| run.last().is_some_and(|last| last < element);
         let run = self.runs.partition_point(ends_before);
@@ -126,8 +127,8 @@ fn ends_run(hash: u64) -> bool {
     hash.is_multiple_of(USUAL_RUN)
 }
 
-/// The hashes of two numbers would have the sum of those of their neighbours, so the bits are mixed
-/// once more, as in SplitMix64 (Steele, Lea and Flood 2014).
+/// The hash of an element. The plain hash is nearly linear, so {1, 4} and {2, 3} would have equal
+/// sums. The bits are therefore mixed again, as in SplitMix64 (Steele, Lea and Flood 2014).
 fn hash_of(element: &Value) -> u64 {
     let hash = FxBuildHasher.hash_one(element);
     let hash = (hash ^ (hash >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
@@ -174,30 +175,31 @@ mod tests {
     #[test]
     fn the_way_to_some_elements_does_not_matter() {
         let mut random = ChaCha8Rng::seed_from_u64(1);
-        let (mut one, mut all) = (Members::default(), BTreeSet::new());
+        let mut set = Members::default();
+        let mut all = BTreeSet::new();
         for _ in 0..4000 {
             let element = Value::Int(random.random_range(0..400));
             if random.random() {
-                assert_eq!(one.insert(&element), all.insert(element.clone()));
+                assert_eq!(set.insert(&element), all.insert(element.clone()));
             } else {
-                assert_eq!(one.remove(&element), all.remove(&element));
+                assert_eq!(set.remove(&element), all.remove(&element));
             }
-            assert!(one.contains(&element) == all.contains(&element));
+            assert!(set.contains(&element) == all.contains(&element));
             let list: Vec<Value> = all.iter().cloned().collect();
-            assert!(one.are(&list));
-            assert_eq!(one, list[..].into());
-            assert_eq!(one.bytes, list_bytes(&list));
+            assert!(set.equals(&list));
+            assert_eq!(set, list[..].into());
+            assert_eq!(set.bytes, list_bytes(&list));
         }
     }
 
     #[test]
     fn sets_that_differ_in_one_element_share_the_others() {
-        let one = members(&Vec::from_iter(0..1000));
-        let mut other = one.clone();
+        let set = members(&Vec::from_iter(0..1000));
+        let mut other = set.clone();
         other.insert(&Value::Int(5000));
         let is_shared = |run: &&Arc<Vec<Value>>| Arc::strong_count(run) == 2;
-        assert!(one.runs.len() > 10);
-        assert!(one.runs.iter().filter(is_shared).count() >= one.runs.len() - 1);
+        assert!(set.runs.len() > 10);
+        assert!(set.runs.iter().filter(is_shared).count() >= set.runs.len() - 1);
         assert!(other.own_bytes() < other.bytes / 10);
     }
 }

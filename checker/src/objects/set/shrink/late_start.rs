@@ -1,4 +1,4 @@
-//! Starting in the middle, where it may be unknown what a set was by then.
+//! Starts the history of a set in the middle, where its contents may be unknown.
 //!
 //! Take an order of a history and a moment. An element was there at that moment, or not, by the
 //! last operation on it before. Of those that had ended, that is one that no other came after for
@@ -45,7 +45,7 @@ pub(super) fn since(
     left
 }
 
-/// The element that is missing, or there, after a completed operation.
+/// The element of a completed add or remove, and whether it is present afterwards.
 fn made(operation: &Recorded) -> Option<(Value, bool)> {
     let there = match operation.input.f {
         Function::Add => true,
@@ -62,7 +62,7 @@ fn made(operation: &Recorded) -> Option<(Value, bool)> {
 #[derive(Default)]
 struct Last {
     called: Position,
-    /// When the removal, and the addition, that returned last did so, and their places.
+    /// The return and the index of the remove, and of the add, that returned last.
     returned: [Option<(Position, usize)>; 2],
 }
 
@@ -74,7 +74,7 @@ impl Last {
         *returned = operation.returned.map(|end| (end, place)).max(*returned);
     }
 
-    /// Those that no other came after for certain.
+    /// The last remove and the last add, except one that certainly preceded another update.
     fn places(&self) -> impl Iterator<Item = usize> {
         let returned = self.returned.iter().flatten();
         let last = returned.filter(|(returned, _)| *returned >= self.called);

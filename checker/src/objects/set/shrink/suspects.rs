@@ -1,6 +1,6 @@
-//! An element that an operation found in a set, and an operation that asked later did not, though
-//! no operation can have removed it in between; or the other way round. Or two asked for all at the
-//! same time, and neither can have been first.
+//! Finds the elements that probably make a set's history illegal. Either an element was seen and
+//! later missed with no possible remove in between, or the reverse. Or two concurrent whole reads
+//! differ in such a way that neither can have been first.
 
 use rustc_hash::FxHashMap;
 use testimony_history::{Call, Function, Outcome, Position, Value};
@@ -9,34 +9,34 @@ use crate::spec::operations::Recorded;
 use crate::spec::partition::narrow;
 use crate::spec::values::canonical;
 
-/// The most answers to "is it there?" that are looked at: about a second of them.
-const MOST: usize = 500_000_000;
+/// The limit on whole reads times elements, which is about a second of work.
+const MOST_LOOKUPS: usize = 500_000_000;
 
 /// The elements of the first read that contradicts what is known of them, if there is one.
 /// O(reads · elements · processes).
 pub(super) fn suspects(initial: &Value, operations: &[Recorded]) -> Vec<Value> {
-    let sights = Subjects::of(initial, operations);
-    let mut sweep = SuspectSweep::over(operations, &sights);
-    sweep.go();
+    let subjects = Subjects::of(initial, operations);
+    let mut sweep = SuspectSweep::over(operations, &subjects);
+    sweep.run();
     let found = sweep.found.into_iter().min_by_key(|found| found.by);
     let elements = found.map_or_else(Vec::new, |found| found.elements);
-    let name = |element: u32| sights.elements[element as usize].clone();
+    let name = |element: u32| subjects.elements[element as usize].clone();
     elements.into_iter().map(name).collect()
 }
 
 /// The elements that an operation concerns, by number.
 enum Subject {
     /// One element.
-    One(One),
-    /// All of them, and found these.
+    One(ElementAccess),
+    /// A whole read, with the elements that it found.
     All(Vec<u32>),
-    /// Nothing that is looked at here.
+    /// An operation that reveals nothing about any element.
     Nothing,
 }
 
 /// The presence that an operation on one element found, and the presence that it left.
 #[derive(Clone, Copy)]
-struct One {
+struct ElementAccess {
     element: u32,
     found: Option<bool>,
     makes: Option<bool>,
@@ -54,7 +54,10 @@ impl Subjects {
     fn of(initial: &Value, operations: &[Recorded]) -> Self {
         let mut numbers = ElementNumbers::default();
         let from_start = numbers.of_all(initial).len();
-        let of = operations.iter().map(|it| numbers.sight(it)).collect();
+        let of = operations
+            .iter()
+            .map(|operation| numbers.subject(operation))
+            .collect();
         Subjects {
             elements: numbers.elements,
             from_start,
@@ -71,7 +74,7 @@ struct ElementNumbers {
 }
 
 impl ElementNumbers {
-    fn sight(&mut self, operation: &Recorded) -> Subject {
+    fn subject(&mut self, operation: &Recorded) -> Subject {
         let Call { f, value, .. } = &operation.input;
         let answer = match &operation.outcome {
             Outcome::Completed(answer) => Some(answer),
@@ -81,24 +84,25 @@ impl ElementNumbers {
             Function::Add => Some(true),
             Function::Remove => Some(false),
             Function::Contains => None,
-            _ => {
-                let read = answer.filter(|_| *f == Function::Read);
-                let read = read.and_then(|answer| answer.value.as_ref());
+            Function::Read => {
+                let read = answer.and_then(|answer| answer.value.as_ref());
                 return read.map_or(Subject::Nothing, |read| Subject::All(self.of_all(read)));
             }
+            _ => return Subject::Nothing,
         };
-        let told = answer.and_then(|answer| match answer.result {
-            Some(Value::Bool(told)) => Some(told),
+        let result = answer.and_then(|answer| match answer.result {
+            Some(Value::Bool(result)) => Some(result),
             _ => None,
         });
-        let (found, makes) = match (makes, told) {
+        let (found, makes) = match (makes, result) {
             (Some(makes), Some(true)) => (Some(!makes), Some(makes)),
-            // It changed nothing.
+            // An update that returned `false` found the element as it would have left it.
             (Some(makes), Some(false)) => (Some(makes), None),
-            (makes, told) => (told.filter(|_| makes.is_none()), makes),
+            (Some(makes), None) => (None, Some(makes)),
+            (None, result) => (result, None),
         };
         value.as_ref().map_or(Subject::Nothing, |element| {
-            Subject::One(One {
+            Subject::One(ElementAccess {
                 element: self.of_one(element),
                 found,
                 makes,
@@ -119,39 +123,53 @@ impl ElementNumbers {
         let Value::List(elements) = list else {
             return Vec::new();
         };
-        elements.iter().map(|it| self.of_one(it)).collect()
+        elements
+            .iter()
+            .map(|element| self.of_one(element))
+            .collect()
     }
 }
 
-/// Which operations can have made each element be missing, and be there: their calls, and the
-/// latest return of each and those before.
-struct ElementWriters(Vec<[Vec<(Position, Position)>; 2]>);
+/// For each element, the removes and the adds that may have changed it, in the order of their
+/// calls.
+struct ElementWriters(Vec<[Vec<ElementWrite>; 2]>);
+
+#[derive(Clone)]
+struct ElementWrite {
+    called: Position,
+    /// The latest return of this update and of those before it in its list.
+    latest_return: Position,
+}
 
 impl ElementWriters {
-    fn of(operations: &[Recorded], sights: &Subjects) -> Self {
-        let mut makers = vec![[Vec::new(), Vec::new()]; sights.elements.len()];
-        for (operation, sight) in operations.iter().zip(&sights.of) {
-            if let Subject::One(One {
+    fn of(operations: &[Recorded], subjects: &Subjects) -> Self {
+        let mut writers = vec![[Vec::new(), Vec::new()]; subjects.elements.len()];
+        for (operation, subject) in operations.iter().zip(&subjects.of) {
+            if let Subject::One(ElementAccess {
                 element,
                 makes: Some(there),
                 ..
-            }) = *sight
+            }) = *subject
             {
-                let makers: &mut Vec<(_, _)> = &mut makers[element as usize][usize::from(there)];
-                let latest = makers.last().map_or(0, |(_, latest)| *latest);
+                let writers: &mut Vec<ElementWrite> =
+                    &mut writers[element as usize][usize::from(there)];
+                let latest = writers.last().map_or(0, |write| write.latest_return);
                 let returned = operation.returned.unwrap_or(Position::MAX);
-                makers.push((operation.called, latest.max(returned)));
+                writers.push(ElementWrite {
+                    called: operation.called,
+                    latest_return: latest.max(returned),
+                });
             }
         }
-        ElementWriters(makers)
+        ElementWriters(writers)
     }
 
-    /// Whether an operation can have made it so between two operations, of which the first was
-    /// called `since`, and the second returned at `until`.
+    /// Whether an update can have made the element present (`there`) or absent between two
+    /// positions.
     fn between(&self, element: u32, there: bool, since: Position, until: Position) -> bool {
-        let makers = &self.0[element as usize][usize::from(there)];
-        let called = makers.partition_point(|(called, _)| *called <= until);
-        called > 0 && makers[called - 1].1 >= since
+        let writers = &self.0[element as usize][usize::from(there)];
+        let called = writers.partition_point(|write| write.called <= until);
+        called > 0 && writers[called - 1].latest_return >= since
     }
 }
 
@@ -170,9 +188,9 @@ struct OpenRead {
 /// Goes through calls and returns in their order.
 struct SuspectSweep<'a> {
     operations: &'a [Recorded],
-    sights: &'a Subjects,
-    makers: ElementWriters,
-    /// Of each element: the latest call of what has ended and found or made it missing, and there.
+    subjects: &'a Subjects,
+    writers: ElementWriters,
+    /// For each element, the latest call of a returned operation that left it absent, and present.
     since: Vec<[Option<Position>; 2]>,
     open: Vec<OpenRead>,
     looks: usize,
@@ -180,57 +198,66 @@ struct SuspectSweep<'a> {
 }
 
 impl<'a> SuspectSweep<'a> {
-    /// For operations in the order of their calls.
-    fn over(operations: &'a [Recorded], sights: &'a Subjects) -> Self {
+    /// Prepares the sweep over operations that are in the order of their calls.
+    fn over(operations: &'a [Recorded], subjects: &'a Subjects) -> Self {
         let start = |element| {
-            let there = element < sights.from_start;
-            [Some(0).filter(|_| !there), Some(0).filter(|_| there)]
+            let there = element < subjects.from_start;
+            if there {
+                [None, Some(0)]
+            } else {
+                [Some(0), None]
+            }
         };
         SuspectSweep {
             operations,
-            sights,
-            makers: ElementWriters::of(operations, sights),
-            since: (0..sights.elements.len()).map(start).collect(),
+            subjects,
+            writers: ElementWriters::of(operations, subjects),
+            since: (0..subjects.elements.len()).map(start).collect(),
             open: Vec::new(),
             looks: 0,
             found: Vec::new(),
         }
     }
 
-    fn go(&mut self) {
-        for (_, has_ended, operation) in events(self.operations) {
-            match &self.sights.of[operation] {
-                Subject::One(one) if has_ended => {
-                    if let Some(there) = one.makes.or(one.found) {
-                        self.is_so(operation, one.element, there);
+    fn run(&mut self) {
+        for SuspectEvent {
+            has_ended,
+            operation,
+            ..
+        } in events(self.operations)
+        {
+            match &self.subjects.of[operation] {
+                Subject::One(access) if has_ended => {
+                    if let Some(there) = access.makes.or(access.found) {
+                        self.record_presence(operation, access.element, there);
                     }
                 }
-                Subject::One(one) => self.doubt_one(operation, *one),
-                Subject::All(_) if has_ended => self.learn(operation),
-                Subject::All(found) => self.doubt(operation, found),
+                Subject::One(access) => self.check_access(operation, *access),
+                Subject::All(_) if has_ended => self.finish_read(operation),
+                Subject::All(found) => self.check_read(operation, found),
                 Subject::Nothing => {}
             }
-            if self.looks > MOST {
+            if self.looks > MOST_LOOKUPS {
                 return;
             }
         }
     }
 
-    fn is_so(&mut self, operation: usize, element: u32, there: bool) {
+    fn record_presence(&mut self, operation: usize, element: u32, there: bool) {
         let called = self.operations[operation].called;
         let since = &mut self.since[element as usize][usize::from(there)];
         *since = Some(called).max(*since);
     }
 
-    fn learn(&mut self, read: usize) {
+    fn finish_read(&mut self, read: usize) {
         let place = self.open.iter().position(|open| open.read == read);
         let OpenRead { found, .. } = self.open.swap_remove(place.expect("it was called"));
         for element in 0..narrow(self.since.len()) {
-            self.is_so(read, element, has(&found, element));
+            self.record_presence(read, element, has(&found, element));
         }
     }
 
-    fn doubt(&mut self, read: usize, found: &[u32]) {
+    fn check_read(&mut self, read: usize, found: &[u32]) {
         self.looks += self.since.len();
         let mut bits = vec![0; self.since.len().div_ceil(64)];
         for &element in found {
@@ -255,47 +282,49 @@ impl<'a> SuspectSweep<'a> {
         })
     }
 
-    fn doubt_one(&mut self, operation: usize, one: One) {
+    fn check_access(&mut self, operation: usize, access: ElementAccess) {
         let by = self.returned(operation);
-        let is_wrong = |there| self.is_wrong(one.element, there, by);
-        if one.found.is_some_and(is_wrong) {
+        let is_wrong = |there| self.is_wrong(access.element, there, by);
+        if access.found.is_some_and(is_wrong) {
             self.found.push(ConflictingElements {
                 by,
-                elements: vec![one.element],
+                elements: vec![access.element],
             });
         }
     }
 
-    /// Whether no operation can have made an element be as it was found by an operation that asks
-    /// now, and returned at `by`.
+    /// Whether an operation that is called now and returns at `by` cannot have found the element
+    /// present (`there`) or absent.
     fn is_wrong(&self, element: u32, there: bool, by: Position) -> bool {
         let since = self.since[element as usize];
-        let (so, otherwise) = (since[usize::from(there)], since[usize::from(!there)]);
-        // Where it was found so since, an operation has made it so.
-        let since = otherwise.filter(|_| otherwise > so);
-        since.is_some_and(|since| !self.makers.between(element, there, since, by))
+        let agreeing = since[usize::from(there)];
+        let opposite = since[usize::from(!there)];
+        // Only the most recent evidence about the element can contradict the answer.
+        opposite > agreeing
+            && opposite.is_some_and(|since| !self.writers.between(element, there, since, by))
     }
 
     /// Two reads of which neither can have come first, by an element for either order.
-    fn neither_first(&self, one: &OpenRead, other: &OpenRead) -> Option<ConflictingElements> {
-        let first = self.cannot_follow(one, other)?;
-        let second = self.cannot_follow(other, one)?;
+    fn neither_first(&self, open: &OpenRead, other: &OpenRead) -> Option<ConflictingElements> {
+        let first = self.cannot_follow(open, other)?;
+        let second = self.cannot_follow(other, open)?;
         let mut elements = vec![first, second];
         elements.dedup();
         Some(ConflictingElements {
-            by: self.returned(one.read).max(self.returned(other.read)),
+            by: self.returned(open.read).max(self.returned(other.read)),
             elements,
         })
     }
 
-    /// An element that no operation can have changed as it must have been if one read came before
-    /// another.
+    /// An element that shows that the read `then` cannot follow `first`: they differ on it, and no
+    /// update can lie between them.
     fn cannot_follow(&self, first: &OpenRead, then: &OpenRead) -> Option<u32> {
-        let (since, until) = (self.operations[first.read].called, self.returned(then.read));
+        let since = self.operations[first.read].called;
+        let until = self.returned(then.read);
         let mut differences = differences(&first.found, &then.found);
         differences.find(|&element| {
             let there = has(&then.found, element);
-            !self.makers.between(element, there, since, until)
+            !self.writers.between(element, there, since, until)
         })
     }
 
@@ -309,10 +338,10 @@ fn has(found: &[u64], element: u32) -> bool {
 }
 
 /// The elements that only one of two reads found.
-fn differences(one: &[u64], other: &[u64]) -> impl Iterator<Item = u32> {
-    let words = (0..).step_by(64).zip(one.iter().zip(other));
-    words.flat_map(|(start, (one, other))| {
-        let mut left = one ^ other;
+fn differences(first: &[u64], second: &[u64]) -> impl Iterator<Item = u32> {
+    let words = (0..).step_by(64).zip(first.iter().zip(second));
+    words.flat_map(|(start, (first, second))| {
+        let mut left = first ^ second;
         std::iter::from_fn(move || {
             let next = (left != 0).then(|| start + left.trailing_zeros())?;
             left &= left - 1;
@@ -321,18 +350,26 @@ fn differences(one: &[u64], other: &[u64]) -> impl Iterator<Item = u32> {
     })
 }
 
-/// Calls and returns by position: whether it is a return, and of which operation.
-fn events(operations: &[Recorded]) -> Vec<(Position, bool, usize)> {
-    let of = |(number, operation): (usize, &Recorded)| {
-        let returned = operation.returned.map(|returned| (returned, true, number));
-        [Some((operation.called, false, number)), returned]
-    };
-    let mut events: Vec<_> = operations
-        .iter()
-        .enumerate()
-        .flat_map(of)
-        .flatten()
-        .collect();
+/// A call or a return. At one position, calls sort first.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct SuspectEvent {
+    position: Position,
+    has_ended: bool,
+    operation: usize,
+}
+
+/// All calls and returns, in order.
+fn events(operations: &[Recorded]) -> Vec<SuspectEvent> {
+    let mut events = Vec::new();
+    for (number, operation) in operations.iter().enumerate() {
+        let event = |position, has_ended| SuspectEvent {
+            position,
+            has_ended,
+            operation: number,
+        };
+        events.push(event(operation.called, false));
+        events.extend(operation.returned.map(|returned| event(returned, true)));
+    }
     events.sort_unstable();
     events
 }
@@ -351,7 +388,7 @@ mod tests {
 
     /// A set that answered right: each operation took effect at a moment of its own, between its
     /// call and its return, or has an unknown outcome.
-    fn explained(rng: &mut impl Rng) -> Vec<Recorded> {
+    fn legal_history(rng: &mut impl Rng) -> Vec<Recorded> {
         let mut set = vec![true; 1];
         set.resize(usize::try_from(ELEMENTS).unwrap(), false);
         let mut operations: Vec<Recorded> = Vec::new();
@@ -406,16 +443,16 @@ mod tests {
     #[test]
     fn nothing_is_suspected_where_all_is_right() {
         for seed in 0..2000 {
-            let operations = explained(&mut ChaCha8Rng::seed_from_u64(seed));
+            let operations = legal_history(&mut ChaCha8Rng::seed_from_u64(seed));
             assert_eq!(suspects(&start(), &operations), [], "seed {seed}");
         }
     }
 
     #[test]
-    fn an_element_that_nobody_touched_is_found_out() {
+    fn an_element_that_was_never_added_is_suspected() {
         let mut seen = 0;
         for seed in 0..200 {
-            let mut operations = explained(&mut ChaCha8Rng::seed_from_u64(seed));
+            let mut operations = legal_history(&mut ChaCha8Rng::seed_from_u64(seed));
             let reads = operations
                 .iter_mut()
                 .filter(|op| op.input.f == Function::Read);

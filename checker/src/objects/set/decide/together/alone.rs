@@ -1,4 +1,4 @@
-//! One element after the other, with what reads of all elements saw of it.
+//! Searches each element of a set alone, with every whole read as a `contains` of that element.
 
 use testimony_history::Value;
 
@@ -65,16 +65,16 @@ impl<'a> Alone<'a> {
         }
     }
 
-    /// An order in which reads of all elements happen when it was found that they can. Of several
-    /// that see the same of an element, and between which nothing is done to it that was not open
-    /// before, the first and the last are enough: what happens in between happens at once.
-    pub(super) fn order(&self, sights: &[WholeRead]) -> SearchAnswer {
-        let (events, looks) = moments(self.timeline, sights);
+    /// Builds a full order, given the moments of the whole reads. Of consecutive reads that agree
+    /// on an element and have none of its events between them, only the first and last are
+    /// searched.
+    pub(super) fn order(&self, whole_reads: &[WholeRead]) -> SearchAnswer {
+        let (events, read_times) = moments(self.timeline, whole_reads);
         let at = |place: u32| events.get(place as usize).copied().unwrap_or(NEVER);
-        let mut points: Vec<(u32, u32)> = sights
+        let mut points: Vec<(u32, u32)> = whole_reads
             .iter()
-            .zip(&looks)
-            .map(|(s, &l)| (l, s.read))
+            .zip(&read_times)
+            .map(|(whole_read, &at)| (at, whole_read.read))
             .collect();
         for (number, element) in (0..).zip(&self.elements) {
             let spans = element.members.iter().map(|&op| PlaceSpan {
@@ -83,8 +83,8 @@ impl<'a> Alone<'a> {
                 until: at(self.timeline.returns[op as usize]),
             });
             let spans: Vec<PlaceSpan> = spans.collect();
-            let looks = self.looks(number, &spans, sights, &looks);
-            let (spans, found) = self.search(number, spans, looks);
+            let read_times = self.boundary_reads(number, &spans, whole_reads, &read_times);
+            let (spans, found) = self.search(number, spans, read_times);
             let SearchAnswer::Order(order) = found.answer else {
                 return found.answer;
             };
@@ -96,7 +96,8 @@ impl<'a> Alone<'a> {
                 }
             }
         }
-        // Reads are first, and what happens at the moment of one comes after it.
+        // The sort is stable and the reads were pushed first, so they precede others at their
+        // moment.
         points.order_by(|&(at, _)| at);
         SearchAnswer::Order(points.into_iter().map(|(_, op)| op).collect())
     }
@@ -115,7 +116,7 @@ impl<'a> Alone<'a> {
                 .map(|&op| span(op))
                 .collect();
             let reads = (0..narrow(self.ops.len())).filter(|&op| self.reads.seen(op).is_some());
-            let reads = self.telling(number, &spans, reads.map(span));
+            let reads = self.informative_reads(number, &spans, reads.map(span));
             let (spans, alone) = self.search(number, spans, reads);
             found.work += alone.work;
             if alone.answer == SearchAnswer::NoOrder {
@@ -126,9 +127,9 @@ impl<'a> Alone<'a> {
         }
     }
 
-    /// Of reads of all elements those that say something of one that others do not: of two that saw
-    /// the same between the same two events of the element, one does.
-    fn telling(
+    /// Drops redundant whole reads. Of those that lie between the same two events of an element and
+    /// agree on it, one suffices.
+    fn informative_reads(
         &self,
         element: u32,
         spans: &[PlaceSpan],
@@ -139,43 +140,48 @@ impl<'a> Alone<'a> {
             .flat_map(|span| [span.from, span.until])
             .collect();
         events.sort_unstable();
-        let mut told = [NONE; 2];
-        let tells = |read: &PlaceSpan| {
+        let mut last_gap = [NONE; 2];
+        let is_informative = |read: &PlaceSpan| {
             let after = events.partition_point(|&event| event < read.from);
             if after != events.partition_point(|&event| event < read.until) {
                 return true;
             }
             let there = self.saw(read.op, element);
-            std::mem::replace(&mut told[usize::from(there)], narrow(after)) != narrow(after)
+            std::mem::replace(&mut last_gap[usize::from(there)], narrow(after)) != narrow(after)
         };
-        reads.filter(tells).collect()
+        reads.filter(is_informative).collect()
     }
 
-    /// The moments at which an element has to be looked at.
-    fn looks(
+    /// The first and the last of each run of whole reads that agree on an element and have none of
+    /// its events between them.
+    fn boundary_reads(
         &self,
         element: u32,
         spans: &[PlaceSpan],
-        sights: &[WholeRead],
-        looks: &[u32],
+        whole_reads: &[WholeRead],
+        read_times: &[u32],
     ) -> Vec<PlaceSpan> {
         let mut events: Vec<u32> = spans
             .iter()
             .flat_map(|span| [span.from, span.until])
             .collect();
         events.sort_unstable();
-        let what = |(sight, &at): (&WholeRead, &u32)| {
+        let gap_and_answer = |(whole_read, &at): (&WholeRead, &u32)| {
             let after = events.partition_point(|&event| event < at);
-            (after, self.saw(sight.read, element))
+            (after, self.saw(whole_read.read, element))
         };
-        let all: Vec<(usize, bool)> = sights.iter().zip(looks).map(what).collect();
-        let alike = |one: usize, other: usize| all.get(one) == all.get(other);
+        let all: Vec<(usize, bool)> = whole_reads
+            .iter()
+            .zip(read_times)
+            .map(gap_and_answer)
+            .collect();
+        let alike = |first: usize, second: usize| all.get(first) == all.get(second);
         let inner = |at: usize| at > 0 && alike(at - 1, at) && alike(at, at + 1);
-        let outer = (0..sights.len()).filter(|&at| !inner(at));
+        let outer = (0..whole_reads.len()).filter(|&at| !inner(at));
         let span = |at: usize| PlaceSpan {
-            op: sights[at].read,
-            from: looks[at],
-            until: looks[at],
+            op: whole_reads[at].read,
+            from: read_times[at],
+            until: read_times[at],
         };
         outer.map(span).collect()
     }
@@ -186,7 +192,7 @@ impl<'a> Alone<'a> {
             .is_some_and(|seen| seen[element as usize])
     }
 
-    /// Searches one element; returns what was searched as well.
+    /// Searches one element. Also returns the sorted spans, to which the result's numbers refer.
     fn search(
         &self,
         number: u32,
@@ -195,7 +201,7 @@ impl<'a> Alone<'a> {
     ) -> (Vec<PlaceSpan>, Found) {
         let element = &self.elements[number as usize];
         let Some(value) = element.value else {
-            // Nothing is done to it.
+            // No operation names this element.
             return (Vec::new(), Found::nothing_to_do());
         };
         spans.extend(reads);
@@ -224,16 +230,17 @@ impl<'a> Alone<'a> {
     }
 }
 
-/// A time at which each event happens, and each read of all elements.
-fn moments(timeline: &Timeline, sights: &[WholeRead]) -> (Vec<u32>, Vec<u32>) {
-    let (mut events, mut looks) = (Vec::new(), Vec::new());
+/// Numbers the events and the whole reads on one time scale, and returns the times of each.
+fn moments(timeline: &Timeline, whole_reads: &[WholeRead]) -> (Vec<u32>, Vec<u32>) {
+    let mut events = Vec::new();
+    let mut read_times = Vec::new();
     for place in 0..=narrow(timeline.events.len()) {
-        while let Some(sight) = sights.get(looks.len())
-            && sight.place == place
+        while let Some(whole_read) = whole_reads.get(read_times.len())
+            && whole_read.place == place
         {
-            looks.push(narrow(events.len() + looks.len()));
+            read_times.push(narrow(events.len() + read_times.len()));
         }
-        events.push(narrow(events.len() + looks.len()));
+        events.push(narrow(events.len() + read_times.len()));
     }
-    (events, looks)
+    (events, read_times)
 }

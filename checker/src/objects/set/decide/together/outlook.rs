@@ -1,4 +1,4 @@
-//! In which ways one element can have come to be there or missing, at one moment of its own.
+//! Tracks the possible states of one element of a set, event by event.
 //!
 //! An operation on one element ignores the others, so each element is tracked separately. An
 //! *outlook* has every combination of operations that may have happened, with whether the element
@@ -9,62 +9,70 @@ use rustc_hash::FxHashMap;
 
 use crate::decide::timeline::{Event, Timeline};
 use crate::objects::set::decide::SetOp;
-use crate::objects::set::decide::elements::{Elements, SetEffect, deed};
+use crate::objects::set::decide::elements::{self, Elements, SetEffect};
 use crate::search::table::Interner;
 
-/// No outlook: nothing can be so.
+/// Marks an impossible outlook, in which the element has no state left.
 const NONE: u32 = u32::MAX;
-/// The most ways that are worth knowing. There are more only where dozens of operations on one
-/// element are open at once.
-const MOST_WAYS: usize = 1 << 10;
+/// The most possible states that are tracked for one element. There are more only where dozens of
+/// operations on one element are open at once.
+const MOST_PATHS: usize = 1 << 10;
 
-/// One way in which an element can have got to where it is.
+/// One possible state of an element: whether it is present, and which operations have happened.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
 struct ElementPath {
     there: bool,
     /// The open operations that have happened, by slot.
     done: u64,
-    /// How many unknown adds and removes have.
+    /// How many removes and adds of unknown outcome have happened.
     unknown: [u16; 2],
 }
 
-/// Every way in which an element can have got to where it is after some of its events.
+/// All possible states of an element after its first `events` calls and returns.
 #[derive(Debug, PartialEq, Eq, Hash)]
 struct Outlook {
     element: u32,
     events: u32,
-    ways: Box<[ElementPath]>,
+    paths: Box<[ElementPath]>,
 }
 
 /// The operations on an element that are open after one of its events.
 #[derive(Clone, Debug, Default)]
 struct OpenAfterEvent {
-    /// Operations that must happen: the slot, what is done, and the place of the return. The first
-    /// to return comes first.
-    open: Vec<(u32, SetEffect, u32)>,
+    /// The open required operations, in the order of their returns.
+    open: Vec<OpenOnElement>,
     /// How many unknown removes and adds have been called.
     unknown: [u16; 2],
     /// The slot of the operation that has just returned.
     returned: Option<u32>,
 }
 
-/// All outlooks that were met, by number.
+/// A required operation on an element that has been called and has not returned.
+#[derive(Clone, Copy, Debug)]
+struct OpenOnElement {
+    slot: u32,
+    effect: SetEffect,
+    /// The place of its return.
+    end: u32,
+}
+
+/// Interns the outlooks, the sets of an element's possible states, and caches their transitions.
 pub(super) struct Outlooks {
     known: Interner<Outlook>,
-    /// The moments of each element, the first before all of its events.
+    /// For each element, the open operations before its first event and after each event.
     moments: Vec<Vec<OpenAfterEvent>>,
-    /// Places of calls that can make an element be missing, and be there.
+    /// For each element, the places of the calls that can remove it, and of those that can add it.
     makers: Vec<[Vec<u32>; 2]>,
     after: FxHashMap<u32, u32>,
     seen: FxHashMap<(u32, bool), u32>,
-    /// How many ways were looked at.
+    /// How many states of elements were computed. It counts against the step budget.
     pub(super) looked: u64,
-    /// Whether some element had more ways than are worth knowing, so that some are missing.
+    /// Whether an element exceeded the limit of states, so that a failed search proves nothing.
     pub(super) too_many: bool,
 }
 
 impl Outlooks {
-    /// `None` if more is done to one element at once than there are slots.
+    /// Indexes the events of each element; `None` if one has too many open or unknown operations.
     pub(super) fn of(ops: &[SetOp], elements: &Elements<'_>, timeline: &Timeline) -> Option<Self> {
         let mut outlooks = Outlooks {
             known: Interner::new(),
@@ -81,18 +89,18 @@ impl Outlooks {
             let Some(element) = elements.about(op) else {
                 continue;
             };
-            let does = deed(&ops[op as usize]);
+            let effect = elements::effect(&ops[op as usize]);
             if let (
                 Event::Call(_),
                 SetEffect::Changed(there) | SetEffect::Made(there) | SetEffect::MayHaveMade(there),
-            ) = (event, does)
+            ) = (event, effect)
             {
                 outlooks.makers[element as usize][usize::from(there)].push(place);
             }
             let moments = &mut outlooks.moments[element as usize];
             let mut next = moments[moments.len() - 1].clone();
             next.returned = None;
-            match (event, does) {
+            match (event, effect) {
                 (_, SetEffect::Nothing | SetEffect::Nonsense) => {}
                 (Event::Call(_), SetEffect::MayHaveMade(there)) => {
                     next.unknown[usize::from(there)] =
@@ -102,19 +110,19 @@ impl Outlooks {
                     let taken = next
                         .open
                         .iter()
-                        .fold(0_u64, |taken, (slot, ..)| taken | 1 << slot);
+                        .fold(0_u64, |taken, open| taken | 1 << open.slot);
                     let slot = taken.trailing_ones();
                     slots[op as usize] = slot;
                     if slot == u64::BITS {
                         return None;
                     }
                     let end = timeline.returns[op as usize];
-                    let at = next.open.partition_point(|(_, _, other)| *other < end);
-                    next.open.insert(at, (slot, does, end));
+                    let at = next.open.partition_point(|other| other.end < end);
+                    next.open.insert(at, OpenOnElement { slot, effect, end });
                 }
                 (Event::Return(op), _) => {
                     let slot = slots[op as usize];
-                    next.open.retain(|(other, ..)| *other != slot);
+                    next.open.retain(|other| other.slot != slot);
                     next.returned = Some(slot);
                 }
             }
@@ -125,15 +133,15 @@ impl Outlooks {
 
     /// The outlook of an element before all of its events.
     pub(super) fn first(&mut self, element: u32, there: bool) -> u32 {
-        let way = ElementPath {
+        let path = ElementPath {
             there,
             done: 0,
             unknown: [0; 2],
         };
-        self.known(element, 0, vec![way])
+        self.intern(element, 0, vec![path])
     }
 
-    /// The outlook after the element's next event; `None` if nothing can be so.
+    /// The possible states after the element's next event; `None` if there are none.
     pub(super) fn after(&mut self, outlook: u32) -> Option<u32> {
         if let Some(&after) = self.after.get(&outlook) {
             return Some(after).filter(|&after| after != NONE);
@@ -141,20 +149,21 @@ impl Outlooks {
         let Outlook {
             element,
             events,
-            ways,
+            paths,
         } = self.known.get(outlook);
-        let (element, events) = (*element, events + 1);
+        let element = *element;
+        let events = events + 1;
         let returned = self.moments[element as usize][events as usize].returned;
         let bit = returned.map_or(0, |slot| 1 << slot);
-        let ways = ways
+        let paths = paths
             .iter()
-            .filter(|way| way.done & bit == bit)
-            .map(|way| ElementPath {
-                done: way.done & !bit,
-                ..*way
+            .filter(|path| path.done & bit == bit)
+            .map(|path| ElementPath {
+                done: path.done & !bit,
+                ..*path
             });
-        let ways = ways.collect();
-        let after = self.known(element, events, ways);
+        let paths = paths.collect();
+        let after = self.intern(element, events, paths);
         self.after.insert(outlook, after);
         Some(after).filter(|&after| after != NONE)
     }
@@ -167,23 +176,25 @@ impl Outlooks {
         let Outlook {
             element,
             events,
-            ways,
+            paths,
         } = self.known.get(outlook);
-        let (element, events) = (*element, *events);
-        let ways = ways
+        let element = *element;
+        let events = *events;
+        let paths = paths
             .iter()
-            .filter(|way| way.there == there)
+            .filter(|path| path.there == there)
             .copied()
             .collect();
-        let seen = self.known(element, events, ways);
+        let seen = self.intern(element, events, paths);
         self.seen.insert((outlook, there), seen);
         Some(seen).filter(|&seen| seen != NONE)
     }
 
-    /// Whether an element can be there, or missing, now or after a call that comes by some place.
+    /// Whether an element can be present (`there`) or absent, now or through an update called by
+    /// `by`.
     pub(super) fn can_be(&self, outlook: u32, there: bool, now: u32, by: u32) -> bool {
-        let Outlook { element, ways, .. } = self.known.get(outlook);
-        ways.iter().any(|way| way.there == there) || {
+        let Outlook { element, paths, .. } = self.known.get(outlook);
+        paths.iter().any(|path| path.there == there) || {
             let makers = &self.makers[*element as usize][usize::from(there)];
             let next = makers.partition_point(|&call| call <= now);
             makers.get(next).is_some_and(|&call| call <= by)
@@ -192,8 +203,8 @@ impl Outlooks {
 
     /// How many unknown operations on an element have happened at least.
     pub(super) fn used(&self, outlook: u32) -> u32 {
-        let ways = self.known.get(outlook).ways.iter();
-        let used = ways.map(|way| u32::from(way.unknown[0]) + u32::from(way.unknown[1]));
+        let paths = self.known.get(outlook).paths.iter();
+        let used = paths.map(|path| u32::from(path.unknown[0]) + u32::from(path.unknown[1]));
         used.min().unwrap_or(0)
     }
 
@@ -202,90 +213,100 @@ impl Outlooks {
         self.known.len()
     }
 
-    fn known(&mut self, element: u32, events: u32, ways: Vec<ElementPath>) -> u32 {
-        if ways.is_empty() {
+    fn intern(&mut self, element: u32, events: u32, paths: Vec<ElementPath>) -> u32 {
+        if paths.is_empty() {
             return NONE;
         }
         let moment = &self.moments[element as usize][events as usize];
-        let ways: Box<[ElementPath]> = moment.all_from(ways).into();
-        self.looked += ways.len() as u64;
-        self.too_many |= ways.len() >= MOST_WAYS;
+        let paths: Box<[ElementPath]> = moment.closure(paths).into();
+        self.looked += paths.len() as u64;
+        self.too_many |= paths.len() >= MOST_PATHS;
         let outlook = Outlook {
             element,
             events,
-            ways,
+            paths,
         };
-        self.known.intern(outlook).0
+        let (number, _) = self.known.intern(outlook);
+        number
     }
 }
 
 impl OpenAfterEvent {
-    /// Every way that some ways lead to by what is open, sorted; or as many as are worth knowing.
-    fn all_from(&self, mut open: Vec<ElementPath>) -> Vec<ElementPath> {
+    /// All states that the open operations can lead to from `open`, sorted, up to the limit.
+    fn closure(&self, mut open: Vec<ElementPath>) -> Vec<ElementPath> {
         let mut all: FxHashMap<(bool, u64), Vec<[u16; 2]>> = FxHashMap::default();
-        while let Some(way) = open.pop().filter(|_| all.len() < MOST_WAYS) {
-            let way = self.absorb(way);
-            let known = all.entry((way.there, way.done)).or_default();
-            if known.iter().any(|&unknown| are_fewer(unknown, way.unknown)) {
+        while all.len() < MOST_PATHS
+            && let Some(path) = open.pop()
+        {
+            let path = self.apply_reads(path);
+            let known = all.entry((path.there, path.done)).or_default();
+            if known
+                .iter()
+                .any(|&unknown| are_fewer(unknown, path.unknown))
+            {
                 continue;
             }
-            known.retain(|&unknown| !are_fewer(way.unknown, unknown));
-            known.push(way.unknown);
-            self.go_on(way, &mut open);
+            known.retain(|&unknown| !are_fewer(path.unknown, unknown));
+            known.push(path.unknown);
+            self.extend_path(path, &mut open);
         }
-        let ways = all.into_iter().flat_map(|((there, done), known)| {
+        let paths = all.into_iter().flat_map(|((there, done), known)| {
             known.into_iter().map(move |unknown| ElementPath {
                 there,
                 done,
                 unknown,
             })
         });
-        let mut ways: Vec<ElementPath> = ways.collect();
-        ways.sort_unstable();
-        ways
+        let mut paths: Vec<ElementPath> = paths.collect();
+        paths.sort_unstable();
+        paths
     }
 
     /// A read of the present state takes effect at once.
-    fn absorb(&self, mut way: ElementPath) -> ElementPath {
-        for (slot, does, _) in &self.open {
-            if *does == SetEffect::Saw(way.there) {
-                way.done |= 1 << slot;
+    fn apply_reads(&self, mut path: ElementPath) -> ElementPath {
+        for OpenOnElement { slot, effect, .. } in &self.open {
+            if *effect == SetEffect::Saw(path.there) {
+                path.done |= 1 << slot;
             }
         }
-        way
+        path
     }
 
     /// Extends a path by each operation that can come next. Of operations with the same effect, it
     /// tries only the first to return.
-    fn go_on(&self, way: ElementPath, open: &mut Vec<ElementPath>) {
+    fn extend_path(&self, path: ElementPath, open: &mut Vec<ElementPath>) {
         let mut tried: Vec<SetEffect> = Vec::new();
-        for &(slot, does, _) in &self.open {
-            let there = match does {
-                SetEffect::Changed(there) if there != way.there => there,
+        for &OpenOnElement { slot, effect, .. } in &self.open {
+            let there = match effect {
+                SetEffect::Changed(there) if there != path.there => there,
                 SetEffect::Made(there) => there,
                 _ => continue,
             };
-            if way.done >> slot & 1 == 0 && !tried.contains(&does) {
-                tried.push(does);
-                let done = way.done | 1 << slot;
-                open.push(ElementPath { there, done, ..way });
+            if path.done >> slot & 1 == 0 && !tried.contains(&effect) {
+                tried.push(effect);
+                let done = path.done | 1 << slot;
+                open.push(ElementPath {
+                    there,
+                    done,
+                    ..path
+                });
             }
         }
-        let there = !way.there;
-        let mut unknown = way.unknown;
+        let there = !path.there;
+        let mut unknown = path.unknown;
         unknown[usize::from(there)] += 1;
         if unknown[usize::from(there)] <= self.unknown[usize::from(there)] {
             open.push(ElementPath {
                 there,
                 unknown,
-                ..way
+                ..path
             });
         }
     }
 }
 
-/// Whether of some unknown operations no more are used than of others: then whatever can follow the
-/// others can follow these.
-fn are_fewer(some: [u16; 2], others: [u16; 2]) -> bool {
-    some[0] <= others[0] && some[1] <= others[1]
+/// Whether `used` has no more unknown removes and no more unknown adds than `others`, and so
+/// dominates it.
+fn are_fewer(used: [u16; 2], others: [u16; 2]) -> bool {
+    used[0] <= others[0] && used[1] <= others[1]
 }

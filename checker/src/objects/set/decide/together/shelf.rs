@@ -1,20 +1,20 @@
-//! Many rows of numbers that differ in little, kept as trees that share their branches. Equal rows
-//! have one number, so that to compare them is to compare that.
+//! Stores many similar arrays of numbers (rows) as hash-consed binary trees. Equal rows have the
+//! same node, so comparing them takes constant time.
 
 use crate::search::table::Interner;
 
 /// A row, or a branch of it.
 pub(super) type Node = u32;
 
-/// Rows of one length.
+/// Arrays of one length, stored as binary trees that share equal subtrees.
 pub(super) struct Shelf {
     branches: Interner<(Node, Node)>,
-    /// How many branches are between a row and its numbers.
+    /// The height of every tree.
     height: u32,
 }
 
 impl Shelf {
-    /// For rows that are at least so long.
+    /// An empty store for arrays of `length` numbers, rounded up to a power of two.
     pub(super) fn new(length: usize) -> Self {
         Shelf {
             branches: Interner::new(),
@@ -22,12 +22,12 @@ impl Shelf {
         }
     }
 
-    /// How many branches are between a row and its numbers.
+    /// The height of every tree.
     pub(super) fn height(&self) -> u32 {
         self.height
     }
 
-    /// A row of these numbers, and this one where there are no more.
+    /// Stores an array of `numbers`, padded with `rest`, and returns its root.
     pub(super) fn row(&mut self, numbers: &[u32], rest: u32) -> Node {
         let mut nodes = numbers.to_vec();
         nodes.resize(1 << self.height, rest);
@@ -41,7 +41,8 @@ impl Shelf {
     }
 
     pub(super) fn join(&mut self, left: Node, right: Node) -> Node {
-        self.branches.intern((left, right)).0
+        let (node, _) = self.branches.intern((left, right));
+        node
     }
 
     /// The halves of a branch.
@@ -58,41 +59,42 @@ impl Shelf {
 
     /// The row with another number at a place.
     pub(super) fn set(&mut self, row: Node, at: u32, number: u32) -> Node {
-        let mut others = Vec::new();
+        let mut siblings = Vec::new();
         let mut node = row;
         for level in (0..self.height).rev() {
             let (left, right) = self.halves(node);
             let goes_left = at >> level & 1 == 0;
-            others.push((goes_left, if goes_left { right } else { left }));
+            siblings.push((goes_left, if goes_left { right } else { left }));
             node = if goes_left { left } else { right };
         }
-        others
+        siblings
             .into_iter()
             .rev()
-            .fold(number, |node, (left, other)| {
-                if left {
-                    self.join(node, other)
+            .fold(number, |node, (goes_left, sibling)| {
+                if goes_left {
+                    self.join(node, sibling)
                 } else {
-                    self.join(other, node)
+                    self.join(sibling, node)
                 }
             })
     }
 
     /// The places at which two rows differ.
-    pub(super) fn differences(&self, one: Node, other: Node) -> Vec<u32> {
+    pub(super) fn differences(&self, first: Node, second: Node) -> Vec<u32> {
         let mut found = Vec::new();
-        let mut open = vec![(one, other, self.height, 0_u32)];
-        while let Some((one, other, height, at)) = open.pop() {
-            if one == other {
+        let mut open = vec![(first, second, self.height, 0_u32)];
+        while let Some((first, second, height, at)) = open.pop() {
+            if first == second {
                 continue;
             }
             let Some(below) = height.checked_sub(1) else {
                 found.push(at);
                 continue;
             };
-            let ((a, b), (c, d)) = (self.halves(one), self.halves(other));
-            open.push((b, d, below, at | 1 << below));
-            open.push((a, c, below, at));
+            let (first_left, first_right) = self.halves(first);
+            let (second_left, second_right) = self.halves(second);
+            open.push((first_right, second_right, below, at | 1 << below));
+            open.push((first_left, second_left, below, at));
         }
         found
     }
