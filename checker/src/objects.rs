@@ -18,7 +18,8 @@ pub(crate) mod tests;
 macro_rules! for_object {
     ($kind:expr, $object:ident => $body:expr) => {
         for_object!(@table $kind, $object, $body;
-            // The last six are no objects: the entry points turn off before, or decode no call.
+            // The last six kinds have no object. Their entry points branch off earlier, or decode
+            // no call.
             Register | CasRegister | Kv | Txn | Own | UniqueIds | Echo | Stream | Watch
                 => register::model::Cell,
             Counter => counter::model::Counter,

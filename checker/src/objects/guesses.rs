@@ -1,8 +1,8 @@
 //! Guesses the value of an object before its first recorded operation.
 //!
-//! Of a register, a map's key or a counter these are all values that matter. Sets, queues and logs
-//! grow: there an element counts as having been there at first only if an operation saw it before
-//! the call that put it there. Or else each element that came out of turn would have an excuse.
+//! For a register, a map's key or a counter, the guesses cover all values that matter. In sets,
+//! queues and logs, an element counts as initial only if an operation saw it before the call that
+//! inserted it. Otherwise a guess could excuse every element that appeared out of turn.
 
 use std::collections::{HashMap, HashSet};
 
@@ -10,18 +10,18 @@ use testimony_history::{Function, Outcome, Position, RecordedHistory, Value};
 
 use crate::spec::operations::Recorded;
 
-/// More first values than these are not tried.
+/// The most initial values that are tried.
 pub(crate) const MOST: usize = 64;
 
-/// Stands for a value that was there at first, and that no answer tells.
+/// A placeholder for an initial value that no answer reveals.
 pub(crate) const SOMETHING: &str = "(unknown)";
 
-/// The values that may explain what nothing does not.
+/// Initial values that may explain a history which is illegal from an empty object.
 #[derive(Debug, Default)]
 pub(crate) struct Guesses {
-    /// The likeliest first.
+    /// The guessed values, the likeliest first.
     pub(crate) values: Vec<Value>,
-    /// Whether no other plausible value would explain what none of these does.
+    /// Whether the guesses are exhaustive: if none explains the history, no plausible value does.
     pub(crate) are_all: bool,
     /// Whether an operation saw that there was nothing at first.
     pub(crate) was_empty: bool,
@@ -100,34 +100,36 @@ pub(crate) struct Insertions<'a>(HashMap<&'a Value, Vec<&'a Recorded>>);
 
 impl<'a> Insertions<'a> {
     pub(crate) fn of(operations: &[&'a Recorded], f: &Function) -> Self {
-        let mut makers: HashMap<&Value, Vec<&Recorded>> = HashMap::new();
+        let mut insertions: HashMap<&Value, Vec<&Recorded>> = HashMap::new();
         for op in operations.iter().filter(|op| op.input.f == *f) {
             if let Some(value) = &op.input.value {
-                makers.entry(value).or_default().push(op);
+                insertions.entry(value).or_default().push(op);
             }
         }
-        Insertions(makers)
+        Insertions(insertions)
     }
 
     pub(crate) fn is_empty(&self) -> bool {
         self.0.is_empty()
     }
 
+    /// Whether `op` was called no later than every insertion of `element`.
     pub(crate) fn is_first(&self, element: &Value, op: &Recorded) -> bool {
         self.0
             .get(element)
             .into_iter()
             .flatten()
-            .all(|maker| op.called <= maker.called)
+            .all(|insertion| op.called <= insertion.called)
     }
 
-    /// The calls are in the order of their returns, so the first one usually decides.
+    /// Whether `by` ran before all other insertions of `element`, after one of them, or neither.
+    /// The insertions are in the order of their returns, so the first one usually decides.
     pub(crate) fn sighted(&self, element: &Value, by: &Recorded) -> Sighted {
-        let makers = self.0.get(element).into_iter().flatten();
-        let mut others = makers.filter(|maker| maker.call != by.call);
-        if others.clone().any(|maker| precedes(maker, by)) {
+        let insertions = self.0.get(element).into_iter().flatten();
+        let mut others = insertions.filter(|insertion| insertion.call != by.call);
+        if others.clone().any(|insertion| precedes(insertion, by)) {
             Sighted::After
-        } else if others.all(|maker| precedes(by, maker)) {
+        } else if others.all(|insertion| precedes(by, insertion)) {
             Sighted::Before
         } else {
             Sighted::During

@@ -21,23 +21,23 @@ use rows::OnRows;
 /// A bundled object. The first two methods are all that it needs: the provided ones are right for
 /// every model, and an object replaces them to be decided faster, or explained better.
 pub(crate) trait Object: Follow {
-    /// How sentences speak of it.
+    /// The words with which explanations describe the object.
     fn wording(kind: Kind) -> Wording;
 
     /// A state in words, to follow "the object is ...".
     fn state_in_words(state: &Self::State) -> String;
 
-    /// Its own algorithms and simplifications.
+    /// The object's specialised algorithms and simplifications.
     fn hints() -> &'static dyn Hints<Self> {
         &NoHints
     }
 
-    /// Itself, if its histories in columns are searched on their rows.
+    /// The object's algorithm for the rows of a history in columns, if it has one.
     fn on_rows(&self) -> Option<&dyn OnRows> {
         None
     }
 
-    /// Its own ways to make a counterexample smaller.
+    /// The object's specialised steps for shrinking a counterexample.
     fn reductions(&self, _kind: Kind) -> Box<dyn Reductions> {
         Box::new(NoReductions)
     }
@@ -54,7 +54,7 @@ pub(crate) trait Object: Follow {
         Guesses::default()
     }
 
-    /// The same for an initial value that is stated to be unknown. Unless these starts are
+    /// The candidates for an initial value that is stated to be unknown. Unless these starts are
     /// exhaustive, a history that none explains is undecided.
     fn starts(_operations: &[&Recorded]) -> Starts {
         Starts::default()
@@ -66,6 +66,6 @@ pub(crate) trait Object: Follow {
     /// Tells which updates an answer needs to have seen, for promises about sessions.
     const NEEDS: Option<MakeReader> = None;
 
-    /// Whether its histories in columns go to the zones of registers first.
+    /// Whether a history in columns is first given to the zone algorithm for registers.
     const HAS_ZONES: bool = false;
 }

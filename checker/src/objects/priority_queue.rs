@@ -30,7 +30,7 @@ impl Model for PriorityQueue {
     type Input = Input;
     /// The dequeued element; null if the queue was empty, and for an enqueue.
     type Output = Value;
-    /// Descending, so that equal contents are equal states.
+    /// The numbers in descending order, so that equal contents are equal states.
     type State = Vec<i64>;
 
     fn init(&self) -> Vec<i64> {
@@ -114,7 +114,8 @@ impl Object for PriorityQueue {
         }
     }
 
-    /// A number that no answer shows explains nothing.
+    /// The initial contents are chosen among the dequeued numbers, since no other can explain an
+    /// answer.
     fn starts(operations: &[&Recorded]) -> Starts {
         let mut dequeues = dequeued_from_start(operations);
         dequeues.retain(|dequeue| integer(dequeue.element).is_ok());
@@ -166,8 +167,8 @@ mod tests {
     #[test]
     fn the_least_number_leaves_first() {
         let verdict = |taken: i32| {
-            let enqueues =
-                [5, 9, 2].map(|it| format!("1 invoke enqueue {it}\n1 ok enqueue {it}\n"));
+            let enqueues = [5, 9, 2]
+                .map(|number| format!("1 invoke enqueue {number}\n1 ok enqueue {number}\n"));
             let lines = format!(
                 "{}2 invoke dequeue\n2 ok dequeue {taken}",
                 enqueues.concat()
@@ -197,10 +198,8 @@ mod tests {
         let mut reduced = 0;
         for seed in prerequisites::seeds(500) {
             let rng = &mut ChaCha8Rng::seed_from_u64(seed);
-            let (history, initial) = (
-                arbitrary::history(Kind::Queue, rng),
-                arbitrary::initial(Kind::Queue, rng),
-            );
+            let history = arbitrary::history(Kind::Queue, rng);
+            let initial = arbitrary::initial(Kind::Queue, rng);
             let is_legal =
                 |history: &_| judge_recorded(KIND, Some(&initial), history) == Ok(Some(true));
             let verdict =

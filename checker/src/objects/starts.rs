@@ -1,4 +1,4 @@
-//! The starts of an object whose initial value is stated to be unknown.
+//! The candidate initial values (starts) of an object whose initial value is stated to be unknown.
 //!
 //! Unlike [guesses](super::guesses), they are exhaustive or say that they are not: a history is a
 //! violation only if no start at all explains it.
@@ -9,19 +9,20 @@ use testimony_history::{Function, Position, RecordedHistory, Value};
 use super::guesses::{Guesses, Insertions, Sighted, by_return};
 use crate::spec::operations::{Recorded, returned_value};
 
-/// So many starts of a collection are listed, with so many elements in all.
+/// The most candidates for the initial contents of a collection.
 const STARTS_MAX: usize = 256;
+/// The most elements in all candidates together.
 pub(crate) const ELEMENTS_MAX: usize = 1 << 21;
 
-/// The starts to try beside the empty one.
+/// The initial values to try, besides the empty one.
 #[derive(Debug, Default)]
 pub(crate) struct Starts {
-    /// A history passes from any of these.
+    /// The plausible initial values. A history passes if any of them explains it.
     pub(crate) likely: Vec<Value>,
-    /// These have an element that was seen only after the history had added it too. A duplicate or
-    /// a wrong order looks the same, so a history that needs one of them is undecided.
+    /// The initial values with an element that was seen only after the history had added it too. A
+    /// duplicate or a wrong order looks the same, so a history that needs one of them is undecided.
     pub(crate) unlikely: Vec<Value>,
-    /// Whether no other start explains what none of these does.
+    /// Whether the candidates are exhaustive: if none explains the history, no initial value does.
     pub(crate) are_all: bool,
     elements: usize,
 }
@@ -31,7 +32,7 @@ impl Starts {
         list(&Vec::from_iter(&by_return(history)))
     }
 
-    /// The empty start alone, to which all others that matter are then added.
+    /// An empty list that counts as exhaustive. The caller then adds all candidates that matter.
     pub(crate) fn exhaustive() -> Self {
         Starts {
             are_all: true,
@@ -74,9 +75,9 @@ impl From<Guesses> for Starts {
     }
 }
 
-/// Shows `take` the sure items with each subset of the open ones, until it returns false.
+/// Calls `take` with `sure` plus each subset of `open`, until it returns false.
 pub(crate) fn each_subset<T: Clone>(sure: &[T], open: &[T], mut take: impl FnMut(Vec<T>) -> bool) {
-    // One subset more than there is room for tells the starts that they are not all.
+    // Offer more subsets than `Starts` has room for, so that it notices that it is not exhaustive.
     let open = &open[..open.len().min(STARTS_MAX.ilog2() as usize + 1)];
     for bits in 0..1_usize << open.len() {
         let chosen = (0..open.len()).filter(|at| bits >> at & 1 == 1);
@@ -91,7 +92,7 @@ pub(crate) fn each_subset<T: Clone>(sure: &[T], open: &[T], mut take: impl FnMut
     }
 }
 
-/// The earliest return of such an operation. Whatever is called later comes after it.
+/// The earliest return of an operation for which `counts` holds. Operations are sorted by return.
 pub(crate) fn first_return(
     operations: &[&Recorded],
     counts: impl Fn(&Recorded) -> bool,
@@ -107,7 +108,8 @@ pub(crate) struct Dequeued<'a> {
     pub(crate) sighted: Sighted,
 }
 
-/// Once a queue was found empty, its start is gone, and so is all that was enqueued before.
+/// The dequeues that may have taken an initial element. Once the queue was found empty, its initial
+/// elements are gone, and so is all that was enqueued before.
 pub(crate) fn dequeued_from_start<'a>(operations: &[&'a Recorded]) -> Vec<Dequeued<'a>> {
     let finds_nothing =
         |op: &Recorded| op.input.f == Function::Dequeue && returned_value(op) == Some(&Value::Null);

@@ -1,4 +1,4 @@
-//! Objects that are searched where their rows lie, without an operation being decoded.
+//! Searches directly on the rows of a history in columns, without decoding operations.
 
 use testimony_history::compact::{self, CompactHistory, NEVER, ValueId};
 
@@ -8,20 +8,20 @@ use crate::search::lazy::{Row, search_formulas};
 use crate::search::{Found, Limits, SearchAnswer};
 use crate::spec::verdict::{Algorithm, Reason};
 
-/// An object with a fast attempt at the rows of a key.
+/// An object with a fast algorithm that works directly on the rows of a key.
 pub(crate) trait OnRows: Sync {
-    /// `None` if the attempt does not cover the key. Operations go by their places in the key's
-    /// `numbers`, and an order has been replayed.
+    /// Judges a key, or returns `None` if the algorithm does not cover it. Operations are
+    /// identified by their index in the key's `numbers`. A returned order has been replayed.
     fn search(&self, key: KeyRows<'_>, limits: Limits<'_>) -> Option<(Found, Algorithm)>;
 }
 
-/// An object that can be put as arithmetic.
+/// An object whose state is one number, and whose operations are arithmetic [`Formula`]s.
 pub(crate) trait AsFormulas: Sync {
     /// A formula for each operation; `None` if some operation has none. An operation of unknown
     /// outcome need only be legal where it has an effect, since it need not happen at all.
     fn formulas(&self, key: KeyRows<'_>) -> Option<(Arithmetic, Vec<Row<Formula>>)>;
 
-    /// Verifies an order of operations that have formulas, without these.
+    /// Verifies an order on the rows themselves, independently of the formulas.
     fn replay(&self, key: KeyRows<'_>, order: &[u32]) -> Result<(), String>;
 }
 
@@ -31,6 +31,7 @@ impl<T: AsFormulas> OnRows for T {
         let (found, algorithm) = search_rows(arithmetic, &rows, limits)?;
         let was_decided = found.is_decided();
         let found = replayed(found, |order| self.replay(key, order));
+        // With hashed states, a failed replay means a collision. Other algorithms then take over.
         let has_collided =
             arithmetic.states == States::Hashes && was_decided && !found.is_decided();
         (!has_collided).then_some((found, algorithm))
@@ -113,7 +114,8 @@ impl<'a> KeyRows<'a> {
         self,
         formula: impl Fn(usize, &compact::Row) -> Option<Formula>,
     ) -> Option<Vec<Row<Formula>>> {
-        let (all, mut is_covered) = (self.history.rows(), true);
+        let all = self.history.rows();
+        let mut is_covered = true;
         // Without an early exit the length is known, and rows are written in place.
         let translated = |&number: &u32| {
             let row = &all[number as usize];
@@ -137,7 +139,8 @@ impl<'a> KeyRows<'a> {
         order: &[u32],
         mut happens: impl FnMut(usize, &compact::Row) -> bool,
     ) -> Result<(), String> {
-        let (mut last_call, mut placed) = (0, vec![false; self.numbers.len()]);
+        let mut last_call = 0;
+        let mut placed = vec![false; self.numbers.len()];
         for &place in order {
             let number = self.numbers[place as usize] as usize;
             let row = &self.history.rows()[number];
@@ -145,7 +148,7 @@ impl<'a> KeyRows<'a> {
                 || row.returned < last_call
                 || std::mem::replace(&mut placed[place as usize], true)
             {
-                return Err(self.complain(place as usize, "cannot happen at its place"));
+                return Err(self.error_at(place as usize, "cannot happen at its place"));
             }
             last_call = last_call.max(row.called);
         }
@@ -157,11 +160,11 @@ impl<'a> KeyRows<'a> {
             .zip(placed)
             .position(|(row, placed)| !placed && row.fate.happened());
         missing.map_or(Ok(()), |place| {
-            Err(self.complain(place, "completed, but the order lacks it"))
+            Err(self.error_at(place, "completed, but the order lacks it"))
         })
     }
 
-    fn complain(self, place: usize, problem: &str) -> String {
+    fn error_at(self, place: usize, problem: &str) -> String {
         format!(
             "operation {} {problem}",
             self.history.index(self.numbers[place] as usize)
