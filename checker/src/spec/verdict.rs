@@ -75,6 +75,9 @@ pub enum Standing {
 }
 
 impl Standing {
+    /// A clearer name for [`Standing::Broken`], since a "broken" run is one that tested too little.
+    pub const VIOLATED: Self = Standing::Broken;
+
     /// The word in reports.
     pub fn name(self) -> &'static str {
         match self {
