@@ -42,7 +42,7 @@ pub struct Evidence<'a> {
     pub ending: Option<&'a EndRecord>,
     /// The lab's sentences about why the run broke off.
     pub remarks: &'a [String],
-    /// The kind of that reason, if it is known.
+    /// The kind of reason why the run broke off, if it is known.
     pub broke_off: Option<BreakOff>,
     /// The node that used up the real time of a run in the virtual lab.
     pub spinning: Option<&'a NodeName>,
@@ -50,7 +50,7 @@ pub struct Evidence<'a> {
     pub injections: &'a [InjectionRecord],
     /// The losses of power.
     pub outages: &'a [Outage],
-    /// The nodes that did not start after one.
+    /// The nodes that did not start after a power loss.
     pub failed_restarts: &'a [FailedRestart],
     /// The events of the history. The last one, and the last completion at each node, suffice.
     pub events: &'a [Event],
@@ -62,7 +62,7 @@ pub struct Evidence<'a> {
     pub has_transactions: bool,
 }
 
-/// What a run came to, and why.
+/// The outcome of a run, and the reasons for it.
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub struct Decision {
@@ -83,9 +83,9 @@ pub struct Decision {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum ProofState {
-    /// The run has shown it.
+    /// The run has given the proof.
     Seen,
-    /// The run had too few calls or faults to show it, but no symptom.
+    /// The run had too few calls or faults for the proof, but no symptom.
     Thin,
     /// The run had a symptom that has an excuse.
     Open(Blame),
@@ -161,6 +161,7 @@ pub fn decide(evidence: &Evidence<'_>) -> Decision {
             None => drop(proofs.insert(proof, ProofState::Seen)),
         }
     }
+    // A proof takes the state of its first open gap. It is thin only if all of its gaps are.
     for gap in gaps.iter().chain(&unseen).rev() {
         let state = proofs.entry(gap.proof).or_insert(gap.state);
         if gap.state != ProofState::Thin || *state == ProofState::Seen {
@@ -171,14 +172,15 @@ pub fn decide(evidence: &Evidence<'_>) -> Decision {
         proofs.insert(owed::contradicted_by(finding), ProofState::Failed);
     }
     match evidence.history {
-        Standing::Broken => proofs.insert(Proof::History, ProofState::Failed),
+        Standing::VIOLATED => proofs.insert(Proof::History, ProofState::Failed),
         Standing::Undecided => proofs.insert(Proof::History, ProofState::Thin),
         Standing::Holds => None,
     };
 
-    // A lab skips the rest of the ending once a run cannot pass, which needs no words of its own.
+    // A lab skips its remaining checks once a run cannot pass. So skipped checks are reported only
+    // if nothing else explains them.
     let is_explained = |gap: &Gap| gap.state != ProofState::Thin || gap.proof == Proof::Recording;
-    if !has_violation && evidence.history != Standing::Broken && !gaps.iter().any(is_explained) {
+    if !has_violation && evidence.history != Standing::VIOLATED && !gaps.iter().any(is_explained) {
         gaps.extend(unseen);
     }
     let is_unproven = proofs.values().any(|state| *state != ProofState::Seen);

@@ -13,8 +13,8 @@ use crate::words::phrase::counted;
 const RULES: [fn(&Evidence<'_>, &mut Vec<Finding>); 5] = [
     crash_of_a_spinning_node,
     low_availability,
-    doubt_of_the_lab,
-    starved_wait,
+    excuse_if_lab_differed,
+    excuse_starved_waits,
     no_start_after_power_loss,
 ];
 const SECOND: u64 = 1_000_000_000;
@@ -52,8 +52,8 @@ fn crash_of_a_spinning_node(evidence: &Evidence<'_>, findings: &mut Vec<Finding>
     }
 }
 
-/// Whether a node has completed no call in the second or more that the run went on `since`. The
-/// lab reads a log up to a tenth of a second late, so an answer that was under way is earlier.
+/// Whether the run went on for a second or more after `since`, and the node completed no call in
+/// that time. The lab reads a log up to 0.1 s late, so an answer in flight precedes `since`.
 fn has_not_served(events: &[Event], node: &NodeName, since: Nanos) -> bool {
     let is_later = |event: &&Event| event.time > Some(since.0);
     let is_served =
@@ -62,7 +62,7 @@ fn has_not_served(events: &[Event], node: &NodeName, since: Nanos) -> bool {
     end >= Some(since.0 + SECOND) && !events.iter().rev().take_while(is_later).any(is_served)
 }
 
-/// Fewer calls completed than the plan requires.
+/// Adds a stall if fewer calls completed than the plan requires.
 fn low_availability(evidence: &Evidence<'_>, findings: &mut Vec<Finding>) {
     let Some(required) = evidence.plan.keys().require_availability else {
         return;
@@ -81,7 +81,7 @@ fn low_availability(evidence: &Evidence<'_>, findings: &mut Vec<Finding>) {
 }
 
 /// A correct program may crash or hang where the box does not behave like Linux.
-fn doubt_of_the_lab(evidence: &Evidence<'_>, findings: &mut Vec<Finding>) {
+fn excuse_if_lab_differed(evidence: &Evidence<'_>, findings: &mut Vec<Finding>) {
     if !evidence.lab_differed() {
         return;
     }
@@ -97,7 +97,7 @@ fn doubt_of_the_lab(evidence: &Evidence<'_>, findings: &mut Vec<Finding>) {
 }
 
 /// A program that ran out of time on a starved machine may only have been slow.
-fn starved_wait(evidence: &Evidence<'_>, findings: &mut Vec<Finding>) {
+fn excuse_starved_waits(evidence: &Evidence<'_>, findings: &mut Vec<Finding>) {
     for finding in findings {
         if evidence.was_starved() && finding.excuse.is_some_and(Excuse::is_of_a_wait) {
             finding.excuse = Some(Excuse::Starved);
@@ -105,8 +105,8 @@ fn starved_wait(evidence: &Evidence<'_>, findings: &mut Vec<Finding>) {
     }
 }
 
-/// The lab has shown by two trials that a node does not start after a power loss. That is the
-/// reason for the run's crashes and stalls.
+/// If the lab's two trials show that a node does not start after a power loss, that finding
+/// replaces the run's crashes and stalls, which follow from it.
 fn no_start_after_power_loss(evidence: &Evidence<'_>, findings: &mut Vec<Finding>) {
     let Some(text) = power::unavailable(evidence.failed_restarts, evidence.outages) else {
         return;

@@ -11,13 +11,13 @@ use super::{Evidence, Gap, ProofState, Reason, owed};
 
 type Rule = fn(&Evidence<'_>, &[Finding]) -> Vec<Gap>;
 
-/// The rules in the order of their sentences, which is that from causes to their effects.
+/// The rules in the order in which a report prints their reasons: causes before effects.
 const RULES: [Rule; 7] = [
     broken_off,
     unstarted_command,
     recording_differs,
-    nothing_told,
-    faults_in_vain,
+    uninformative_history,
+    ineffective_faults,
     excused_symptoms,
     shortcomings,
 ];
@@ -25,7 +25,7 @@ const RULES: [Rule; 7] = [
 /// All gaps that the evidence shows by itself.
 pub(super) fn of(evidence: &Evidence<'_>, findings: &[Finding]) -> Vec<Gap> {
     let mut gaps = Vec::from_iter(RULES.iter().flat_map(|rule| rule(evidence, findings)));
-    // Whatever else may be the cause, a box that differed from Linux may be too.
+    // If the box behaved unlike Linux, it may have caused any symptom, so it takes the blame.
     if evidence.lab_differed() {
         for gap in gaps.iter_mut().filter(|gap| gap.state != ProofState::Thin) {
             gap.state = ProofState::Open(Blame::Lab);
@@ -82,7 +82,7 @@ fn recording_differs(evidence: &Evidence<'_>, _: &[Finding]) -> Vec<Gap> {
 }
 
 /// A history in which no answer shows an update keeps every property.
-fn nothing_told(evidence: &Evidence<'_>, _: &[Finding]) -> Vec<Gap> {
+fn uninformative_history(evidence: &Evidence<'_>, _: &[Finding]) -> Vec<Gap> {
     let tells_nothing = evidence.warnings.contains(&Warning::NothingTold);
     let has_no_update = evidence.warnings.contains(&Warning::NoUpdateCompleted);
     let reason = if evidence.plan.keys().shrunk {
@@ -100,17 +100,18 @@ fn nothing_told(evidence: &Evidence<'_>, _: &[Finding]) -> Vec<Gap> {
 }
 
 /// A fault of the user's that was tried has to take effect, since its commands may be wrong.
-fn faults_in_vain(evidence: &Evidence<'_>, findings: &[Finding]) -> Vec<Gap> {
+fn ineffective_faults(evidence: &Evidence<'_>, findings: &[Finding]) -> Vec<Gap> {
     // A fault fails on a node that has crashed, and is not to blame for that.
     if findings.iter().any(Finding::is_violation) {
         return Vec::new();
     }
-    own_faults_in_vain(evidence.plan, evidence.injections)
+    ineffective_own_faults(evidence.plan, evidence.injections)
 }
 
 /// A gap for each fault of the user's that has failed in all of these tries.
-pub(super) fn own_faults_in_vain(plan: &RunSpec, injections: &[InjectionRecord]) -> Vec<Gap> {
-    // The chains of a hunt aim a fault behind a cut on purpose, so the whole hunt owes this proof.
+pub(super) fn ineffective_own_faults(plan: &RunSpec, injections: &[InjectionRecord]) -> Vec<Gap> {
+    // A hunt's chained triggers aim faults at cut-off nodes on purpose, where they may fail. So the
+    // hunt as a whole has to show that the fault works, and this run does not.
     let mut triggers = plan.keys().triggers.iter();
     if triggers.any(|trigger| trigger.episode.is_some()) {
         return Vec::new();
@@ -125,7 +126,7 @@ pub(super) fn own_faults_in_vain(plan: &RunSpec, injections: &[InjectionRecord])
     for (name, records) in tries {
         if !records.iter().any(|record| record.verified) {
             let note = records[0].note.clone();
-            gaps.push(thin(Proof::Faults, Reason::FaultInVain { name, note }));
+            gaps.push(thin(Proof::Faults, Reason::IneffectiveFault { name, note }));
         }
     }
     gaps
@@ -184,7 +185,7 @@ fn shortcomings(evidence: &Evidence<'_>, _: &[Finding]) -> Vec<Gap> {
     gaps
 }
 
-/// A node may refuse to read what a fault has damaged.
+/// The blame for missing final reads. A node may rightly refuse to read what a fault has damaged.
 fn blame_for_unread_keys(evidence: &Evidence<'_>) -> Blame {
     let damages = |record: &InjectionRecord| !record.action.damaged().is_empty();
     if evidence.was_starved() {

@@ -1,4 +1,4 @@
-//! The proofs that a red run would lack without its violations too.
+//! The proofs that a run with violations would lack even without them.
 //!
 //! A finding takes many proofs with it: after a crash, heals fail and keys stay unread. Those say
 //! nothing about the run of a system that is fixed, but what went wrong before the finding does.
@@ -11,6 +11,7 @@ use testimony_engine::proof::{Blame, Proof};
 
 use super::{Evidence, ProofState, gaps};
 
+/// The proofs that this run lacks because of its plan, and not because of a violation.
 pub(super) fn proofs(
     evidence: &Evidence<'_>,
     findings: &[Finding],
@@ -53,7 +54,7 @@ fn lacks_faults_before(finding: &Finding, evidence: &Evidence<'_>) -> bool {
         last.verified = true;
     }
     let verified = tries.iter().filter(|record| record.verified).count();
-    verified * 2 < tries.len() || !gaps::own_faults_in_vain(evidence.plan, &tries).is_empty()
+    verified * 2 < tries.len() || !gaps::ineffective_own_faults(evidence.plan, &tries).is_empty()
 }
 
 fn counts_calls_of_program(plan: &RunSpec) -> bool {

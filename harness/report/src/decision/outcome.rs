@@ -21,11 +21,11 @@ pub enum RunOutcome {
 }
 
 impl RunOutcome {
-    /// The rule of every command. `has_finding` says that a run found a defect beside its history,
-    /// and `is_untested` that too little happened for a pass.
+    /// Derives the outcome from the verdict on a history. `has_finding` says that the run found
+    /// another defect, and `is_untested` that too little happened for a pass.
     pub fn of(history: Standing, has_finding: bool, is_untested: bool) -> Self {
         match history {
-            Standing::Broken => RunOutcome::Violation,
+            Standing::VIOLATED => RunOutcome::Violation,
             _ if has_finding => RunOutcome::Violation,
             Standing::Undecided => RunOutcome::Undecided,
             Standing::Holds if is_untested => RunOutcome::Broken,
@@ -43,8 +43,7 @@ impl RunOutcome {
         }
     }
 
-    /// The outcome that counts of two: a violation outranks undecided outranks broken outranks
-    /// pass.
+    /// The worse of two outcomes. From worst to best: violation, undecided, broken, pass.
     #[must_use]
     pub fn worse(self, other: Self) -> Self {
         self.max(other)

@@ -8,14 +8,14 @@ use testimony_engine::proof::Proof;
 
 use super::findings;
 
-/// Why transactions have tested nothing that are legal only because all their writes may be lost.
+/// The sentence for a history of transactions that is legal only because no write was ever read.
 pub const NO_WRITE_READ: &str = "No read shows any write, so nothing was tested.";
 
 #[derive(Clone, Debug)]
 pub(crate) enum Reason {
     /// The lab's own sentence about why the run broke off.
     Remark(String),
-    /// How a command failed that its shell could not start.
+    /// The error of a scenario's command that the shell could not start.
     Unstarted(String),
     CountDiffers {
         recorded: u64,
@@ -24,7 +24,7 @@ pub(crate) enum Reason {
     NoWriteRead,
     NoUpdate,
     NothingTold,
-    FaultInVain {
+    IneffectiveFault {
         name: String,
         /// Why its first try failed.
         note: Option<String>,
@@ -56,7 +56,7 @@ impl fmt::Display for Reason {
             Reason::NothingTold => {
                 f.write_str("The history has no completed reads. Record some, or remove `model`.")
             }
-            Reason::FaultInVain { name, note } => {
+            Reason::IneffectiveFault { name, note } => {
                 let why = note.as_deref().unwrap_or("the run ended first");
                 let why = why.trim_end_matches([':', ' ']);
                 write!(f, "The fault `{name}` never took effect: {why}.")
