@@ -10,50 +10,60 @@ use std::collections::{BTreeMap, HashMap};
 use testimony_checker::{Counterexample, Explanation, Why};
 use testimony_history::{Answer, Call, Event, Function, Operation, Reach};
 
-/// An answer, and how far the system was when it gave it.
+/// An answer, and the progress that the system reported with it.
 struct AnswerWithReach<'a> {
     operation: &'a Operation<Call, Answer>,
     /// The recorded function, which a counterexample may have weakened: a cas to a write.
     f: &'a Function,
     node: &'a str,
-    /// Whether the node may have handed the call on.
+    /// Whether the node may have forwarded the call to another replica.
     relayed: bool,
     reach: Reach,
 }
 
-/// Two answers that contradict each other, of which the second was asked for when the first had
-/// been given.
+/// Two answers that contradict each other. `then` was called after `first` had returned.
 struct Pair<'a> {
     first: &'a AnswerWithReach<'a>,
     then: &'a AnswerWithReach<'a>,
 }
 
+/// A sentence about two answers that contradict each other.
+struct Diagnosis {
+    /// The call index of the answer that was behind. If the histories diverged, neither was.
+    accused: Option<u64>,
+    sentence: String,
+}
+
 /// Lets an explanation blame the answer that was behind, if the recording shows it. `events` are at
 /// least those of the counterexample.
 pub fn sharpen(found: &mut Counterexample, events: &[Event]) {
-    let Some((accused, sentence)) = blamed(found, events) else {
+    let Some(Diagnosis { accused, sentence }) = diagnose(found, events) else {
         return;
     };
     let explanation = &mut found.explanation;
     let mut accusations = explanation.accusations.iter();
-    if let Some(accusation) = accusations.find(|it| Some(it.operation) == accused) {
+    if let Some(accusation) = accusations.find(|accusation| Some(accusation.operation) == accused) {
         explanation.headline.clone_from(&accusation.headline);
     }
     explanation.sentences.push(sentence);
 }
 
-/// The answer that was furthest behind, by the index of its call, and a sentence about it. Where
-/// histories have diverged, neither can be called behind.
-fn blamed(found: &Counterexample, events: &[Event]) -> Option<(Option<u64>, String)> {
+/// Describes the answer that was furthest behind, or else two answers from diverged histories.
+fn diagnose(found: &Counterexample, events: &[Event]) -> Option<Diagnosis> {
     let answers = answers(found, events);
     let pairs = pairs(&found.explanation, &answers);
     let behind = pairs.iter().filter(|pair| pair.lag().is_some());
     if let Some(pair) = behind.max_by_key(|pair| pair.lag()) {
-        let accused = pair.then.operation.call.index;
-        return Some((Some(accused), pair.in_words("was behind")));
+        return Some(Diagnosis {
+            accused: Some(pair.then.operation.call.index),
+            sentence: pair.in_words("was behind"),
+        });
     }
-    let parted = pairs.iter().find(|pair| pair.is_parted())?;
-    Some((None, parted.in_words("had another history")))
+    let diverged = pairs.iter().find(|pair| pair.has_diverged())?;
+    Some(Diagnosis {
+        accused: None,
+        sentence: diverged.in_words("had another history"),
+    })
 }
 
 /// The answers of a counterexample whose reach is known, by the index of the call.
@@ -77,28 +87,29 @@ fn answers<'a>(
     answers.collect()
 }
 
-/// The pairs that an explanation is about. Others say little: a node that misses a change may be
-/// right about an object that it left alone.
+/// The pairs of answers that an explanation names. Other pairs prove little: a node that missed an
+/// update may still be right about an object that the update did not change.
 fn pairs<'a>(
     explanation: &Explanation,
     answers: &'a BTreeMap<u64, AnswerWithReach<'a>>,
 ) -> Vec<Pair<'a>> {
     let accusations = explanation.accusations.iter();
-    let accusations = accusations.map(|it| (it.than, it.operation));
+    let accusations = accusations.map(|accusation| (accusation.than, accusation.operation));
     let edges = explanation.cycle.iter().flatten();
     let edges = edges.filter(|edge| edge.why == Why::RealTime);
     let edges = edges.map(|edge| (edge.from, edge.to));
-    let few = match explanation.marked[..] {
+    let marked = match explanation.marked[..] {
         [one] => answers.keys().map(|&other| (other, one)).collect(),
         [one, other] => vec![(one, other), (other, one)],
         _ => Vec::new(),
     };
     let pair = |(first, then)| {
-        let (first, then) = (answers.get(&first)?, answers.get(&then)?);
+        let first = answers.get(&first)?;
+        let then = answers.get(&then)?;
         let ended = first.operation.returned?;
         (ended < then.operation.called).then_some(Pair { first, then })
     };
-    let all = accusations.chain(edges).chain(few);
+    let all = accusations.chain(edges).chain(marked);
     all.filter_map(pair).collect()
 }
 
@@ -109,7 +120,7 @@ impl Pair<'_> {
     }
 
     /// Whether the two are from different histories of the system, which do not compare.
-    fn is_parted(&self) -> bool {
+    fn has_diverged(&self) -> bool {
         self.first.reach.within != self.then.reach.within
     }
 
@@ -117,11 +128,11 @@ impl Pair<'_> {
         let Pair { first, then } = self;
         format!(
             "{} {what}: it answered {} at {}, when {} had answered {} at {}.",
-            then.who(),
-            then.asked(),
+            then.replica(),
+            then.call_name(),
             then.reach,
-            first.who(),
-            first.asked(),
+            first.replica(),
+            first.call_name(),
             first.reach,
         )
     }
@@ -129,15 +140,16 @@ impl Pair<'_> {
 
 impl AnswerWithReach<'_> {
     /// The node that answered.
-    fn who(&self) -> String {
-        match self.relayed {
-            true => format!("a replica asked through {}", self.node),
-            false => self.node.to_owned(),
+    fn replica(&self) -> String {
+        if self.relayed {
+            format!("a replica asked through {}", self.node)
+        } else {
+            self.node.to_owned()
         }
     }
 
     /// The call as a noun: `p3's read`.
-    fn asked(&self) -> String {
+    fn call_name(&self) -> String {
         format!("p{}'s {}", self.operation.process, self.f)
     }
 }

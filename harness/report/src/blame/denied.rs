@@ -19,58 +19,61 @@ use testimony_history::{
 };
 
 use crate::words::phrase::{self, Instants};
-use makers::{Sight, Updates};
+use makers::{Observation, Updates};
 
-/// Updates named at most; the others are counted.
+/// The most updates that a report names. It only counts the others.
 const NAMED_MAX: usize = 3;
-/// Answers looked at; of a thousand elements that were read one is as good as another.
-const SIGHTS_MAX: usize = 100;
-/// Updates with which a contradiction is judged again.
+/// The most observations that are examined. A read of a large set has one for each element.
+const OBSERVATIONS_MAX: usize = 100;
+/// The most failed updates for which a counterexample is judged again.
 const RETRIALS_MAX: usize = 16;
-/// Characters of a value or of an error in a sentence.
+/// The most characters of a value or of an error in a sentence.
 const TEXT_MAX: usize = 48;
 
-/// Updates that were recorded as failed, one of which must have happened for a contradiction to be
-/// none.
+/// Updates that were recorded as failed, one of which would explain a counterexample if it had
+/// taken effect.
 #[derive(Clone, Debug)]
 pub struct Denied {
-    /// The latest of them, in the order of their calls.
+    /// The latest of these updates, in the order of their calls.
     pub updates: Vec<Operation<Call, Answer>>,
-    /// How many there are.
+    /// The number of all such updates.
     count: usize,
-    /// How the value came to light; `None` if it may be of another update.
+    /// How the value was observed, such as "was read". `None` if another update may be its source.
     seen: Option<&'static str>,
 }
 
 impl Denied {
-    /// Those that a counterexample from `history` rests on, where each object starts as `initial`.
-    /// O(n) for n operations.
+    /// Finds the failed updates that would explain a counterexample from `history`, where each
+    /// object starts as `initial`. O(n) for n operations.
     pub fn of(
         found: &Counterexample,
         history: &CompactHistory,
         initial: Option<&Value>,
     ) -> Option<Self> {
         let updates = Updates::of(found.key.as_ref(), history, initial)?;
-        let sights = sights(found, history);
-        let certain = sights.iter().find_map(|(seer, sight)| {
-            let denied = updates.denied(sight, *seer);
-            (!denied.is_empty()).then_some((denied, *seer))
+        let observations = observations(found, history);
+        let certain = observations.iter().find_map(|(observer, observation)| {
+            let denied = updates.denied(observation, *observer);
+            (!denied.is_empty()).then_some((denied, *observer))
         });
-        if let Some((mut denied, seer)) = certain {
+        if let Some((mut denied, observer)) = certain {
             let count = denied.len();
             let latest = denied.split_off(count.saturating_sub(NAMED_MAX));
             return Some(Denied {
-                updates: latest.into_iter().map(|it| history.operation(it)).collect(),
+                updates: latest
+                    .into_iter()
+                    .map(|number| history.operation(number))
+                    .collect(),
                 count,
-                seen: Some(seen(history.model(), &history.call(seer).f)),
+                seen: Some(seen(history.model(), &history.call(observer).f)),
             });
         }
-        let alike = sights
+        let candidates = observations
             .iter()
-            .map(|(seer, sight)| updates.alike(sight, *seer));
-        let alike: BTreeSet<usize> = alike.flatten().collect();
-        let mut latest = alike.into_iter().rev().take(RETRIALS_MAX);
-        let update = latest.find(|&it| retrial::is_cleared(found, history, it, initial))?;
+            .map(|(observer, observation)| updates.candidates(observation, *observer));
+        let candidates: BTreeSet<usize> = candidates.flatten().collect();
+        let mut latest = candidates.into_iter().rev().take(RETRIALS_MAX);
+        let update = latest.find(|&number| retrial::is_cleared(found, history, number, initial))?;
         Some(Denied {
             updates: vec![history.operation(update)],
             count: 1,
@@ -78,7 +81,7 @@ impl Denied {
         })
     }
 
-    /// Lets an explanation blame them. `events` are at least those of the updates.
+    /// Adds these updates to the explanation of `found`. `events` must include their events.
     pub fn blame(&self, found: &mut Counterexample, events: &[Event]) {
         let Some(last) = self.updates.last() else {
             return;
@@ -106,11 +109,13 @@ impl Denied {
         }
         explanation.sentences.push(advice(error.as_deref()));
         let updates = self.updates.iter();
-        explanation.marked.extend(updates.map(|it| it.call.index));
+        explanation
+            .marked
+            .extend(updates.map(|update| update.call.index));
         explanation.marked.sort_unstable();
     }
 
-    fn headline(&self, update: &str, circumstances: &str, seen: &str, is_told_why: bool) -> String {
+    fn headline(&self, update: &str, circumstances: &str, seen: &str, has_error: bool) -> String {
         let failed = match self.count {
             1 => format!("{update} was recorded as failed ({circumstances}), and {seen}"),
             many => format!(
@@ -118,7 +123,7 @@ impl Denied {
                  ({circumstances}), and one of them {seen}"
             ),
         };
-        let doubt = if is_told_why {
+        let doubt = if has_error {
             "this error does not mean \"certainly not done\""
         } else {
             "the update had not certainly failed"
@@ -128,20 +133,21 @@ impl Denied {
 }
 
 /// The observations of an explanation's marked operations, each with its number in the history.
-fn sights(found: &Counterexample, history: &CompactHistory) -> Vec<(usize, Sight)> {
+fn observations(found: &Counterexample, history: &CompactHistory) -> Vec<(usize, Observation)> {
     let marked = &found.explanation.marked;
     let operations = found.operations.operations().iter();
-    let seers: HashMap<u64, &Operation<Call, Answer>> = operations
+    let observers: HashMap<u64, &Operation<Call, Answer>> = operations
         .filter(|operation| marked.contains(&operation.call.index))
         .map(|operation| (operation.call.index, operation))
         .collect();
     let numbers = history.called_at(marked).into_iter();
-    let seers = numbers.filter_map(|it| Some((it, *seers.get(&history.index(it))?)));
-    let sights = seers.flat_map(|(number, seer)| {
-        let sights = Sight::all(history.model(), seer).into_iter();
-        sights.map(move |sight| (number, sight))
+    let observers =
+        numbers.filter_map(|number| Some((number, *observers.get(&history.index(number))?)));
+    let observations = observers.flat_map(|(number, observer)| {
+        let observations = Observation::all(history.model(), observer).into_iter();
+        observations.map(move |observation| (number, observation))
     });
-    sights.take(SIGHTS_MAX).collect()
+    observations.take(OBSERVATIONS_MAX).collect()
 }
 
 /// Why an update is said to have failed, and when.
@@ -159,7 +165,7 @@ pub(crate) fn blamed(found: &Counterexample) -> HashSet<u64> {
     let operations = found.operations.operations().iter();
     let shown: HashSet<u64> = operations.map(|operation| operation.call.index).collect();
     let marked = found.explanation.marked.iter().copied();
-    marked.filter(|it| !shown.contains(it)).collect()
+    marked.filter(|index| !shown.contains(index)).collect()
 }
 
 /// The call and the end of each update that an explanation blames and that was recorded as failed.
@@ -198,13 +204,16 @@ pub(super) fn process(operation: &Operation<Call, Answer>, events: &[Event]) -> 
 
 /// An update as a noun: `write of x=5`.
 fn noun(call: &Call) -> String {
-    let value = call.value.as_ref().map(|it| phrase::value(it, TEXT_MAX));
+    let value = call
+        .value
+        .as_ref()
+        .map(|value| phrase::value(value, TEXT_MAX));
     let value = value.unwrap_or_else(|| "nothing".to_owned());
     let key = call.key.as_ref().map(phrase::key_name);
     match (&call.f, &call.value, key) {
         (Function::Write, _, Some(key)) => format!("write of {key}={value}"),
         (Function::Cas, Some(Value::List(pair)), key) if pair.len() == 2 => {
-            let [old, new] = [&pair[0], &pair[1]].map(|it| phrase::value(it, TEXT_MAX));
+            let [old, new] = [&pair[0], &pair[1]].map(|value| phrase::value(value, TEXT_MAX));
             let of = key.map(|key| format!(" of {key}")).unwrap_or_default();
             format!("swap{of} from {old} to {new}")
         }
@@ -216,7 +225,7 @@ fn noun(call: &Call) -> String {
     }
 }
 
-/// How people say that an answer showed a value.
+/// The phrase for how the function `by` observed a value, such as "was read".
 fn seen(model: Model, by: &Function) -> &'static str {
     match (model.contents(), by) {
         (Contents::Number, _) => "was counted",

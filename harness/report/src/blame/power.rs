@@ -15,14 +15,14 @@ use super::denied::process;
 use super::sightings::reads_of;
 use crate::words::phrase::{self, Instants, Recorded};
 
-/// Characters of a value in a sentence.
+/// The most characters of a value in a sentence.
 const VALUE_MAX: usize = 48;
-/// Characters of a line of a node's output.
+/// The most characters of a line of a node's output.
 const LINE_MAX: usize = 240;
-/// Lines of it in a report; the run's folder has more.
+/// The most lines of a node's output that a report quotes. The run's folder has more.
 const LINES_MAX: usize = 3;
 
-/// Paths that a sentence names for one rule of a disk.
+/// The most paths that a sentence names for one rule of a disk.
 const PATHS_MAX: usize = 3;
 
 /// If a power loss separates an acknowledged update of the contradiction from its last operation,
@@ -37,37 +37,51 @@ pub fn explain(
         return;
     }
     let evidence = found.operations.operations();
-    let calls = evidence.iter().map(|it| it.call.index);
+    let calls = evidence.iter().map(|operation| operation.call.index);
     let numbers = history.called_at(&calls.collect::<Vec<_>>()).into_iter();
     // Transactions are not in `history`, and reports number them.
     let of_transactions = history.is_empty();
-    let recorded: Vec<_> = match of_transactions {
-        true => evidence.to_vec(),
-        false => numbers.map(|number| history.operation(number)).collect(),
+    let recorded: Vec<_> = if of_transactions {
+        evidence.to_vec()
+    } else {
+        numbers.map(|number| history.operation(number)).collect()
     };
     let last = recorded.iter().filter_map(returned).max();
-    let next_loss = |it: &Recorded| {
-        let end = returned(it).filter(|_| matches!(it.outcome, Outcome::Completed(_)))?;
+    // The injection of the first power loss that may have undone an acknowledged operation.
+    let next_loss = |operation: &Recorded| {
+        if !matches!(operation.outcome, Outcome::Completed(_)) {
+            return None;
+        }
+        let end = returned(operation)?;
         // A loss explains nothing if its node shows the value afterwards.
         let has_survived = |outage: &Outage| {
             let mut later =
-                reads_of(&it.input, events).filter(|read| read.time > Some(outage.at.0));
+                reads_of(&operation.input, events).filter(|read| read.time > Some(outage.at.0));
             later.any(|read| read.time < last && read.node.as_deref() == Some(outage.node.as_str()))
         };
         let next = outages
             .iter()
-            .find(|it| end <= it.at.0 && !has_survived(it))?;
+            .find(|outage| end <= outage.at.0 && !has_survived(outage))?;
         (Some(next.at.0) < last).then_some(next.injection)
     };
-    let is_marked = |it: &Recorded| found.explanation.marked.contains(&it.call.index);
-    let before = recorded.iter().filter_map(|it| Some((it, next_loss(it)?)));
-    let latest = before.max_by_key(|(it, _)| (has_updated(it), is_marked(it), it.call.index));
+    let is_marked = |operation: &Recorded| found.explanation.marked.contains(&operation.call.index);
+    let before = recorded
+        .iter()
+        .filter_map(|operation| Some((operation, next_loss(operation)?)));
+    let latest = before.max_by_key(|(operation, _)| {
+        (
+            has_updated(operation),
+            is_marked(operation),
+            operation.call.index,
+        )
+    });
     let Some((shown, injection)) = latest else {
         return;
     };
-    let update = match has_updated(shown) {
-        true => Some(shown.clone()),
-        false => seen_by(shown, evidence, history).filter(|it| next_loss(it) == Some(injection)),
+    let update = if has_updated(shown) {
+        Some(shown.clone())
+    } else {
+        seen_by(shown, evidence, history).filter(|update| next_loss(update) == Some(injection))
     };
     let subject = update.as_ref().unwrap_or(shown);
     let name = format!(
@@ -77,15 +91,13 @@ pub fn explain(
     );
     let place = evidence
         .iter()
-        .position(|it| of_transactions && it.call == subject.call);
+        .position(|operation| of_transactions && operation.call == subject.call);
     let name = place.map_or(name, |place| format!("T{}", place + 1));
-    let (called, acknowledged) = (
-        subject.call.time.unwrap_or_default(),
-        returned(subject).unwrap_or_default(),
-    );
+    let called = subject.call.time.unwrap_or_default();
+    let acknowledged = returned(subject).unwrap_or_default();
     let mut loss: Vec<&Outage> = outages
         .iter()
-        .filter(|it| it.injection == injection)
+        .filter(|outage| outage.injection == injection)
         .collect();
     loss.sort_by_key(|outage| &outage.node);
     found
@@ -97,10 +109,15 @@ pub fn explain(
 /// A counterexample of a set or a counter may have a read in place of the updates that it saw.
 /// Returns the one whose value the counterexample is about, or else the latest.
 fn seen_by(read: &Recorded, shown: &[Recorded], history: &CompactHistory) -> Option<Recorded> {
-    let of_key = (0..history.len()).filter(|it| history.call(*it).key == read.input.key);
-    let updates = of_key.map(|it| history.operation(it)).filter(has_updated);
+    let of_key = (0..history.len()).filter(|number| history.call(*number).key == read.input.key);
+    let updates = of_key
+        .map(|number| history.operation(number))
+        .filter(has_updated);
     let is_asked = |update: &Recorded| {
-        update.input.value.is_some() && shown.iter().any(|it| it.input.value == update.input.value)
+        update.input.value.is_some()
+            && shown
+                .iter()
+                .any(|operation| operation.input.value == update.input.value)
     };
     let earlier = updates.filter(|update| returned(update) <= returned(read));
     earlier.max_by_key(|update| (is_asked(update), update.call.index))
@@ -112,9 +129,10 @@ fn returned(operation: &Recorded) -> Option<u64> {
 
 fn has_updated(operation: &Recorded) -> bool {
     !steps::only_reads(&operation.input)
-        && matches!(&operation.outcome, Outcome::Completed(it) if it.swapped != Some(false))
+        && matches!(&operation.outcome, Outcome::Completed(answer) if answer.swapped != Some(false))
 }
 
+/// Two sentences: when the update and the power loss happened, and what the nodes synced or forgot.
 fn sentences(update: &str, called: u64, acknowledged: u64, loss: &[&Outage]) -> [String; 2] {
     let at = loss
         .iter()
@@ -122,13 +140,14 @@ fn sentences(update: &str, called: u64, acknowledged: u64, loss: &[&Outage]) -> 
         .max()
         .unwrap_or_default();
     let instants = Instants::telling_apart([called, acknowledged, at]);
-    let each =
-        |say: &dyn Fn(&Outage) -> String| Vec::from_iter(loss.iter().map(|it| say(it))).join(", ");
+    let per_node = |say: &dyn Fn(&Outage) -> String| {
+        Vec::from_iter(loss.iter().map(|outage| say(outage))).join(", ")
+    };
     let crossing = format!(
         "{update} was called at {} s and acknowledged at {} s; {} lost power at {} s.",
         instants.say(called),
         instants.say(acknowledged),
-        each(&|outage| outage.node.to_string()),
+        per_node(&|outage| outage.node.to_string()),
         instants.say(at),
     );
     let may_have_synced = |outage: &&Outage| {
@@ -137,10 +156,10 @@ fn sentences(update: &str, called: u64, acknowledged: u64, loss: &[&Outage]) -> 
     if loss.iter().any(may_have_synced) {
         return [
             crossing,
-            format!("At that loss {}.", each(&Outage::to_string)),
+            format!("At that loss {}.", per_node(&Outage::to_string)),
         ];
     }
-    let syncs = each(&|outage| match outage.last_sync {
+    let syncs = per_node(&|outage| match outage.last_sync {
         Some(sync) => format!("{} last synced at {} s", outage.node, instants.say(sync.0)),
         None => format!("{} never synced", outage.node),
     });
@@ -164,25 +183,27 @@ pub fn unavailable(failed: &[FailedRestart], outages: &[Outage]) -> Option<Strin
          synced: it {failure}. It does start from its folder as it was before the loss."
     );
     if !others.is_empty() {
-        let names: BTreeSet<&str> = others.iter().map(|it| it.node.as_str()).collect();
+        let names: BTreeSet<&str> = others.iter().map(|restart| restart.node.as_str()).collect();
         text += &format!(" The same holds for {}.", Vec::from_iter(names).join(", "));
     }
     if let Some(outage) = outages
         .iter()
-        .find(|it| (it.injection, &it.node) == (*injection, node))
+        .find(|outage| (outage.injection, &outage.node) == (*injection, node))
     {
         text += &match outage.forgot.files.join(", ").as_str() {
             "" => format!(" At the loss {outage}."),
             files => format!(" At the loss {outage}, most of the bytes in {files}."),
         };
     }
-    let (before, after) = (FailedRestart::BEFORE, FailedRestart::AFTER);
+    let before = FailedRestart::BEFORE;
+    let after = FailedRestart::AFTER;
     text += &format!(" Both folders are kept: nodes/{node}/{before} and nodes/{node}/{after}.");
     let last = &last_lines[last_lines.len().saturating_sub(LINES_MAX)..];
     let lines = Vec::from_iter(last.iter().map(|line| phrase::shorten(line, LINE_MAX)));
-    text += &match lines.is_empty() {
-        true => " It printed nothing.".to_owned(),
-        false => format!(" Its last lines: {}", lines.join(" / ")),
+    text += &if lines.is_empty() {
+        " It printed nothing.".to_owned()
+    } else {
+        format!(" Its last lines: {}", lines.join(" / "))
     };
     Some(phrase::printable(&text))
 }
@@ -194,8 +215,9 @@ pub(crate) fn stricter_disk(rules: &DiskRules, effects: Option<&[RuleEffect]>) -
         return "the disk was stricter than ext4".to_owned();
     };
     let taken = |rule: DiskRule| {
-        let of_rule = effects.iter().filter(|it| it.rule == rule);
-        let paths = BTreeSet::from_iter(of_rule.flat_map(|it| &it.paths).map(String::as_str));
+        let of_rule = effects.iter().filter(|effect| effect.rule == rule);
+        let paths =
+            BTreeSet::from_iter(of_rule.flat_map(|effect| &effect.paths).map(String::as_str));
         let named = Vec::from_iter(paths.iter().copied().take(PATHS_MAX)).join(", ");
         let more = match paths.len().saturating_sub(PATHS_MAX) {
             0 => String::new(),

@@ -4,9 +4,9 @@ use testimony_history::{Call, Event, Function, Kind, Value};
 
 /// The answers of the reads that have the value of this update.
 pub(crate) fn reads_of<'a>(call: &Call, events: &'a [Event]) -> impl Iterator<Item = &'a Event> {
-    events.iter().filter(move |it| {
-        let is_read = it.kind == Kind::Ok && it.f == Function::Read && it.key == call.key;
-        let values = it.value.as_ref().zip(call.value.as_ref());
+    events.iter().filter(move |event| {
+        let is_read = event.kind == Kind::Ok && event.f == Function::Read && event.key == call.key;
+        let values = event.value.as_ref().zip(call.value.as_ref());
         is_read && values.is_some_and(|(read, value)| shows(read, &call.f, value))
     })
 }

@@ -9,17 +9,17 @@ use testimony_history::{
 
 use super::texts::Text;
 
-/// Sums of a counter looked through at most.
+/// The most sums that are enumerated for a counter.
 const SUMS_MAX: usize = 1 << 16;
-/// The longest text, times the texts that it may be made of, that is taken apart.
+/// The limit for splitting a text into its appends: its length times the number of candidates.
 const WORK_MAX: usize = 1 << 27;
 
 /// Something that an answer showed of an object.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) enum Sight {
+pub(super) enum Observation {
     /// The value of a register or of a key.
     Whole(Value),
-    /// That there is a value.
+    /// The key has some value.
     Presence,
     /// An element of a set, a queue or a log.
     Element(Value),
@@ -27,9 +27,9 @@ pub(super) enum Sight {
     Sum(i64),
 }
 
-impl Sight {
+impl Observation {
     /// The observations in an operation's answer.
-    pub(super) fn all(model: Model, operation: &Operation<Call, Answer>) -> Vec<Sight> {
+    pub(super) fn all(model: Model, operation: &Operation<Call, Answer>) -> Vec<Observation> {
         let Outcome::Completed(answer) = &operation.outcome else {
             return Vec::new();
         };
@@ -39,7 +39,7 @@ impl Sight {
             Contents::Number => {
                 let told = answer.value.as_ref().or(answer.result.as_ref());
                 match told.map(Value::canonical) {
-                    Some(Value::Int(sum)) => vec![Sight::Sum(sum)],
+                    Some(Value::Int(sum)) => vec![Observation::Sum(sum)],
                     _ => Vec::new(),
                 }
             }
@@ -47,38 +47,36 @@ impl Sight {
             Contents::Holder => Vec::new(),
         }
     }
-}
 
-impl Sight {
-    /// Whether an update that made this can be what was seen.
-    fn is_of(&self, made: Option<Value>) -> bool {
+    /// Whether an update that wrote the value `made` would explain this observation.
+    fn is_explained_by(&self, made: Option<Value>) -> bool {
         match self {
-            Sight::Whole(value) | Sight::Element(value) => made.as_ref() == Some(value),
-            Sight::Presence => made.is_some_and(|made| made != Value::Null),
-            Sight::Sum(_) => false,
+            Observation::Whole(value) | Observation::Element(value) => made.as_ref() == Some(value),
+            Observation::Presence => made.is_some_and(|made| made != Value::Null),
+            Observation::Sum(_) => false,
         }
     }
 }
 
-fn of_cell(call: &Call, answer: &Answer) -> Vec<Sight> {
-    let sight = match (&call.f, &answer.result, &call.value) {
-        (Function::Read, ..) => Some(Sight::Whole(answer.value.clone().unwrap_or_default())),
+fn of_cell(call: &Call, answer: &Answer) -> Vec<Observation> {
+    let observation = match (&call.f, &answer.result, &call.value) {
+        (Function::Read, ..) => Some(Observation::Whole(answer.value.clone().unwrap_or_default())),
         (Function::Cas, _, Some(Value::List(pair))) if answer.swapped == Some(true) => {
-            pair.first().cloned().map(Sight::Whole)
+            pair.first().cloned().map(Observation::Whole)
         }
-        (Function::Cas, ..) => answer.actual.clone().map(Sight::Whole),
+        (Function::Cas, ..) => answer.actual.clone().map(Observation::Whole),
         (Function::Contains | Function::Remove, Some(Value::Bool(true)), _) => {
-            Some(Sight::Presence)
+            Some(Observation::Presence)
         }
         (Function::Contains | Function::Remove, Some(Value::Bool(false)), _) => {
-            Some(Sight::Whole(Value::Null))
+            Some(Observation::Whole(Value::Null))
         }
         _ => None,
     };
-    sight.into_iter().collect()
+    observation.into_iter().collect()
 }
 
-fn of_elements(call: &Call, answer: &Answer) -> Vec<Sight> {
+fn of_elements(call: &Call, answer: &Answer) -> Vec<Observation> {
     let elements = match (&call.f, &answer.value, &answer.result) {
         (Function::Read, Some(Value::List(elements)), _) => elements.to_vec(),
         (Function::Read, _, Some(element)) => vec![element.clone()],
@@ -90,7 +88,7 @@ fn of_elements(call: &Call, answer: &Answer) -> Vec<Sight> {
     let elements = elements
         .into_iter()
         .filter(|element| *element != Value::Null);
-    elements.map(Sight::Element).collect()
+    elements.map(Observation::Element).collect()
 }
 
 /// An update, with its number in the history.
@@ -105,19 +103,19 @@ pub(super) struct Updates<'a> {
 }
 
 impl<'a> Updates<'a> {
-    /// Those of the object with this key, if any of them was recorded as failed. O(n).
+    /// The updates of the object with this key, if any of them was recorded as failed. O(n).
     pub(super) fn of(
         key: Option<&Value>,
         history: &'a CompactHistory,
         initial: Option<&Value>,
     ) -> Option<Self> {
         let key = key.map_or(Some(ValueId::ABSENT), |key| history.values().find(key))?;
-        let makes = |row: &Row| {
+        let is_update = |row: &Row| {
             use Action::{Add, Append, Cas, Enqueue, Remove, Write};
             matches!(row.action, Write | Cas | Remove | Append | Add | Enqueue)
         };
         let rows = (0..).zip(history.rows());
-        let updates = rows.filter(|(_, row)| row.key == key && makes(row));
+        let updates = rows.filter(|(_, row)| row.key == key && is_update(row));
         let (failed, possible): (Vec<_>, Vec<_>) =
             updates.partition(|(_, row)| row.fate == Fate::Failed);
         (!failed.is_empty()).then(|| Updates {
@@ -128,27 +126,26 @@ impl<'a> Updates<'a> {
         })
     }
 
-    /// The failed ones that would explain what an operation saw, if nothing else can: nothing that
-    /// the object starts with, and no update that was called before the operation had ended and may
-    /// have happened.
-    pub(super) fn denied(&self, sight: &Sight, seer: usize) -> Vec<usize> {
-        self.until(seer).denied(sight)
+    /// The failed updates that would explain what operation `observer` saw. Empty if the initial
+    /// value explains it, or an update that may have happened before `observer` returned.
+    pub(super) fn denied(&self, observation: &Observation, observer: usize) -> Vec<usize> {
+        self.until(observer).denied(observation)
     }
 
-    /// The failed ones that may have made what an operation saw, whatever else may have.
-    pub(super) fn alike(&self, sight: &Sight, seer: usize) -> Vec<usize> {
-        self.until(seer).alike(sight)
+    /// The failed updates that may explain what `observer` saw, even if other updates do too.
+    pub(super) fn candidates(&self, observation: &Observation, observer: usize) -> Vec<usize> {
+        self.until(observer).candidates(observation)
     }
 
-    fn until(&self, seer: usize) -> Earlier<'_> {
-        let until = self.history.rows()[seer].returned;
+    fn until(&self, observer: usize) -> Earlier<'_> {
+        let until = self.history.rows()[observer].returned;
         let in_time = |all: &[Update<'a>]| all.partition_point(|(_, row)| row.called <= until);
         Earlier {
             history: self.history,
             initial: &self.initial,
             failed: &self.failed[..in_time(&self.failed)],
             possible: &self.possible[..in_time(&self.possible)],
-            seer,
+            observer,
         }
     }
 }
@@ -159,43 +156,47 @@ struct Earlier<'a> {
     initial: &'a Value,
     failed: &'a [Update<'a>],
     possible: &'a [Update<'a>],
-    /// The operation, which may be an update as well.
-    seer: usize,
+    /// The number of the observing operation, which may be an update as well.
+    observer: usize,
 }
 
 impl Earlier<'_> {
-    fn denied(&self, sight: &Sight) -> Vec<usize> {
-        match sight {
-            Sight::Whole(Value::Str(text)) if self.has_appends() => self.of_text(text),
-            Sight::Sum(sum) => self.of_sum(*sum),
+    fn denied(&self, observation: &Observation) -> Vec<usize> {
+        match observation {
+            Observation::Whole(Value::Str(text)) if self.has_appends() => self.of_text(text),
+            Observation::Sum(sum) => self.of_sum(*sum),
             _ => {
-                let is_else = self.is_from_start(sight)
-                    || self.possible().any(|row| sight.is_of(self.made(row)));
-                if is_else {
+                let has_other_source = self.is_from_start(observation)
+                    || self
+                        .possible()
+                        .any(|row| observation.is_explained_by(self.made(row)));
+                if has_other_source {
                     Vec::new()
                 } else {
-                    self.alike(sight)
+                    self.candidates(observation)
                 }
             }
         }
     }
 
-    fn alike(&self, sight: &Sight) -> Vec<usize> {
-        let is_of_many = match sight {
-            Sight::Whole(Value::Str(_)) => self.has_appends(),
-            other => matches!(other, Sight::Sum(_)),
+    fn candidates(&self, observation: &Observation) -> Vec<usize> {
+        // Any update may have contributed to a sum or to an appended text.
+        let is_cumulative = match observation {
+            Observation::Whole(Value::Str(_)) => self.has_appends(),
+            other => matches!(other, Observation::Sum(_)),
         };
         let failed = self.failed.iter();
-        let failed = failed
-            .filter(|(_, row)| is_of_many || sight.is_of(self.made(row)) && self.could_swap(row));
+        let failed = failed.filter(|(_, row)| {
+            is_cumulative || observation.is_explained_by(self.made(row)) && self.could_swap(row)
+        });
         failed.map(|(number, _)| *number).collect()
     }
 
-    fn is_from_start(&self, sight: &Sight) -> bool {
-        match (sight, self.initial) {
-            (Sight::Element(element), Value::List(all)) => all.contains(element),
-            (Sight::Element(_), _) => false,
-            (_, initial) => sight.is_of(Some(initial.clone())),
+    fn is_from_start(&self, observation: &Observation) -> bool {
+        match (observation, self.initial) {
+            (Observation::Element(element), Value::List(all)) => all.contains(element),
+            (Observation::Element(_), _) => false,
+            (_, initial) => observation.is_explained_by(Some(initial.clone())),
         }
     }
 
@@ -205,7 +206,7 @@ impl Earlier<'_> {
         let others = self
             .possible
             .iter()
-            .filter(|(number, _)| *number != self.seer);
+            .filter(|(number, _)| *number != self.observer);
         others.map(|(_, row)| *row)
     }
 
@@ -237,13 +238,15 @@ impl Earlier<'_> {
         old == *self.initial || all.any(|(_, other)| self.made(other).as_ref() == Some(&old))
     }
 
-    /// Of a text that is written and appended to.
+    /// The failed writes and appends that would each complete the text `whole`. Empty if the other
+    /// updates suffice to build it.
     fn of_text(&self, whole: &str) -> Vec<usize> {
         let text = |row: &Row| match self.made(row) {
             Some(Value::Str(text)) => Some(text),
             _ => None,
         };
-        let (mut starts, mut parts) = (Vec::new(), Vec::new());
+        let mut starts = Vec::new();
+        let mut parts = Vec::new();
         starts.extend(match self.initial {
             Value::Str(text) => Some(text.clone()),
             _ => None,
@@ -259,8 +262,8 @@ impl Earlier<'_> {
             return Vec::new();
         }
         // An append to an absent key starts from the empty text.
-        let starts: Vec<&str> = starts.iter().map(|it| &**it).chain([""]).collect();
-        let parts: Vec<&str> = parts.iter().map(|it| &**it).collect();
+        let starts: Vec<&str> = starts.iter().map(|start| &**start).chain([""]).collect();
+        let parts: Vec<&str> = parts.iter().map(|part| &**part).collect();
         let whole = Text::of(whole, &starts, &parts);
         if whole.is_made() {
             return Vec::new();
@@ -274,8 +277,8 @@ impl Earlier<'_> {
         failed.map(|(number, _)| *number).collect()
     }
 
-    /// Of a number that additions came to: those that would make it possible, one at a time. An
-    /// addition that tells the sum has counted itself.
+    /// The failed additions that would each make a counter's `sum` reachable. Empty if it is
+    /// reachable without them. An addition that returns the sum counts towards that sum.
     fn of_sum(&self, sum: i64) -> Vec<usize> {
         let added = |row: &Row| match self.made(row) {
             Some(Value::Int(added)) => Some(added),
@@ -304,18 +307,18 @@ impl Earlier<'_> {
     }
 }
 
-/// All that some of these steps can come to, each taken so often at most; `None` if that is too
-/// much.
+/// The keys of the result are all sums reachable from `start`. `steps` maps each addend to how
+/// often it may be used. `None` if there are more than `SUMS_MAX` sums.
 fn sums(start: i64, steps: &BTreeMap<i64, usize>) -> Option<HashMap<i64, usize>> {
     let mut sums = HashMap::from([(start, 0)]);
     for (&step, &times) in steps.iter().filter(|(step, _)| **step != 0) {
-        // How many such steps each sum takes.
+        // In this round, each sum maps to the fewest uses of `step` that reach it.
         sums.values_mut().for_each(|taken| *taken = 0);
         let mut next: Vec<i64> = sums.keys().copied().collect();
         while let Some(sum) = next.pop() {
             let taken = sums[&sum] + 1;
-            let further = sum.checked_add(step).filter(|_| taken <= times);
-            if let Some(further) = further
+            if taken <= times
+                && let Some(further) = sum.checked_add(step)
                 && sums.get(&further).is_none_or(|&other| other > taken)
             {
                 sums.insert(further, taken);

@@ -1,5 +1,4 @@
-//! Whether a contradiction would be none if an update that was recorded as failed may have
-//! happened.
+//! Checks whether a counterexample becomes legal if a failed update is treated as unknown.
 //!
 //! Where values repeat, what was read may be of several updates, and only an order of them all
 //! tells whether the failed one is needed.
@@ -9,7 +8,7 @@ use testimony_history::{
     Answer, Call, CompactHistory, History, Operation, Outcome, RecordedHistory, Value,
 };
 
-/// A counterexample that could not be made smaller than that is left alone.
+/// A counterexample with more operations than this is not judged again.
 const OPERATIONS_MAX: usize = 1_000;
 
 /// Judges a counterexample from `history` again, with an update of the same object, given by its
@@ -30,13 +29,13 @@ pub(super) fn is_cleared(
     if operations.len() > OPERATIONS_MAX {
         return false;
     }
-    let operations = with(operations, history.operation(update));
+    let operations = with_unknown(operations, history.operation(update));
     let decision = decide_recorded(history.model(), initial, &operations, &budget);
     !decision.is_illegal() && !decision.is_undecided()
 }
 
 /// The operations, and one more that may have happened at any time after its call.
-fn with(
+fn with_unknown(
     operations: &[Operation<Call, Answer>],
     update: Operation<Call, Answer>,
 ) -> RecordedHistory {

@@ -1,19 +1,20 @@
 //! Which appended texts a text is made of.
 
-/// A text, and what it can be made of: one of `starts`, and `parts` behind it, in any order and as
-/// often as one likes.
+/// Splits a text into one start and any sequence of appended parts, by dynamic programming over its
+/// prefixes and suffixes. A part may be used any number of times.
 pub(super) struct Text<'a> {
     whole: &'a str,
-    /// Whether the text can be made up to each of its bytes.
+    /// For each byte offset, whether the prefix before it is a start followed by parts.
     begins: Vec<bool>,
-    /// Whether the rest can be made of parts.
+    /// For each byte offset, whether the suffix from there consists of parts.
     ends: Vec<bool>,
 }
 
 impl<'a> Text<'a> {
-    /// O(length × parts).
+    /// Finds the prefixes and suffixes of `whole` that can be built, in O(length × parts).
     pub(super) fn of(whole: &'a str, starts: &[&str], parts: &[&str]) -> Self {
-        let (mut begins, mut ends) = (vec![false; whole.len() + 1], vec![false; whole.len() + 1]);
+        let mut begins = vec![false; whole.len() + 1];
+        let mut ends = vec![false; whole.len() + 1];
         for start in starts.iter().filter(|start| whole.starts_with(*start)) {
             begins[start.len()] = true;
         }
@@ -41,17 +42,17 @@ impl<'a> Text<'a> {
         }
     }
 
-    /// Whether it can be made.
+    /// Whether the whole text can be built from a start and parts.
     pub(super) fn is_made(&self) -> bool {
         self.begins[self.whole.len()]
     }
 
-    /// Whether it can be made with one more text to start with.
+    /// Whether the text can be built from the extra `start` and the known parts.
     pub(super) fn is_made_from(&self, start: &str) -> bool {
         self.whole.starts_with(start) && self.ends[start.len()]
     }
 
-    /// Whether it can be made with one more part, once.
+    /// Whether the text can be built if the extra `part` is used once.
     pub(super) fn is_made_with(&self, part: &str) -> bool {
         let mut places = (0..self.whole.len()).filter(|&at| self.begins[at]);
         places.any(|at| self.whole[at..].starts_with(part) && self.ends[at + part.len()])
