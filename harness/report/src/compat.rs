@@ -14,7 +14,7 @@ use testimony_checker::transactions::Assessment;
 
 use crate::findings::report::Report;
 
-/// A released report with the levels that its functions take beside it.
+/// Converts a `CheckReport` or `RunReport` to a [`Report`], and adds the isolation levels.
 fn with_levels<'a>(old: impl Into<Report<'a>>, levels: Option<&Assessment>) -> Report<'a> {
     let mut report = old.into();
     report.detail.to_mut().levels = levels.cloned();

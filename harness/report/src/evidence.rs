@@ -19,7 +19,7 @@ pub use crate::findings::report::is_counterexample;
 /// index of each invocation.
 ///
 /// # Errors
-/// Those of `out`.
+/// If writing to `out` fails.
 pub fn write_witness(witness: &Witness, out: &mut impl io::Write) -> io::Result<()> {
     for partition in &witness.partitions {
         let key = partition.key.as_ref().unwrap_or(&Value::Null);
@@ -31,13 +31,13 @@ pub fn write_witness(witness: &Witness, out: &mut impl io::Write) -> io::Result<
 /// Writes `witness.jsonl` for transactions: `{"key":null,"level":L,"order":[...]}`.
 ///
 /// # Errors
-/// Those of `out`.
+/// If writing to `out` fails.
 pub fn write_commits(witness: &Witness, level: Level, out: &mut dyn io::Write) -> io::Result<()> {
     let fields = format!("\"key\":null,\"level\":\"{level}\"");
     witness
         .partitions
         .iter()
-        .try_for_each(|it| write_order(&fields, &it.order, out))
+        .try_for_each(|partition| write_order(&fields, &partition.order, out))
 }
 
 fn write_order(fields: &str, order: &[u64], out: &mut dyn io::Write) -> io::Result<()> {
@@ -49,7 +49,7 @@ fn write_order(fields: &str, order: &[u64], out: &mut dyn io::Write) -> io::Resu
     out.write_all(b"]}\n")
 }
 
-/// An erased history as a file, whose header names a level that it breaks.
+/// The transactions of a contradiction as JSON lines, whose header names a level that they violate.
 pub fn contradiction_lines(found: &Contradiction, recording: &Recording) -> String {
     let mut header = marked(
         &recording.header,
@@ -57,13 +57,16 @@ pub fn contradiction_lines(found: &Contradiction, recording: &Recording) -> Stri
         recording.header.initial.as_ref(),
     );
     header.set_level(found.levels[0]);
-    // It has its own first values, and the writers that an excerpt lacked.
-    header.initial.take_if(|_| !found.first_values.is_empty());
+    // The contradiction brings its own initial values and all writers, so it is no excerpt.
+    if !found.first_values.is_empty() {
+        header.initial = None;
+    }
     header.set_first_values(found.first_values.clone());
     header.extra.retain(|(key, _)| **key != *"excerpt");
     let evidence = Recording::from_events(header, events(&found.evidence, recording));
     let mut bytes = Vec::new();
-    testimony_history::write(&evidence, Format::JsonLines, &mut bytes).expect("memory takes it");
+    testimony_history::write(&evidence, Format::JsonLines, &mut bytes)
+        .expect("writing to memory cannot fail");
     String::from_utf8_lossy(&bytes).into_owned()
 }
 
@@ -89,7 +92,7 @@ fn marked(header: &Header, model: Model, initial: Option<&Value>) -> Header {
 /// they said there beyond that is kept under names of its own, such as `value_recorded`.
 ///
 /// # Errors
-/// Those of `out`.
+/// If writing to `out` fails.
 pub fn write_counterexample(
     found: &Counterexample,
     recording: &Recording,
@@ -104,7 +107,7 @@ pub fn write_counterexample(
     )
 }
 
-/// The same as a recording.
+/// The counterexample as a recording of its own.
 pub(crate) fn excerpt(
     found: &Counterexample,
     recording: &Recording,
@@ -129,7 +132,7 @@ impl Line {
     }
 }
 
-/// The events of a counterexample in an order, and with times, that say the same.
+/// The events of a counterexample, ordered and timed so that a reader finds the same concurrency.
 ///
 /// In a file, equal times mean concurrent and the order of lines counts otherwise. The recorded
 /// times are kept where they say exactly what the positions say; else they stand aside as
@@ -154,7 +157,8 @@ fn events(found: &Counterexample, recording: &Recording) -> Vec<Event> {
     }
     // With a clock error, which the header keeps, the positions follow from the recorded times.
     let has_times = lines.iter().all(|line| line.event.time.is_some());
-    if !(has_times && recording.header.clock_error() > 0 || times_tell_the_order(&lines)) {
+    let has_clock_error = has_times && recording.header.clock_error() > 0;
+    if !has_clock_error && !times_tell_the_order(&lines) {
         let of_lines = lines.iter_mut().map(|line| &mut line.event);
         of_lines
             .chain(unknown.values_mut())
@@ -167,14 +171,15 @@ fn events(found: &Counterexample, recording: &Recording) -> Vec<Event> {
     if timed {
         lines.sort_by_key(|line| (line.event.time, line.operation, line.is_return()));
     }
-    with_news(lines, unknown, timed)
+    with_info_events(lines, unknown, timed)
 }
 
-/// Gives times that say what the positions say, and leave room for a process that calls and
-/// returns and calls at the same time: calls without a return between them, and the returns
-/// behind them, are a burst in which all is concurrent.
+/// Replaces each time by the number of its burst: consecutive calls and the returns that follow
+/// them, which are all concurrent. That keeps the order of the positions, and lets one process
+/// call, return and call again at one time.
 fn count_bursts(lines: &mut [Line]) {
-    let (mut burst, mut returning) = (0, false);
+    let mut burst = 0;
+    let mut returning = false;
     for line in lines {
         burst += u64::from(returning && !line.is_return());
         returning = line.is_return();
@@ -216,8 +221,11 @@ fn lines(
     operations: &[Operation<Call, Answer>],
     originals: &HashMap<u64, &Event>,
 ) -> (Vec<Line>, HashMap<usize, Event>) {
-    let (mut lines, mut unknown) = (Vec::new(), HashMap::new());
-    let own = operations.iter().map(|it| it.end.unwrap_or(it.call).index);
+    let mut lines = Vec::new();
+    let mut unknown = HashMap::new();
+    let own = operations
+        .iter()
+        .map(|operation| operation.end.unwrap_or(operation.call).index);
     let mut unused = originals
         .keys()
         .copied()
@@ -247,10 +255,10 @@ fn lines(
                 });
             }
             (Outcome::Failed, Some(position)) => {
-                let news = news(operation, &call, end, originals.get(&end).copied());
+                let info = info_event(operation, &call, end, originals.get(&end).copied());
                 let event = Event {
                     kind: Kind::Fail,
-                    ..news
+                    ..info
                 };
                 lines.push(Line {
                     position,
@@ -259,8 +267,8 @@ fn lines(
                 });
             }
             _ => {
-                let news = news(operation, &call, end, originals.get(&end).copied());
-                unknown.insert(number, news);
+                let info = info_event(operation, &call, end, originals.get(&end).copied());
+                unknown.insert(number, info);
             }
         }
         add_recorded(&mut call, original);
@@ -273,9 +281,13 @@ fn lines(
     (lines, unknown)
 }
 
-/// Adds the news of unknown outcomes: where their process goes on, else at the end. They order
-/// nothing, wherever they stand.
-fn with_news(lines: Vec<Line>, mut unknown: HashMap<usize, Event>, timed: bool) -> Vec<Event> {
+/// Inserts the `info` events: each before the next call of its process, or else at the end. Their
+/// place has no effect on the order of operations.
+fn with_info_events(
+    lines: Vec<Line>,
+    mut unknown: HashMap<usize, Event>,
+    timed: bool,
+) -> Vec<Event> {
     let mut events: Vec<Event> = Vec::with_capacity(lines.len() + unknown.len());
     let mut open: HashMap<Process, usize> = HashMap::new();
     for Line {
@@ -284,14 +296,14 @@ fn with_news(lines: Vec<Line>, mut unknown: HashMap<usize, Event>, timed: bool) 
     {
         if event.kind == Kind::Invoke {
             let before = open.insert(event.process.clone(), operation);
-            if let Some(news) = before.and_then(|before| unknown.remove(&before)) {
+            if let Some(info) = before.and_then(|before| unknown.remove(&before)) {
                 events.push(if timed {
                     Event {
                         time: event.time,
-                        ..news
+                        ..info
                     }
                 } else {
-                    news
+                    info
                 });
             }
         }
@@ -300,12 +312,12 @@ fn with_news(lines: Vec<Line>, mut unknown: HashMap<usize, Event>, timed: bool) 
     let mut last = events.iter().filter_map(|event| event.time).max();
     let mut rest: Vec<Event> = unknown.into_values().collect();
     rest.sort_by_key(|event| (event.time, event.index));
-    for news in rest {
-        last = last.max(news.time);
+    for info in rest {
+        last = last.max(info.time);
         events.push(if timed {
-            Event { time: last, ..news }
+            Event { time: last, ..info }
         } else {
-            news
+            info
         });
     }
     events
@@ -364,7 +376,7 @@ fn completion(
 }
 
 /// The `info` event of an operation of unknown outcome.
-fn news(
+fn info_event(
     operation: &Operation<Call, Answer>,
     call: &Event,
     index: u64,
@@ -380,8 +392,7 @@ fn news(
     }
 }
 
-/// Whether times alone, as a reader of the file takes them, give exactly the order of positions, in
-/// which the lines are.
+/// Whether the recorded times alone imply the order of `lines`, which are sorted by position.
 fn times_tell_the_order(lines: &[Line]) -> bool {
     let agrees = |pair: &[Line]| match (pair[0].event.time, pair[1].event.time) {
         (Some(a), Some(b)) if a == b => pair[0].is_return() <= pair[1].is_return(),
@@ -408,12 +419,15 @@ fn add_recorded(event: &mut Event, original: Option<&Event>) {
     if original.f != event.f {
         add(event, "f_recorded", Value::from(&*original.f.to_string()));
     }
-    let differs = |was: &Option<Value>, is: &Option<Value>| was.clone().filter(|_| was != is);
-    if let Some(value) = differs(&original.value, &event.value) {
-        add(event, "value_recorded", value);
+    if original.value != event.value
+        && let Some(value) = &original.value
+    {
+        add(event, "value_recorded", value.clone());
     }
-    if let Some(result) = differs(&original.result, &event.result) {
-        add(event, "result_recorded", result);
+    if original.result != event.result
+        && let Some(result) = &original.result
+    {
+        add(event, "result_recorded", result.clone());
     }
 }
 

@@ -11,7 +11,7 @@ pub fn check(report: &CheckReport<'_>) -> String {
     check_with_levels(report, None)
 }
 
-/// The same with the isolation levels of a history of transactions.
+/// The page about a file, with the isolation levels of a history of transactions.
 pub fn check_with_levels(report: &CheckReport<'_>, assessment: Option<&Assessment>) -> String {
     with_levels(report, assessment).to_html()
 }
@@ -21,7 +21,7 @@ pub fn run(report: &RunReport<'_>) -> String {
     run_with_levels(report, None)
 }
 
-/// The same with the isolation levels of a history of transactions.
+/// The page about a run, with the isolation levels of a history of transactions.
 pub fn run_with_levels(report: &RunReport<'_>, assessment: Option<&Assessment>) -> String {
     with_levels(report, assessment).to_html()
 }

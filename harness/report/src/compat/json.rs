@@ -20,7 +20,7 @@ pub fn check(report: &CheckReport<'_>) -> String {
     Report::from(report).to_json()
 }
 
-/// The same with `understood`: how the file was read.
+/// The JSON of a file with the field `understood`, which says how the file was read.
 pub fn check_understood(report: &CheckReport<'_>, tally: &Tally) -> String {
     let tally = Some(*tally);
     Report {
@@ -41,7 +41,7 @@ pub fn with_shrinking(object: &str, log: Option<&ShrinkLog>) -> String {
     joined(object, &json!({ "shrinking": log.map(shrinking) }))
 }
 
-/// These functions get finished text, and parsing it again would sort its fields.
+/// Appends the fields of `more` to the text of a JSON object. Parsing it would sort its fields.
 fn joined(object: &str, more: &Json) -> String {
     let fields = object.strip_suffix('}').unwrap_or(object);
     format!("{fields},{}", &more.to_string()[1..])

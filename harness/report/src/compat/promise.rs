@@ -12,7 +12,12 @@ const STANDINGS: &str = "promises";
 
 /// Makes a `CheckReport` or `RunReport` on this header show [`Detail::other_promises`].
 pub fn show_beside(header: &mut Header, others: &[(Promise, Standing)]) {
-    let words = |it: &(Promise, Standing)| [Value::str(&it.0.to_string()), Value::str(it.1.name())];
+    let words = |(promise, standing): &(Promise, Standing)| {
+        [
+            Value::str(&promise.to_string()),
+            Value::str(standing.name()),
+        ]
+    };
     header.set(
         STANDINGS,
         Value::List(others.iter().flat_map(words).collect()),
@@ -24,7 +29,7 @@ pub fn of(header: &Header) -> Option<Promise> {
     header.promise().ok().flatten()
 }
 
-/// The detail of a released report.
+/// Builds the `Detail` of a `CheckReport` or `RunReport`, with the promises stored in its header.
 pub(super) fn detail<'a>(
     header: &Header,
     examination: Option<Result<&Examination, &str>>,
@@ -33,16 +38,17 @@ pub(super) fn detail<'a>(
         Some(Value::List(words)) => &words[..],
         _ => &[],
     };
-    let standings = [Standing::Holds, Standing::Broken, Standing::Undecided];
+    let standings = [Standing::Holds, Standing::VIOLATED, Standing::Undecided];
     let other = |pair: &[Value]| match pair {
-        [Value::Str(promise), Value::Str(word)] => promise
-            .parse()
-            .ok()
-            .zip(standings.into_iter().find(|it| it.name() == &**word)),
+        [Value::Str(promise), Value::Str(word)] => promise.parse().ok().zip(
+            standings
+                .into_iter()
+                .find(|standing| standing.name() == &**word),
+        ),
         _ => None,
     };
     Cow::Owned(Detail {
-        examination: examination.map(|it| it.cloned().map_err(str::to_owned)),
+        examination: examination.map(|result| result.cloned().map_err(str::to_owned)),
         other_promises: words.chunks(2).filter_map(other).collect(),
         ..Detail::default()
     })

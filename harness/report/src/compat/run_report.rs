@@ -39,7 +39,7 @@ pub struct RunReport<'a> {
     pub timings: Option<Timings>,
     /// Which nodes ended by themselves, and why, in sentences.
     pub deaths: &'a [String],
-    /// That the cluster did not recover in the time that was asked for.
+    /// A sentence saying that the cluster did not recover in the required time, if it did not.
     pub unavailable: Option<String>,
     /// The invariant of the protocol that a simulation saw broken.
     pub invariant: Option<String>,
@@ -89,7 +89,7 @@ impl RunReport<'_> {
 }
 
 impl Case {
-    /// [`Report::to_junit`] of a run that took so many seconds.
+    /// [`Report::to_junit`] of a run, with `seconds` as its duration.
     pub fn of_run(report: &RunReport<'_>, seconds: f64) -> Self {
         let case = Report::from(report).to_junit();
         Case { seconds, ..case }

@@ -16,7 +16,7 @@ pub fn check(report: &CheckReport<'_>, colour: bool) -> String {
     Report::from(report).to_text(Layout::new(colour))
 }
 
-/// The same with a line that says how the file was read.
+/// The text about a file, with a line that says how the file was read.
 pub fn check_understood(report: &CheckReport<'_>, tally: &Tally, colour: bool) -> String {
     Layout::new(colour).check(report, tally)
 }
@@ -37,7 +37,7 @@ impl Layout {
         self.check_with_levels(report, tally, None)
     }
 
-    /// The same with the isolation levels of a history of transactions.
+    /// The text about a file, with the isolation levels of a history of transactions.
     pub fn check_with_levels(
         self,
         report: &CheckReport<'_>,
@@ -54,7 +54,7 @@ impl Layout {
         self.run_with_levels(report, html, None)
     }
 
-    /// The same with the isolation levels of a history of transactions.
+    /// The text about a run, with the isolation levels of a history of transactions.
     pub fn run_with_levels(
         self,
         report: &RunReport<'_>,
@@ -64,7 +64,7 @@ impl Layout {
         self.run_with_search(report, html, assessment, None)
     }
 
-    /// The same with the command that looks for the run's violation in the virtual lab.
+    /// The text about a run, with the command that looks for its violation in the virtual lab.
     pub fn run_with_search(
         self,
         report: &RunReport<'_>,
@@ -74,7 +74,8 @@ impl Layout {
     ) -> String {
         let mut report = with_levels(report, assessment);
         if let Some(run) = &mut report.run {
-            (run.page, run.search) = (html.map(str::to_owned), search.map(str::to_owned));
+            run.page = html.map(str::to_owned);
+            run.search = search.map(str::to_owned);
         }
         report.to_text(self)
     }

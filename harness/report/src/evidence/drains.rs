@@ -1,17 +1,17 @@
-//! The dequeues of a drain as a drain again: only so does a file say that they came in turn, and
-//! all between its call and its return.
+//! Joins the dequeues that came from one drain into a drain again. Only a drain tells the reader of
+//! a file that they happened in order, and all between one call and its return.
 
 use testimony_history::{Answer, Outcome, Value};
 
 use crate::words::phrase::Recorded;
 
-/// The operations, in which those that were recorded as one drain are one.
+/// The operations, with the dequeues of each recorded drain joined into one operation.
 pub(super) fn joined(operations: &[Recorded]) -> Vec<Recorded> {
     let mut joined: Vec<Recorded> = Vec::with_capacity(operations.len());
     let mut places: Vec<u32> = Vec::with_capacity(operations.len());
     for operation in operations {
         let before = operation.after.map(|before| places[before as usize]);
-        let drain = before.filter(|&before| is_one(&joined[before as usize], operation));
+        let drain = before.filter(|&before| is_same_call(&joined[before as usize], operation));
         let known = drain.filter(|&before| taken(&joined[before as usize]).is_some());
         if let (Some(place), Some(element)) = (known, taken(operation)) {
             add(&mut joined[place as usize], element);
@@ -21,7 +21,7 @@ pub(super) fn joined(operations: &[Recorded]) -> Vec<Recorded> {
         places.push(u32::try_from(joined.len()).unwrap_or(u32::MAX));
         joined.push(Recorded {
             // The outcome of the rest of a drain may have been left open.
-            after: before.filter(|_| drain.is_none()),
+            after: if drain.is_none() { before } else { None },
             ..operation.clone()
         });
     }
@@ -29,7 +29,7 @@ pub(super) fn joined(operations: &[Recorded]) -> Vec<Recorded> {
 }
 
 /// Whether two operations were called on one line of the file.
-fn is_one(first: &Recorded, second: &Recorded) -> bool {
+fn is_same_call(first: &Recorded, second: &Recorded) -> bool {
     first.call.line == second.call.line && first.call.line != 0
 }
 
