@@ -21,13 +21,13 @@ pub(crate) use records::Route;
 
 /// Operations whose effect was never seen are shown if there are no more of them than this.
 const UNSEEN_MAX: usize = 3;
-/// Operations shown at most; the file of the counterexample has them all.
+/// The most operations that are shown; the file of the counterexample has them all.
 const OPERATIONS_MAX: usize = 60;
-/// The updates that the answers of a broken promise rest on are shown if there are no more of them.
+/// For a violated promise, the updates behind its answers are shown only up to this number.
 const SOURCES_MAX: usize = 12;
-/// Faults shown at most.
+/// The most faults that are shown.
 const FAULTS_MAX: usize = 8;
-/// A fault that ended so long before the contradiction still counts as around it, in nanoseconds.
+/// A fault that ended this long before the contradiction still counts as around it, in nanoseconds.
 const AFTERMATH: u64 = 1_000_000_000;
 
 /// One operation as it is shown.
@@ -97,7 +97,7 @@ pub(crate) struct Scene {
 }
 
 impl Shown {
-    /// An operation as it is, without a number and with nothing said of it.
+    /// A recorded operation without a number, a mark or a note.
     pub(crate) fn of(operation: &Recorded) -> Self {
         Shown {
             number: 0,
@@ -136,7 +136,7 @@ impl Shown {
         }
     }
 
-    /// Whether nothing says when it ended.
+    /// Whether the operation never returned.
     pub(crate) fn is_open(&self) -> bool {
         self.returned.is_none()
     }
@@ -163,7 +163,8 @@ impl Scene {
                 .find(|shown| shown.invocation.index == index)
         };
         let because = |edge: &CycleEdge| {
-            let (from, to) = (of_index(edge.from)?, of_index(edge.to)?);
+            let from = of_index(edge.from)?;
+            let to = of_index(edge.to)?;
             Some(Because {
                 from: from.number,
                 to: to.number,
@@ -173,8 +174,8 @@ impl Scene {
         let cycle = found.explanation.cycle.as_deref().unwrap_or_default();
         let edges: Option<Vec<Because>> = cycle.iter().map(because).collect();
         // The cycle of a stale answer only says again what the headline and the table show.
-        let is_stale = |it: &[CycleEdge]| {
-            let reasons = it.iter().map(|edge| edge.why);
+        let is_stale = |cycle: &[CycleEdge]| {
+            let reasons = cycle.iter().map(|edge| edge.why);
             reasons.eq([Why::RealTime, Why::WriteOrder])
         };
         let mut sentences = found.explanation.sentences.clone();
@@ -222,7 +223,7 @@ impl Scene {
         true
     }
 
-    /// How to say the times of this scene.
+    /// A format for times with enough digits to tell this scene's times apart.
     pub(crate) fn instants(&self) -> Instants {
         let times = self
             .operations
@@ -231,34 +232,37 @@ impl Scene {
         Instants::telling_apart(times.flatten())
     }
 
-    /// From when to when an operation took, as the table says it.
+    /// The cells "called" and "returned" of an operation's row.
     pub(crate) fn span(&self, shown: &Shown) -> (String, String) {
-        let instants = self.instants();
-        let (Some(from), true) = (shown.from, self.is_timed()) else {
-            // Formats without times list whole transactions, and have no events to name.
-            let line = shown.invocation.line;
-            let on_line = self
-                .operations
-                .iter()
-                .filter(|it| it.end.is_some_and(|end| end.line == line));
-            if shown.call.f == Function::Txn && on_line.map(|it| it.number).eq([shown.number]) {
-                return (format!("line {line}"), String::new());
-            }
-            let all = self.operations.iter();
-            let naming = Naming::of(all.flat_map(|it| it.end.into_iter().chain([it.invocation])));
-            let event = |event: Origin| naming.name(&event);
-            let end = shown.returned.and(shown.end);
-            return (
-                event(shown.invocation),
-                end.map_or("open".to_owned(), event),
-            );
+        if let Some(from) = shown.from
+            && self.is_timed()
+        {
+            let instants = self.instants();
+            let to = match shown.returned.and(shown.to) {
+                Some(to) => instants.say(to),
+                None => "open".to_owned(),
+            };
+            return (instants.say(from), to);
+        }
+        // Formats without times list whole transactions, and have no events to name.
+        let line = shown.invocation.line;
+        let on_line = self
+            .operations
+            .iter()
+            .filter(|other| other.end.is_some_and(|end| end.line == line));
+        if shown.call.f == Function::Txn && on_line.map(|other| other.number).eq([shown.number]) {
+            return (format!("line {line}"), String::new());
+        }
+        let origins = self
+            .operations
+            .iter()
+            .flat_map(|other| other.end.into_iter().chain([other.invocation]));
+        let naming = Naming::of(origins);
+        let end = match shown.returned.and(shown.end) {
+            Some(end) => naming.name(&end),
+            None => "open".to_owned(),
         };
-        let open = || "open".to_owned();
-        let to = shown
-            .returned
-            .and(shown.to)
-            .map_or_else(open, |to| instants.say(to));
-        (instants.say(from), to)
+        (naming.name(&shown.invocation), end)
     }
 
     /// Sentences on the operations that are not shown.
@@ -270,7 +274,10 @@ impl Scene {
         });
         let hidden = (self.hidden > 0)
             .then(|| format!("Not shown, to save space: {}.", operations(self.hidden)));
-        let is_erased = self.operations.iter().any(|it| it.call.f == Function::Txn);
+        let is_erased = self
+            .operations
+            .iter()
+            .any(|shown| shown.call.f == Function::Txn);
         let erased = is_erased
             .then(|| "Not shown: the steps and list elements that play no part.".to_owned());
         unseen.into_iter().chain(hidden).chain(erased).collect()
@@ -285,15 +292,15 @@ impl Scene {
     }
 }
 
-/// The operations that are shown, those that contradict each other first of all, and how many are
-/// not since they say nothing to a reader.
+/// Chooses the operations to show, preferring those that the explanation names. Also returns how
+/// many were left out because their outcome is unknown and no answer shows their effect.
 fn chosen<'a>(found: &'a Counterexample, records: &Records<'_>) -> (Vec<&'a Recorded>, usize) {
-    let told = told(found);
+    let named = named_by_explanation(found);
     let all = found.operations.operations();
     let seen: HashSet<&Value> = all.iter().flat_map(seen).collect();
     let says_little = |operation: &&Recorded| {
         let recorded = records.recorded(operation);
-        !told.contains(&operation.call.index) && is_unseen(recorded, &seen)
+        !named.contains(&operation.call.index) && is_unseen(recorded, &seen)
     };
     let unseen = all.iter().filter(says_little).count();
     let unseen = if unseen > UNSEEN_MAX { unseen } else { 0 };
@@ -301,11 +308,11 @@ fn chosen<'a>(found: &'a Counterexample, records: &Records<'_>) -> (Vec<&'a Reco
         .iter()
         .filter(|operation| unseen == 0 || !says_little(operation))
         .collect();
-    chosen.sort_by_key(|operation| (!told.contains(&operation.call.index), operation.called));
+    chosen.sort_by_key(|operation| (!named.contains(&operation.call.index), operation.called));
     // A sum that breaks a promise brings along every add, which would bury the contradiction.
-    let is_buried = chosen.len() > told.len() + SOURCES_MAX;
-    if found.confirmed_by == ConfirmedBy::SecondCheck && !told.is_empty() && is_buried {
-        chosen.truncate(told.len());
+    let is_buried = chosen.len() > named.len() + SOURCES_MAX;
+    if found.confirmed_by == ConfirmedBy::SecondCheck && !named.is_empty() && is_buried {
+        chosen.truncate(named.len());
     }
     chosen.truncate(OPERATIONS_MAX);
     chosen.sort_by_key(|operation| operation.called);
@@ -313,7 +320,7 @@ fn chosen<'a>(found: &'a Counterexample, records: &Records<'_>) -> (Vec<&'a Reco
 }
 
 /// The operations that the explanation is about, by the index of the invocation.
-fn told(found: &Counterexample) -> HashSet<u64> {
+fn named_by_explanation(found: &Counterexample) -> HashSet<u64> {
     let cycle = found.explanation.cycle.iter().flatten();
     let ends = cycle.flat_map(|edge| [edge.from, edge.to]);
     found
@@ -424,7 +431,8 @@ fn length(shown: &Shown) -> Option<usize> {
 /// Why one operation comes before another, in words.
 fn why(why: Why, from: &Shown, to: &Shown) -> String {
     let said = |shown: &Shown| format!("p{}'s {}", shown.process, shown.call.f);
-    let (earlier, later) = (said(from), said(to));
+    let earlier = said(from);
+    let later = said(to);
     match why {
         Why::Missed => format!("{earlier} did not see {later}"),
         Why::RealTime | Why::Session => format!("{earlier} returned before {later} was called"),
@@ -469,7 +477,11 @@ mod tests {
             panic!("it is illegal");
         };
         let scene = Scene::of(&found, Some(Model::Set), &recording, &[]);
-        let labels: Vec<String> = scene.operations.iter().map(|it| it.label(80)).collect();
+        let labels: Vec<String> = scene
+            .operations
+            .iter()
+            .map(|shown| shown.label(80))
+            .collect();
         assert_eq!(labels, ["read → [2]", "contains 1 → true"]);
     }
 
@@ -492,7 +504,8 @@ mod tests {
 
     #[test]
     fn only_what_cannot_matter_to_a_reader_is_left_out() {
-        let (one, two) = (Value::Int(1), Value::Int(2));
+        let one = Value::Int(1);
+        let two = Value::Int(2);
         let seen = HashSet::from([&one]);
         let swap = |new: &Value| Some(Value::list([Value::Null, new.clone()]));
         assert!(is_unseen(&open(Function::Read, None), &seen));

@@ -1,4 +1,4 @@
-//! How bad an illegal history is and what it still keeps, as people and programs read it.
+//! The staleness of a non-linearizable history and the weaker promises it keeps, in words and JSON.
 
 use serde::Serialize;
 use serde_json::value::Value as Json;
@@ -11,22 +11,33 @@ use testimony_history::{Answer as RecordedAnswer, Call, Function, Operation, Pro
 
 use crate::words::phrase::{self, json};
 
-/// Stale answers listed at most, the worst of them.
+/// The most stale answers that the JSON lists, worst first.
 const READS_MAX: usize = 1_000;
-/// Characters of a value in a sentence.
+/// The most characters of a value in a sentence.
 const VALUE_MAX: usize = 32;
-/// Operations of an example that are told.
+/// The most operations of an example that a sentence names.
 const EXAMPLE_MAX: usize = 4;
 
-/// All promises, the strongest first: a name, its standing, and how often it was tested, an example
-/// that breaks it, or why it is undecided.
-pub(crate) fn promises(guarantees: &Guarantees) -> [(String, Standing, String); 5] {
+/// A weaker promise as a row of a report.
+pub(crate) struct PromiseRow {
+    pub(crate) name: String,
+    pub(crate) standing: Standing,
+    /// How often the promise was tested, an example that violates it, or why it is undecided.
+    pub(crate) because: String,
+}
+
+/// A row for each promise, the strongest first.
+pub(crate) fn promises(guarantees: &Guarantees) -> [PromiseRow; 5] {
     guarantees.by_promise().map(|(promise, answer)| {
         let name = match promise {
             Promise::Sequential => "sequential consistency (real time left aside)".to_owned(),
             other => other.to_string().replace('-', " "),
         };
-        (name, answer.standing(), because(answer))
+        PromiseRow {
+            name,
+            standing: answer.standing(),
+            because: because(answer),
+        }
     })
 }
 
@@ -82,28 +93,35 @@ fn doubt(why: Doubt) -> String {
     }
 }
 
-/// An operation as one would say it.
-fn deed(operation: &Operation<Call, RecordedAnswer>) -> String {
+/// An operation and its outcome in words.
+fn describe(operation: &Operation<Call, RecordedAnswer>) -> String {
     phrase::operation(&operation.input, &operation.outcome, VALUE_MAX)
 }
 
-/// The same, with its process.
-fn said(operation: &Operation<Call, RecordedAnswer>) -> String {
-    format!("{} by p{}", deed(operation), operation.process)
+/// An operation in words, followed by its process: `... by p3`.
+fn describe_with_process(operation: &Operation<Call, RecordedAnswer>) -> String {
+    format!("{} by p{}", describe(operation), operation.process)
 }
 
 fn example_in_words(example: &Example) -> String {
-    if let ([first, then], true) = (&example.operations[..], example.direct) {
+    if example.direct
+        && let [first, then] = &example.operations[..]
+    {
         let older = if then.input.f == Function::Cas {
             "it found an older value"
         } else {
             "which is older"
         };
-        let (process, first, then) = (first.process, deed(first), deed(then));
+        let process = first.process;
+        let first = describe(first);
+        let then = describe(then);
         return format!("p{process}: {first}, then {then}, {older}");
     }
     let operations = example.operations.iter();
-    let mut words: Vec<String> = operations.take(EXAMPLE_MAX).map(said).collect();
+    let mut words: Vec<String> = operations
+        .take(EXAMPLE_MAX)
+        .map(describe_with_process)
+        .collect();
     let more = example.operations.len().saturating_sub(EXAMPLE_MAX) as u64;
     if more > 0 {
         words.push(format!("{} more", phrase::count(more)));
@@ -116,7 +134,7 @@ fn example_in_words(example: &Example) -> String {
     format!("{}: {fit}", words.join("; "))
 }
 
-/// That the history was not examined, and why.
+/// The sentence that the history was not examined, and why.
 pub(crate) fn not_examined(why: &str) -> String {
     format!("Not examined: {}.", phrase::printable(why))
 }
@@ -128,7 +146,7 @@ pub(crate) fn staleness(examination: &Examination) -> Vec<String> {
     sentences
 }
 
-/// That elements are gone, if some are.
+/// A sentence that counts the elements missing from the last whole read, if any are.
 fn missing(missing: Missing) -> Option<String> {
     if (missing.elements, missing.of) == (1, 1) {
         let only = "The only element that was surely there is missing in the last whole read.";
@@ -145,7 +163,8 @@ fn missing(missing: Missing) -> Option<String> {
 }
 
 fn stale_answers(examination: &Examination) -> Vec<String> {
-    let (answers, staleness) = (&examination.answers, &examination.staleness);
+    let answers = &examination.answers;
+    let staleness = &examination.staleness;
     let wrong = unexplained(answers.unexplained);
     let (Some(worst), [replacer, reader]) = (staleness.reads.first(), &staleness.worst[..]) else {
         return vec![format!("{}{wrong}.", none_stale(answers.asked))];
@@ -165,9 +184,9 @@ fn stale_answers(examination: &Examination) -> Vec<String> {
         format!("{of} that could be checked {verb} stale{wrong}."),
         format!(
             "The worst: {}, called {} after {} had ended, {}.",
-            said(reader),
+            describe_with_process(reader),
             worst_lag(examination),
-            said(replacer),
+            describe_with_process(replacer),
             lacking(worst.versions, examination.counted),
         ),
     ];
@@ -197,7 +216,7 @@ pub(crate) fn worst_lag(examination: &Examination) -> String {
     }
 }
 
-/// That no answer was stale for certain, of so many that could be checked.
+/// The sentence that none of the `asked` answers that could be checked was certainly stale.
 fn none_stale(asked: u64) -> String {
     match asked {
         0 => "No answer could be checked for staleness".to_owned(),
@@ -209,7 +228,7 @@ fn none_stale(asked: u64) -> String {
     }
 }
 
-/// How much a stale answer lacks.
+/// How far behind a stale answer is, such as "3 versions behind".
 fn lacking(number: u64, counted: Counted) -> String {
     let noun = match counted {
         Counted::Versions => "version",
@@ -219,8 +238,8 @@ fn lacking(number: u64, counted: Counted) -> String {
     format!("{} behind", phrase::counted(number, noun))
 }
 
-/// Not only values that were never written: also a sum that no additions make, and a comparison
-/// that found what it asked for and yet did not match.
+/// A clause that counts the answers that were never right: a value that was never written, a sum
+/// that no additions make, or a compare-and-set that found the expected value and did not swap.
 fn unexplained(number: u64) -> String {
     if number == 0 {
         return String::new();
@@ -297,7 +316,7 @@ pub(crate) struct Examined {
     stale: Stale,
     #[serde(skip_serializing_if = "Option::is_none")]
     missing: Option<MissingCounts>,
-    delta: DeltaSaid,
+    delta: DeltaJson,
     guarantees: serde_json::Map<String, Json>,
 }
 
@@ -324,19 +343,19 @@ struct Stale {
     most_versions: u64,
     #[serde(skip_serializing_if = "Option::is_none")]
     worst_key: Option<Json>,
-    histogram: Vec<BucketSaid>,
-    reads: Vec<ReadSaid>,
+    histogram: Vec<BucketJson>,
+    reads: Vec<StaleReadJson>,
 }
 
 #[derive(Debug, Serialize)]
-struct BucketSaid {
+struct BucketJson {
     from: u64,
     below: u64,
     reads: u64,
 }
 
 #[derive(Debug, Serialize)]
-struct ReadSaid {
+struct StaleReadJson {
     operation: u64,
     #[serde(skip_serializing_if = "Option::is_none")]
     key: Option<Json>,
@@ -347,7 +366,7 @@ struct ReadSaid {
 }
 
 #[derive(Debug, Serialize)]
-struct DeltaSaid {
+struct DeltaJson {
     bound: &'static str,
     #[serde(skip_serializing_if = "Option::is_none")]
     value: Option<u64>,
@@ -395,11 +414,11 @@ impl Examined {
                 elements: examination.missing.elements,
                 of: examination.missing.of,
             }),
-            delta: DeltaSaid { bound, value },
+            delta: DeltaJson { bound, value },
             guarantees: examination
                 .guarantees
                 .by_promise()
-                .map(guarantee)
+                .map(|(promise, answer)| guarantee(promise, answer))
                 .into_iter()
                 .collect(),
         }
@@ -409,12 +428,12 @@ impl Examined {
 fn stale(examination: &Examination) -> Stale {
     let staleness = &examination.staleness;
     let reads = &staleness.reads;
-    let bucket = |bucket: &Bucket| BucketSaid {
+    let bucket = |bucket: &Bucket| BucketJson {
         from: bucket.from,
         below: bucket.below,
         reads: bucket.reads,
     };
-    let read = |read: &StaleRead| ReadSaid {
+    let read = |read: &StaleRead| StaleReadJson {
         operation: read.operation,
         key: read.key.as_ref().map(json),
         process: read.process,
@@ -434,11 +453,16 @@ fn stale(examination: &Examination) -> Stale {
 }
 
 /// A field of `guarantees`. `promise` and `standing` are the words of `other_promises`.
-fn guarantee((promise, answer): (Promise, &Answer)) -> (String, Json) {
+fn guarantee(promise: Promise, answer: &Answer) -> (String, Json) {
     let mut object = match answer {
         Answer::Holds { tested } => serde_json::json!({"tested": tested}),
         Answer::Broken { keys, example } => {
-            let example = Vec::from_iter(example.operations.iter().map(|it| it.call.index));
+            let example = Vec::from_iter(
+                example
+                    .operations
+                    .iter()
+                    .map(|operation| operation.call.index),
+            );
             serde_json::json!({"keys": keys, "example": example})
         }
         Answer::Unknown { why, tested } => {

@@ -8,12 +8,12 @@ use serde::Serialize;
 use testimony_engine::scenario::{RAW_ANSWER, is_misread};
 use testimony_history::{Event, Function, Kind, Process, Value};
 
-use crate::scene::nemesis::further;
+use crate::scene::nemesis::extra_field;
 use crate::words::phrase;
 
-/// Kinds that are told apart; a system that puts a key or a time into its errors has thousands.
+/// The most kinds of errors that are listed. A system that puts keys into its errors has thousands.
 const KINDS_MAX: usize = 8;
-/// Characters of an error, and of an answer. The cause may stand anywhere in it, so tables wrap it.
+/// The most characters shown of an error or answer. It is generous, as the cause may come last.
 const TEXT_MAX: usize = 500;
 
 /// The heads of a table of [`Errors::row`]s.
@@ -25,7 +25,7 @@ pub(crate) struct Errors {
     error: String,
     failed: u64,
     unknown: u64,
-    /// By function.
+    /// The number of operations for each function.
     operations: BTreeMap<String, u64>,
     /// The system's last answer, if the recording has more of it than the error.
     answer: Option<String>,
@@ -68,7 +68,7 @@ impl ErrorCounts {
         let count = &mut counts[place];
         count.failed += u64::from(event.kind == Kind::Fail);
         count.unknown += u64::from(event.kind == Kind::Info);
-        if let Some(answer) = further(event, RAW_ANSWER)
+        if let Some(answer) = extra_field(event, RAW_ANSWER)
             && event.index >= count.answered_at
         {
             count.answer = Some(answer.clone());
@@ -84,7 +84,7 @@ impl ErrorCount {
 }
 
 impl Errors {
-    /// All kinds, the most frequent first; the rare ones of very many count as one.
+    /// The kinds of errors, the most frequent first. Beyond `KINDS_MAX`, the rarest share a row.
     pub(crate) fn of(all: &ErrorCounts) -> Vec<Errors> {
         let groups = all.0.iter();
         let groups = groups.map(|(error, counts)| (error.clone(), Vec::from_iter(counts)));
@@ -138,7 +138,7 @@ impl Errors {
         ]
     }
 
-    /// `status-503 (5,258 read, 657 write), last with {"error":"no quorum"}`.
+    /// Such as `status-503 (5,258 read, 657 write), last with {"error":"no quorum"}`.
     pub(crate) fn in_words(&self) -> String {
         let answer = self
             .answer
@@ -180,7 +180,7 @@ fn text(value: &Value) -> String {
     }
 }
 
-/// For a cell of a table; a page of HTML or a stack trace has many lines.
+/// Shortens a text to one line for a table cell. An error may be an HTML page or a stack trace.
 fn fitted(text: &str) -> String {
     let line = Vec::from_iter(text.split_whitespace()).join(" ");
     phrase::printable(&phrase::shorten(&line, TEXT_MAX))
@@ -235,7 +235,7 @@ mod tests {
             "status-503",
         ];
         assert_eq!(
-            rows(errors.map(|it| format!(r#""type":"fail","f":"read","error":"{it}""#))),
+            rows(errors.map(|error| format!(r#""type":"fail","f":"read","error":"{error}""#))),
             [
                 "shard 7: …:80 refused job … (code 11)|2|0|2 read|",
                 "shard 7: 10.0.0.2:80 refused job 9c01-aa3e (code 12)|1|0|1 read|",
@@ -248,7 +248,7 @@ mod tests {
     #[test]
     fn of_a_hundred_kinds_every_operation_is_counted() {
         let ends = (1..=100).map(|n| "e".repeat(n));
-        let rows = rows(ends.map(|it| format!(r#""type":"fail","f":"read","error":"{it}""#)));
+        let rows = rows(ends.map(|error| format!(r#""type":"fail","f":"read","error":"{error}""#)));
         assert_eq!(rows[KINDS_MAX - 1..], ["(93 other kinds)|93|0|93 read|"]);
     }
 }

@@ -7,7 +7,7 @@ use testimony_history::{Model, Warning};
 use crate::findings::report::Report;
 use crate::words::phrase;
 
-/// From so many calls on, a tenth of them has to complete, and one has to get an answer.
+/// With this many calls or more, a tenth of them has to complete, and one has to get an answer.
 pub const MANY: u64 = 20;
 
 /// Whether too few of the called operations completed for a pass. `least` is the share that has to
@@ -20,23 +20,24 @@ pub fn completes_too_few(completed: u64, called: u64, least: Option<u32>) -> boo
 
 impl Report<'_> {
     pub(super) fn title_of_file(&self) -> String {
-        let plain = match self.judgement.map(|it| it.verdict.standing()) {
+        let plain = match self.judgement.map(|judgement| judgement.verdict.standing()) {
             Some(Standing::Holds) => "is linearizable",
-            Some(Standing::Broken) => "is not linearizable",
+            Some(Standing::VIOLATED) => "is not linearizable",
             Some(Standing::Undecided) | None => "is undecided: it may or may not be linearizable",
         };
-        let what = match self.is_broken() {
-            true => self
-                .too_few()
-                .unwrap_or_else(|| "was not tested".to_owned()),
-            false => self.claim().unwrap_or_else(|| plain.to_owned()),
+        let what = if self.is_broken() {
+            self.too_few()
+                .unwrap_or_else(|| "was not tested".to_owned())
+        } else {
+            self.claim().unwrap_or_else(|| plain.to_owned())
         };
         format!("{} {what}", self.name)
     }
 
     /// Such as "is linearizable, but only 13 of 702 completed", if some did and too few.
     fn too_few(&self) -> Option<String> {
-        let (completed, called) = (self.completed, self.judgement?.operations as u64);
+        let completed = self.completed;
+        let called = self.judgement?.operations as u64;
         (completed > 0 && completes_too_few(completed, called, self.least_completed)).then(|| {
             format!(
                 "{}, but only {} of {} completed",
@@ -47,7 +48,7 @@ impl Report<'_> {
         })
     }
 
-    /// Why an order that explains everything says almost nothing about the system, if it does.
+    /// The reason why this file has tested too little for a pass, if there is one.
     pub(super) fn untested_file(&self) -> Option<String> {
         if let Some(too_few) = self.too_few() {
             return Some(format!(

@@ -1,8 +1,7 @@
 //! One order that explains a linearizable history, to be followed by a person: what happened one
 //! after the other, and what the object was then.
 //!
-//! The checker has verified the order. Here it is told, of a long history its beginning and its
-//! end.
+//! The checker has verified the order. Of a long history, only the beginning and the end are shown.
 
 mod object;
 
@@ -16,31 +15,49 @@ use crate::scene::{Scene, Shown};
 use crate::words::phrase;
 use object::Object;
 
-/// Operations told at most, over all keys.
-const TOLD_MAX: usize = 60;
-/// Keys told at most.
+/// The most operations that are shown, over all keys.
+const SHOWN_MAX: usize = 60;
+/// The most keys that are shown.
 const KEYS_MAX: usize = 6;
 
-/// An order of operations, or as much of it as is told.
+/// An order of operations, or as much of it as is shown.
 #[derive(Clone, Debug, Default)]
 pub struct Order {
-    objects: Vec<Turns>,
-    /// Keys that are not told, and the operations on them.
-    others: (usize, usize),
-    /// Operations of unknown outcome that are in no order.
+    objects: Vec<ObjectOrder>,
+    /// The number of keys that are not shown.
+    other_keys: usize,
+    /// The number of operations on the keys that are not shown.
+    other_operations: usize,
+    /// The number of operations of unknown outcome that take no effect in this order.
     idle: usize,
 }
 
 /// The ordered operations on one object.
 #[derive(Clone, Debug)]
-struct Turns {
+struct ObjectOrder {
     key: Option<Value>,
-    told: Vec<OrderStep>,
-    /// How many operations are left out, and behind how many of those that are told.
-    left_out: (usize, usize),
+    shown: Vec<OrderStep>,
+    omission: Omission,
 }
 
-/// An operation, and what is to be said of the object after it.
+/// The operations that are left out of the middle of a long order.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Omission {
+    /// How many operations are shown before the gap.
+    pub(crate) after: usize,
+    /// How many operations are left out.
+    count: usize,
+}
+
+impl Omission {
+    /// The line that stands for the omitted operations, if there are any.
+    pub(crate) fn in_words(self) -> Option<String> {
+        let operations = phrase::counted(self.count as u64, "operation");
+        (self.count > 0).then(|| format!("... {operations} left out ..."))
+    }
+}
+
+/// An operation, and the object's state after it, unless the operation shows that itself.
 #[derive(Clone, Debug)]
 struct OrderStep {
     number: usize,
@@ -52,23 +69,24 @@ impl Order {
     /// The order that a witness gives the operations of `history`, where each object starts as
     /// `initial`. O(n) for n operations.
     pub fn of(witness: &Witness, history: &CompactHistory, initial: Option<&Value>) -> Self {
-        let some = |part: &&PartitionWitness| !part.order.is_empty();
-        let parts: Vec<&PartitionWitness> = witness.partitions.iter().filter(some).collect();
-        let (told, others) = parts.split_at(parts.len().min(KEYS_MAX));
-        let wanted = told.iter().flat_map(|part| &part.order);
+        let has_operations = |part: &&PartitionWitness| !part.order.is_empty();
+        let parts: Vec<&PartitionWitness> =
+            witness.partitions.iter().filter(has_operations).collect();
+        let (shown, others) = parts.split_at(parts.len().min(KEYS_MAX));
+        let wanted = shown.iter().flat_map(|part| &part.order);
         let mut numbers: HashMap<u64, usize> = wanted.map(|&index| (index, 0)).collect();
         for number in 0..history.len() {
             if let Some(known) = numbers.get_mut(&history.index(number)) {
                 *known = number;
             }
         }
-        let most = TOLD_MAX / told.len().max(1);
+        let most = SHOWN_MAX / shown.len().max(1);
         let object = |part: &&PartitionWitness| {
             let order = part.order.iter().map(|index| numbers[index]);
             let object = Object::starting_as(history.model(), initial);
-            Turns {
+            ObjectOrder {
                 key: part.key.clone(),
-                ..Turns::of(order, history, object, most)
+                ..ObjectOrder::of(order, history, object, most)
             }
         };
         let rows = history.rows().iter();
@@ -76,24 +94,22 @@ impl Order {
         let placed: usize = parts.iter().map(|part| part.order.len()).sum();
         Order {
             idle: possible.saturating_sub(placed),
-            objects: told.iter().map(object).collect(),
-            others: (
-                others.len(),
-                others.iter().map(|part| part.order.len()).sum(),
-            ),
+            objects: shown.iter().map(object).collect(),
+            other_keys: others.len(),
+            other_operations: others.iter().map(|part| part.order.len()).sum(),
         }
     }
 
-    /// The operations that are told.
+    /// The operations that are shown.
     pub fn operations(&self) -> impl Iterator<Item = &Operation<Call, Answer>> {
-        let turns = self.objects.iter().flat_map(|object| &object.told);
-        turns.map(|turn| &turn.operation)
+        let steps = self.objects.iter().flat_map(|object| &object.shown);
+        steps.map(|step| &step.operation)
     }
 
     /// Describes the keys and operations that are left out entirely.
     pub(crate) fn others(&self) -> Vec<String> {
-        let (keys, operations) = self.others;
-        let operations = phrase::counted(operations as u64, "operation");
+        let keys = self.other_keys;
+        let operations = phrase::counted(self.other_operations as u64, "operation");
         let keys = (keys > 0).then(|| phrase::counted(keys as u64, "more key"));
         let keys = keys.map(|keys| format!("Left out: {keys} with {operations}."));
         let idle = (self.idle > 0).then(|| phrase::counted(self.idle as u64, "operation"));
@@ -103,30 +119,28 @@ impl Order {
         keys.into_iter().chain(idle).collect()
     }
 
-    /// Each object with its operations as they are shown, and what is left out behind how many of
-    /// them. `events` are at least those of the [operations](Order::operations).
-    pub(crate) fn scenes(&self, events: &[Event]) -> Vec<(Scene, Option<(usize, String)>)> {
-        let events: HashMap<u64, &Event> = events.iter().map(|it| (it.index, it)).collect();
-        let scene = |object: &Turns| {
+    /// A scene of each object's operations, and the gap in it. `events` must include those of the
+    /// [operations](Order::operations).
+    pub(crate) fn scenes(&self, events: &[Event]) -> Vec<(Scene, Omission)> {
+        let events: HashMap<u64, &Event> =
+            events.iter().map(|event| (event.index, event)).collect();
+        let scene = |object: &ObjectOrder| {
             let key = object.key.as_ref().map(phrase::key_name);
-            let shown = object.told.iter().map(|turn| turn.shown(&events));
+            let shown = object.shown.iter().map(|step| step.shown(&events));
             let scene = Scene {
                 headline: key.unwrap_or_default(),
                 operations: shown.collect(),
                 ..Scene::default()
             };
-            let (behind, number) = object.left_out;
-            let left_out = phrase::counted(number as u64, "operation");
-            let left_out = (number > 0).then(|| (behind, format!("... {left_out} left out ...")));
-            (scene, left_out)
+            (scene, object.omission)
         };
         self.objects.iter().map(scene).collect()
     }
 }
 
-impl Turns {
-    /// Lets operations happen in this order. `most` of them are told: of too many the end is as
-    /// good to know as the beginning, but it is followed from there.
+impl ObjectOrder {
+    /// Applies the operations to `object` in this order, and keeps at most `most` of them to show:
+    /// three quarters from the beginning, and a quarter from the end.
     fn of(
         order: impl ExactSizeIterator<Item = usize>,
         history: &CompactHistory,
@@ -139,30 +153,35 @@ impl Turns {
         } else {
             (most - most / 4, most / 4)
         };
-        let mut told = Vec::with_capacity(first + last);
+        let mut shown = Vec::with_capacity(first + last);
         for (place, number) in order.enumerate() {
-            let is_told = place < first || place >= all - last;
-            if !is_told && !object::changes(history.rows()[number].action) {
+            let is_shown = place < first || place >= all - last;
+            if !is_shown && !object::changes(history.rows()[number].action) {
                 continue;
             }
             let mut operation = history.operation(number);
             operation.process =
                 u32::try_from(number).map_or(operation.process, |number| history.client(number));
-            object.take(&operation);
-            if is_told {
-                told.push(OrderStep {
+            object.apply(&operation);
+            if is_shown {
+                shown.push(OrderStep {
                     number: place + 1,
-                    then: object
-                        .after(&operation)
-                        .filter(|_| history.model() != Model::Own),
+                    then: if history.model() == Model::Own {
+                        None
+                    } else {
+                        object.after(&operation)
+                    },
                     operation,
                 });
             }
         }
-        Turns {
+        ObjectOrder {
             key: None,
-            told,
-            left_out: (first, all - first - last),
+            shown,
+            omission: Omission {
+                after: first,
+                count: all - first - last,
+            },
         }
     }
 }

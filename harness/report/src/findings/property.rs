@@ -22,16 +22,16 @@ pub fn verdict_name(property: Property, standing: Standing) -> &'static str {
     match (standing, property) {
         (Standing::Holds, Property::Linearizable | Property::ModelProgram) => "linearizable",
         (Standing::Holds, Property::Promise(_) | Property::Isolation(_)) => "legal",
-        (Standing::Broken, _) => "illegal",
+        (Standing::VIOLATED, _) => "illegal",
         (Standing::Undecided, _) => "undecided",
     }
 }
 
-/// How a property stands, for people. JSON says `broken`, which in a text means that nothing was
-/// tested.
+/// The word for a standing in a text. It is `violated` where JSON says `broken`, because in a text
+/// "broken" means that too little was tested.
 pub(crate) fn in_a_word(standing: Standing) -> &'static str {
     match standing {
-        Standing::Broken => "violated",
+        Standing::VIOLATED => "violated",
         other => other.name(),
     }
 }
@@ -42,7 +42,7 @@ impl Report<'_> {
         let judgement = self.judgement?;
         let verb = match judgement.verdict.standing() {
             Standing::Holds => "keeps",
-            Standing::Broken => "violates",
+            Standing::VIOLATED => "violates",
             Standing::Undecided => "may or may not keep",
         };
         let asked = match self.property {
@@ -87,9 +87,10 @@ impl Report<'_> {
         meaning.to_owned()
     }
 
-    /// A word and a text for what was never delivered, and for each standing of the other promises.
+    /// The labelled rows about a promise: its counts, undelivered elements, and the other promises.
     pub(crate) fn promise_rows(&self) -> Vec<(&'static str, String)> {
-        let (detail, mut rows) = (&self.detail, Vec::new());
+        let detail = &self.detail;
+        let mut rows = Vec::new();
         if self.is_broken() {
             return rows;
         }
@@ -102,14 +103,18 @@ impl Report<'_> {
         if let Some(counts) = detail.undelivered {
             let advice = "If a dequeue without an answer takes nothing in your system, promise \
                           \"at-least-once-acked\"";
-            rows.push(match counts.excused == counts.missing {
-                true => ("excused", format!("{counts}. {advice}")),
-                false => ("missing", counts.to_string()),
+            rows.push(if counts.excused == counts.missing {
+                ("excused", format!("{counts}. {advice}"))
+            } else {
+                ("missing", counts.to_string())
             });
         }
-        for standing in [Standing::Holds, Standing::Broken, Standing::Undecided] {
-            let alike = detail.other_promises.iter().filter(|it| it.1 == standing);
-            let names = Vec::from_iter(alike.map(|it| it.0.to_string())).join(", ");
+        for standing in [Standing::Holds, Standing::VIOLATED, Standing::Undecided] {
+            let alike = detail
+                .other_promises
+                .iter()
+                .filter(|(_, other)| *other == standing);
+            let names = Vec::from_iter(alike.map(|(promise, _)| promise.to_string())).join(", ");
             rows.extend((!names.is_empty()).then_some((in_a_word(standing), names)));
         }
         rows
@@ -127,10 +132,12 @@ fn census_rows(census: &Census) -> Vec<(&'static str, String)> {
         rows.push(("settled", answered + &others.unwrap_or_default()));
     }
     if let Some(spread) = &census.spread {
-        let [_, half, most, _, all] = spread.percentiles.map(|it| phrase::duration(it.1));
+        let delays = spread.percentiles.map(|(_, delay)| delay);
+        let [_, half, most, _, all] = delays.map(phrase::duration);
+        let [.., longest] = delays;
         rows.push((
             "spread",
-            match spread.percentiles[4].1 {
+            match longest {
                 0 => "of the elements that stayed, no read missed one that was known by then"
                     .to_owned(),
                 _ => format!(
@@ -151,32 +158,32 @@ pub(crate) fn names(levels: &[Level]) -> Vec<&'static str> {
     levels.iter().map(|level| level.name()).collect()
 }
 
-/// A word, and the levels or anomalies that it is about.
+/// Labelled rows of the isolation levels that hold, are violated or undecided, and of anomalies.
 pub(crate) fn level_rows(
     assessment: &Assessment,
     judgement: &Judgement,
 ) -> Vec<(&'static str, String)> {
-    let open = assessment
-        .levels
-        .iter()
-        .filter(|it| it.1 == Standing::Undecided);
-    let open: Vec<Level> = open
-        .map(|it| it.0)
-        .filter(|_| !is_bank(judgement))
-        .collect();
+    let mut undecided = Vec::new();
+    for &(level, standing) in &assessment.levels {
+        if standing == Standing::Undecided && !is_bank(judgement) {
+            undecided.push(level);
+        }
+    }
+    let holds = if is_bank(judgement) && assessment.contradictions.is_empty() {
+        "the total is constant, and every balance is allowed; that proves no level".to_owned()
+    } else {
+        names(&assessment.strongest).join(", ")
+    };
+    let mut violated = names(&assessment.broken_at).join(", ");
+    if assessment.broken_at.contains(&Level::RepeatableRead) {
+        violated += " (Adya's repeatable read; most SQL products promise less by that name)";
+    }
     let mut rows = vec![
-        ("holds", names(&assessment.strongest).join(", ")),
-        ("violated", names(&assessment.broken_at).join(", ")),
-        ("undecided", names(&open).join(", ")),
+        ("holds", holds),
+        ("violated", violated),
+        ("undecided", names(&undecided).join(", ")),
         ("anomalies", assessment.anomalies.join(", ")),
     ];
-    if is_bank(judgement) && assessment.contradictions.is_empty() {
-        rows[0].1 =
-            "the total is constant, and every balance is allowed; that proves no level".to_owned();
-    }
-    if assessment.broken_at.contains(&Level::RepeatableRead) {
-        rows[1].1 += " (Adya's repeatable read; most SQL products promise less by that name)";
-    }
-    rows.retain(|row| !row.1.is_empty());
+    rows.retain(|(_, text)| !text.is_empty());
     rows
 }

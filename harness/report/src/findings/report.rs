@@ -22,7 +22,7 @@ use crate::scene::band::Band;
 use crate::scene::{Scene, nemesis};
 use crate::words::{advice, phrase};
 
-/// Characters of an initial value in a sentence.
+/// The most characters of an initial value in a sentence.
 const START_MAX: usize = 60;
 
 /// A history, its verdict, and the run that recorded it if that is known. Start from
@@ -63,7 +63,7 @@ pub struct Report<'a> {
     pub command: String,
     /// The command that replays this very run, if its lab has one. `command` may search instead.
     pub replay: Option<String>,
-    /// The outcome that a program gave to the facade, which replaces the rule.
+    /// The outcome of a converted `RunReport`. It overrides the one that would be derived.
     pub(crate) given_outcome: Option<RunOutcome>,
 }
 
@@ -143,7 +143,9 @@ impl<'a> Report<'a> {
     pub fn cause(&self) -> Option<(&'static str, String)> {
         let outcome = self.outcome().name();
         match (self.verdict()?, self.finding()) {
-            _ if let Some(it) = self.failed_assertion() => Some((it.kind.word(), it.text.clone())),
+            _ if let Some(assertion) = self.failed_assertion() => {
+                Some((assertion.kind.word(), assertion.text.clone()))
+            }
             (Verdict::Illegal(found), _) => Some((
                 property::name(self.property),
                 found.explanation.headline.clone(),
@@ -184,7 +186,7 @@ impl<'a> Report<'a> {
             return self.untested_file();
         };
         let mut gaps = run.gaps();
-        // A thin run says less than one with a symptom.
+        // A symptom is a more useful reason than too few calls or faults, so thin gaps come last.
         gaps.sort_by_key(|gap| gap.state == ProofState::Thin && gap.proof != Proof::Recording);
         Some(gaps.first()?.reason.to_string())
     }
@@ -217,14 +219,18 @@ impl<'a> Report<'a> {
     pub(crate) fn shortcomings(&self) -> Vec<String> {
         match &self.run {
             Some(run) => self.shortcomings_of_run(run),
-            None => Vec::from_iter(self.untested_file().filter(|_| self.is_broken())),
+            None if self.is_broken() => Vec::from_iter(self.untested_file()),
+            None => Vec::new(),
         }
     }
 
     /// The isolation levels with their verdict, unless nothing can be concluded.
     pub(crate) fn levels(&self) -> Option<(&Assessment, &'a Judgement)> {
-        let levels = self.detail.levels.as_ref().filter(|_| !self.is_broken());
-        levels.zip(self.judgement)
+        let levels = self.detail.levels.as_ref()?;
+        if self.is_broken() {
+            return None;
+        }
+        Some((levels, self.judgement?))
     }
 
     /// The counterexample as it is shown, if there is one.
@@ -237,7 +243,8 @@ impl<'a> Report<'a> {
         Some(scene)
     }
 
-    /// A counterexample is one for a single start, and by itself might fit another.
+    /// A sentence that names the initial value which the counterexample assumes. Taken alone, the
+    /// counterexample might be legal with another initial value.
     fn assumed_start(&self) -> String {
         if self.model == Model::Txn {
             return "The operations below assume the start that the reads suggest, and that no \
@@ -259,7 +266,7 @@ impl<'a> Report<'a> {
         }
     }
 
-    /// Whatever a report tells of all operations of a run has to come from these.
+    /// The figures of all operations. Use these for totals, because `recording` may be abridged.
     pub(crate) fn figures(&self) -> Cow<'a, Figures> {
         match self.figures {
             Some(figures) => Cow::Borrowed(figures),
@@ -271,7 +278,10 @@ impl<'a> Report<'a> {
     pub(crate) fn end(&self) -> u64 {
         let events = self.recording.events.iter().filter_map(|event| event.time);
         let sample = self.run.as_ref().and_then(|run| run.status.last());
-        events.chain(sample.map(|it| it.time.0)).max().unwrap_or(0)
+        events
+            .chain(sample.map(|sample| sample.time.0))
+            .max()
+            .unwrap_or(0)
     }
 }
 

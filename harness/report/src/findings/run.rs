@@ -30,11 +30,11 @@ use crate::scene::band::Band;
 use crate::words::{advice, links, phrase};
 use logs::{LogFile, Step};
 
-/// Reasons told of why faults did not go as planned, where space is short.
+/// The most reasons that a brief report gives for faults that did not go as planned.
 const TROUBLES_MAX: usize = 3;
-/// Injections that are named for one reason. The others are counted.
+/// The most injections that are named for one reason. The others are counted.
 const NAMED_MAX: usize = 5;
-/// Faults of the plan said at most.
+/// The most planned faults that a report lists.
 const SCHEDULE_MAX: usize = 60;
 
 /// A run, apart from its history. Start from [`RunFacts::new`], and set what else is known.
@@ -49,7 +49,8 @@ pub struct RunFacts<'a> {
     pub summary: &'a RunSummary,
     /// The run's findings about its nodes. The first violation among them leads the report.
     pub findings: Vec<Finding>,
-    /// Other problems that spoil the run, in sentences. Runs before 0.1.2 have their crashes here.
+    /// Other reasons why the run tested too little, in sentences. Runs before 0.1.2 have their
+    /// crashes here.
     pub deaths: &'a [String],
     /// The violation that ended the run before its time, if one did.
     pub stopped_early: Option<&'a StoppedEarly>,
@@ -87,15 +88,16 @@ pub struct RunFacts<'a> {
     pub untried_faults: Vec<String>,
     /// What the lab saw at the end, if it wrote that down.
     pub ending: Option<&'a EndRecord>,
-    /// Without it, the run is decided by the facts above.
+    /// The decision from all evidence. If it is absent, the run is decided from these facts alone.
     pub(crate) decision: Option<&'a Decision>,
 }
 
 impl Report<'_> {
     pub(super) fn title_of_run(&self, run: &RunFacts<'_>) -> String {
-        let (system, seed) = (run.system(), run.seed());
+        let system = run.system();
+        let seed = run.seed();
         let what = match (self.outcome(), self.claim()) {
-            (RunOutcome::Broken, _) if run.lacks_its_end_only() => "was tested in part only",
+            (RunOutcome::Broken, _) if run.was_only_interrupted() => "was tested in part only",
             (RunOutcome::Broken, _) => "was not tested",
             (RunOutcome::Violation, _)
                 if self.counterexample().is_none() || self.failed_assertion().is_some() =>
@@ -116,20 +118,22 @@ impl Report<'_> {
 
     /// Whether operations were recorded, which a workload program need not do.
     pub(crate) fn has_history(&self) -> bool {
-        self.run.as_ref().is_none_or(|it| it.spec.has_history())
+        self.run.as_ref().is_none_or(|run| run.spec.has_history())
     }
 
-    /// Nodes that ended by themselves come first, because the rest mostly follows from that.
+    /// The reasons why a run tested too little, in sentences. Causes, such as a node that exited,
+    /// come before their effects, such as missing final reads.
     pub(super) fn shortcomings_of_run(&self, run: &RunFacts<'_>) -> Vec<String> {
         let follows = |gap: &Gap| matches!(gap.reason, Reason::Shortcoming(_) | Reason::Unseen(_));
         let (effects, causes): (Vec<Gap>, Vec<Gap>) = run.gaps().into_iter().partition(follows);
         let mut said = Vec::from_iter(causes.iter().map(|gap| gap.reason.to_string()));
-        // Skipped faults and missing reads follow from these, and advice on them would mislead.
+        // A crash, a stall or a failure of the user's own test explains skipped faults and missing
+        // reads, and advice on those would mislead.
         let is_explained = run
             .found(FindingKind::Crash)
             .or(run.found(FindingKind::Stall))
             .is_some()
-            || run.findings.iter().any(|it| it.kind.is_own());
+            || run.findings.iter().any(|finding| finding.kind.is_own());
         if run.summary.completed() == 0 && !is_explained {
             let kinds = Vec::from_iter(self.errors().iter().map(Errors::in_words)).join("; ");
             said.extend((!kinds.is_empty()).then(|| format!("Only errors came back: {kinds}.")));
@@ -140,16 +144,20 @@ impl Report<'_> {
         }
         Vec::from_iter(
             said.iter()
-                .map(|it| phrase::printable(&phrase::sentence(it))),
+                .map(|sentence| phrase::printable(&phrase::sentence(sentence))),
         )
     }
 
     /// The advice after a broken run.
     pub(crate) fn after_broken(&self) -> Option<&'static str> {
-        let run = self.run.as_ref().filter(|_| self.is_broken())?;
-        Some(match run.lacks_its_end_only() {
-            true => advice::AFTER_INTERRUPTED,
-            false => advice::AFTER_BROKEN,
+        let run = self.run.as_ref()?;
+        if !self.is_broken() {
+            return None;
+        }
+        Some(if run.was_only_interrupted() {
+            advice::AFTER_INTERRUPTED
+        } else {
+            advice::AFTER_BROKEN
         })
     }
 
@@ -161,10 +169,10 @@ impl Report<'_> {
     /// The remarks on a run in the virtual lab, each with a one-word label.
     pub(crate) fn remarks(&self) -> Vec<(&'static str, String)> {
         let repetition = self.run.as_ref().and_then(|run| Repetition::of(&run.spec));
-        repetition.map_or_else(Vec::new, |it| it.remarks(self.outcome()))
+        repetition.map_or_else(Vec::new, |repetition| repetition.remarks(self.outcome()))
     }
 
-    /// The same in sentences.
+    /// The remarks on a run in the virtual lab, as sentences without labels.
     pub(crate) fn remarks_in_sentences(&self) -> impl Iterator<Item = String> {
         let sentence = |(_, text): (_, String)| phrase::printable(&phrase::sentence(&(text + ".")));
         self.remarks().into_iter().map(sentence)
@@ -177,7 +185,7 @@ impl<'a> RunFacts<'a> {
         RunFacts::with_spec(plan, RunSpec::of(plan), summary)
     }
 
-    /// The same for a typed plan.
+    /// A run of which only the typed plan and the summary are known.
     pub fn of(plan: &'a RunSpec, summary: &'a RunSummary) -> Self {
         RunFacts::with_spec(plan, plan.clone(), summary)
     }
@@ -211,7 +219,7 @@ impl<'a> RunFacts<'a> {
         }
     }
 
-    /// The same run with the decision that all its evidence gave, and with the findings of that.
+    /// Attaches the run's decision, and replaces the findings by those of the decision.
     #[must_use]
     pub fn decided(mut self, decision: &'a Decision) -> Self {
         self.findings.clone_from(&decision.findings);
@@ -271,14 +279,18 @@ impl<'a> RunFacts<'a> {
     /// The seed, with the interleaving where there is one.
     fn seed(&self) -> String {
         match Repetition::of(&self.spec) {
-            Some(it) => format!("{}, interleaving {}", self.plan.seed, it.interleaving),
+            Some(repetition) => format!(
+                "{}, interleaving {}",
+                self.plan.seed, repetition.interleaving
+            ),
             None => self.plan.seed.to_string(),
         }
     }
 
-    /// How many clients, and where, if the lab has places.
+    /// The number of clients, and their place in the network if the plan gives one.
     fn clients(&self) -> String {
-        let (clients, place) = (self.plan.clients, self.plan.clients_at);
+        let clients = self.plan.clients;
+        let place = self.plan.clients_at;
         match place {
             None => clients.to_string(),
             Some(ClientPlace::Outside) => format!("{clients}, outside, where no cut touches them"),
@@ -301,7 +313,7 @@ impl<'a> RunFacts<'a> {
             .unwrap_or_else(|| self.target())
     }
 
-    /// Which variant of the system ran, beside a word each. Secrets have only their names.
+    /// Labelled rows that identify what ran: the program, its variables and its secrets' names.
     pub(crate) fn variant(&self) -> Vec<(&'static str, String)> {
         let program = self
             .spec
@@ -309,9 +321,9 @@ impl<'a> RunFacts<'a> {
             .server
             .ran
             .as_ref()
-            .map(|it| match &it.version {
-                Some(version) => format!("{} ({version})", it.path),
-                None => it.path.clone(),
+            .map(|server| match &server.version {
+                Some(version) => format!("{} ({version})", server.path),
+                None => server.path.clone(),
             });
         let variables = self.spec.variables().into_iter();
         let variables = Vec::from_iter(variables.map(|(name, value)| format!("{name}={value}")));
@@ -323,7 +335,7 @@ impl<'a> RunFacts<'a> {
                 Vec::from_iter(self.spec.secret_names()).join(", "),
             ),
         ];
-        let known = rows.into_iter().filter(|row| !row.1.is_empty());
+        let known = rows.into_iter().filter(|(_, text)| !text.is_empty());
         known
             .map(|(word, text)| (word, phrase::printable(&text)))
             .collect()
@@ -332,12 +344,12 @@ impl<'a> RunFacts<'a> {
     /// The text of the first violation of a kind.
     pub(crate) fn found(&self, kind: FindingKind) -> Option<&str> {
         let mut findings = self.findings.iter();
-        let finding = findings.find(|it| it.kind == kind && it.is_violation())?;
+        let finding = findings.find(|finding| finding.kind == kind && finding.is_violation())?;
         Some(&finding.text)
     }
 
-    /// Whether a person ended it early, and nothing else is wrong with it.
-    fn lacks_its_end_only(&self) -> bool {
+    /// Whether a person ended the run early, and nothing else is wrong with it.
+    fn was_only_interrupted(&self) -> bool {
         let is_of_the_end = |gap: &Gap| match gap.reason {
             Reason::Shortcoming(Shortcoming::Interrupted { .. }) => true,
             Reason::Unseen(_) => self.summary.interrupted,
@@ -372,12 +384,12 @@ impl<'a> RunFacts<'a> {
         let losses = self
             .injections
             .iter()
-            .filter(|it| it.kind.is_of_power() && it.verified);
+            .filter(|fault| fault.kind.is_of_power() && fault.verified);
         let count = losses.clone().count();
         let latest = losses.max_by_key(|loss| loss.started_at)?;
         let is_latest = |outage: &&Outage| outage.injection == latest.injection;
         let mut outages = Vec::from_iter(self.outages.iter().filter(is_latest).cloned());
-        outages.sort_by(|one, other| one.node.cmp(&other.node));
+        outages.sort_by(|left, right| left.node.cmp(&right.node));
         let note = phrase::printable(&match outages[..] {
             [] => latest.note.clone()?,
             _ => Outage::in_words(&outages),
@@ -413,7 +425,8 @@ impl<'a> RunFacts<'a> {
                 format!("{} took no update after the last heal", silent.join(", "))
             }
         };
-        let (read, keys) = (summary.final_reads.keys_read, summary.final_reads.keys);
+        let read = summary.final_reads.keys_read;
+        let keys = summary.final_reads.keys;
         let is_excused = read < keys && summary.final_reads.missing.is_empty();
         let rest = is_excused.then_some(" (no call had completed on the rest)");
         let last_steps = self.last_steps_in_words();
@@ -459,21 +472,23 @@ impl<'a> RunFacts<'a> {
     /// that they served, because their clients went on to another node.
     fn left_down(&self) -> Vec<&str> {
         let faults = self.injections.iter();
-        let lasting = faults.filter(|it| it.verified && (!it.healed || it.kind.is_for_good()));
-        let nodes = lasting.flat_map(|it| it.action.lives());
-        let is_crash =
-            |it: &&Finding| it.kind == FindingKind::Crash && it.severity != Severity::Warning;
+        let lasting =
+            faults.filter(|fault| fault.verified && (!fault.healed || fault.kind.is_for_good()));
+        let nodes = lasting.flat_map(|fault| fault.action.lives());
+        let is_crash = |finding: &&Finding| {
+            finding.kind == FindingKind::Crash && finding.severity != Severity::Warning
+        };
         let nodes = nodes.chain(
             self.findings
                 .iter()
                 .filter(is_crash)
-                .flat_map(|it| &it.nodes),
+                .flat_map(|finding| &finding.nodes),
         );
         // Older runs keep their deaths as sentences: `n1, n2 and n3 ended by themselves`.
         let dead = self
             .deaths
             .iter()
-            .filter_map(|it| it.split_once(" ended by "));
+            .filter_map(|sentence| sentence.split_once(" ended by "));
         let dead = dead.flat_map(|(names, _)| names.split([' ', ',']));
         let is_node = |word: &&str| self.plan.node_names().contains(&(*word).into());
         let down = nodes.map(|node| node.as_str()).chain(dead.filter(is_node));
@@ -505,7 +520,7 @@ impl<'a> RunFacts<'a> {
             .collect()
     }
 
-    /// The first few of them.
+    /// The first few sentences about injections that went wrong, and a count of the rest.
     pub(crate) fn first_troubles(&self) -> Vec<String> {
         let mut troubles = self.troubles();
         if troubles.len() > TROUBLES_MAX + 1 {
@@ -515,7 +530,7 @@ impl<'a> RunFacts<'a> {
         troubles
     }
 
-    /// That the run asks more of the system than most systems promise, if it does.
+    /// A caveat if the run's faults or disk rules demand more than most systems promise.
     pub(crate) fn beyond(&self) -> Option<String> {
         let rules = &self.spec.keys().disk;
         let disk = (!rules.is_empty()).then(|| power::stricter_disk(rules, self.rule_effects));
@@ -523,7 +538,8 @@ impl<'a> RunFacts<'a> {
         (!parts.is_empty()).then(|| parts.join("; "))
     }
 
-    /// That the plan goes beyond what any protocol here claims to stand, if it does.
+    /// A caveat if the plan has faults outside the crash model that the system does not claim to
+    /// survive.
     fn faults_beyond(&self) -> Option<String> {
         let planned = self.plan.injections.iter().map(|injection| injection.kind);
         let mut beyond = BTreeSet::from_iter(planned.filter(|kind| !kind.is_in_crash_model()));
@@ -531,7 +547,7 @@ impl<'a> RunFacts<'a> {
             .plan
             .description()
             .into_iter()
-            .flat_map(|it| it.survives)
+            .flat_map(|system| system.survives)
         {
             beyond.remove(&claimed.into());
         }
@@ -594,7 +610,7 @@ impl<'a> RunFacts<'a> {
             words.push(format!("and {}", phrase::counted(more, "more fault")));
         }
         let triggers = &self.spec.keys().triggers;
-        let trigger = |it: &Trigger| phrase::printable(&format!("strikes on {}", it.on));
+        let trigger = |trigger: &Trigger| phrase::printable(&format!("strikes on {}", trigger.on));
         words.extend(triggers.iter().map(trigger).collect::<BTreeSet<String>>());
         if words.is_empty() {
             "no faults".to_owned()
@@ -611,9 +627,12 @@ impl<'a> RunFacts<'a> {
             .collect()
     }
 
-    /// The number of an injection, and the event that a trigger answered with it.
+    /// The number of an injection, and the event that triggered it, if any.
     pub(crate) fn injection_in_words(&self, injection: u64) -> String {
-        match self.strikes.and_then(|it| it.events.get(&injection)) {
+        match self
+            .strikes
+            .and_then(|strikes| strikes.events.get(&injection))
+        {
             Some(event) => format!("injection {injection}, {}", phrase::printable(event)),
             None => format!("injection {injection}"),
         }
@@ -638,7 +657,8 @@ fn band(injection: &InjectionRecord, end: u64, run: &RunFacts<'_>) -> Band {
         ", not verified"
     };
     let instants = phrase::Instants::telling_apart([]);
-    let (says_from, says_to) = (instants.say(from), instants.say(to));
+    let says_from = instants.say(from);
+    let says_to = instants.say(to);
     let action = phrase::printable(&links::action(
         &injection.action.to_string(),
         run.plan.nodes as usize,
@@ -665,16 +685,17 @@ fn trouble_in_words(group: &[&InjectionTrouble], run: &RunFacts<'_>) -> String {
         Trouble::HealFailed => "not seen to be undone",
     };
     let named = |trouble: &&InjectionTrouble| {
-        let (id, mut records) = (trouble.injection, run.injections.iter());
+        let id = trouble.injection;
+        let mut records = run.injections.iter();
         let planned = run
             .plan
             .injections
             .iter()
-            .find(|it| it.id == id && trouble.kind == FaultKind::Command);
+            .find(|planned| planned.id == id && trouble.kind == FaultKind::Command);
         let name = records
-            .find(|it| it.injection == id)
-            .map(|it| it.name())
-            .or(planned.map(|it| it.name()));
+            .find(|record| record.injection == id)
+            .map(|record| record.name())
+            .or(planned.map(|planned| planned.name()));
         format!(
             "{id} ({})",
             phrase::printable(name.unwrap_or(trouble.kind.name()))

@@ -1,4 +1,4 @@
-//! That a run was ended by its first violation, before its time.
+//! The record of the violation that ended a run early.
 
 use std::fmt;
 

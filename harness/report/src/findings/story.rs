@@ -22,20 +22,21 @@ pub(crate) use cast::Cast;
 pub(crate) use focus::Focus;
 use stops::{Stop, Stops};
 
-/// Sentences at most.
+/// The most sentences of a story.
 const SENTENCES_MAX: usize = 40;
-/// Links named in a sentence about losses.
+/// The most links that a sentence about lost messages names.
 const LINKS_MAX: usize = 4;
 
-/// A turn of the story.
+/// One event of the story, as a sentence.
 struct Turn {
     time: u64,
     weight: Weight,
     text: String,
-    /// The process that calls or learns something here.
+    /// The process that calls an operation here.
     calls: Option<String>,
+    /// The process whose operation ends here.
     ends: Option<String>,
-    /// What that process learns.
+    /// The outcome of the operation that ends here, in words.
     ending: Option<String>,
 }
 
@@ -47,7 +48,7 @@ enum Weight {
     /// One of the last events before the violation.
     Cause,
     /// Another operation, or a remark that may explain the violation.
-    Telling,
+    Relevant,
     /// A fault, or a change of leader.
     Event,
     Campaign,
@@ -62,7 +63,7 @@ impl Report<'_> {
         self.story_within(SENTENCES_MAX)
     }
 
-    /// The same in at most so many sentences, and two at least.
+    /// The [story](Self::story) in at most `room` sentences. A `room` below two counts as two.
     pub fn story_within(&self, room: usize) -> Vec<String> {
         let moments = self.run.as_ref().map_or(&[][..], |run| run.story);
         let cast = Cast::of(self, moments);
@@ -76,7 +77,8 @@ impl Report<'_> {
         let turns = shortened(turns, &focus, room.max(2));
         let instants = Instants::telling_apart([]);
         let numbered = turns.iter().zip(1..).map(|(turn, number)| {
-            let (at, text) = (instants.say(turn.time), phrase::printable(&turn.text));
+            let at = instants.say(turn.time);
+            let text = phrase::printable(&turn.text);
             format!("{number:>3}. {at} s  {text}")
         });
         numbered.collect()
@@ -86,14 +88,19 @@ impl Report<'_> {
     fn last_states(&self) -> Vec<Turn> {
         let stall = self
             .finding()
-            .filter(|it| it.kind == FindingKind::Stall && it.time.0 > 0);
+            .filter(|finding| finding.kind == FindingKind::Stall && finding.time.0 > 0);
         let Some((stall, run)) = stall.zip(self.run.as_ref()) else {
             return Vec::new();
         };
-        let before = || run.status.iter().rev().filter(|it| it.time <= stall.time);
+        let before = || {
+            run.status
+                .iter()
+                .rev()
+                .filter(|sample| sample.time <= stall.time)
+        };
         let state = |node| {
-            let mut said = before().filter_map(|it| it.nodes.get(&node));
-            let words = state_in_words(said.find(|it| it.alive)?)?;
+            let mut said = before().filter_map(|sample| sample.nodes.get(&node));
+            let words = state_in_words(said.find(|status| status.alive)?)?;
             Some(Turn::new(
                 stall.time.0,
                 Weight::Needed,
@@ -115,9 +122,13 @@ fn state_in_words(status: &NodeStatus) -> Option<String> {
         Role::Candidate | Role::PreCandidate => "a candidate",
     };
     let parts = [
-        status.term.map(|it| format!(" in term {it}")),
-        status.commit.map(|it| format!(", committed up to {it}")),
-        status.applied.map(|it| format!(", applied up to {it}")),
+        status.term.map(|term| format!(" in term {term}")),
+        status
+            .commit
+            .map(|index| format!(", committed up to {index}")),
+        status
+            .applied
+            .map(|index| format!(", applied up to {index}")),
     ];
     Some(role.to_owned() + &String::from_iter(parts.into_iter().flatten()))
 }
@@ -137,11 +148,12 @@ impl Turn {
 
 fn turns(moments: &[Moment], cast: &Cast, focus: &Focus, stops: &Stops<'_>) -> Vec<Turn> {
     let mut turns = Vec::new();
-    // A node tells of a step only when its disk has it, which is a little after the audit saw it.
+    // A node reports a step only once it is on disk, a little after the audit of invariants saw it.
+    // So the story goes on to the end of the millisecond.
     let end = focus
         .end()
-        .map_or(u64::MAX, |it| it.next_multiple_of(1_000_000));
-    let moments = &moments[..moments.partition_point(|it| it.time.0 <= end)];
+        .map_or(u64::MAX, |end| end.next_multiple_of(1_000_000));
+    let moments = &moments[..moments.partition_point(|moment| moment.time.0 <= end)];
     let mut lost: BTreeMap<(&str, &str), u64> = BTreeMap::new();
     let mut remarks = BTreeSet::new();
     for moment in causes_first(moments) {
@@ -171,19 +183,20 @@ fn turns(moments: &[Moment], cast: &Cast, focus: &Focus, stops: &Stops<'_>) -> V
     turns
 }
 
-/// The audit sees a node's step at once, and the node tells of that step when its disk has it: "n1
-/// commits in term 2" would stand before "n1 leads". So a breach is told last in its millisecond.
+/// Moves each violated invariant to the end of its millisecond. The audit sees a node's step at
+/// once, but the node reports it only once it is on disk. Otherwise "n1 commits in term 2" would
+/// stand before "n1 leads".
 fn causes_first(moments: &[Moment]) -> impl Iterator<Item = &Moment> {
     let is_breach = |moment: &&Moment| matches!(moment.what, Happening::Broken { .. });
     let at_once = moments.chunk_by(|a, b| a.time.0 / 1_000_000 == b.time.0 / 1_000_000);
     at_once.flat_map(move |all| {
         all.iter()
-            .filter(move |it| !is_breach(it))
+            .filter(move |moment| !is_breach(moment))
             .chain(all.iter().filter(is_breach))
     })
 }
 
-/// That messages were lost since the turn before.
+/// A sentence that counts the messages lost since the previous turn, by link.
 fn loss(time: u64, lost: &BTreeMap<(&str, &str), u64>) -> Option<Turn> {
     let all: u64 = lost.values().sum();
     if all == 0 {
@@ -196,10 +209,8 @@ fn loss(time: u64, lost: &BTreeMap<(&str, &str), u64>) -> Option<Turn> {
         .map(|((from, to), count)| format!("{from} to {to} ({count})"))
         .collect();
     let more = if links.len() > LINKS_MAX { ", ..." } else { "" };
-    let (counted, verb) = (
-        phrase::counted(all, "message"),
-        if all == 1 { "is" } else { "are" },
-    );
+    let counted = phrase::counted(all, "message");
+    let verb = if all == 1 { "is" } else { "are" };
     let text = format!(
         "{counted} {verb} lost meanwhile: {}{more}",
         named.join(", ")
@@ -209,7 +220,9 @@ fn loss(time: u64, lost: &BTreeMap<(&str, &str), u64>) -> Option<Turn> {
 
 fn turn(moment: &Moment, cast: &Cast, focus: &Focus, stops: &Stops<'_>) -> Option<Turn> {
     let time = moment.time.0;
-    let (mut calls, mut ends, mut weight) = (None, None, Weight::Event);
+    let mut calls = None;
+    let mut ends = None;
+    let mut weight = Weight::Event;
     let mut learnt = None;
     let text = match &moment.what {
         Happening::Message { .. } => return None,
@@ -224,8 +237,8 @@ fn turn(moment: &Moment, cast: &Cast, focus: &Focus, stops: &Stops<'_>) -> Optio
             format!("{node} starts an election for term {term}")
         }
         Happening::Says { node, says } => {
-            weight = if focus.is_telling(time, node, says) {
-                Weight::Telling
+            weight = if focus.is_relevant(time, node, says) {
+                Weight::Relevant
             } else {
                 Weight::Remark
             };
@@ -249,8 +262,10 @@ fn turn(moment: &Moment, cast: &Cast, focus: &Focus, stops: &Stops<'_>) -> Optio
             node,
             call,
         } => {
-            calls = cast.calls(process, time).then(|| process.clone());
-            calls.as_ref()?;
+            if !cast.calls(process, time) {
+                return None;
+            }
+            calls = Some(process.clone());
             // The history of a workload program need not name nodes.
             if node.is_empty() {
                 format!("{process} calls {call}")
@@ -263,8 +278,10 @@ fn turn(moment: &Moment, cast: &Cast, focus: &Focus, stops: &Stops<'_>) -> Optio
             call,
             ending,
         } => {
-            ends = cast.ends(process, time).then(|| process.clone());
-            ends.as_ref()?;
+            if !cast.ends(process, time) {
+                return None;
+            }
+            ends = Some(process.clone());
             learnt = Some(ending.clone());
             format!("{process} learns of {call}: {ending}")
         }
@@ -281,7 +298,7 @@ fn turn(moment: &Moment, cast: &Cast, focus: &Focus, stops: &Stops<'_>) -> Optio
     if is_finding || focus.is_of_the_proof(moment) {
         weight = Weight::Needed;
     } else if calls.is_some() || ends.is_some() {
-        weight = Weight::Telling;
+        weight = Weight::Relevant;
     }
     Some(Turn {
         calls,
@@ -291,7 +308,7 @@ fn turn(moment: &Moment, cast: &Cast, focus: &Focus, stops: &Stops<'_>) -> Optio
     })
 }
 
-/// That a node stops, starts, leads or steps down.
+/// The sentence for a node that stops, starts, leads or steps down.
 fn change_of_a_node(moment: &Moment, stops: &Stops<'_>) -> Option<String> {
     let time = moment.time.0;
     let stopped = |node: &str, by_injection: &str, otherwise: &str| match stops.at(time, node) {
@@ -358,11 +375,9 @@ fn shortened(mut turns: Vec<Turn>, focus: &Focus, room: usize) -> Vec<Turn> {
     let left_out = ranked.split_off(room - 1).len() as u64;
     ranked.sort_by_key(|(place, _)| *place);
     let text = format!("({} are not told)", phrase::counted(left_out, "other turn"));
-    let gap = Turn::new(ranked[0].1.time, Weight::Needed, text);
-    [gap]
-        .into_iter()
-        .chain(ranked.into_iter().map(|it| it.1))
-        .collect()
+    let mut kept = Vec::from_iter(ranked.into_iter().map(|(_, turn)| turn));
+    kept.insert(0, Turn::new(kept[0].time, Weight::Needed, text));
+    kept
 }
 
 #[cfg(test)]
@@ -444,11 +459,21 @@ mod tests {
 
     #[test]
     fn a_breach_is_told_after_what_led_to_it() {
-        let (invariant, seen) = ("Safety".to_owned(), "n1 commits".to_owned());
-        let node = "n1".to_owned();
         let story = [
-            moment(5, Happening::Broken { invariant, seen }),
-            moment(5, Happening::Leads { node, term: 2 }),
+            moment(
+                5,
+                Happening::Broken {
+                    invariant: "Safety".to_owned(),
+                    seen: "n1 commits".to_owned(),
+                },
+            ),
+            moment(
+                5,
+                Happening::Leads {
+                    node: "n1".to_owned(),
+                    term: 2,
+                },
+            ),
         ];
         assert_eq!(
             told(&story),
@@ -493,7 +518,9 @@ mod tests {
 
     #[test]
     fn a_kill_and_its_restart_are_each_told_once() {
-        let (node, action, injection) = (|| "n1".to_owned(), || "kill n1".to_owned(), 3);
+        let node = || "n1".to_owned();
+        let action = || "kill n1".to_owned();
+        let injection = 3;
         let story = [
             moment(
                 1,

@@ -1,7 +1,5 @@
 //! Says in one line how `testimony check` interpreted a file, so that a misreading shows at once.
 
-use std::sync::Arc;
-
 use serde::Serialize;
 use serde_json::value::Value as Json;
 use testimony_history::compact::{Action, Fate};
@@ -12,19 +10,19 @@ use crate::decision::outcome::RunOutcome;
 use crate::findings::report::Report;
 use crate::words::phrase;
 
-/// How many operations of a history came to what.
+/// The operations of a history, counted by outcome.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
 #[non_exhaustive]
 pub struct Tally {
-    /// Those that happened.
+    /// Operations that took effect.
     pub completed: u64,
-    /// Those that certainly did not, silent compare-and-sets among them.
+    /// Operations that certainly took no effect, silent compare-and-sets among them.
     pub failed: u64,
-    /// Those that may have.
+    /// Operations that may or may not have taken effect.
     pub unknown: u64,
     /// Compare-and-sets that found another value.
     pub mismatched: u64,
-    /// Compare-and-sets that failed, and say only that.
+    /// Compare-and-sets that failed without saying whether they found another value.
     pub silent: u64,
     /// Records of a foreign file that are not judged.
     #[serde(skip_serializing_if = "is_zero")]
@@ -85,15 +83,16 @@ impl Tally {
     }
 }
 
-/// The line: model, keys, the beginning, what a failed compare-and-set says, and the counts.
+/// The line "read as": the model, keys, initial value, meaning of a failed cas, and counts.
 pub(crate) fn line(report: &Report<'_>, tally: &Tally) -> String {
     let mut parts = vec![object(report)];
     parts.extend(comparisons(report, tally));
     parts.extend(clients(report));
     parts.extend(unread(report));
     let shows_times = report.outcome() == RunOutcome::Violation;
-    let zero = time_zero(report.recording).filter(|_| shows_times);
-    parts.extend(zero.map(|zero| Warning::TimesCountedFrom { zero }.to_string()));
+    if shows_times && let Some(zero) = time_zero(report.recording) {
+        parts.push(Warning::TimesCountedFrom { zero }.to_string());
+    }
     let error = std::time::Duration::from_nanos(report.recording.header.clock_error());
     parts.extend((!error.is_zero()).then(|| format!("clocks may be wrong by {error:?}")));
     let left_out = match tally.left_out {
@@ -127,9 +126,9 @@ pub(crate) fn examples(recording: &Recording) -> Vec<String> {
     let examples = recording
         .warnings
         .iter()
-        .filter(|it| matches!(it, Warning::Example { .. }));
+        .filter(|warning| matches!(warning, Warning::Example { .. }));
     examples
-        .flat_map(|it| Vec::from_iter(it.to_string().lines().map(str::to_owned)))
+        .flat_map(|example| Vec::from_iter(example.to_string().lines().map(str::to_owned)))
         .collect()
 }
 
@@ -168,7 +167,8 @@ fn object(report: &Report<'_>) -> String {
 
 /// Describes how failed compare-and-sets were interpreted.
 fn comparisons(report: &Report<'_>, tally: &Tally) -> Option<String> {
-    let (found, silent) = (tally.mismatched, tally.silent);
+    let found = tally.mismatched;
+    let silent = tally.silent;
     if found + silent == 0 {
         return None;
     }
@@ -201,13 +201,12 @@ fn clients(report: &Report<'_>) -> Option<String> {
             _ => None,
         });
     let clients = named.next()?;
-    let name =
-        |(name, number): &(Arc<str>, u64)| format!("{} is p{number}", phrase::printable(name));
+
     let shown = report.scene().unwrap_or_default().processes();
     let mut names = Vec::new();
-    for (place, client) in clients.iter().enumerate() {
-        if place < MOST || shown.contains(&client.1) {
-            names.push(name(client));
+    for (place, (name, process)) in clients.iter().enumerate() {
+        if place < MOST || shown.contains(process) {
+            names.push(format!("{} is p{process}", phrase::printable(name)));
         }
     }
     if clients.len() > names.len() {
@@ -245,7 +244,7 @@ pub(crate) fn time_zero(recording: &Recording) -> Option<u64> {
     })
 }
 
-/// Whether a warning says no more than the line does.
+/// Whether the report's own lines already cover this warning, so that it need not be printed.
 pub fn is_said(warning: &Warning) -> bool {
     matches!(
         warning,
@@ -262,7 +261,7 @@ pub fn is_said(warning: &Warning) -> bool {
     )
 }
 
-/// The same for programs.
+/// The JSON object `understood`, which says how a file was read.
 #[derive(Debug, Serialize)]
 pub(crate) struct Understood<'a> {
     model: &'static str,

@@ -25,13 +25,12 @@ pub(crate) struct Repetition {
 }
 
 impl Repetition {
-    /// None in other labs.
+    /// What the plan records about a run in the virtual lab; `None` in other labs.
     pub(crate) fn of(spec: &RunSpec) -> Option<Self> {
-        let virtual_lab = spec
-            .lab_kind()
-            .row()
-            .has_interleavings
-            .then(|| spec.virtual_lab())?;
+        if !spec.lab_kind().row().has_interleavings {
+            return None;
+        }
+        let virtual_lab = spec.virtual_lab();
         let fingerprint: Fingerprint = virtual_lab.ran.clone().unwrap_or_default();
         Some(Repetition {
             interleaving: virtual_lab.interleaving,
@@ -45,7 +44,7 @@ impl Repetition {
         })
     }
 
-    /// Words and what stands beside them.
+    /// Labelled rows that say whether the run repeats, and where the box differed from Linux.
     pub(crate) fn remarks(&self, outcome: RunOutcome) -> Vec<(&'static str, String)> {
         let listed = |all: &BTreeSet<String>| Vec::from_iter(all.iter().cloned()).join(", ");
         let repetition = match self.repeated {
@@ -70,7 +69,10 @@ impl Repetition {
             remarks.push(("calls", text));
         }
         let differences = self.differences.iter();
-        remarks.extend(differences.map(|it| ("differs", format!("the box is not Linux: {it}"))));
+        remarks.extend(
+            differences
+                .map(|difference| ("differs", format!("the box is not Linux: {difference}"))),
+        );
         if outcome == RunOutcome::Pass {
             remarks.push(("unexplored", UNEXPLORED.to_owned()));
         }

@@ -11,7 +11,7 @@ use testimony_checker::Standing;
 use testimony_checker::examination::Examination;
 
 use crate::decision::outcome::RunOutcome;
-use crate::findings::consistency::{not_examined, promises, staleness, word};
+use crate::findings::consistency::{PromiseRow, not_examined, promises, staleness, word};
 use crate::findings::errors::HEADS;
 use crate::findings::report::Report;
 use crate::findings::run::RunFacts;
@@ -26,7 +26,7 @@ use crate::words::{advice, phrase};
 pub use annotations::{Annotations, warning};
 pub use page::Page;
 
-/// Characters of a value in the table.
+/// The most characters of a value in the table.
 const VALUE_MAX: usize = 40;
 
 impl Report<'_> {
@@ -139,7 +139,7 @@ fn why(out: &mut String, report: &Report<'_>) {
     for remark in report
         .shortcomings()
         .into_iter()
-        .filter(|it| !report.has_said(it))
+        .filter(|shortcoming| !report.has_said(shortcoming))
         .chain(report.remarks_in_sentences())
     {
         let _ = writeln!(out, "- {}", plain(&remark));
@@ -188,7 +188,7 @@ fn contradiction(out: &mut String, scene: &Scene) {
     out.push('\n');
 }
 
-/// How bad it is, and what still holds.
+/// Writes how stale the answers were, and a table of the weaker promises.
 fn consistency(out: &mut String, examination: &Examination) {
     let _ = writeln!(
         out,
@@ -196,10 +196,15 @@ fn consistency(out: &mut String, examination: &Examination) {
         plain(&staleness(examination).join(" "))
     );
     let _ = writeln!(out, "| promise | |\n|---|---|");
-    for (name, standing, because) in promises(&examination.guarantees) {
+    for PromiseRow {
+        name,
+        standing,
+        because,
+    } in promises(&examination.guarantees)
+    {
         let sign = match standing {
             Standing::Holds => "✅",
-            Standing::Broken => "❌",
+            Standing::VIOLATED => "❌",
             Standing::Undecided => "❔",
         };
         let _ = writeln!(
@@ -222,7 +227,8 @@ fn row(out: &mut String, scene: &Scene, shown: &Shown) {
         .map(plain)
         .unwrap_or_default();
     let label = code(&shown.label(VALUE_MAX));
-    let (number, process) = (shown.number, shown.process);
+    let number = shown.number;
+    let process = shown.process;
     let _ = writeln!(
         out,
         "| {mark} | {number} | p{process} | {label} | {from} | {to} | {node} |"

@@ -13,7 +13,7 @@ use testimony_checker::promises::one_pass::Spread;
 
 use crate::decision::outcome::RunOutcome;
 use crate::findings::report::Report;
-use crate::findings::run::finding::{in_words, way_out};
+use crate::findings::run::finding::{advice_on, in_words};
 use crate::formats::text::{judged, shrunk, took};
 use crate::overview::harm::Harm;
 use crate::plot;
@@ -35,10 +35,14 @@ impl Report<'_> {
 
 fn banner(report: &Report<'_>) -> Banner {
     let outcome = report.outcome();
-    // The reason of a broken run begins with its deaths anyway.
-    let deaths = report.run.as_ref().filter(|_| !report.is_broken());
-    let mut meaning = report.shortcomings();
-    meaning.truncate(deaths.map_or(0, |run| run.leading_shortcomings()));
+    let mut meaning = Vec::new();
+    // The reason of a broken run lists all its shortcomings anyway.
+    if let Some(run) = &report.run
+        && !report.is_broken()
+    {
+        meaning = report.shortcomings();
+        meaning.truncate(run.leading_shortcomings());
+    }
     meaning.push(report.reason());
     if report.counterexample().is_some()
         && let Some(finding) = report.finding()
@@ -48,7 +52,7 @@ fn banner(report: &Report<'_>) -> Banner {
     }
     let advice = report
         .exhausted()
-        .map(|it| advice::after_undecided(&it.reason));
+        .map(|exhausted| advice::after_undecided(&exhausted.reason));
     meaning.extend(advice.or(report.after_broken()).map(str::to_owned));
     meaning.extend(report.remarks_in_sentences());
     let word = phrase::sentence(outcome.name());
@@ -98,7 +102,8 @@ fn proof(report: &Report<'_>) -> Markup {
             @if let Some((assessment, _)) = report.levels() {
                 (isolation::decisive(assessment, report.recording, &report.bands()))
             } @else {
-                @let (recording, model) = (report.recording, report.model);
+                @let recording = report.recording;
+                @let model = report.model;
                 @let raw = counterexample_lines(report);
                 @let surroundings = scene.surroundings(found, model, recording);
                 (section("The contradiction", &html! {
@@ -128,7 +133,9 @@ fn guarantees(report: &Report<'_>) -> Markup {
             @let census = report.detail.census.as_ref();
             (section(census.map_or("Other promises", |_| "What was counted"), &html! {
                 @for (word, text) in &rows { p { strong { (word) ": " } (prose(text)) } }
-                @if let Some(it) = census.and_then(|it| it.spread.as_ref()) { (spread(report, it)) }
+                @if let Some(delays) = census.and_then(|census| census.spread.as_ref()) {
+                    (spread(report, delays))
+                }
             }))
         }
     }
@@ -138,10 +145,10 @@ fn spread(report: &Report<'_>, spread: &Spread) -> Markup {
     let end = spread
         .points
         .iter()
-        .map(|it| it.0)
+        .map(|&(time, _)| time)
         .fold(report.end(), u64::max);
     let mut bands = report.bands();
-    bands.iter_mut().for_each(|it| it.to = it.to.min(end));
+    bands.iter_mut().for_each(|band| band.to = band.to.min(end));
     let draw = |sheet| plot::spread::spread(&Frame::new(sheet, end, bands.clone()), spread);
     html! {
         @if let Some(drawing) = Sheet::both(draw) {
@@ -165,7 +172,7 @@ fn findings(report: &Report<'_>) -> Markup {
         @for finding in findings {
             p { (prose(&in_words(finding))) }
             @if !finding.lines.is_empty() { pre.log { (finding.lines.join("\n")) } }
-            @if let Some(advice) = way_out(finding) { p.note { (prose(advice)) } }
+            @if let Some(advice) = advice_on(finding) { p.note { (prose(advice)) } }
         }
     }
 }
@@ -173,7 +180,9 @@ fn findings(report: &Report<'_>) -> Markup {
 /// Notes on the check: its size, its duration, and the reader's warnings.
 fn notes(report: &Report<'_>) -> Markup {
     html! {
-        @if let Some(it) = report.judgement { p.note { (judged(it, report.model)) "." } }
+        @if let Some(judgement) = report.judgement {
+            p.note { (judged(judgement, report.model)) "." }
+        }
         @if let Some(timings) = report.timings { p.note { (took(timings)) "." } }
         @for warning in &report.recording.warnings { p.note { (prose(&warning.to_string())) } }
     }
@@ -183,6 +192,6 @@ fn counterexample_lines(report: &Report<'_>) -> String {
     let mut bytes = Vec::new();
     report
         .write_counterexample(&mut bytes)
-        .expect("memory takes it");
+        .expect("writing to memory cannot fail");
     String::from_utf8_lossy(&bytes).into_owned()
 }

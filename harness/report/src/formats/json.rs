@@ -36,8 +36,8 @@ impl Serialize for Report<'_> {
                 model: self.model.name(),
                 outcome: self.outcome(),
                 exit_code: self.outcome().exit_code(),
-                understood: self.tally.as_ref().map(|it| Understood::of(self, it)),
-                judged: self.judgement.map(|it| judged(self, it)),
+                understood: self.tally.as_ref().map(|tally| Understood::of(self, tally)),
+                judged: self.judgement.map(|judgement| judged(self, judgement)),
                 warnings: warnings(self),
                 harm: Harm::of(self),
                 levels: self.detail.levels.as_ref().map(isolation::levels),
@@ -310,7 +310,7 @@ fn census(census: &Census) -> Json {
         fields["final_reads"] = answered.into();
         fields["unanswered_final_reads"] = unanswered.into();
     }
-    for (percent, latency) in census.spread.iter().flat_map(|it| it.percentiles) {
+    for (percent, latency) in census.spread.iter().flat_map(|spread| spread.percentiles) {
         fields["stable_latency_ms"][percent.to_string()] = (latency / 1_000_000).into();
     }
     fields

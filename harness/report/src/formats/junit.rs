@@ -18,16 +18,17 @@ pub struct Case {
     pub outcome: RunOutcome,
     /// One line that says why, unless it passed.
     pub message: String,
-    /// The whole account.
+    /// The full text of the report.
     pub text: String,
-    /// Name and value of what it takes to understand or repeat it.
+    /// Named values that identify and repeat the case, such as its seed and its command.
     pub properties: Vec<(String, String)>,
 }
 
 impl Report<'_> {
     /// The report as a test case.
     pub fn to_junit(&self) -> Case {
-        let (outcome, timings) = (self.outcome(), self.timings.unwrap_or_default());
+        let outcome = self.outcome();
+        let timings = self.timings.unwrap_or_default();
         let mut case = Case {
             name: self.name.clone(),
             seconds: timings.parse + timings.check + timings.explain,
@@ -39,7 +40,8 @@ impl Report<'_> {
             properties: Vec::new(),
         };
         if let Some(run) = &self.run {
-            (case.name, case.seconds) = (run.what(), run.summary.worked.as_secs_f64());
+            case.name = run.what();
+            case.seconds = run.summary.worked.as_secs_f64();
             case.properties = vec![
                 ("seed".to_owned(), run.plan.seed.to_string()),
                 ("target".to_owned(), run.target()),
@@ -55,7 +57,7 @@ impl Report<'_> {
 /// Writes the cases as one suite. A violation is a failure, undecided and broken are errors.
 ///
 /// # Errors
-/// Those of `out`.
+/// If writing to `out` fails.
 pub fn write(suite: &str, cases: &[Case], out: &mut impl io::Write) -> io::Result<()> {
     out.write_all(document(suite, cases).as_bytes())
 }
@@ -79,14 +81,14 @@ fn document(suite: &str, cases: &[Case]) -> String {
     );
     let mut xml = String::from("<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n");
     let _ = writeln!(xml, "<testsuites {totals}>\n  <testsuite {totals}>");
-    for one in cases {
-        case(&suite, one, &mut xml);
+    for case in cases {
+        write_case(&suite, case, &mut xml);
     }
     xml.push_str("  </testsuite>\n</testsuites>\n");
     xml
 }
 
-fn case(suite: &str, case: &Case, xml: &mut String) {
+fn write_case(suite: &str, case: &Case, xml: &mut String) {
     let name = attribute(&case.name);
     let seconds = case.seconds;
     let open =
@@ -95,7 +97,8 @@ fn case(suite: &str, case: &Case, xml: &mut String) {
     if !case.properties.is_empty() {
         xml.push_str("      <properties>\n");
         for (name, value) in &case.properties {
-            let (name, value) = (attribute(name), attribute(value));
+            let name = attribute(name);
+            let value = attribute(value);
             let _ = writeln!(xml, "        <property name=\"{name}\" value=\"{value}\"/>");
         }
         xml.push_str("      </properties>\n");
@@ -109,7 +112,8 @@ fn case(suite: &str, case: &Case, xml: &mut String) {
     let _ = match element {
         None => writeln!(xml, "      <system-out>{text}</system-out>"),
         Some(element) => {
-            let (kind, message) = (case.outcome.name(), attribute(&case.message));
+            let kind = case.outcome.name();
+            let message = attribute(&case.message);
             let open = format!("<{element} type=\"{kind}\" message=\"{message}\">");
             writeln!(xml, "      {open}{text}</{element}>")
         }
@@ -146,7 +150,7 @@ fn attribute(raw: &str) -> String {
 mod tests {
     use super::*;
 
-    fn one(outcome: RunOutcome) -> Case {
+    fn case(outcome: RunOutcome) -> Case {
         Case {
             name: "raft, seed 42".into(),
             seconds: 41.25,
@@ -165,13 +169,13 @@ mod tests {
             RunOutcome::Undecided,
             RunOutcome::Broken,
         ]
-        .map(one);
+        .map(case);
         insta::assert_snapshot!(document("testimony", &cases));
     }
 
     #[test]
     fn nothing_that_xml_cannot_hold_is_left() {
-        let xml = document("a\"b", &[one(RunOutcome::Violation)]);
+        let xml = document("a\"b", &[case(RunOutcome::Violation)]);
         assert!(!xml.contains("]]>") && !xml.contains('\u{1b}') && !xml.contains('\u{0}'));
         assert!(
             !xml.contains("<script>")

@@ -22,7 +22,7 @@ struct Quotation {
     sentences: Vec<String>,
     marked: Vec<u64>,
     harm: serde_json::Value,
-    /// Of the events, so that an edited file is explained anew.
+    /// A checksum of the events, so that an edited file is explained anew.
     checksum: String,
 }
 
@@ -30,7 +30,7 @@ impl Report<'_> {
     /// Writes `counterexample.jsonl` with its explanation; nothing if there is no counterexample.
     ///
     /// # Errors
-    /// Those of `out`.
+    /// If writing to `out` fails.
     pub fn write_counterexample(&self, mut out: &mut dyn io::Write) -> io::Result<()> {
         let Some(found) = self.counterexample() else {
             return Ok(());
@@ -49,8 +49,8 @@ impl Report<'_> {
     }
 }
 
-/// Gives the counterexample of such a file the explanation that the file quotes, and all its
-/// `operations`. The events of `recording`, which must be all, become what was recorded.
+/// If `recording` is an unedited counterexample file, gives `found` the explanation stored in it
+/// and all its `operations`. `recording` must hold all events, which regain their original values.
 pub fn restore(
     found: &mut Counterexample,
     detail: &mut Detail,
@@ -58,8 +58,9 @@ pub fn restore(
     operations: RecordedHistory,
 ) {
     let quoted = recording.header.get(KEY).map(Value::to_string);
-    let quoted = quoted.and_then(|it| serde_json::from_str::<Quotation>(&it).ok());
-    let Some(quoted) = quoted.filter(|it| it.checksum == checksum(&recording.events)) else {
+    let quoted = quoted.and_then(|text| serde_json::from_str::<Quotation>(&text).ok());
+    let Some(quoted) = quoted.filter(|quoted| quoted.checksum == checksum(&recording.events))
+    else {
         return;
     };
     found.explanation = Explanation {
@@ -69,22 +70,26 @@ pub fn restore(
         ..Explanation::default()
     };
     found.notes.clear();
-    (found.operations, detail.quoted_harm) = (operations, Some(quoted.harm));
+    found.operations = operations;
+    detail.quoted_harm = Some(quoted.harm);
     recording.events.iter_mut().for_each(as_recorded);
 }
 
-/// A read that stands for all operations before it is a write in the file.
+/// Restores the function, value and result that were originally recorded. Shrinking may have turned
+/// a read into a write that stands for all operations before it.
 fn as_recorded(event: &mut Event) {
     let recorded = |key: &str| {
         let mut extra = event.extra.iter().flatten();
-        extra.find(|it| *it.0 == *key).map(|it| it.1.clone())
+        extra
+            .find(|(name, _)| **name == *key)
+            .map(|(_, value)| value.clone())
     };
     let [f, value, result] = ["f_recorded", "value_recorded", "result_recorded"].map(recorded);
     if let Some(Value::Str(name)) = f {
         event.f = Function::from_name(&name);
-        event
-            .value
-            .take_if(|_| event.f == Function::Read && event.kind == Kind::Invoke);
+        if event.f == Function::Read && event.kind == Kind::Invoke {
+            event.value = None;
+        }
     }
     event.value = value.or(event.value.take());
     event.result = result.or(event.result.take());
@@ -94,7 +99,8 @@ fn as_recorded(event: &mut Event) {
 fn checksum(events: &[Event]) -> String {
     let mut sum: u64 = 0xcbf2_9ce4_8422_2325;
     for event in events {
-        let [key, value] = [&event.key, &event.value].map(|it| it.clone().unwrap_or_default());
+        let [key, value] =
+            [&event.key, &event.value].map(|field| field.clone().unwrap_or_default());
         let text = format!(
             "{} {:?} {} {key} {value};",
             event.index, event.kind, event.f

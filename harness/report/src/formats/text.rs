@@ -25,7 +25,7 @@ use crate::words::phrase;
 use blocks::Screen;
 use fitting::Rank;
 
-/// A command ends a violation with at most so many lines of its own, such as `next:`.
+/// A command ends a violation with at most this many lines of its own, such as `next:`.
 const CLOSING_LINES: usize = 2;
 
 impl Report<'_> {
@@ -38,16 +38,17 @@ impl Report<'_> {
         page.gap();
         run::findings(page, self);
         let mut shortcomings = self.shortcomings();
-        shortcomings.retain(|it| !self.has_said(it));
-        let deaths = self
+        shortcomings.retain(|shortcoming| !self.has_said(shortcoming));
+        let leading = self
             .run
             .as_ref()
             .map_or(0, |run| run.leading_shortcomings());
-        let mut deaths = Vec::from_iter(shortcomings.drain(..deaths.min(shortcomings.len())));
+        let mut untested_reasons =
+            Vec::from_iter(shortcomings.drain(..leading.min(shortcomings.len())));
         // A node that cannot start says so at every try.
-        deaths.dedup();
-        for death in deaths {
-            page.ranked(Rank::Remark).sentences(&death);
+        untested_reasons.dedup();
+        for reason in untested_reasons {
+            page.ranked(Rank::Remark).sentences(&reason);
             page.gap();
         }
         overview::harm(page, Harm::of(self));
@@ -75,7 +76,9 @@ impl Report<'_> {
             page.entries("examples", &understanding::examples(self.recording));
         }
         page.ranked(Rank::Detail);
-        if let Some(judgement) = self.judgement.filter(|_| self.has_history()) {
+        if let Some(judgement) = self.judgement
+            && self.has_history()
+        {
             page.entry("judged", &judged(judgement, self.model));
         }
         if let Some(timings) = self.timings {

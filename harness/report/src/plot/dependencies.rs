@@ -9,7 +9,7 @@ use crate::plot::canvas::sheet::Sheet;
 use crate::scene::{Scene, Shown};
 use crate::words::phrase;
 
-/// More transactions make no picture.
+/// A contradiction with more transactions than this is not drawn.
 const ROWS_MAX: usize = 12;
 /// In pixels: a row, a bar in it, and the margins for names and times.
 const ROW: f64 = 78.0;
@@ -17,9 +17,9 @@ const BAR: f64 = 16.0;
 const LEFT: f64 = 76.0;
 const TOP: f64 = 34.0;
 
-/// Where things stand on a sheet.
+/// The horizontal layout of the drawing.
 struct Places {
-    /// Calls and returns in their order, each with its time.
+    /// The position and the time of each call and return, in order.
     instants: Vec<(u32, Option<u64>)>,
     /// Where the bars end, and where the nodes of the cycle stand.
     right: f64,
@@ -28,7 +28,9 @@ struct Places {
 
 impl Places {
     fn x(&self, position: u32) -> f64 {
-        let rank = self.instants.partition_point(|it| it.0 < position);
+        let rank = self
+            .instants
+            .partition_point(|&(other, _)| other < position);
         LEFT + (self.right - LEFT) * rank as f64 / self.instants.len().max(1) as f64
     }
 }
@@ -43,16 +45,18 @@ pub(crate) fn dependencies(
     cycle: &[Dependency],
     has_real_time: bool,
 ) -> Option<Markup> {
-    let rows = Some(scene.operations.len()).filter(|rows| (1..=ROWS_MAX).contains(rows))?;
-    let ends = |it: &Shown| {
-        [
-            Some((it.called, it.from)),
-            it.returned.map(|at| (at, it.to)),
-        ]
-    };
-    let mut instants: Vec<_> = scene.operations.iter().flat_map(ends).flatten().collect();
-    instants.sort_unstable();
-    instants.retain(|_| has_real_time);
+    let rows = scene.operations.len();
+    if !(1..=ROWS_MAX).contains(&rows) {
+        return None;
+    }
+    let mut instants = Vec::new();
+    if has_real_time {
+        for shown in &scene.operations {
+            instants.push((shown.called, shown.from));
+            instants.extend(shown.returned.map(|returned| (returned, shown.to)));
+        }
+        instants.sort_unstable();
+    }
     let places = Places {
         instants,
         right: sheet.width() - 320.0,
@@ -62,9 +66,10 @@ pub(crate) fn dependencies(
     let content = html! {
         (times(scene, &places, bottom))
         @for shown in &scene.operations { (bar(shown, &places)) }
-        @for (at, it) in cycle.iter().enumerate() {
+        @for (at, edge) in cycle.iter().enumerate() {
             // A label stands where its arrow starts, and a second one would cover it.
-            (arrow(it, places.nodes, cycle[..at].iter().all(|other| other.from != it.from)))
+            @let is_labelled = cycle[..at].iter().all(|other| other.from != edge.from);
+            (arrow(edge, places.nodes, is_labelled))
         }
     };
     Some(sheet.drawing(&scene.headline, bottom + 22.0, &content))
@@ -74,11 +79,15 @@ fn times(scene: &Scene, places: &Places, bottom: f64) -> Markup {
     let mut free = 0.0;
     let ticks = places.instants.iter().map(|&(position, time)| {
         let x = places.x(position);
-        let label = time.filter(|_| scene.is_timed() && x >= free);
-        let label = label.map(|time| format!("{} s", scene.instants().say(time)));
-        free = label
-            .as_ref()
-            .map_or(free, |label| x + width(label, 11.0) + 10.0);
+        let mut label = None;
+        if let Some(time) = time
+            && scene.is_timed()
+            && x >= free
+        {
+            let text = format!("{} s", scene.instants().say(time));
+            free = x + width(&text, 11.0) + 10.0;
+            label = Some(text);
+        }
         (Px(x), label)
     });
     html! {
@@ -92,14 +101,17 @@ fn times(scene: &Scene, places: &Places, bottom: f64) -> Markup {
 }
 
 fn bar(shown: &Shown, places: &Places) -> Markup {
-    let (y, from) = (y(shown.number - 1), places.x(shown.called));
-    let returned = shown.returned.filter(|_| !places.instants.is_empty());
-    let to = returned.map_or(places.right, |at| places.x(at));
+    let y = y(shown.number - 1);
+    let from = places.x(shown.called);
+    let to = match shown.returned {
+        Some(returned) if !places.instants.is_empty() => places.x(returned),
+        _ => places.right,
+    };
     let room = places.nodes - 70.0;
     let whole = shown.label(40);
     let mut shorter = (8..=120).rev().map(|most| phrase::shorten(&whole, most));
     let label = shorter
-        .find(|it| width(it, 12.0) <= room - LEFT)
+        .find(|label| width(label, 12.0) <= room - LEFT)
         .unwrap_or_default();
     let at = from.min(room - width(&label, 12.0));
     html! {
@@ -119,10 +131,13 @@ fn bar(shown: &Shown, places: &Places) -> Markup {
 
 /// Arrows down swing to the right and arrows up to the left, so that a cycle looks like one.
 fn arrow(dependency: &Dependency, nodes: f64, is_labelled: bool) -> Markup {
-    let (from, to) = (y(dependency.from as usize), y(dependency.to as usize));
+    let from = y(dependency.from as usize);
+    let to = y(dependency.to as usize);
     let side = if from < to { 1.0 } else { -1.0 };
-    let (from, to) = (from + side * 5.0, to - side * 5.0);
-    let (near, tip) = (nodes + side * 14.0, nodes + side * 22.0);
+    let from = from + side * 5.0;
+    let to = to - side * 5.0;
+    let near = nodes + side * 14.0;
+    let tip = nodes + side * 22.0;
     let far =
         nodes + side * (28.0 + 12.0 * f64::from(dependency.from.abs_diff(dependency.to).min(3)));
     let path = format!(
@@ -151,10 +166,8 @@ fn arrow(dependency: &Dependency, nodes: f64, is_labelled: bool) -> Markup {
         .key
         .as_ref()
         .map(|key| phrase::shorten(&phrase::key_name(key), 7));
-    let (x, y) = (
-        Px(nodes + side * 56.0),
-        from + side * (ROW / 2.0 - 5.0) - 8.0,
-    );
+    let x = Px(nodes + side * 56.0);
+    let y = from + side * (ROW / 2.0 - 5.0) - 8.0;
     let anchor = if from < to { "start" } else { "end" };
     html! {
         path.because d=(path) {}

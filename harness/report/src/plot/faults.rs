@@ -3,7 +3,7 @@
 use maud::{Markup, html};
 
 use crate::plot::canvas::frame::Frame;
-use crate::plot::canvas::label::{Px, width};
+use crate::plot::canvas::label::{Extent, Px, width};
 use crate::plot::canvas::lanes;
 use crate::scene::band::Band;
 
@@ -16,10 +16,11 @@ const PADDING: f64 = 10.0;
 struct Placed<'a> {
     from: f64,
     to: f64,
-    label: (f64, &'a str),
+    label_x: f64,
+    label: &'a str,
 }
 
-/// The drawing; nothing if there were no faults.
+/// Draws the faults over time; `None` if there were none.
 pub(crate) fn faults(frame: &Frame) -> Option<Markup> {
     if frame.bands.is_empty() {
         return None;
@@ -36,7 +37,7 @@ pub(crate) fn faults(frame: &Frame) -> Option<Markup> {
                 rect class=(if band.verified { "fault" } else { "fault unverified" }) rx="2"
                     x=(Px(placed.from)) y=(Px(y)) width=(Px(placed.to - placed.from))
                     height=(Px(ROW - 4.0)) {}
-                text class="tick" x=(Px(placed.label.0)) y=(Px(y + 12.5)) { (placed.label.1) }
+                text class="tick" x=(Px(placed.label_x)) y=(Px(y + 12.5)) { (placed.label) }
             }
         }
     };
@@ -52,7 +53,7 @@ fn place<'a>(frame: &Frame, band: &'a Band) -> Placed<'a> {
     let from = frame.x(band.from).min(frame.sheet.right() - 3.0);
     let to = frame.x(band.to).max(from + 3.0);
     let needed = width(&band.label, 11.0) + PADDING;
-    let label = if needed <= to - from {
+    let label_x = if needed <= to - from {
         from + PADDING / 2.0
     } else if to + needed <= frame.sheet.right() {
         to + PADDING / 2.0
@@ -62,15 +63,18 @@ fn place<'a>(frame: &Frame, band: &'a Band) -> Placed<'a> {
     Placed {
         from,
         to,
-        label: (label, &band.label),
+        label_x,
+        label: &band.label,
     }
 }
 
 impl Placed<'_> {
     /// The room that bar and label take together.
-    fn extent(&self) -> (f64, f64) {
-        let (x, label) = self.label;
-        let end = x + width(label, 11.0) + PADDING / 2.0;
-        (self.from.min(x - PADDING / 2.0), self.to.max(end))
+    fn extent(&self) -> Extent {
+        let label_end = self.label_x + width(self.label, 11.0) + PADDING / 2.0;
+        Extent {
+            from: self.from.min(self.label_x - PADDING / 2.0),
+            to: self.to.max(label_end),
+        }
     }
 }

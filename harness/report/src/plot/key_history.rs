@@ -6,7 +6,7 @@ use std::ops::Range;
 
 use maud::{Markup, html};
 
-use crate::plot::canvas::label::{Px, width};
+use crate::plot::canvas::label::{Extent, Px, width};
 use crate::plot::canvas::lanes;
 use crate::scene::band::Band;
 use crate::scene::{Scene, Shown};
@@ -21,15 +21,15 @@ const BAR: f64 = 21.0;
 const STEP: f64 = 6.0;
 /// The least distance between two times on the axis.
 const TICKS_APART: f64 = 160.0;
-/// Characters of a value in a label, and in a tooltip.
+/// The most characters of a value in a label, and in a tooltip.
 const LABEL_MAX: usize = 14;
 const TOOLTIP_MAX: usize = 60;
 
 /// Where the operations of a scene stand.
 struct Strip {
-    /// By the place of the operation in the scene.
+    /// The extent of each operation's bar, in the order of the scene.
     bars: Vec<Range<f64>>,
-    /// In ascending order; empty if the scene has no times.
+    /// The times of the events, ascending; empty if the scene has no times.
     ticks: Vec<Tick>,
     width: f64,
 }
@@ -102,10 +102,16 @@ pub(crate) fn draw(scene: &Scene, faults: &[Band]) -> Markup {
     let extent = |fault: &&Band| {
         let from = strip.x(fault.from);
         let labelled = from + width(&fault.label, 11.0) + 2.0 * STEP;
-        (from, labelled.max(strip.x(fault.to)))
+        Extent {
+            from,
+            to: labelled.max(strip.x(fault.to)),
+        }
     };
     let (fault_lane, fault_lanes) = lanes::pack(&Vec::from_iter(faults.iter().map(extent)));
-    let extents = Vec::from_iter(strip.bars.iter().map(|bar| (bar.start, bar.end)));
+    let extents = Vec::from_iter(strip.bars.iter().map(|bar| Extent {
+        from: bar.start,
+        to: bar.end,
+    }));
     let (lane, lanes) = lanes::pack(&extents);
     let top = |lane: usize| lane as f64 * ROW + 2.0;
     let bottom = top(fault_lanes + lanes);
@@ -132,7 +138,7 @@ pub(crate) fn draw(scene: &Scene, faults: &[Band]) -> Markup {
     }
 }
 
-/// A fault may be many windows long, so its label is repeated.
+/// Draws a fault. Its bar may be several screens wide, so its label is repeated.
 fn fault_bar(strip: &Strip, fault: &Band, top: f64) -> Markup {
     let from = strip.x(fault.from);
     let to = strip.x(fault.to).max(from + 2.0);

@@ -18,12 +18,14 @@ use crate::plot::canvas::label::Px;
 const ROW: f64 = 84.0;
 /// Room between rows: the lowest number of one and the highest of the next are apart.
 const GAP: f64 = 24.0;
-/// Columns and lines of points in a row.
-const GRID: (u32, usize) = (316, 26);
-/// From how many operations on a point is drawn in the second and the third strength.
+/// The columns of the grid to which a row's points are rounded, on a wide sheet.
+const GRID_COLUMNS: u32 = 316;
+/// The lines of the grid to which a row's points are rounded.
+const GRID_LINES: usize = 26;
+/// How many operations a point must stand for to get the second and the third level of opacity.
 const STRENGTHS: [u32; 2] = [3, 12];
 
-/// The drawing; nothing if there are no operations.
+/// Draws the latencies over time; `None` if there are no operations.
 pub(crate) fn latency(frame: &Frame, samples: &[Sample]) -> Option<Markup> {
     let rows = by_function(samples);
     if rows.is_empty() {
@@ -60,9 +62,9 @@ fn seconds(sample: &Sample) -> f64 {
 
 /// Shortest and longest latency in seconds.
 fn range(samples: &[Sample]) -> (f64, f64) {
-    let seconds = samples.iter().map(seconds).filter(|&s| s > 0.0);
-    seconds.fold((f64::INFINITY, 0.0), |(low, high), s| {
-        (low.min(s), high.max(s))
+    let seconds = samples.iter().map(seconds).filter(|&latency| latency > 0.0);
+    seconds.fold((f64::INFINITY, 0.0), |(low, high), latency| {
+        (low.min(latency), high.max(latency))
     })
 }
 
@@ -87,23 +89,24 @@ fn function(frame: &Frame, name: &str, samples: &[&Sample], scale: &Log) -> Mark
 
 /// A path for each ending and strength: its class and its points.
 fn points(frame: &Frame, samples: &[&Sample], scale: &Log) -> Vec<(String, String)> {
-    let columns = frame.sheet.share(GRID.0) as usize;
+    let columns = frame.sheet.share(GRID_COLUMNS) as usize;
     let mut cells: BTreeMap<(Ending, usize, usize), u32> = BTreeMap::new();
     let ticks = scale.ticks();
     let edge = |tick: Option<&f64>| tick.map_or(0.0, |&tick| scale.place(tick));
-    let (bottom, top) = (edge(ticks.first()), edge(ticks.last()));
+    let bottom = edge(ticks.first());
+    let top = edge(ticks.last());
     for sample in samples {
         let column = (frame.x(sample.returned) - LEFT) / (frame.sheet.right() - LEFT);
         let line = (scale.place(seconds(sample)) - top) / (bottom - top);
         *cells
-            .entry((sample.ending, bin(column, columns), bin(line, GRID.1)))
+            .entry((sample.ending, bin(column, columns), bin(line, GRID_LINES)))
             .or_default() += 1;
     }
     let mut paths: BTreeMap<(Ending, usize), String> = BTreeMap::new();
     for ((ending, column, line), count) in cells {
         let strength = STRENGTHS.iter().filter(|&&from| count >= from).count();
         let x = LEFT + (column as f64 + 0.5) / columns as f64 * (frame.sheet.right() - LEFT);
-        let y = top + (line as f64 + 0.5) / GRID.1 as f64 * (bottom - top);
+        let y = top + (line as f64 + 0.5) / GRID_LINES as f64 * (bottom - top);
         let path = paths.entry((ending, strength)).or_default();
         let _ = write!(path, "M{} {}h0", Px(x), Px(y));
     }

@@ -14,7 +14,7 @@ const TOP: f64 = 4.0;
 /// Height of a leader's stretch; a follower's is a thin line.
 const THICK: f64 = 17.0;
 const THIN: f64 = 4.0;
-/// A node is taken to stay what it was for at most so long after it last said so, in nanoseconds.
+/// A node's reported role is drawn for at most this many nanoseconds after the sample.
 const STALE: u64 = 2_000_000_000;
 
 /// A node's state as its lane shows it.
@@ -26,7 +26,7 @@ enum LaneState {
     Down,
 }
 
-/// A node being one thing for a while.
+/// An interval in which a node keeps one state.
 #[derive(Clone, Debug, PartialEq, Eq)]
 struct Stretch {
     from: u64,
@@ -34,7 +34,7 @@ struct Stretch {
     state: LaneState,
 }
 
-/// The drawing; nothing if no node ever said anything.
+/// Draws the roles over time; `None` if no node ever reported its status.
 pub(crate) fn roles(frame: &Frame, samples: &[StatusSample]) -> Option<Markup> {
     let lanes = stretches(frame.end, samples);
     if lanes.is_empty() {
@@ -84,13 +84,13 @@ fn stretches(end: u64, samples: &[StatusSample]) -> BTreeMap<NodeName, Vec<Stret
 fn state(status: &NodeStatus) -> LaneState {
     match status.role {
         _ if !status.alive => LaneState::Down,
-        Some(Role::Leader) => LaneState::Leader(status.term.filter(|it| *it > 0)),
+        Some(Role::Leader) => LaneState::Leader(status.term.filter(|term| *term > 0)),
         Some(Role::Candidate | Role::PreCandidate) => LaneState::Candidate,
         Some(Role::Follower) | None => LaneState::Follower,
     }
 }
 
-/// Adds a stretch, as part of the last one where it goes on being the same.
+/// Appends a stretch to a lane, or merges it into the last one if it continues the same state.
 fn extend(lane: &mut Vec<Stretch>, stretch: Stretch) {
     match lane.last_mut() {
         Some(last) if last.state == stretch.state && last.to >= stretch.from => {
@@ -101,10 +101,8 @@ fn extend(lane: &mut Vec<Stretch>, stretch: Stretch) {
 }
 
 fn drawn(frame: &Frame, node: &NodeName, stretch: &Stretch, middle: f64) -> Markup {
-    let (from, to) = (
-        frame.x(stretch.from),
-        frame.x(stretch.to).min(frame.sheet.right()),
-    );
+    let from = frame.x(stretch.from);
+    let to = frame.x(stretch.to).min(frame.sheet.right());
     let long = (to - from).max(1.5);
     let (class, thick) = match stretch.state {
         LaneState::Leader(_) => ("leader", THICK),

@@ -1,8 +1,8 @@
 //! Draws the messages over time: a row for each node and each process, an arrow for each message.
 //!
 //! As in Lamport's drawings, but with time from left to right. Time is elastic (see
-//! [`crate::plot::elastic`]): the order is exact, and pauses in which nothing happens are short.
-//! Only a window around the contradiction is drawn, and of its messages only so many.
+//! [`crate::plot::canvas::elastic`]): the order is exact, and idle times are short.
+//! Only a window around the contradiction is drawn, with a limited number of its messages.
 
 mod axis;
 mod extract;
@@ -89,11 +89,12 @@ impl Picture<'_> {
     fn faults(&self) -> Markup {
         html! {
             @for (row, band) in self.extract.faults.iter().enumerate() {
-                @let (from, to) = (self.axis.x(band.from), self.axis.x(band.to));
+                @let from = self.axis.x(band.from);
+                @let to = self.axis.x(band.to);
                 @let y = row as f64 * STRIP + 2.0;
                 rect class="shade" x=(Px(from)) y=(Px(y)) width=(Px((to - from).max(2.0)))
                     height=(Px(self.bottom - y)) { title { (band.title) } }
-                @let (x, _) = self.sheet.extent(from + 4.0, &band.label);
+                @let x = self.sheet.extent(from + 4.0, &band.label).from;
                 text class="tick" x=(Px(x)) y=(Px(y + 12.0)) { (band.label) }
             }
         }
@@ -101,7 +102,8 @@ impl Picture<'_> {
 
     /// A stretch of a lane in which its node leads, stands still, or is down.
     fn stretch(&self, stretch: &Bar) -> Markup {
-        let (from, to) = (self.axis.x(stretch.from), self.axis.x(stretch.to));
+        let from = self.axis.x(stretch.from);
+        let to = self.axis.x(stretch.to);
         let y = self.y(stretch.lane);
         html! {
             rect class={ "body " (stretch.class) } x=(Px(from)) y=(Px(y - BODY)) rx="2"
@@ -112,11 +114,14 @@ impl Picture<'_> {
     }
 
     fn arrow(&self, arrow: &Arrow) -> Markup {
-        let (from, to) = ((self.axis.x(arrow.sent)), (self.axis.x(arrow.at)));
-        let (low, high) = (self.y(arrow.from), self.y(arrow.to));
+        let from = self.axis.x(arrow.sent);
+        let to = self.axis.x(arrow.at);
+        let low = self.y(arrow.from);
+        let high = self.y(arrow.to);
         // The arrow of a lost message ends partway.
         let share = if arrow.arrived { 1.0 } else { 0.6 };
-        let (x, y) = (from + (to - from) * share, low + (high - low) * share);
+        let x = from + (to - from) * share;
+        let y = low + (high - low) * share;
         let class = if arrow.arrived {
             "message"
         } else {
@@ -137,7 +142,8 @@ impl Picture<'_> {
     }
 
     fn sign(&self, sign: &Sign) -> Markup {
-        let (x, y) = (self.axis.x(sign.at), self.y(sign.lane));
+        let x = self.axis.x(sign.at);
+        let y = self.y(sign.lane);
         html! {
             g class={ "sign " (sign.class) } {
                 title { (phrase::printable(&sign.title)) }
@@ -149,7 +155,8 @@ impl Picture<'_> {
     }
 
     fn bar(&self, bar: &Bar) -> Markup {
-        let (from, to) = (self.axis.x(bar.from), self.axis.x(bar.to));
+        let from = self.axis.x(bar.from);
+        let to = self.axis.x(bar.to);
         let y = self.y(bar.lane);
         html! {
             g class=(bar.class) {
@@ -160,10 +167,11 @@ impl Picture<'_> {
         }
     }
 
-    /// The words, over all else. Where they would cover each other the later ones win, which are
-    /// nearer to the contradiction; pointing at a thing names it in any case.
+    /// The labels, drawn on top. Of overlapping labels the later one is kept, which is nearer to
+    /// the contradiction. Every element also has a tooltip.
     fn labels(&self) -> Markup {
-        let (mut above, mut below) = (Taken::default(), Taken::default());
+        let mut above = Taken::default();
+        let mut below = Taken::default();
         let beside = |taken: &mut Taken, lane: usize, at: u64, lower: f64, label: &str| {
             let label = phrase::printable(label);
             let x = taken.take(lane, self.sheet.extent(self.axis.x(at) + 3.0, &label));
@@ -173,16 +181,17 @@ impl Picture<'_> {
         };
         html! {
             @for bar in self.extract.bars.iter().rev() {
-                @let (x, label) = (self.axis.x(bar.from) + 5.0, phrase::printable(&bar.label));
+                @let x = self.axis.x(bar.from) + 5.0;
+                @let label = phrase::printable(&bar.label);
                 @if x + width(&label, 12.0) < self.axis.x(bar.to) {
                     text x=(Px(x)) y=(Px(self.y(bar.lane) + 4.2)) { (label) }
                 } @else { (beside(&mut above, bar.lane, bar.from, -BAR - 4.0, &bar.label)) }
             }
-            @for it in self.extract.stretches.iter().rev() {
-                (beside(&mut above, it.lane, it.from, -BODY - 3.0, &it.label))
+            @for stretch in self.extract.stretches.iter().rev() {
+                (beside(&mut above, stretch.lane, stretch.from, -BODY - 3.0, &stretch.label))
             }
-            @for it in self.extract.signs.iter().rev() {
-                (beside(&mut below, it.lane, it.at, BODY + 10.0, &it.label))
+            @for sign in self.extract.signs.iter().rev() {
+                (beside(&mut below, sign.lane, sign.at, BODY + 10.0, &sign.label))
             }
         }
     }
@@ -212,8 +221,10 @@ impl Picture<'_> {
 }
 
 fn cross(x: f64, y: f64) -> Markup {
-    let (left, right) = (Px(x - CROSS), Px(x + CROSS));
-    let (top, bottom) = (Px(y - CROSS), Px(y + CROSS));
+    let left = Px(x - CROSS);
+    let right = Px(x + CROSS);
+    let top = Px(y - CROSS);
+    let bottom = Px(y + CROSS);
     let strokes = format!("M{left} {top}L{right} {bottom}M{left} {bottom}L{right} {top}");
     html! { path class="cross" d=(strokes) {} }
 }

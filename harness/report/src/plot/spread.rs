@@ -10,9 +10,9 @@ use crate::plot::canvas::label::Px;
 const TOP: f64 = 10.0;
 const BOTTOM: f64 = 170.0;
 
-/// The drawing; nothing if no read missed an element.
+/// Draws how long each element took to spread; `None` if no read missed an element.
 pub(crate) fn spread(frame: &Frame, spread: &Spread) -> Option<Markup> {
-    let longest = spread.points.iter().map(|it| it.1).max()?;
+    let longest = spread.points.iter().map(|&(_, latency)| latency).max()?;
     if longest == 0 {
         return None;
     }

@@ -11,17 +11,17 @@ use crate::words::phrase;
 
 const TOP: f64 = 10.0;
 const BOTTOM: f64 = 150.0;
-/// Width of a bar at most.
+/// The greatest width of a bar.
 const BAR_MAX: f64 = 160.0;
 
-/// The drawing; nothing if no answer was stale.
+/// Draws the histogram of lags; `None` if no answer was stale.
 pub(crate) fn staleness(sheet: Sheet, buckets: &[Bucket], unit: Unit) -> Option<Markup> {
     let highest = buckets.iter().map(|bucket| bucket.reads).max()?;
     let scale = Linear::new(0.0, highest as f64 * 1.05, BOTTOM, TOP);
     let width = ((sheet.right() - LEFT) / buckets.len() as f64).min(BAR_MAX);
     let right = LEFT + width * buckets.len() as f64;
-    // Ranges grow by 1, 2, 5: where their names do not fit, one of each power of ten does.
-    let named = if width < label::width("500 ms ", 11.0) {
+    // Buckets grow by 1, 2, 5. If their labels do not all fit, label one for each power of ten.
+    let label_every = if width < label::width("500 ms ", 11.0) {
         3
     } else {
         1
@@ -40,7 +40,7 @@ pub(crate) fn staleness(sheet: Sheet, buckets: &[Bucket], unit: Unit) -> Option<
                 height=(Px(BOTTOM - y)) {
                 title { (in_words(bucket, unit)) }
             }
-            @if (buckets.len() - number).is_multiple_of(named) {
+            @if (buckets.len() - number).is_multiple_of(label_every) {
                 text class="tick" x=(Px(x)) y=(Px(BOTTOM + 16.0)) text-anchor="middle" {
                     (bound(bucket.from, unit))
                 }
@@ -64,7 +64,8 @@ fn bound(lag: u64, unit: Unit) -> String {
 }
 
 fn in_words(bucket: &Bucket, unit: Unit) -> String {
-    let (from, below) = (bound(bucket.from, unit), bound(bucket.below, unit));
+    let from = bound(bucket.from, unit);
+    let below = bound(bucket.below, unit);
     let answers = phrase::counted(bucket.reads, "stale answer");
     format!("{answers}, {from} to {below} behind")
 }

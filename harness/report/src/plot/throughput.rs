@@ -11,11 +11,12 @@ use crate::plot::canvas::label::Px;
 
 const TOP: f64 = 10.0;
 const BOTTOM: f64 = 150.0;
-/// Bins of time at most, and the shortest in nanoseconds.
+/// The most bins into which the run's time is divided.
 const BINS_MAX: u64 = 160;
+/// The shortest bin, in nanoseconds.
 const BIN_MIN: u64 = 100_000_000;
 
-/// The drawing; nothing if there are no operations.
+/// Draws the throughput over time; `None` if there are no operations.
 pub(crate) fn throughput(frame: &Frame, samples: &[Sample]) -> Option<Markup> {
     if samples.is_empty() {
         return None;
@@ -50,7 +51,7 @@ pub(crate) fn throughput(frame: &Frame, samples: &[Sample]) -> Option<Markup> {
     )
 }
 
-/// Operations per second that ended so, in bins of equal length.
+/// Operations per second with this `ending`, in bins of equal length.
 fn rates(end: u64, samples: &[Sample], ending: Ending) -> Vec<f64> {
     let bins = usize::try_from((end / BIN_MIN).clamp(1, BINS_MAX)).unwrap_or(1);
     let mut counts = vec![0u32; bins];

@@ -1,12 +1,12 @@
 //! A counterexample as a timeline: a row for each process, a bar for each operation.
 //!
-//! The order from left to right is exact; lengths are elastic (see [`crate::plot::elastic`]), so
+//! The order from left to right is exact; lengths are elastic (see [`elastic`]), so
 //! that labels fit into their bars and operations far apart still stand on one sheet.
 
 use maud::{Markup, html};
 
 use crate::plot::canvas::elastic::{self, Bounds, Room};
-use crate::plot::canvas::label::{Px, width};
+use crate::plot::canvas::label::{Extent, Px, width};
 use crate::plot::canvas::lanes;
 use crate::plot::canvas::sheet::Sheet;
 use crate::scene::band::Band;
@@ -25,7 +25,7 @@ const BOUNDS: Bounds = Bounds {
     narrow: 13.0,
     wide: 96.0,
 };
-/// Characters of a key or a value in a label.
+/// The most characters of a key or a value in a label.
 const VALUE_MAX: usize = 12;
 /// How far open bars reach past the last event.
 const BEYOND: f64 = 46.0;
@@ -38,6 +38,16 @@ enum Mark {
     Returned(usize),
     FaultEnds(usize),
     End,
+}
+
+/// An event of the axis. Sorting gives the order from left to right.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct AxisEvent {
+    /// The event's time, or its position if the scene has no times.
+    instant: u64,
+    /// Orders the events of one instant.
+    position: u32,
+    mark: Mark,
 }
 
 /// The events of the axis in order, with their places.
@@ -54,11 +64,17 @@ impl Axis {
         events.sort_unstable();
         // A fault keeps its place in the order, but its time outside the operations takes no room.
         let is_operation = |mark| matches!(mark, Mark::Called(_) | Mark::Returned(_));
-        let mut inside = events.iter().filter(|it| is_operation(it.2)).map(|it| it.0);
+        let mut inside = events
+            .iter()
+            .filter(|event| is_operation(event.mark))
+            .map(|event| event.instant);
         let first = inside.next().unwrap_or(0);
         let last = inside.next_back().unwrap_or(first);
-        let mut instants: Vec<u64> = events.iter().map(|it| it.0.clamp(first, last)).collect();
-        let mut marks: Vec<Mark> = events.into_iter().map(|event| event.2).collect();
+        let mut instants: Vec<u64> = events
+            .iter()
+            .map(|event| event.instant.clamp(first, last))
+            .collect();
+        let mut marks: Vec<Mark> = events.into_iter().map(|event| event.mark).collect();
         instants.push(last);
         marks.push(Mark::End);
         let mut axis = Axis {
@@ -68,19 +84,21 @@ impl Axis {
             places: Vec::new(),
         };
         let labelled = |shown: &Shown| width(&shown.label(VALUE_MAX), 12.0) + BESIDE;
-        // Where the sheet is too narrow, what contradicts keeps its room longest.
+        // On a sheet that is too narrow, the marked operations are the last to lose their room.
         let wishes = [
             axis.rooms(scene, &labelled),
-            axis.rooms(scene, &|it| if it.marked { labelled(it) } else { BADGE }),
+            axis.rooms(scene, &|shown| {
+                if shown.marked { labelled(shown) } else { BADGE }
+            }),
             axis.rooms(scene, &|_| BADGE),
-            axis.rooms(scene, &|it| if it.marked { BADGE } else { 0.0 }),
+            axis.rooms(scene, &|shown| if shown.marked { BADGE } else { 0.0 }),
         ];
         let gaps = elastic::gaps(&axis.instants, BOUNDS);
-        axis.places = elastic::fitted((LEFT + 14.0, sheet.width() - BEYOND), &gaps, &wishes);
+        axis.places = elastic::fitted(LEFT + 14.0, sheet.width() - BEYOND, &gaps, &wishes);
         axis
     }
 
-    /// The room that bars need to be so wide.
+    /// The constraints that make each operation's bar at least as wide as `width` says.
     fn rooms(&self, scene: &Scene, width: &dyn Fn(&Shown) -> f64) -> Vec<Room> {
         let needed = |number: usize, shown: &Shown| {
             let from = self.rank(Mark::Called(number))?;
@@ -95,7 +113,7 @@ impl Axis {
             .operations
             .iter()
             .enumerate()
-            .filter_map(|(n, shown)| needed(n, shown))
+            .filter_map(|(number, shown)| needed(number, shown))
             .collect()
     }
 
@@ -115,31 +133,37 @@ impl Axis {
         self.rank(mark).map_or(LEFT, |rank| self.places[rank])
     }
 
-    /// From where to where the bar of an operation reaches.
-    fn span(&self, scene: &Scene, number: usize) -> (f64, f64) {
+    /// The horizontal extent of an operation's bar.
+    fn span(&self, scene: &Scene, number: usize) -> Extent {
         let open = scene.operations[number].is_open();
         let to = if open {
             self.end()
         } else {
             self.x(Mark::Returned(number))
         };
-        (self.x(Mark::Called(number)), to)
+        Extent {
+            from: self.x(Mark::Called(number)),
+            to,
+        }
     }
 
-    /// From where to where its label stands above the bar, if it does not fit into it.
-    fn above(&self, scene: &Scene, number: usize) -> Option<(f64, f64)> {
+    /// The extent of an operation's label above its bar; `None` if the label fits into the bar.
+    fn above(&self, scene: &Scene, number: usize) -> Option<Extent> {
         let label = scene.operations[number].label(VALUE_MAX);
-        let (from, to) = self.span(scene, number);
+        let Extent { from, to } = self.span(scene, number);
         (from + BADGE + width(&label, 12.0) >= to).then(|| self.sheet.extent(from, &label))
     }
 
     /// The span of a bar and its label in their row. A label above two bars would be ambiguous.
-    fn extent(&self, scene: &Scene, number: usize) -> (f64, f64) {
-        let (from, to) = self.span(scene, number);
-        let above = self.above(scene, number);
-        above.map_or((from, to), |label| {
-            (from.min(label.0), to.max(label.1 + 6.0))
-        })
+    fn extent(&self, scene: &Scene, number: usize) -> Extent {
+        let bar = self.span(scene, number);
+        match self.above(scene, number) {
+            Some(label) => Extent {
+                from: bar.from.min(label.from),
+                to: bar.to.max(label.to + 6.0),
+            },
+            None => bar,
+        }
     }
 
     fn end(&self) -> f64 {
@@ -147,8 +171,8 @@ impl Axis {
     }
 }
 
-/// Time (or position), order within equal times, and meaning of each event.
-fn events(scene: &Scene) -> Vec<(u64, u32, Mark)> {
+/// The calls and returns of a scene, and the starts and ends of its faults, unsorted.
+fn events(scene: &Scene) -> Vec<AxisEvent> {
     let timed = scene.is_timed();
     let at = |time: Option<u64>, position: u32| match time {
         Some(time) if timed => time,
@@ -156,24 +180,36 @@ fn events(scene: &Scene) -> Vec<(u64, u32, Mark)> {
     };
     let mut events = Vec::new();
     for (number, shown) in scene.operations.iter().enumerate() {
-        events.push((
-            at(shown.from, shown.called),
-            shown.called,
-            Mark::Called(number),
-        ));
+        events.push(AxisEvent {
+            instant: at(shown.from, shown.called),
+            position: shown.called,
+            mark: Mark::Called(number),
+        });
         if let Some(returned) = shown.returned {
-            events.push((at(shown.to, returned), returned, Mark::Returned(number)));
+            events.push(AxisEvent {
+                instant: at(shown.to, returned),
+                position: returned,
+                mark: Mark::Returned(number),
+            });
         }
     }
     for (number, band) in scene.faults.iter().enumerate() {
-        events.push((band.from, 0, Mark::FaultBegins(number)));
-        events.push((band.to, u32::MAX, Mark::FaultEnds(number)));
+        events.push(AxisEvent {
+            instant: band.from,
+            position: 0,
+            mark: Mark::FaultBegins(number),
+        });
+        events.push(AxisEvent {
+            instant: band.to,
+            position: u32::MAX,
+            mark: Mark::FaultEnds(number),
+        });
     }
     events
 }
 
-/// A row of bars that do not overlap: all of a process's operations, or, where one of them is open
-/// and the process went on, or labels need the room, some of them.
+/// Bars of one process that do not overlap. A process gets further rows if it went on after an open
+/// operation, or if its labels need the room.
 struct Row {
     process: u64,
     /// Whether it is the first row of its process.
@@ -188,9 +224,12 @@ fn rows(scene: &Scene, axis: &Axis) -> Vec<Row> {
         let numbers = scene.operations.iter().enumerate();
         let of_process: Vec<usize> = numbers
             .filter(|(_, shown)| shown.process == process)
-            .map(|(n, _)| n)
+            .map(|(number, _)| number)
             .collect();
-        let spans: Vec<(f64, f64)> = of_process.iter().map(|&n| axis.extent(scene, n)).collect();
+        let spans: Vec<Extent> = of_process
+            .iter()
+            .map(|&number| axis.extent(scene, number))
+            .collect();
         let (lane, lanes) = lanes::pack(&spans);
         for row in 0..lanes {
             let here = of_process
@@ -208,7 +247,7 @@ fn rows(scene: &Scene, axis: &Axis) -> Vec<Row> {
     rows
 }
 
-/// The drawing; nothing if there is nothing to show.
+/// Draws a scene as a timeline; `None` if it has no operations.
 pub(crate) fn timeline(sheet: Sheet, scene: &Scene) -> Option<Markup> {
     if scene.operations.is_empty() {
         return None;
@@ -262,7 +301,7 @@ fn fade(sheet: Sheet) -> Markup {
 fn shades(scene: &Scene, axis: &Axis, bottom: f64) -> Markup {
     html! {
         @for (number, band) in scene.faults.iter().enumerate() {
-            @let (from, to) = reach(axis, number);
+            @let Extent { from, to } = fault_extent(axis, number);
             rect class="shade" x=(Px(from)) y="0" width=(Px((to - from).max(2.0))) height=(Px(bottom)) {
                 title { (band.title) }
             }
@@ -270,36 +309,46 @@ fn shades(scene: &Scene, axis: &Axis, bottom: f64) -> Markup {
     }
 }
 
-/// From where to where a fault is shaded.
-fn reach(axis: &Axis, number: usize) -> (f64, f64) {
-    let (begin, end) = (Mark::FaultBegins(number), Mark::FaultEnds(number));
+/// The horizontal extent of a fault's shade.
+fn fault_extent(axis: &Axis, number: usize) -> Extent {
+    let begin = Mark::FaultBegins(number);
+    let end = Mark::FaultEnds(number);
     match (axis.rank(begin), axis.rank(end)) {
-        (Some(from), Some(to)) => (axis.places[from], axis.places[to.max(from)]),
-        _ => (LEFT, LEFT),
+        (Some(from), Some(to)) => Extent {
+            from: axis.places[from],
+            to: axis.places[to.max(from)],
+        },
+        _ => Extent {
+            from: LEFT,
+            to: LEFT,
+        },
     }
 }
 
 /// The names of the faults above the rows, and how many lanes they take.
 fn faults(scene: &Scene, axis: &Axis) -> (Markup, usize) {
     let named = |number: usize, band: &Band| {
-        let (from, to) = reach(axis, number);
+        let Extent { from, to } = fault_extent(axis, number);
         let label = axis.sheet.extent(from + 6.0, &band.label);
-        (from.min(label.0), to.max(label.1 + 8.0))
+        Extent {
+            from: from.min(label.from),
+            to: to.max(label.to + 8.0),
+        }
     };
-    let spans: Vec<(f64, f64)> = scene
+    let spans: Vec<Extent> = scene
         .faults
         .iter()
         .enumerate()
-        .map(|(n, band)| named(n, band))
+        .map(|(number, band)| named(number, band))
         .collect();
     let (lane, lanes) = lanes::pack(&spans);
     let markup = html! {
         @for (number, band) in scene.faults.iter().enumerate() {
-            @let (from, to) = reach(axis, number);
+            @let Extent { from, to } = fault_extent(axis, number);
             @let y = lane[number] as f64 * STRIP + 2.0;
             rect class="fault" x=(Px(from)) y=(Px(y)) width=(Px((to - from).max(3.0)))
                 height=(Px(STRIP - 5.0)) rx="2" { title { (band.title) } }
-            @let (x, _) = axis.sheet.extent(from + 6.0, &band.label);
+            @let x = axis.sheet.extent(from + 6.0, &band.label).from;
             text class="tick" x=(Px(x)) y=(Px(y + 12.0)) { (band.label) }
         }
     };
@@ -308,7 +357,7 @@ fn faults(scene: &Scene, axis: &Axis) -> (Markup, usize) {
 
 fn bar(scene: &Scene, axis: &Axis, number: usize, middle: f64) -> Markup {
     let shown = &scene.operations[number];
-    let (from, to) = axis.span(scene, number);
+    let Extent { from, to } = axis.span(scene, number);
     let top = middle - BAR / 2.0;
     let marked = if shown.marked { " marked" } else { "" };
     html! {
@@ -328,8 +377,8 @@ fn bar(scene: &Scene, axis: &Axis, number: usize, middle: f64) -> Markup {
                 }
             }
             @let label = shown.label(VALUE_MAX);
-            @if let Some((x, _)) = axis.above(scene, number) {
-                text class="above" x=(Px(x)) y=(Px(top - 4.0)) { (label) }
+            @if let Some(above) = axis.above(scene, number) {
+                text class="above" x=(Px(above.from)) y=(Px(top - 4.0)) { (label) }
             } @else {
                 text x=(Px(from + BADGE)) y=(Px(middle + 4.2)) { (label) }
             }
@@ -441,13 +490,14 @@ fn labelled(scene: &Scene, axis: &Axis) -> Vec<(f64, u64)> {
     labelled
 }
 
-/// Gaps drawn much shorter than their neighbours would ask for: where, and how long they were.
+/// The middle pixel and the true duration of each gap that is drawn much shorter than to scale.
 fn shortened(axis: &Axis) -> Vec<(f64, u64)> {
     let widths = elastic::gaps(&axis.instants, BOUNDS);
     let mut shortened: Vec<(f64, u64)> = Vec::new();
     for (rank, width_drawn) in widths.into_iter().enumerate() {
         let length = axis.instants[rank + 1].saturating_sub(axis.instants[rank]);
-        let (x, next) = (axis.places[rank], axis.places[rank + 1]);
+        let x = axis.places[rank];
+        let next = axis.places[rank + 1];
         let label = width(&phrase::duration(length), 11.0) + 42.0;
         let middle = f64::midpoint(x, next);
         let free = shortened

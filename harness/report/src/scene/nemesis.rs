@@ -1,4 +1,4 @@
-//! The faults that a recording tells of itself, by what its nemesis wrote down.
+//! Reconstructs the faults of a recording from the events of its nemesis.
 //!
 //! Our own recordings number their injections. Others have words only: the nemesis of Jepsen writes
 //! one event when it begins something and one when that is done, and ends a fault under another
@@ -15,23 +15,23 @@ use crate::words::links;
 use crate::words::phrase::{self, Instants};
 use words::Word;
 
-/// Characters of what a fault was done to.
+/// The most characters shown of a fault's target or parameters.
 const VALUE_MAX: usize = 160;
 
 /// Something that a nemesis did.
 struct NemesisAction<'a> {
-    /// The nemesis.
-    who: &'a str,
+    /// The name of the nemesis process.
+    nemesis: &'a str,
     word: Word,
-    /// When it began to.
+    /// When the action started.
     from: u64,
-    /// When it had done it.
+    /// When the action was complete.
     to: u64,
     /// The action's target or parameters.
     value: Option<&'a Value>,
 }
 
-/// A fault, and the action that ended it.
+/// A fault, and the time at which it was healed.
 struct Fault<'a> {
     action: NemesisAction<'a>,
     ended: Option<u64>,
@@ -42,7 +42,7 @@ pub(crate) fn faults(recording: &Recording) -> Vec<Band> {
     let (ours, others): (Vec<&Event>, Vec<&Event>) = recording
         .nemesis()
         .filter(|event| event.time.is_some())
-        .partition(|event| further(event, "injection").is_some());
+        .partition(|event| extra_field(event, "injection").is_some());
     let mut bands = injections(&ours, recording.header.nodes.len());
     let mut by_name: BTreeMap<&str, Vec<&Event>> = BTreeMap::new();
     for event in others {
@@ -51,8 +51,8 @@ pub(crate) fn faults(recording: &Recording) -> Vec<Band> {
         }
     }
     by_name.retain(|name, events| is_nemesis(name, events));
-    for (who, events) in by_name {
-        let faults = faults_of(actions(who, &events));
+    for (nemesis, events) in by_name {
+        let faults = faults_of(actions(nemesis, &events));
         bands.extend(faults.iter().map(Fault::band));
     }
     bands.sort_by_key(|band| (band.from, band.to));
@@ -61,36 +61,46 @@ pub(crate) fn faults(recording: &Recording) -> Vec<Band> {
 
 /// When the last fault of a recording was over, in nanoseconds; `u64::MAX` if one never was.
 pub fn healed_at(recording: &Recording) -> u64 {
-    faults(recording).iter().map(|it| it.to).max().unwrap_or(0)
+    faults(recording)
+        .iter()
+        .map(|fault| fault.to)
+        .max()
+        .unwrap_or(0)
 }
 
-/// Whether a named process injects faults. A client with a name, which is not judged, calls and is
-/// answered; a nemesis only tells.
+/// Whether a named process injects faults. A named client, which is not judged, has calls and
+/// answers, but a nemesis writes only `info` events.
 fn is_nemesis(name: &str, events: &[&Event]) -> bool {
     name.contains("nemesis") || events.iter().all(|event| event.kind == Kind::Info)
 }
 
 /// The actions of a nemesis, in order. If it records every action twice, the two events are the
 /// start and the end.
-fn actions<'a>(who: &'a str, events: &[&'a Event]) -> Vec<NemesisAction<'a>> {
-    let runs = || events.chunk_by(|one, next| one.f == next.f);
+fn actions<'a>(nemesis: &'a str, events: &[&'a Event]) -> Vec<NemesisAction<'a>> {
+    let runs = || events.chunk_by(|event, next| event.f == next.f);
     let step = if runs().all(|run| run.len() % 2 == 0) {
         2
     } else {
         1
     };
     let action = |same: &[&'a Event]| {
-        let (first, last) = (same[0], same[same.len() - 1]);
-        let told = |event: &&&'a Event| event.value.as_ref().is_some_and(|it| *it != Value::Null);
+        let first = same[0];
+        let last = same[same.len() - 1];
+        let has_value = |event: &&&'a Event| {
+            event
+                .value
+                .as_ref()
+                .is_some_and(|value| *value != Value::Null)
+        };
         NemesisAction {
-            who,
+            nemesis,
             word: Word::of(first.f.name()),
             from: first.time.unwrap_or_default(),
             to: last.time.unwrap_or_default(),
             value: same
                 .iter()
                 .rev()
-                .find(told)
+                .find(has_value)
                 .and_then(|event| event.value.as_ref()),
         }
     };
@@ -100,7 +110,7 @@ fn actions<'a>(who: &'a str, events: &[&'a Event]) -> Vec<NemesisAction<'a>> {
         .collect()
 }
 
-/// Which actions were faults, and which of them ended others.
+/// Pairs each action that begins a fault with the later action that heals it.
 fn faults_of(actions: Vec<NemesisAction<'_>>) -> Vec<Fault<'_>> {
     let mut faults: Vec<Fault<'_>> = Vec::new();
     for action in actions {
@@ -123,14 +133,14 @@ fn faults_of(actions: Vec<NemesisAction<'_>>) -> Vec<Fault<'_>> {
 impl Fault<'_> {
     fn band(&self) -> Band {
         let NemesisAction {
-            who,
+            nemesis,
             word,
             from,
             to,
             value,
         } = &self.action;
         let instants = Instants::telling_apart([]);
-        let name = phrase::printable(word.name().unwrap_or(who));
+        let name = phrase::printable(word.name().unwrap_or(nemesis));
         let begins = instants.say(*from);
         let (until, span) = match self.ended {
             Some(ended) => (ended, format!("{begins} to {} s", instants.say(ended))),
@@ -149,11 +159,11 @@ impl Fault<'_> {
     }
 }
 
-/// Our own: two events for each injection, when it was in effect and when it was healed.
+/// The faults of Testimony's own recordings, which have a start and an end event per injection.
 fn injections(events: &[&Event], nodes: usize) -> Vec<Band> {
     let mut injections: BTreeMap<String, Vec<&Event>> = BTreeMap::new();
     for event in events {
-        let number = further(event, "injection").map(ToString::to_string);
+        let number = extra_field(event, "injection").map(ToString::to_string);
         injections
             .entry(number.unwrap_or_default())
             .or_default()
@@ -164,16 +174,18 @@ fn injections(events: &[&Event], nodes: usize) -> Vec<Band> {
             let state = Value::str(state);
             events
                 .iter()
-                .find(|event| further(event, "state") == Some(&state))
+                .find(|event| extra_field(event, "state") == Some(&state))
         };
-        let (start, end) = (is("start")?, is("end"));
-        let (from, to) = (start.time?, end.and_then(|end| end.time));
+        let start = is("start")?;
+        let end = is("end");
+        let from = start.time?;
+        let to = end.and_then(|end| end.time);
         let instants = Instants::telling_apart([]);
         let until = to.map_or(" s to the end".to_owned(), |to| {
             format!(" to {} s", instants.say(to))
         });
         let name = phrase::printable(start.f.name());
-        let what = further(start, "action")
+        let what = extra_field(start, "action")
             .or(start.value.as_ref())
             .map(|what| links::action(&phrase::plainly(what), nodes));
         let what = what.map(|what| format!(": {what}")).unwrap_or_default();
@@ -196,7 +208,7 @@ fn injections(events: &[&Event], nodes: usize) -> Vec<Band> {
 }
 
 /// The value of an event's extra field.
-pub(crate) fn further<'a>(event: &'a Event, name: &str) -> Option<&'a Value> {
+pub(crate) fn extra_field<'a>(event: &'a Event, name: &str) -> Option<&'a Value> {
     let mut extra = event.extra.iter().flatten();
     extra
         .find(|(key, _)| **key == *name)
@@ -214,7 +226,9 @@ mod tests {
         let event = |event: &&str| {
             let mut words = event.splitn(3, ' ');
             let mut word = || words.next().unwrap_or("nil");
-            let (time, f, value) = (word(), word(), word());
+            let time = word();
+            let f = word();
+            let value = word();
             format!(
                 "{{:process :nemesis, :type :info, :f :{f}, :value {value}, :time {time}000000}}\n"
             )

@@ -1,4 +1,4 @@
-//! Operations as they were recorded, whatever a counterexample has made of them to be small.
+//! Recovers the operations of a counterexample as they were recorded, before shrinking.
 //!
 //! The shrinker drops answers and returns that the proof does not need. A reader would then look
 //! for a time-out that never happened, so only `counterexample.jsonl` has the weakened operations.
@@ -13,7 +13,7 @@ use testimony_history::{
 };
 
 use crate::blame::denied;
-use crate::scene::nemesis::further;
+use crate::scene::nemesis::extra_field;
 use crate::words::phrase;
 use crate::words::phrase::Recorded;
 
@@ -22,14 +22,14 @@ const OF_OTHERS: [&str; 4] = [SUMMED_UP, OVERWRITES, LATEST, JOINED];
 
 /// A list is shown whole up to this many characters, which fit a table.
 const LIST_MAX: usize = 32;
-/// Characters of an error in a note.
+/// The most characters of an error in a note.
 const ERROR_MAX: usize = 60;
 
 /// The operations of a counterexample as they were recorded.
 pub(super) struct Records<'a> {
     /// The events of these operations, by index.
     events: HashMap<u64, &'a Event>,
-    /// By the index of the invocation.
+    /// The recorded operations, by the index of the invocation.
     operations: HashMap<u64, Recorded>,
     /// The invocation of the drain that a dequeue was unfolded from, by the index of the dequeue.
     drains: HashMap<u64, u64>,
@@ -40,28 +40,30 @@ pub(super) struct Records<'a> {
 }
 
 impl<'a> Records<'a> {
-    /// Those of a counterexample. O(n) for a recording of n events.
+    /// Looks up the operations of a counterexample. O(n) for a recording of n events.
     pub(super) fn of(found: &Counterexample, model: Option<Model>, all: &'a Recording) -> Self {
         let operations = found.operations.operations();
         let denied = denied::blamed(found);
         let drains = drains(operations, all);
         let calls = operations
             .iter()
-            .map(|it| it.call.index)
+            .map(|operation| operation.call.index)
             .chain(drains.values().copied());
         let events = events_of(&calls.chain(denied.iter().copied()).collect(), &all.events);
         let mut paired = paired(&events, model);
-        // A recording that was numbered anew has others under these numbers.
-        let is_another = |it: &Recorded| {
-            let recorded = paired.get(&it.call.index);
-            recorded.is_some_and(|recorded| recorded.call.time != it.call.time)
+        // If the recording was renumbered, these indices belong to other operations.
+        let is_another = |operation: &Recorded| {
+            let recorded = paired.get(&operation.call.index);
+            recorded.is_some_and(|recorded| recorded.call.time != operation.call.time)
         };
         if operations.iter().any(is_another) {
             paired.clear();
         }
-        place(&mut paired, all);
+        set_line_numbers(&mut paired, all);
         let denied = denied.iter().filter_map(|index| paired.get(index));
-        let denied = denied.filter(|it| it.outcome == Outcome::Failed).cloned();
+        let denied = denied
+            .filter(|operation| operation.outcome == Outcome::Failed)
+            .cloned();
         Records {
             positions: positions(found, &events),
             denied: denied.collect(),
@@ -86,10 +88,11 @@ impl<'a> Records<'a> {
     pub(super) fn span(&self, recorded: &Recorded) -> (Position, Option<Position>) {
         let position = |index| self.positions.get(&index).copied();
         let called = position(recorded.call.index).unwrap_or(recorded.called);
-        let has_returned = recorded.outcome != Outcome::Unknown;
-        let end = recorded.end.filter(|_| has_returned);
-        let returned = end.map(|end| position(end.index));
-        (called, returned.unwrap_or(recorded.returned))
+        let returned = match recorded.end {
+            Some(end) if recorded.outcome != Outcome::Unknown => position(end.index),
+            _ => recorded.returned,
+        };
+        (called, returned)
     }
 
     pub(super) fn route(&self, operation: &Recorded) -> Route {
@@ -106,7 +109,7 @@ impl<'a> Records<'a> {
     /// The file's process, if it is another than the operation's. A lock's holder keeps its name
     /// when Jepsen gives its thread a new process.
     fn later_process(&self, operation: &Recorded) -> Option<i64> {
-        match further(self.events.get(&operation.call.index)?, "process_recorded")? {
+        match extra_field(self.events.get(&operation.call.index)?, "process_recorded")? {
             Value::Int(process) => Some(*process),
             _ => None,
         }
@@ -167,7 +170,7 @@ pub(crate) struct Route {
 }
 
 impl Route {
-    /// `event` finds events by their index.
+    /// The nodes of an operation's call and answer. `event` finds events by their index.
     pub(crate) fn of<'a>(operation: &Recorded, event: impl Fn(u64) -> Option<&'a Event>) -> Self {
         let node = |index| event(index)?.node.as_deref().map(phrase::printable);
         let asked = node(operation.call.index);
@@ -224,7 +227,7 @@ fn drains(operations: &[Recorded], all: &Recording) -> HashMap<u64, u64> {
     };
     let unfolded = operations
         .iter()
-        .filter(|it| !indices.contains(&it.call.index));
+        .filter(|operation| !indices.contains(&operation.call.index));
     unfolded.filter_map(drain_of).collect()
 }
 
@@ -259,10 +262,10 @@ pub(super) fn paired(events: &[&Event], model: Option<Model>) -> HashMap<u64, Re
 }
 
 /// Gives operations the lines that their events have in the file.
-fn place(operations: &mut HashMap<u64, Recorded>, all: &Recording) {
+fn set_line_numbers(operations: &mut HashMap<u64, Recorded>, all: &Recording) {
     let origins = operations
         .values_mut()
-        .flat_map(|it| it.end.iter_mut().chain([&mut it.call]));
+        .flat_map(|operation| operation.end.iter_mut().chain([&mut operation.call]));
     let mut origins: HashMap<u64, _> = origins.map(|origin| (origin.index, origin)).collect();
     for (event, line) in all.events.iter().zip(&all.lines) {
         if let Some(origin) = origins.get_mut(&event.index) {
@@ -271,22 +274,38 @@ fn place(operations: &mut HashMap<u64, Recorded>, all: &Recording) {
     }
 }
 
-/// The order of events: that of the counterexample, in which those that it does without stand where
-/// the file has them.
+/// The sort key of an event among those of a counterexample.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
+struct EventOrder {
+    /// The event's position in the counterexample, or else the greatest one before it in the file.
+    position: Option<Position>,
+    /// Zero for an event of the counterexample. For one that shrinking dropped, its number.
+    tie_break: usize,
+}
+
+/// The rank of each event, by its index. The counterexample's events keep their order, and those
+/// that shrinking dropped are put in where the file has them.
 fn positions(found: &Counterexample, events: &[&Event]) -> HashMap<u64, Position> {
-    let mut places: HashMap<u64, (Option<Position>, usize)> = HashMap::new();
+    let kept_at = |position| EventOrder {
+        position: Some(position),
+        tie_break: 0,
+    };
+    let mut places: HashMap<u64, EventOrder> = HashMap::new();
     for operation in found.operations.operations() {
-        places.insert(operation.call.index, (Some(operation.called), 0));
+        places.insert(operation.call.index, kept_at(operation.called));
         if let (Some(returned), Some(end)) = (operation.returned, operation.end) {
-            places.insert(end.index, (Some(returned), 0));
+            places.insert(end.index, kept_at(returned));
         }
     }
     let mut last = None;
     for (number, event) in (1..).zip(events) {
-        let place = places.entry(event.index).or_insert((last, number));
-        last = last.max(place.0);
+        let place = places.entry(event.index).or_insert(EventOrder {
+            position: last,
+            tie_break: number,
+        });
+        last = last.max(place.position);
     }
-    let order: BTreeSet<(Option<Position>, usize)> = places.values().copied().collect();
+    let order: BTreeSet<EventOrder> = places.values().copied().collect();
     let ranks: HashMap<_, Position> = order.into_iter().zip(0..).collect();
     let ranked = places
         .into_iter()
@@ -310,7 +329,7 @@ pub(super) fn shortened(recorded: &Recorded, kept: &Recorded) -> (Outcome<Answer
     let there: HashSet<&Value> = whole.iter().collect();
     let told: Vec<Value> = left
         .iter()
-        .filter(|it| there.contains(it))
+        .filter(|element| there.contains(element))
         .cloned()
         .collect();
     let left_out = whole.len().saturating_sub(told.len());
@@ -318,8 +337,8 @@ pub(super) fn shortened(recorded: &Recorded, kept: &Recorded) -> (Outcome<Answer
     (outcome, left_out)
 }
 
-/// The elements that a counterexample has of an answer. Where all before a read is cut off it
-/// stands there as what was done to the one element that matters.
+/// The elements of a read that the counterexample has kept. If shrinking cut off all that came
+/// before the read, it has become an add or a remove of the one element that matters.
 fn elements(kept: &Recorded) -> Option<&[Value]> {
     match (&kept.input.f, &kept.outcome) {
         (Function::Add | Function::Remove, _) => Some(kept.input.value.as_slice()),

@@ -11,7 +11,7 @@ use testimony_history::{
 use super::records::{events_of, paired};
 use super::{Route, Scene, Shown};
 
-/// So many calls before the last one of the contradiction, and so many after it.
+/// How many calls are shown before and after the last call of the contradiction.
 #[derive(Clone, Copy)]
 struct Window {
     before: usize,
@@ -38,7 +38,7 @@ pub fn neighbours(
     NEAR.operations(found, history)
 }
 
-/// The same for the page's drawing of the key's history.
+/// The operations in the page's drawing of the key's history: a few hundred at most.
 pub fn key_history(
     found: &Counterexample,
     history: &CompactHistory,
@@ -89,7 +89,7 @@ impl Scene {
         self.widened(NEAR, found, model, recording)
     }
 
-    /// The same among all operations on the key, or some hundred of them.
+    /// The marked operations among all operations on the key, or some hundred of them.
     pub(crate) fn key_history(
         &self,
         found: &Counterexample,
@@ -129,12 +129,14 @@ impl Scene {
         let events: HashMap<u64, &Event> =
             events.iter().map(|event| (event.index, *event)).collect();
         let show = |operation| {
-            self.recognise(Shown {
+            self.annotate(Shown {
                 route: Route::of(operation, |index| events.get(&index).copied()),
                 ..Shown::of(operation)
             })
         };
-        let happened = paired.values().filter(|it| it.outcome != Outcome::Failed);
+        let happened = paired
+            .values()
+            .filter(|operation| operation.outcome != Outcome::Failed);
         let mut operations: Vec<Shown> = happened.map(show).collect();
         operations.sort_by_key(|shown| shown.called);
         operations
@@ -146,8 +148,8 @@ impl Scene {
             })
     }
 
-    /// An operation as this scene shows it, if it does, in its own place.
-    fn recognise(&self, other: Shown) -> Shown {
+    /// Gives `other` its number, mark and note if this scene shows it too. It keeps its positions.
+    fn annotate(&self, other: Shown) -> Shown {
         let mut all = self.operations.iter();
         match all.find(|shown| shown.invocation.index == other.invocation.index) {
             Some(known) => Shown {

@@ -1,4 +1,4 @@
-//! The scene of an erased history: its transactions as they are, named T1, T2, ...
+//! The scene of a counterexample of transactions, which are shown as shrunk and named T1, T2, ...
 
 use std::collections::{HashMap, HashSet};
 
@@ -9,7 +9,7 @@ use super::band::Band;
 use super::{OPERATIONS_MAX, Route, Scene, Shown, around};
 use crate::words::phrase;
 
-/// Characters of an error in a note.
+/// The most characters of an error in a note.
 const ERROR_MAX: usize = 60;
 
 impl Scene {
@@ -21,13 +21,13 @@ impl Scene {
         let all = found.operations.operations();
         let origins = all
             .iter()
-            .flat_map(|it| it.end.into_iter().chain([it.call]));
+            .flat_map(|operation| operation.end.into_iter().chain([operation.call]));
         let indices: HashSet<u64> = origins.map(|origin| origin.index).collect();
         let events = recording
             .events
             .iter()
-            .filter(|it| indices.contains(&it.index));
-        let events: HashMap<u64, &Event> = events.map(|it| (it.index, it)).collect();
+            .filter(|event| indices.contains(&event.index));
+        let events: HashMap<u64, &Event> = events.map(|event| (event.index, event)).collect();
         let shown = (1..=OPERATIONS_MAX).zip(all).map(|(number, operation)| {
             let error = operation
                 .end

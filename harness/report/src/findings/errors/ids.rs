@@ -44,6 +44,7 @@ fn parts(mut text: &str) -> Vec<&str> {
     parts
 }
 
+/// The parts of an error, with `GAP` for each word that has a digit and is no error code.
 fn shape<'a>(parts: &[&'a str]) -> Vec<&'a str> {
     let mut before = None;
     let masked = parts.iter().map(|&part| {
@@ -56,14 +57,17 @@ fn shape<'a>(parts: &[&'a str]) -> Vec<&'a str> {
     masked.collect()
 }
 
-/// `code 11`, `status-503`, `E11000`, or a short number that starts the text.
+/// Whether `word` is an error code, as in `code 11`, `status-503` and `E11000`, or a short number
+/// that starts the text.
 fn is_code(before: Option<&str>, word: &str) -> bool {
-    let is_cue = |word: &str| BEFORE_A_CODE.iter().any(|it| it.eq_ignore_ascii_case(word));
+    let is_cue = |word: &str| {
+        BEFORE_A_CODE
+            .iter()
+            .any(|cue| cue.eq_ignore_ascii_case(word))
+    };
     let prefix = word.trim_end_matches(|c: char| c.is_ascii_digit());
-    let (digits, prefix) = (
-        word.len() - prefix.len(),
-        prefix.trim_end_matches(['-', '_']),
-    );
+    let digits = word.len() - prefix.len();
+    let prefix = prefix.trim_end_matches(['-', '_']);
     match prefix {
         _ if word.len() <= 6 && before.is_some_and(is_cue) => true,
         "" => before.is_none() && digits <= 5,

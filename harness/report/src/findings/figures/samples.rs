@@ -17,10 +17,10 @@ pub(crate) enum Ending {
 }
 
 impl Ending {
-    /// All of them, in the order in which they are drawn: the rarer above the more common.
+    /// All endings, in the order in which they are drawn: the rarer above the more common.
     pub(crate) const ALL: [Ending; 3] = [Ending::Ok, Ending::Failed, Ending::Unknown];
 
-    /// Also the class in the style sheet.
+    /// The ending's word, which is also its class in the style sheet.
     pub(crate) fn name(self) -> &'static str {
         match self {
             Ending::Ok => "completed",
@@ -45,7 +45,7 @@ pub(crate) struct Sample {
     pub(crate) f: Function,
     /// When it was called.
     pub(crate) called: u64,
-    /// When its answer, or the news that there is none, arrived.
+    /// When the operation completed, failed or was given up.
     pub(crate) returned: u64,
     /// How it ended.
     pub(crate) ending: Ending,

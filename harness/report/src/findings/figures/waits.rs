@@ -9,7 +9,7 @@ use crate::words::phrase::{self, Instants};
 /// The last calls of a run have to go unserved for longer than this to show that service never
 /// returned, in nanoseconds. One aborted transaction before a long check shows nothing.
 const LASTING: u64 = 500_000_000;
-/// So long without service and without a fault earns a pass a warning, in nanoseconds.
+/// A pass gets a warning if the system did not serve for this many nanoseconds without any fault.
 pub(crate) const SUSPICIOUS: u64 = 3_000_000_000;
 
 /// A time in which clients asked for updates and none completed, or in which no call completed.
@@ -35,8 +35,8 @@ impl Outage {
     }
 }
 
-/// Updates are followed by themselves, because a cluster without a quorum may still answer reads.
-/// All calls are followed too, because clients that wait for their reads send no update.
+/// The waits for updates, and those for any call. Both matter: a cluster without a quorum may still
+/// answer reads, and clients that wait for their reads send no update.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Waits {
     updates: Waiting,

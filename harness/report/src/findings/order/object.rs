@@ -7,9 +7,9 @@ use testimony_history::{Answer, Call, Contents, Function, Model, Operation, Outc
 
 use crate::words::phrase;
 
-/// Elements named at most; more are counted.
+/// The most elements that are listed; more are counted.
 const ELEMENTS_MAX: usize = 8;
-/// Characters of a value.
+/// The most characters of a value.
 const VALUE_MAX: usize = 40;
 
 /// An object between two operations.
@@ -20,14 +20,14 @@ pub(super) enum Object {
     Count(i64),
     Elements(BTreeSet<Value>),
     /// A queue or a log.
-    Row(VecDeque<Value>),
+    Sequence(VecDeque<Value>),
     /// Elements that leave in an order which only the model knows.
     Bag(Vec<Value>),
     /// A mutex, whose last operation names the holder; or a bag that lost an unknown element.
-    Untold,
+    Untracked,
 }
 
-/// Whether an operation can leave an object other than it was.
+/// Whether an operation can change the state of an object.
 pub(super) fn changes(action: Action) -> bool {
     !matches!(action, Action::Read | Action::Contains)
 }
@@ -44,13 +44,13 @@ impl Object {
             Contents::Number => Object::Count(number(&initial)),
             Contents::Set => Object::Elements(elements.into_iter().collect()),
             Contents::Bag => Object::Bag(elements),
-            Contents::Sequence => Object::Row(elements.into()),
-            Contents::Holder => Object::Untold,
+            Contents::Sequence => Object::Sequence(elements.into()),
+            Contents::Holder => Object::Untracked,
         }
     }
 
-    /// Lets an operation happen that is legal here.
-    pub(super) fn take(&mut self, operation: &Operation<Call, Answer>) {
+    /// Applies an operation, which must be legal in the present state.
+    pub(super) fn apply(&mut self, operation: &Operation<Call, Answer>) {
         let f = &operation.input.f;
         let value = || operation.input.value.clone().unwrap_or_default();
         match (&mut *self, f) {
@@ -74,9 +74,11 @@ impl Object {
             (Object::Elements(all), Function::Remove) => {
                 all.remove(&value());
             }
-            (Object::Row(row), Function::Enqueue | Function::Append) => row.push_back(value()),
-            (Object::Row(row), Function::Dequeue) => {
-                row.pop_front();
+            (Object::Sequence(sequence), Function::Enqueue | Function::Append) => {
+                sequence.push_back(value());
+            }
+            (Object::Sequence(sequence), Function::Dequeue) => {
+                sequence.pop_front();
             }
             (Object::Bag(all), Function::Enqueue | Function::Append | Function::Add) => {
                 all.push(value());
@@ -91,7 +93,7 @@ impl Object {
                     .position(|element| Some(element) == taken.as_ref())
                 {
                     Some(place) => drop(all.remove(place)),
-                    None if taken.is_none() => *self = Object::Untold,
+                    None if taken.is_none() => *self = Object::Untracked,
                     None => {}
                 }
             }
@@ -117,13 +119,12 @@ impl Object {
                 let is_changed = matches!(f, Function::Add | Function::Remove);
                 is_changed.then(|| ["{", &listed(all.len(), all.iter()), "}"].concat())
             }
-            Object::Row(row) => {
-                (*f != Function::Read).then(|| ["[", &listed(row.len(), row.iter()), "]"].concat())
-            }
+            Object::Sequence(sequence) => (*f != Function::Read)
+                .then(|| ["[", &listed(sequence.len(), sequence.iter()), "]"].concat()),
             Object::Bag(all) => {
                 (*f != Function::Read).then(|| ["{", &listed(all.len(), all.iter()), "}"].concat())
             }
-            Object::Untold => None,
+            Object::Untracked => None,
         }
     }
 }
@@ -138,7 +139,7 @@ fn whole(written: &Value, appended: &str) -> Value {
 }
 
 /// The value that an operation writes to a register or a key, if any.
-fn written_by(operation: &Operation<Call, Answer>, there: impl Fn() -> Value) -> Option<Value> {
+fn written_by(operation: &Operation<Call, Answer>, current: impl Fn() -> Value) -> Option<Value> {
     let Call { f, value, .. } = &operation.input;
     let swapped = match &operation.outcome {
         Outcome::Completed(answer) => answer.swapped,
@@ -148,7 +149,7 @@ fn written_by(operation: &Operation<Call, Answer>, there: impl Fn() -> Value) ->
         (Function::Write, value) => Some(value.clone().unwrap_or_default()),
         (Function::Remove, _) => Some(Value::Null),
         (Function::Cas, Some(Value::List(pair))) if pair.len() == 2 => {
-            let matches = swapped.unwrap_or_else(|| pair[0] == there());
+            let matches = swapped.unwrap_or_else(|| pair[0] == current());
             matches.then(|| pair[1].clone())
         }
         _ => None,
@@ -162,11 +163,13 @@ fn number(value: &Value) -> i64 {
     }
 }
 
-/// All of a few elements, or how many there are.
+/// Lists the elements, or only counts them if there are more than `ELEMENTS_MAX`.
 fn listed<'a>(length: usize, elements: impl Iterator<Item = &'a Value>) -> String {
     if length > ELEMENTS_MAX {
         return phrase::counted(length as u64, "element");
     }
-    let elements: Vec<String> = elements.map(|it| phrase::value(it, VALUE_MAX)).collect();
+    let elements: Vec<String> = elements
+        .map(|element| phrase::value(element, VALUE_MAX))
+        .collect();
     elements.join(", ")
 }

@@ -32,13 +32,10 @@ impl Report<'_> {
     /// The signature shared by all violations of the same bug: the name of the broken property, or
     /// the cause of the first finding.
     pub fn signature(&self) -> Option<String> {
-        match self
-            .counterexample()
-            .filter(|_| self.failed_assertion().is_none())
-        {
-            Some(_) => Some(property::name(self.property).to_owned()),
-            None => Some(self.finding()?.cause.clone()),
+        if self.counterexample().is_some() && self.failed_assertion().is_none() {
+            return Some(property::name(self.property).to_owned());
         }
+        Some(self.finding()?.cause.clone())
     }
 
     /// The [separate violations](Self::separate_violations), each as `kind: what`.
@@ -82,12 +79,12 @@ impl Report<'_> {
     /// a run whether or not a client has also got a wrong answer.
     pub(crate) fn failed_assertion(&self) -> Option<&Finding> {
         self.finding()
-            .filter(|it| matches!(it.kind, FindingKind::Assertion | FindingKind::Log))
+            .filter(|finding| matches!(finding.kind, FindingKind::Assertion | FindingKind::Log))
     }
 
     /// The first finding that makes the run a violation.
     pub fn finding(&self) -> Option<&Finding> {
-        self.findings().find(|it| it.is_violation())
+        self.findings().find(|finding| finding.is_violation())
     }
 
     pub(crate) fn findings(&self) -> impl Iterator<Item = &Finding> {
@@ -97,13 +94,14 @@ impl Report<'_> {
     /// The findings that a report begins with. A broken invariant has a row of its own.
     pub(crate) fn leading_findings(&self) -> impl Iterator<Item = &Finding> {
         self.findings()
-            .filter(|it| it.kind != FindingKind::Invariant)
+            .filter(|finding| finding.kind != FindingKind::Invariant)
     }
 
-    /// Whether a leading finding has said this already.
+    /// Whether a leading finding already has this text, so that a report need not repeat it.
     pub(crate) fn has_said(&self, text: &str) -> bool {
         let is_same = |said: &str| said == text || phrase::sentence(said) == text;
-        self.leading_findings().any(|it| is_same(&it.text))
+        self.leading_findings()
+            .any(|finding| is_same(&finding.text))
     }
 }
 
@@ -149,8 +147,8 @@ pub(crate) fn brief(finding: &Finding) -> String {
     }
 }
 
-/// The scenario setting for a system that does not make the promise that a violation assumes.
-pub(crate) fn way_out(finding: &Finding) -> Option<&'static str> {
+/// Advice on a violation: the setting that declares the behaviour as intended, or where to read on.
+pub(crate) fn advice_on(finding: &Finding) -> Option<&'static str> {
     let may_need_longer = match finding.symptom() {
         Some(Symptom::SilenceAfterPanic) => return None,
         Some(symptom) => matches!(

@@ -4,11 +4,12 @@ use serde::Serialize;
 
 use crate::words::phrase;
 
-/// Lines quoted at a moment, and the characters of each.
+/// The most log lines that one step quotes.
 const LINES_MAX: usize = 3;
+/// The most characters of a quoted line.
 const LINE_MAX: usize = 400;
 /// Where a node writes more than can be quoted, lines with these words come first.
-const TELLING: [&str; 14] = [
+const KEYWORDS: [&str; 14] = [
     "leader", "primary", "master", "elect", "vote", "step", "rollback", "truncat", "recover",
     "quorum", "error", "warn", "fatal", "panic",
 ];
@@ -85,15 +86,15 @@ impl LogFile {
 }
 
 impl LogLine {
-    /// A line as the node wrote it.
+    /// Cleans a line of a node's output: removes its colour codes, and shortens it.
     pub fn new(time_ns: u64, raw: &str) -> Self {
         let mut parts = raw.split("\u{1b}[");
         let first = parts.next();
         let is_code = |c: char| c.is_ascii_digit() || c == ';';
-        let rest = parts.map(|it| {
-            it.trim_start_matches(is_code)
+        let rest = parts.map(|part| {
+            part.trim_start_matches(is_code)
                 .strip_prefix('m')
-                .unwrap_or(it)
+                .unwrap_or(part)
         });
         let text = String::from_iter(first.into_iter().chain(rest));
         let text = Vec::from_iter(text.split_whitespace()).join(" ");
@@ -104,13 +105,14 @@ impl LogLine {
     }
 }
 
-/// The most telling lines nearest to a moment, in the order in which they were written.
+/// Chooses the lines to quote: those with a keyword first, and then those nearest to `moment`.
+/// Returns them in the order in which they were written.
 pub(crate) fn choose(lines: Vec<LogLine>, moment: u64) -> Vec<LogLine> {
     let mut lines = Vec::from_iter(lines.into_iter().enumerate());
     lines.retain(|(_, line)| !line.text.is_empty());
     lines.sort_by_cached_key(|(_, line)| {
         let text = line.text.to_lowercase();
-        let is_plain = !TELLING.iter().any(|word| text.contains(word));
+        let is_plain = !KEYWORDS.iter().any(|word| text.contains(word));
         (is_plain, line.time_ns.abs_diff(moment))
     });
     lines.truncate(LINES_MAX);

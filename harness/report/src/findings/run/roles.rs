@@ -15,7 +15,7 @@ impl<'a> RunFacts<'a> {
     pub(crate) fn roles(&self) -> Cow<'a, [StatusSample]> {
         // The story of real servers takes its roles from the samples.
         if self.spec.lab_kind().is_simulated() && self.is_led() {
-            Cow::Owned(dated(self.status, self.story))
+            Cow::Owned(with_role_changes(self.status, self.story))
         } else {
             Cow::Borrowed(self.status)
         }
@@ -53,7 +53,8 @@ impl RoleChange {
     }
 }
 
-fn dated(samples: &[StatusSample], story: &[Moment]) -> Vec<StatusSample> {
+/// Merges the story into the samples, as one extra sample at the exact time of each change of role.
+fn with_role_changes(samples: &[StatusSample], story: &[Moment]) -> Vec<StatusSample> {
     let mut samples = samples.iter().peekable();
     let mut dated: Vec<StatusSample> = Vec::new();
     // How many samples there were after the last change of each node.
@@ -86,7 +87,8 @@ fn dated(samples: &[StatusSample], story: &[Moment]) -> Vec<StatusSample> {
     dated
 }
 
-/// A node leads only when its disk has the new term, and a sample may come before that.
+/// Shows the node as a candidate in the samples that already call it the leader of this term. It
+/// leads only when its disk has the new term, and a sample may come before that.
 fn postpone_lead(earlier: &mut [StatusSample], change: &RoleChange) {
     for sample in earlier {
         if let Some(status) = sample.nodes.get_mut(&change.node)

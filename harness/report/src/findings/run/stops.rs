@@ -1,4 +1,4 @@
-//! What a report offers to a replay that stops: its operations by their numbers, and the command.
+//! Support for `replay --stop-at`: the numbered operations of a counterexample, and the command.
 
 use testimony_history::{Function, Outcome};
 
@@ -6,7 +6,7 @@ use crate::decision::outcome::RunOutcome;
 use crate::findings::report::Report;
 use crate::scene::Shown;
 
-/// Characters of a value in a label.
+/// The most characters of a value in a label.
 const VALUE_MAX: usize = 40;
 
 /// A row of the counterexample's table.
@@ -37,27 +37,34 @@ impl Report<'_> {
             return Vec::new();
         };
         let mut accusations = found.explanation.accusations.iter();
-        let blamed = accusations.find(|it| it.headline == found.explanation.headline);
-        let returned = |it: &Shown| it.to.filter(|_| it.outcome != Outcome::Unknown);
-        let answered = scene.operations.iter().filter(|it| returned(it).is_some());
-        let wrong = answered.max_by_key(|it| {
-            let is_blamed = blamed.is_some_and(|blamed| blamed.operation == it.invocation.index);
+        let blamed =
+            accusations.find(|accusation| accusation.headline == found.explanation.headline);
+        let returned = |shown: &Shown| match shown.outcome {
+            Outcome::Unknown => None,
+            Outcome::Completed(_) | Outcome::Failed => shown.to,
+        };
+        let answered = scene
+            .operations
+            .iter()
+            .filter(|shown| returned(shown).is_some());
+        let wrong = answered.max_by_key(|shown| {
+            let is_blamed = blamed.is_some_and(|blamed| blamed.operation == shown.invocation.index);
             // A slow write may return after the read that contradicts it, and tells no value.
             let is_blind = matches!(
-                it.call.f,
+                shown.call.f,
                 Function::Write | Function::Append | Function::Enqueue
             );
-            (is_blamed, it.marked, !is_blind, it.to)
+            (is_blamed, shown.marked, !is_blind, shown.to)
         });
-        let numbered = |it: &Shown| {
+        let numbered = |shown: &Shown| {
             Some(NumberedOperation {
-                number: it.number,
-                process: it.process,
-                label: it.label(VALUE_MAX),
-                node: it.route.last().map(str::to_owned),
-                called: it.from?,
-                returned: returned(it),
-                is_wrong: wrong.is_some_and(|wrong| wrong.number == it.number),
+                number: shown.number,
+                process: shown.process,
+                label: shown.label(VALUE_MAX),
+                node: shown.route.last().map(str::to_owned),
+                called: shown.from?,
+                returned: returned(shown),
+                is_wrong: wrong.is_some_and(|wrong| wrong.number == shown.number),
             })
         };
         scene.operations.iter().filter_map(numbered).collect()

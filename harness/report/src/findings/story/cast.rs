@@ -6,22 +6,23 @@ use testimony_engine::{Happening, Moment};
 
 use crate::findings::report::Report;
 
-/// So many operations are few.
+/// A story tells all operations of a run that has at most this many.
 const FEW: usize = 24;
-/// A history has the events of one moment a nanosecond apart, and so up to so much later.
+/// A history spreads simultaneous events a nanosecond apart, so its times may be up to this many
+/// nanoseconds later than those of the story.
 const NUDGE: u64 = 2_000;
 
-/// The operations that matter, and their processes.
+/// The operations that a story tells, and their processes.
 #[derive(Default)]
 pub(crate) struct Cast {
-    /// When they were called, by process.
+    /// The process and the time of each call.
     called: BTreeSet<(String, u64)>,
-    /// When they ended, by process.
+    /// The process and the time of each operation's end.
     ended: BTreeSet<(String, u64)>,
 }
 
 impl Cast {
-    /// Of a run: the operations of its counterexample, unless there are few altogether.
+    /// All operations of a run if they are few, and otherwise those of its counterexample.
     pub(crate) fn of(report: &Report<'_>, story: &[Moment]) -> Self {
         let all = Cast::of_all(story);
         if all.called.len() <= FEW {
@@ -38,7 +39,7 @@ impl Cast {
             .filter_map(|shown| Some((format!("p{}", shown.process), shown.from?)))
             .collect();
         Cast::among(story, |process, time| {
-            let [from, to] = [time, time + NUDGE].map(|it| (process.to_owned(), it));
+            let [from, to] = [time, time + NUDGE].map(|bound| (process.to_owned(), bound));
             shown.range(from..=to).next().is_some()
         })
     }
@@ -48,7 +49,7 @@ impl Cast {
         Cast::among(story, |_, _| true)
     }
 
-    /// The chosen ones: an operation ends when its process next learns something.
+    /// The operations whose calls `is_chosen` accepts. Each ends at its process's next `Ended`.
     fn among(story: &[Moment], is_chosen: impl Fn(&str, u64) -> bool) -> Self {
         let mut cast = Cast::default();
         let mut open: BTreeSet<&str> = BTreeSet::new();
@@ -68,12 +69,12 @@ impl Cast {
         cast
     }
 
-    /// Whether a process calls one of them then.
+    /// Whether `process` calls an operation of the cast at `time`.
     pub(crate) fn calls(&self, process: &str, time: u64) -> bool {
         self.called.contains(&(process.to_owned(), time))
     }
 
-    /// Whether one of them ends then.
+    /// Whether an operation of the cast ends for `process` at `time`.
     pub(crate) fn ends(&self, process: &str, time: u64) -> bool {
         self.ended.contains(&(process.to_owned(), time))
     }
@@ -86,7 +87,11 @@ impl Cast {
 
     /// The processes, in ascending order.
     pub(crate) fn processes(&self) -> Vec<String> {
-        let mut processes: Vec<String> = self.called.iter().map(|(p, _)| p.clone()).collect();
+        let mut processes: Vec<String> = self
+            .called
+            .iter()
+            .map(|(process, _)| process.clone())
+            .collect();
         processes.dedup();
         processes.sort_by_key(|name| (name.len(), name.clone()));
         processes
@@ -103,7 +108,7 @@ impl Cast {
         asked.collect()
     }
 
-    /// From the first call to the last answer.
+    /// The times of the first call and of the last answer.
     pub(crate) fn window(&self) -> Option<(u64, u64)> {
         let times = || self.called.iter().chain(&self.ended).map(|(_, time)| *time);
         Some((times().min()?, times().max()?))

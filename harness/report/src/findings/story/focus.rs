@@ -8,19 +8,27 @@ use testimony_engine::{Happening, Moment};
 use super::{Cast, late_messages};
 use crate::findings::report::Report;
 
-/// Remarks that are told at most.
+/// The most remarks of nodes that a story treats as relevant.
 const REMARKS_MAX: usize = 12;
 /// A remark is the tested system's own text, such as a line of etcd's log. Nothing but this word
 /// shows that it is about the members.
 const MEMBER: &str = "member";
+
+/// A remark of a node, such as a line of its log.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct NodeRemark {
+    time: u64,
+    node: String,
+    text: String,
+}
 
 /// The moments and remarks that a story centres on.
 #[derive(Default)]
 pub(crate) struct Focus {
     /// When the first finding was seen, and when the last of the operations ended, in order.
     times: Vec<u64>,
-    /// The times, nodes and words of the telling remarks.
-    remarks: BTreeSet<(u64, String, String)>,
+    /// The remarks that may explain the violation.
+    remarks: BTreeSet<NodeRemark>,
     /// The operations of the counterexample.
     proof: Cast,
     /// The late messages that may explain the violation.
@@ -29,25 +37,32 @@ pub(crate) struct Focus {
 
 impl Focus {
     pub(crate) fn of(report: &Report<'_>, story: &[Moment], cast: &Cast) -> Self {
-        let answer = cast.window().filter(|_| report.counterexample().is_some());
-        let found = report.finding().map(|it| it.time.0).filter(|it| *it > 0);
-        let mut times = Vec::from_iter(found.into_iter().chain(answer.map(|it| it.1)));
+        let window = report.counterexample().and_then(|_| cast.window());
+        let wrong_answer_at = window.map(|(_, end)| end);
+        // A finding about the whole run has the time 0.
+        let found_at = report
+            .finding()
+            .map(|finding| finding.time.0)
+            .filter(|time| *time > 0);
+        let mut times = Vec::from_iter(found_at.into_iter().chain(wrong_answer_at));
         // A finding after the wrong answer did not lead to it.
-        times.retain(|time| answer.is_none_or(|(_, end)| *time <= end));
-        let mut named = answer.map(|_| cast.nodes(story)).unwrap_or_default();
+        times.retain(|time| wrong_answer_at.is_none_or(|end| *time <= end));
+        let mut named = window.map(|_| cast.nodes(story)).unwrap_or_default();
         named.extend(
             report
                 .finding()
                 .iter()
-                .flat_map(|it| &it.nodes)
-                .map(|it| it.as_str()),
+                .flat_map(|finding| &finding.nodes)
+                .map(|node| node.as_str()),
         );
         let end = times.last().copied().unwrap_or(u64::MAX);
-        let remarks = report.signature().map(|_| telling(story, &named, end));
+        let remarks = report
+            .signature()
+            .map(|_| relevant_remarks(story, &named, end));
         let remarks = remarks.unwrap_or_default();
         let proof = Cast::of_counterexample(report, story);
         Focus {
-            late_messages: late_messages::telling(story, end),
+            late_messages: late_messages::relevant(story, end),
             times,
             remarks,
             proof,
@@ -68,9 +83,10 @@ impl Focus {
         self.times.last().copied()
     }
 
-    /// How long before the next moment of the violation, or else before the end, this time is.
+    /// The nanoseconds from `time` to the next moment of the violation. In a story without such
+    /// moments, later times count as nearer.
     pub(super) fn distance(&self, time: u64) -> u64 {
-        let next = self.times.iter().find(|it| **it >= time);
+        let next = self.times.iter().find(|next| **next >= time);
         next.or(self.times.last())
             .unwrap_or(&u64::MAX)
             .saturating_sub(time)
@@ -80,33 +96,45 @@ impl Focus {
         self.late_messages.contains(moment)
     }
 
-    pub(crate) fn is_telling(&self, time: u64, node: &str, says: &str) -> bool {
-        self.remarks
-            .contains(&(time, node.to_owned(), says.to_owned()))
+    pub(crate) fn is_relevant(&self, time: u64, node: &str, says: &str) -> bool {
+        self.remarks.contains(&NodeRemark {
+            time,
+            node: node.to_owned(),
+            text: says.to_owned(),
+        })
     }
 }
 
 /// The last remark of each kind that a node made before the `end`, for the rarest kinds. The
 /// `named` nodes come first, and of their remarks those about members, which decide what a majority
 /// is.
-fn telling(story: &[Moment], named: &BTreeSet<&str>, end: u64) -> BTreeSet<(u64, String, String)> {
-    let (mut counts, mut last) = (BTreeMap::new(), BTreeMap::new());
-    for moment in story.iter().filter(|it| it.time.0 <= end) {
+fn relevant_remarks(story: &[Moment], named: &BTreeSet<&str>, end: u64) -> BTreeSet<NodeRemark> {
+    let mut counts = BTreeMap::new();
+    let mut last = BTreeMap::new();
+    for moment in story.iter().filter(|moment| moment.time.0 <= end) {
         if let Happening::Says { node, says } = &moment.what {
             let kind = without_numbers(says);
             *counts.entry(kind.clone()).or_insert(0_u64) += 1;
-            last.insert((kind, node), (moment.time.0, node.clone(), says.clone()));
+            let remark = NodeRemark {
+                time: moment.time.0,
+                node: node.clone(),
+                text: says.clone(),
+            };
+            last.insert((kind, node), remark);
         }
     }
     let mut last = Vec::from_iter(last);
-    last.sort_by_cached_key(|((kind, node), (time, ..))| {
+    last.sort_by_cached_key(|((kind, node), remark)| {
         let is_other = !named.is_empty() && !named.contains(node.as_str());
         (
             is_other,
             !kind.contains(MEMBER),
             counts[kind].ilog2(),
-            end - time,
+            end - remark.time,
         )
     });
-    last.into_iter().take(REMARKS_MAX).map(|it| it.1).collect()
+    last.into_iter()
+        .take(REMARKS_MAX)
+        .map(|(_, remark)| remark)
+        .collect()
 }

@@ -10,8 +10,8 @@ use crate::words::phrase::Instants;
 const ACROSS_RESTARTS_MAX: usize = 6;
 const ACROSS_TERMS_MAX: usize = 3;
 
-/// The last ones before the `end`, with one of each kind for each receiver.
-pub(super) fn telling(story: &[Moment], end: u64) -> Vec<Moment> {
+/// The last late messages before the `end`, with one of each kind for each receiver.
+pub(super) fn relevant(story: &[Moment], end: u64) -> Vec<Moment> {
     let mut told = BTreeSet::new();
     let mut across_restarts = Vec::new();
     let mut across_terms = Vec::new();
@@ -72,7 +72,7 @@ mod tests {
                 contents: "Probe(5)".to_owned(),
             },
         };
-        let told = telling(&Vec::from_iter((0..20).map(late)), u64::MAX);
+        let told = relevant(&Vec::from_iter((0..20).map(late)), u64::MAX);
         assert_eq!(told, [0, 19, 18, 17].map(late));
         let words = "n2 gets what n1 sent at 1.000 s, before n1 restarted: Probe(5)";
         assert_eq!(in_words(&told[0]).unwrap(), words);

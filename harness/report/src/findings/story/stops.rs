@@ -79,7 +79,7 @@ impl<'a> Stops<'a> {
         self.all.get(&(time, node)).copied()
     }
 
-    /// Whether the turns of its nodes tell all that the injection did.
+    /// Whether the injection only stops nodes, so that their own sentences in the story cover it.
     pub(super) fn is_told_by_its_nodes(&self, injection: u64) -> bool {
         self.plain.contains(&injection)
     }

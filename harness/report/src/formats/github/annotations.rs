@@ -12,11 +12,11 @@ const SHOWN: usize = 10;
 /// The errors of one step. The last one that GitHub shows sums up all that are left.
 #[derive(Debug, Default)]
 pub struct Annotations {
-    said: usize,
+    printed: usize,
     held: Vec<Held>,
 }
 
-/// An error that waits until it is known whether it is the last.
+/// An error that is held back, because it must be summed up with others if more errors follow.
 #[derive(Debug)]
 struct Held {
     seed: u64,
@@ -44,8 +44,8 @@ impl Annotations {
 
     /// As [`Annotations::push`], of a run whose [`Report::to_annotation`] is at hand.
     pub fn push_text(&mut self, seed: u64, outcome: RunOutcome, command: String) -> String {
-        if command.is_empty() || self.said + 1 < SHOWN {
-            self.said += usize::from(!command.is_empty());
+        if command.is_empty() || self.printed + 1 < SHOWN {
+            self.printed += usize::from(!command.is_empty());
             return command;
         }
         self.held.push(Held {
@@ -84,13 +84,15 @@ impl Report<'_> {
         if self.outcome() == RunOutcome::Pass {
             return String::new();
         }
-        let (reason, folder, again) = (self.harm_and_reason(), &self.name, &self.command);
+        let reason = self.harm_and_reason();
+        let folder = &self.name;
+        let again = &self.command;
         let message = format!("{reason}\nFolder: {folder}\nAgain: {again}");
         command("error", &format!("Testimony: {}", self.title()), &message)
     }
 }
 
-/// A warning that stands for itself.
+/// A warning annotation that belongs to no run.
 pub fn warning(message: &str) -> String {
     command("warning", "Testimony", message)
 }
@@ -121,8 +123,8 @@ mod tests {
         assert_eq!(property("a: b, c"), "a%3A b%2C c");
     }
 
-    /// The annotations for so many lost runs: those printed at once, and those printed at the end.
-    fn said(runs: u64) -> (Vec<String>, String) {
+    /// The annotations for `runs` lost runs: those printed at once, and those printed at the end.
+    fn annotate(runs: u64) -> (Vec<String>, String) {
         let mut annotations = Annotations::default();
         let at_once = (0..runs).map(|seed| annotations.lose(seed, "no server"));
         (at_once.collect(), annotations.rest())
@@ -130,7 +132,7 @@ mod tests {
 
     #[test]
     fn ten_errors_are_told_one_by_one() {
-        let (at_once, rest) = said(10);
+        let (at_once, rest) = annotate(10);
         assert!(
             at_once[..9]
                 .iter()
@@ -145,7 +147,7 @@ mod tests {
 
     #[test]
     fn what_github_would_not_show_is_summed_up_in_the_last_error() {
-        let (at_once, rest) = said(13);
+        let (at_once, rest) = annotate(13);
         assert_eq!(at_once.iter().filter(|line| !line.is_empty()).count(), 9);
         assert_eq!(
             rest,

@@ -7,7 +7,7 @@ use super::markdown::plain;
 use crate::overview::campaign::{CampaignPage, CauseEntry, PageTable};
 use crate::words::phrase;
 
-/// A table or a list has at most so many rows. The page has the rest.
+/// A table or a list has at most this many rows. The page has the rest.
 const ROWS_MAX: usize = 50;
 
 impl CampaignPage {

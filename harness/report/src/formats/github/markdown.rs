@@ -1,6 +1,6 @@
 //! Markdown as GitHub renders it, from untrusted text.
 
-/// Text that shows as it is, whatever it holds.
+/// Escapes text, so that GitHub shows it literally.
 pub(crate) fn plain(raw: &str) -> String {
     let mut out = String::with_capacity(raw.len());
     for c in crate::words::phrase::printable(raw).chars() {
@@ -29,7 +29,7 @@ pub(crate) fn code(raw: &str) -> String {
     format!("{fence}{pad}{text}{pad}{fence}")
 }
 
-/// Lines in a block of their own.
+/// A fenced code block.
 pub(crate) fn block(language: &str, raw: &str) -> String {
     let fence = "`".repeat((longest_run(raw) + 1).max(3));
     format!(

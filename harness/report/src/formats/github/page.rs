@@ -1,6 +1,6 @@
 //! The page of a step, which GitHub shows whole or not at all.
 
-/// Bytes that it may have (`_attachmentSizeLimit` in actions/runner, `FileCommandManager.cs`).
+/// Its limit in bytes (`_attachmentSizeLimit` in actions/runner, `FileCommandManager.cs`).
 const MAX: usize = 1 << 20;
 
 const FULL: &str = "\n\n**This page is full: GitHub shows no more than 1 MiB.** All runs are in the \
@@ -17,7 +17,7 @@ impl Page {
     /// with its last whole paragraph and a sentence that says so; nothing follows it.
     pub fn add<'a>(&mut self, section: &'a str, taken: u64) -> [&'a str; 2] {
         let taken = usize::try_from(taken).unwrap_or(MAX);
-        // Room for the sentence is kept, whatever comes.
+        // Always reserve room for the notice that the page is full.
         let room = (MAX - FULL.len()).checked_sub(taken);
         match room {
             Some(room) if !self.is_full && section.len() <= room => [section, ""],
@@ -39,7 +39,8 @@ mod tests {
     #[test]
     fn a_page_that_would_be_too_long_ends_with_a_paragraph_and_says_so() {
         let section = "## Violation\n\nWhy.\n\n```sh\ntestimony replay runs/1\n```\n\n".repeat(900);
-        let (mut page, mut text) = (Page::default(), String::new());
+        let mut page = Page::default();
+        let mut text = String::new();
         for _ in 0..40 {
             text += &page.add(&section, text.len() as u64).concat();
         }

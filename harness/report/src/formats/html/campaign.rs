@@ -12,9 +12,9 @@ use crate::decision::outcome::RunOutcome;
 use crate::overview::campaign::{CampaignPage, CauseEntry, KnownEntry, PageTable, RunEntry};
 use crate::words::phrase::{self, counted};
 
-/// Only the page of a campaign has this.
+/// The marker by which the page of a campaign is recognised.
 const MARK: &str = "<!-- testimony campaign -->";
-/// So many missing shards are named in the banner. The rest follow below it.
+/// At most this many missing shards are named in the banner. The rest follow below it.
 const WARNINGS_MAX: usize = 3;
 /// With more shards than this, their table is folded.
 const SHARDS_UNFOLDED: usize = 20;
@@ -233,7 +233,7 @@ fn run_line(run: &RunEntry) -> Markup {
 
 /// A relative address, in which no name of a folder can be a scheme, a host or a query.
 fn address(path: &str) -> String {
-    let names = path.split('/').filter(|it| !it.is_empty());
+    let names = path.split('/').filter(|name| !name.is_empty());
     Vec::from_iter(names.map(percent_encoded)).join("/")
 }
 
@@ -252,7 +252,8 @@ mod tests {
         };
         let mut page = CampaignPage::new(RunOutcome::Violation, evil.to_owned());
         page.causes = vec![CauseEntry::new(page.outcome, evil.to_owned(), 1, run)];
-        (page.missing, page.notes) = (vec![evil.to_owned()], vec![evil.to_owned()]);
+        page.missing = vec![evil.to_owned()];
+        page.notes = vec![evil.to_owned()];
         let mut table = PageTable::new(evil, &[evil]);
         table.rows.push(vec![evil.to_owned(); 2]);
         page.earlier = table;

@@ -4,7 +4,7 @@ use maud::{Markup, html};
 use testimony_checker::Standing;
 use testimony_checker::examination::Examination;
 
-use crate::findings::consistency::{delta, not_examined, promises, staleness};
+use crate::findings::consistency::{PromiseRow, delta, not_examined, promises, staleness};
 use crate::findings::property::in_a_word;
 use crate::formats::html::page::{prose, section};
 use crate::plot::canvas::sheet::Sheet;
@@ -13,7 +13,7 @@ use crate::words::phrase;
 
 const TITLE: &str = "How bad it is, and what still holds";
 
-/// The section; nothing if that was not asked.
+/// The section on staleness and weaker promises; empty if no examination was requested.
 pub(crate) fn consistency(examination: Option<&Result<Examination, String>>) -> Markup {
     match examination {
         None => html! {},
@@ -44,15 +44,16 @@ fn examined(examination: &Examination) -> Markup {
 }
 
 fn table(examination: &Examination) -> Markup {
+    let rows = promises(&examination.guarantees);
     html! {
         div.scroll tabindex="0" role="group" aria-label="What still holds" {
             table {
                 thead { tr { th { "Promise" } th { "Kept?" } th { "Because" } } }
                 tbody {
-                    @for (name, standing, because) in promises(&examination.guarantees) {
+                    @for PromiseRow { name, standing, because } in rows {
                         tr {
                             th scope="row" { (name) }
-                            @if standing == Standing::Broken {
+                            @if standing == Standing::VIOLATED {
                                 td { span.bad { (in_a_word(standing)) } }
                             } @else { td { (in_a_word(standing)) } }
                             td.words { (prose(&because)) }

@@ -15,7 +15,7 @@ use crate::words::phrase;
 const RAW_MAX: usize = 200_000;
 /// A table with more rows is folded.
 const ROWS_OPEN: usize = 24;
-/// Characters of a value in the table.
+/// The most characters of a value in the table.
 const VALUE_MAX: usize = 120;
 
 /// Everything about a counterexample. `raw` are the lines of `counterexample.jsonl`.

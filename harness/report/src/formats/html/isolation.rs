@@ -27,7 +27,7 @@ const FORMS: [(Precedence, &str); 4] = [
 pub(super) fn decisive(assessment: &Assessment, recording: &Recording, bands: &[Band]) -> Markup {
     html! {
         @if let Some(found) = assessment.contradictions.first() {
-            (told(found, "", recording, bands))
+            (contradiction_section(found, "", recording, bands))
         }
     }
 }
@@ -48,11 +48,18 @@ pub(super) fn isolation(
             }
             (levels(assessment))
         }))
-        @for found in others { (told(found, "for information: ", recording, bands)) }
+        @for found in others {
+            (contradiction_section(found, "for information: ", recording, bands))
+        }
     }
 }
 
-fn told(found: &Contradiction, preface: &str, recording: &Recording, bands: &[Band]) -> Markup {
+fn contradiction_section(
+    found: &Contradiction,
+    preface: &str,
+    recording: &Recording,
+    bands: &[Band],
+) -> Markup {
     let levels = names(&found.levels).join(" and ");
     let title = phrase::sentence(&format!("{preface}{} violates {levels}", found.name));
     section(&title, &contradiction(found, recording, bands))
@@ -88,27 +95,32 @@ fn contradiction(found: &Contradiction, recording: &Recording, bands: &[Band]) -
 fn levels(assessment: &Assessment) -> Markup {
     let cell = |&(level, standing): &(Level, Standing)| {
         html! {
-            span.bad[standing == Standing::Broken] { (in_a_word(standing)) }
+            span.bad[standing == Standing::VIOLATED] { (in_a_word(standing)) }
             @if assessment.asked == Some(level) { b { " (asked for)" } }
             br; span.note { (level) }
         }
     };
-    let has = |form: &&(Precedence, &str)| {
+    let mut forms = FORMS.to_vec();
+    forms.retain(|(form, _)| {
         assessment
             .levels
             .iter()
-            .any(|it| it.0.precedence() == form.0)
-    };
+            .any(|(level, _)| level.precedence() == *form)
+    });
+    let rows = assessment
+        .levels
+        .chunk_by(|(left, _), (right, _)| left.rule() == right.rule());
     html! {
         div.scroll tabindex="0" role="group" aria-label="All levels" {
             table {
-                thead { tr { @for (_, head) in FORMS.iter().filter(has) { th { (head) } } } }
+                thead { tr { @for (_, head) in &forms { th { (head) } } } }
                 tbody {
-                    @for row in assessment.levels.chunk_by(|a, b| a.0.rule() == b.0.rule()).rev() {
+                    @for row in rows.rev() {
                         tr {
-                            @for (form, _) in FORMS.iter().filter(has) {
-                                @let level = row.iter().find(|it| it.0.precedence() == *form);
-                                td { @if let Some(level) = level { (cell(level)) } }
+                            @for (form, _) in &forms {
+                                @let entry =
+                                    row.iter().find(|(level, _)| level.precedence() == *form);
+                                td { @if let Some(entry) = entry { (cell(entry)) } }
                             }
                         }
                     }

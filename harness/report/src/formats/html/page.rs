@@ -8,7 +8,7 @@ use crate::overview::harm::Harm;
 /// The content security policy: a browser may load nothing from outside the page.
 const POLICY: &str = "default-src 'none'; style-src 'unsafe-inline'; img-src data:";
 
-/// The banner on top: what it came to, in words.
+/// The banner at the top of a page, which states the outcome.
 pub(crate) struct Banner {
     /// The outcome, which also gives the colour.
     pub(crate) outcome: RunOutcome,
@@ -23,7 +23,7 @@ pub(crate) struct Banner {
 }
 
 impl Banner {
-    /// The same with the harm as its title, if there is any.
+    /// Makes the harm, if there is any, the banner's title, and the old title its first sentence.
     pub(crate) fn leading_with(mut self, harm: Option<Harm>) -> Self {
         if let Some(harm) = harm {
             self.meaning.insert(0, format!("{}.", self.title));
@@ -66,12 +66,12 @@ pub(crate) fn page(banner: &Banner, content: &Markup) -> String {
             }
         }
     };
-    harmless(&markup.into_string())
+    sanitized(&markup.into_string())
 }
 
-/// The page without characters that no text needs and that make text seem what it is not: control
-/// characters, and marks that turn the direction of writing. Whatever text they came with.
-fn harmless(page: &str) -> String {
+/// Replaces control characters and bidirectional marks in the whole page, wherever they came from.
+/// They could disguise text.
+fn sanitized(page: &str) -> String {
     page.split('\n')
         .map(crate::words::phrase::printable)
         .collect::<Vec<_>>()

@@ -23,7 +23,8 @@ use crate::words::{links, phrase};
 const INJECTIONS_MAX: usize = 400;
 
 pub(super) fn sections(report: &Report<'_>, run: &RunFacts<'_>) -> Markup {
-    let (outcome, coverage) = (report.outcome(), Coverage::of(report, run));
+    let outcome = report.outcome();
+    let coverage = Coverage::of(report, run);
     let tested = html! { (numbers(run, report.end(), &coverage)) (overview::coverage(&coverage)) };
     html! {
         (overview::files(run))
@@ -32,7 +33,7 @@ pub(super) fn sections(report: &Report<'_>, run: &RunFacts<'_>) -> Markup {
         @if outcome == RunOutcome::Broken { (section("Errors", &errors(report))) }
         (proof(report))
         (over_time(report, run))
-        (inside(report))
+        (story_section(report))
         (guarantees(report))
         @if outcome == RunOutcome::Violation { (tested) }
         (section("Run it again", &html! {
@@ -73,7 +74,7 @@ fn numbers(run: &RunFacts<'_>, end: u64, coverage: &Coverage) -> Markup {
 }
 
 /// The events inside the nodes, in words and as a drawing; empty if the run has no story.
-fn inside(report: &Report<'_>) -> Markup {
+fn story_section(report: &Report<'_>) -> Markup {
     let sentences = report.story();
     if sentences.is_empty() {
         return html! {};
@@ -107,7 +108,8 @@ fn lanes(run: &RunFacts<'_>) -> (&'static str, &'static [(&'static str, &'static
 }
 
 fn over_time(report: &Report<'_>, run: &RunFacts<'_>) -> Markup {
-    let (end, bands) = (report.end(), report.bands());
+    let end = report.end();
+    let bands = report.bands();
     let status = run.roles();
     let figures = report.figures();
     let samples = &figures.samples.ended;
@@ -117,7 +119,7 @@ fn over_time(report: &Report<'_>, run: &RunFacts<'_>) -> Markup {
         ("unknown", "outcome unknown"),
     ];
     let mut shaded = endings.to_vec();
-    shaded.retain(|(class, _)| samples.iter().any(|it| it.ending.name() == *class));
+    shaded.retain(|(class, _)| samples.iter().any(|sample| sample.ending.name() == *class));
     shaded.extend(bands.first().map(|_| ("fault", "fault active")));
     let (roles_title, lanes) = lanes(run);
     let figure =

@@ -29,7 +29,7 @@ pub(crate) fn levels(assessment: &Assessment) -> Levels {
     let levels = assessment
         .levels
         .iter()
-        .map(|it| (it.0.to_string(), it.1.name().into()));
+        .map(|(level, standing)| (level.to_string(), standing.name().into()));
     Levels {
         anomalies: assessment
             .anomalies
@@ -50,26 +50,26 @@ pub(crate) fn levels(assessment: &Assessment) -> Levels {
 
 fn contradiction(found: &Contradiction) -> Json {
     let operations = found.evidence.operations.operations();
-    let transactions = operations.iter().map(|it| {
-        let (kind, value) = match &it.outcome {
+    let transactions = operations.iter().map(|operation| {
+        let (kind, value) = match &operation.outcome {
             Outcome::Completed(answer) => ("ok", &answer.value),
-            Outcome::Failed => ("fail", &it.input.value),
-            Outcome::Unknown => ("info", &it.input.value),
+            Outcome::Failed => ("fail", &operation.input.value),
+            Outcome::Unknown => ("info", &operation.input.value),
         };
         json!({
-            "index": it.call.index,
-            "line": it.call.line,
-            "process": it.process,
+            "index": operation.call.index,
+            "line": operation.call.line,
+            "process": operation.process,
             "type": kind,
             "value": value.as_ref().map(phrase::json),
         })
     });
-    let dependency = |it: &Dependency| {
+    let dependency = |dependency: &Dependency| {
         json!({
-            "from": operations[it.from as usize].call.index,
-            "to": operations[it.to as usize].call.index,
-            "why": it.why.name(),
-            "key": it.key.as_ref().map(phrase::json),
+            "from": operations[dependency.from as usize].call.index,
+            "to": operations[dependency.to as usize].call.index,
+            "why": dependency.why.name(),
+            "key": dependency.key.as_ref().map(phrase::json),
         })
     };
     json!({

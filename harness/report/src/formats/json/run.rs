@@ -88,12 +88,13 @@ pub(super) struct Run<'a> {
 
 impl<'a> Run<'a> {
     pub(super) fn of(report: &'a Report<'_>, run: &'a RunFacts<'_>) -> Self {
-        let (outcome, plan) = (report.outcome(), &run.spec);
+        let outcome = report.outcome();
+        let plan = &run.spec;
         let finding = match report.counterexample() {
             Some(_) => property::name(report.property),
             None => report
                 .finding()
-                .map_or(FindingKind::Stall, |it| it.kind)
+                .map_or(FindingKind::Stall, |finding| finding.kind)
                 .word(),
         };
         let program = plan.keys().server.ran.as_ref();
@@ -105,15 +106,17 @@ impl<'a> Run<'a> {
             bug: plan.bug.as_deref(),
             lab: &plan.lab,
             seed: plan.seed,
-            judged: report.judgement.map(|it| judged(report, it)),
+            judged: report.judgement.map(|judgement| judged(report, judgement)),
             stopped_early: run.stopped_early,
             findings: &run.findings,
             shortcomings: report.shortcomings(),
             invariant: run.found(FindingKind::Invariant),
-            // The files of a simulated run keep their bytes.
-            unavailable: run
-                .found(FindingKind::Stall)
-                .filter(|_| !plan.lab_kind().is_simulated()),
+            // Simulated runs omit this field, so that their stored files stay byte-identical.
+            unavailable: if plan.lab_kind().is_simulated() {
+                None
+            } else {
+                run.found(FindingKind::Stall)
+            },
             repetition: Repetition::of(plan),
             summary: run.summary,
             errors: report.errors(),
@@ -123,12 +126,14 @@ impl<'a> Run<'a> {
             name: plan.system_name().to_owned(),
             variables: plan.variables(),
             secrets: plan.secret_names(),
-            program: program.map(|it| json!({"path": it.path, "version": it.version})),
+            program: program.map(|server| json!({"path": server.path, "version": server.version})),
             harm: Harm::of(report),
             story: run.recap,
             logs: run.logs,
             coverage: Coverage::of(report, run),
-            stretched_by_seconds: run.stretch.map(|it| it.stretched_by.as_secs_f64()),
+            stretched_by_seconds: run
+                .stretch
+                .map(|stretch| stretch.stretched_by.as_secs_f64()),
             levels: report.detail.levels.as_ref().map(isolation::levels),
         }
     }

@@ -8,12 +8,13 @@ use crate::words::{phrase, table};
 
 /// Width of sentences.
 const WIDTH: usize = 92;
-/// Columns before a sentence, and before what stands beside a word.
+/// The indentation of a sentence.
 const INDENT: usize = 2;
+/// The column at which the text beside a label starts.
 pub(crate) const MARGIN: usize = 13;
-/// Characters of a value in the table.
+/// The most characters of a value in the table.
 const VALUE_MAX: usize = 32;
-/// So many rows of a table, or lines of a log, rank above the timeline.
+/// This many operations or log lines rank as proof, which a brief report keeps before its timeline.
 pub(super) const PROOF_MAX: usize = 6;
 
 /// Lines of text, and how they are painted. Each call writes one passage.
@@ -55,7 +56,7 @@ impl Screen {
         self
     }
 
-    /// Has passages written that rank no higher than `rank`, whatever they would by themselves.
+    /// Calls `write`, and limits the importance of the passages that it adds to `rank`.
     pub(super) fn demoted(&mut self, rank: Rank, write: impl FnOnce(&mut Screen)) {
         let first = self.passages.len();
         write(self);
@@ -71,7 +72,7 @@ impl Screen {
         }
     }
 
-    /// A line as it is.
+    /// Writes a line without wrapping or indenting it.
     pub(crate) fn line(&mut self, line: &str) {
         self.passage(vec![line.to_owned()]);
     }
@@ -90,14 +91,14 @@ impl Screen {
         self.passage(lines.map(|line| format!("  {line}")).collect());
     }
 
-    /// The same for what matters most.
+    /// Sentences in bold, wrapped and indented.
     pub(crate) fn strong(&mut self, text: &str) {
         let lines = self.wrap(text).into_iter();
         let lines = lines.map(|line| format!("  {}", self.paint.strong(&line)));
         self.passage(lines.collect());
     }
 
-    /// The columns beside a word, in lines of `width` at most.
+    /// The columns left for the text beside a label, if a line has at most `width`.
     pub(crate) fn room(&self, width: usize) -> usize {
         width.min(self.columns) - MARGIN
     }
@@ -112,33 +113,33 @@ impl Screen {
         lines.map(|line| format!("{:indent$}{line}", "")).collect()
     }
 
-    /// A word and what stands beside it, wrapped only where the terminal is too narrow.
-    pub(crate) fn entry(&mut self, word: &str, text: &str) {
-        self.paragraph(word, text, usize::MAX);
+    /// A label and its text, wrapped only where the terminal is too narrow.
+    pub(crate) fn entry(&mut self, label: &str, text: &str) {
+        self.paragraph(label, text, usize::MAX);
     }
 
-    /// The same in lines of so many characters at most.
-    pub(crate) fn paragraph(&mut self, word: &str, text: &str, width: usize) {
+    /// A label and its text, wrapped to at most `width` characters.
+    pub(crate) fn paragraph(&mut self, label: &str, text: &str, width: usize) {
         self.entries(
-            word,
+            label,
             &table::wrap(&phrase::printable(text), width.min(self.columns - MARGIN)),
         );
     }
 
-    /// A word and several lines beside it.
-    pub(crate) fn entries(&mut self, word: &str, lines: &[String]) {
+    /// A label and several lines beside it.
+    pub(crate) fn entries(&mut self, label: &str, lines: &[String]) {
         let mut passage = Vec::new();
         for (number, line) in lines.iter().enumerate() {
-            let word = if number == 0 { word } else { "" };
-            let word = self.paint.faint(&format!("{word:<10}"));
-            passage.push(format!("  {word} {}", phrase::printable(line)));
+            let label = if number == 0 { label } else { "" };
+            let label = self.paint.faint(&format!("{label:<10}"));
+            passage.push(format!("  {label} {}", phrase::printable(line)));
         }
         self.passage(passage);
     }
 
-    /// A word and one line beside it, which can be copied.
-    pub(crate) fn verbatim(&mut self, word: &str, text: &str) {
-        self.entries(word, &[text.to_owned()]);
+    /// A label and one line beside it, which is never wrapped so that it can be copied.
+    pub(crate) fn verbatim(&mut self, label: &str, text: &str) {
+        self.entries(label, &[text.to_owned()]);
     }
 }
 

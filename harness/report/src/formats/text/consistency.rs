@@ -4,15 +4,16 @@ use testimony_checker::Standing;
 use testimony_checker::examination::Examination;
 
 use crate::findings::consistency::{
-    delta, delta_tells_more, is_untested, not_examined, promises, staleness,
+    PromiseRow, delta, delta_tells_more, is_untested, not_examined, promises, staleness,
 };
 use crate::formats::text::blocks::Screen;
 
-/// Width of what stands beside a word.
+/// The width of the text beside a label.
 const WIDTH: usize = 84;
-const HANDFUL: u64 = 5;
+/// A history with at most this many answers is tiny.
+const TINY_HISTORY: u64 = 5;
 
-/// The lines, where there is something to say.
+/// Prints the staleness and the weaker promises, or why the history was not examined.
 pub(crate) fn consistency(page: &mut Screen, examination: Option<&Result<Examination, String>>) {
     match examination {
         None => {}
@@ -27,25 +28,25 @@ fn examined(page: &mut Screen, examination: &Examination) {
         sentences.push(delta(examination));
     }
     wrapped(page, "how bad", &sentences.join(" "));
-    let (mut holds, mut broken, mut unknown) = (Vec::new(), Vec::new(), Vec::new());
+    let mut holds = Vec::new();
+    let mut violated = Vec::new();
+    let mut unknown = Vec::new();
     let answers = examination
         .guarantees
         .by_promise()
         .map(|(_, answer)| answer);
-    for ((name, standing, because), answer) in
-        promises(&examination.guarantees).into_iter().zip(answers)
-    {
+    for (promise, answer) in promises(&examination.guarantees).into_iter().zip(answers) {
         // For a tiny history, do not list the guarantees that it has not tested.
-        if examination.answers.all <= HANDFUL && is_untested(answer) {
+        if examination.answers.all <= TINY_HISTORY && is_untested(answer) {
             continue;
         }
-        match standing {
-            Standing::Holds => holds.push(name),
-            Standing::Broken => broken.push((name, because)),
-            Standing::Undecided => unknown.push((name, because)),
+        match promise.standing {
+            Standing::Holds => holds.push(promise.name),
+            Standing::VIOLATED => violated.push(promise),
+            Standing::Undecided => unknown.push(promise),
         }
     }
-    for (why, names) in by_reason(broken) {
+    for (why, names) in by_reason(violated) {
         wrapped(page, "violated", &format!("{}: {why}", names.join(", ")));
     }
     if !holds.is_empty() {
@@ -56,13 +57,13 @@ fn examined(page: &mut Screen, examination: &Examination) {
     }
 }
 
-/// Promises that are broken or undecided for the same reason share a line.
-fn by_reason(promises: Vec<(String, String)>) -> Vec<(String, Vec<String>)> {
+/// Each distinct reason, with the names of the promises that share it.
+fn by_reason(promises: Vec<PromiseRow>) -> Vec<(String, Vec<String>)> {
     let mut lines: Vec<(String, Vec<String>)> = Vec::new();
-    for (name, why) in promises {
-        match lines.iter_mut().find(|(known, _)| *known == why) {
+    for PromiseRow { name, because, .. } in promises {
+        match lines.iter_mut().find(|(known, _)| *known == because) {
             Some((_, names)) => names.push(name),
-            None => lines.push((why, vec![name])),
+            None => lines.push((because, vec![name])),
         }
     }
     lines

@@ -8,7 +8,7 @@ const ELLIPSIS: &str = "  ...";
 /// How much a reader needs a passage. Later variants are left out first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Rank {
-    /// That something was left out. A whole report lacks it.
+    /// The notice that passages were left out. Only a shortened report has it.
     Notice,
     /// What is wrong, and where the rest is. It is never left out.
     Claim,
@@ -28,7 +28,7 @@ pub(super) enum Rank {
     Quote,
     /// What else went on in the run.
     Background,
-    /// Only a whole report has it.
+    /// A passage that a shortened report never has.
     Detail,
 }
 
@@ -64,6 +64,9 @@ pub(super) fn whole(passages: &[Passage]) -> Vec<&str> {
 }
 
 /// The claims, and as many of the other passages as fit into `room` lines.
+///
+/// Passages are added greedily, the most important first. Once a passage of a sequence does not
+/// fit, the rest of that sequence is skipped too.
 pub(super) fn fitted(passages: &[Passage], room: usize) -> Vec<&str> {
     let mut is_kept = vec![false; passages.len()];
     let mut candidates = Vec::from_iter(0..passages.len());
@@ -87,6 +90,7 @@ pub(super) fn fitted(passages: &[Passage], room: usize) -> Vec<&str> {
     excerpt(passages, &is_kept)
 }
 
+/// The lines of the kept passages and the ends of all claims, with an ellipsis for each gap.
 fn excerpt<'a>(passages: &'a [Passage], is_kept: &[bool]) -> Vec<&'a str> {
     let mut lines = Vec::new();
     for (passage, &is_kept) in passages.iter().zip(is_kept) {

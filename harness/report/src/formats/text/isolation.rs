@@ -13,9 +13,9 @@ use crate::formats::text::fitting::Rank;
 use crate::scene::Scene;
 use crate::words::{phrase, table};
 
-/// Rows of an order at most.
+/// The most rows that are shown of a commit order.
 const ROWS_MAX: usize = 40;
-/// Characters of a value in it.
+/// The most characters of a value in a row.
 const VALUE_MAX: usize = 32;
 
 /// Prints the verdict for each level, and the contradictions that the main verdict has not shown.
@@ -35,7 +35,7 @@ pub(super) fn levels(
         let files = assessment
             .contradictions
             .iter()
-            .map(|it| format!("breaks-{}.jsonl", it.levels[0]));
+            .map(|found| format!("breaks-{}.jsonl", found.levels[0]));
         let files = Vec::from_iter(files).join(", ");
         if !files.is_empty() {
             let text =
@@ -61,12 +61,17 @@ pub(super) fn levels(
 impl Layout {
     /// The beginning of the order in which transactions keep a level.
     pub fn commits(self, witness: &Witness, level: Level, history: &Transactions) -> String {
-        let order = witness.partitions.first().map_or(&[][..], |it| &it.order);
+        let order = witness
+            .partitions
+            .first()
+            .map_or(&[][..], |partition| &partition.order);
         let shown = &order[..order.len().min(ROWS_MAX)];
         let wanted: HashSet<&u64> = shown.iter().collect();
-        let numbers = history.numbers().map(|it| (history.index(it), it));
+        let numbers = history
+            .numbers()
+            .map(|number| (history.index(number), number));
         let numbers: HashMap<u64, u32> = numbers
-            .filter(|it| wanted.contains(&it.0))
+            .filter(|(index, _)| wanted.contains(index))
             .take(wanted.len())
             .collect();
         let mut rows = vec![["event", "process", "", ""].map(str::to_owned).to_vec()];

@@ -14,7 +14,7 @@ pub struct Layout {
 }
 
 impl Layout {
-    /// For a file, or a terminal whose width is not known.
+    /// The layout for a file, or a terminal whose width is not known.
     pub fn new(colour: bool) -> Self {
         Layout {
             colour,
@@ -29,12 +29,12 @@ impl Layout {
         Layout { is_brief, ..self }
     }
 
-    /// The lines that a violation may take beside so many others; `None` if there is no limit.
+    /// The lines that a violation may take beside `other_lines`; `None` if there is no limit.
     pub fn room_beside(self, other_lines: usize) -> Option<usize> {
         self.is_brief.then(|| LINES_MAX.saturating_sub(other_lines))
     }
 
-    /// For a terminal of so many columns. Tables, paths and commands are never broken.
+    /// Sets the width of the terminal. Tables, paths and commands are never broken.
     #[must_use]
     pub fn columns(self, columns: usize) -> Self {
         Layout {

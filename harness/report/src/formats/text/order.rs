@@ -8,7 +8,7 @@ use crate::formats::text::blocks::{Screen, lines};
 use crate::words::phrase;
 
 impl Layout {
-    /// The order, to stand behind a verdict; nothing if nothing happened. `events` are at least
+    /// The order as text to follow a verdict; empty if it has no operations. `events` must include
     /// those of the order's [operations](Order::operations).
     pub fn order(self, order: &Order, events: &[Event]) -> String {
         let mut page = Screen::new(self);
@@ -20,15 +20,15 @@ impl Layout {
             "One order that explains every answer. An operation that returned before another was \
          called comes first; overlapping operations may come in any order.",
         );
-        for (scene, left_out) in order.scenes(events) {
+        for (scene, omission) in order.scenes(events) {
             page.gap();
             if !scene.headline.is_empty() {
                 let key = phrase::printable(&format!("on key {}", scene.headline));
                 page.line(&format!("  {}", page.paint.strong(&key)));
             }
             let mut lines = lines(&scene);
-            if let Some((behind, number)) = left_out {
-                lines.insert(1 + behind, format!("   {number}"));
+            if let Some(notice) = omission.in_words() {
+                lines.insert(1 + omission.after, format!("   {notice}"));
             }
             let heads = page.paint.faint(&lines[0]);
             page.line(&format!("  {heads}"));

@@ -7,7 +7,7 @@ use crate::overview::coverage::Coverage;
 use crate::overview::harm::Harm;
 use crate::words::phrase;
 
-/// Characters of a quoted log line where the terminal's width is not known.
+/// The most characters of a quoted log line where the terminal's width is not known.
 const LOG_WIDTH: usize = 160;
 
 pub(super) fn harm(page: &mut Screen, harm: Option<Harm>) {

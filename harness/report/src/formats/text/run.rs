@@ -7,12 +7,12 @@ use crate::decision::outcome::RunOutcome;
 use crate::findings::errors::HEADS;
 use crate::findings::report::Report;
 use crate::findings::run::RunFacts;
-use crate::findings::run::finding::{in_words, way_out};
+use crate::findings::run::finding::{advice_on, in_words};
 use crate::formats::text::blocks::{PROOF_MAX, Screen};
 use crate::formats::text::fitting::Rank;
 use crate::words::{phrase, table};
 
-/// Columns of the table of errors at most.
+/// The greatest width of the table of errors.
 const ERRORS_WIDTH: usize = 100;
 
 /// Prints the run's findings about its nodes, each with its evidence.
@@ -49,7 +49,7 @@ fn evidence(page: &mut Screen, finding: &Finding) {
         page.ranked(rank)
             .line(&format!("    | {}", phrase::printable(line)));
     }
-    if let Some(advice) = way_out(finding) {
+    if let Some(advice) = advice_on(finding) {
         page.ranked(Rank::Remark).sentences(advice);
     }
 }
@@ -112,7 +112,7 @@ pub(super) fn where_to_look(page: &mut Screen, report: &Report<'_>, run: &RunFac
     }
 }
 
-/// The operations by function, and all of them.
+/// The rows that count the operations of each function, and a row of totals.
 fn operations(summary: &RunSummary) -> Vec<Vec<String>> {
     if summary.operations.is_empty() {
         return Vec::new();
@@ -164,7 +164,7 @@ fn errors(page: &mut Screen, report: &Report<'_>) {
     page.entries("errors", &lines);
 }
 
-/// The same rows with each error in several lines, and its last answer below it.
+/// A narrow table of errors: each error is wrapped, and has its last answer below it.
 fn wrapped(rows: &[Vec<String>], room: usize) -> Vec<String> {
     let width = room - "  failed  unknown".len();
     let mut narrow = vec![rows[0][..3].to_vec()];

@@ -51,8 +51,12 @@ pub(super) fn why(page: &mut Screen, report: &Report<'_>, shortcomings: &[String
 /// may be in any order, and the report shows their times in another unit.
 fn lines_in_file(scene: &Scene) -> Option<String> {
     let operations = &scene.operations;
-    let lines = BTreeSet::from_iter(operations.iter().map(|it| it.invocation.line));
-    let is_one_line = |it: &Shown| it.end.is_some_and(|end| end.line == it.invocation.line);
+    let lines = BTreeSet::from_iter(operations.iter().map(|shown| shown.invocation.line));
+    let is_one_line = |shown: &Shown| {
+        shown
+            .end
+            .is_some_and(|end| end.line == shown.invocation.line)
+    };
     let has_line_each = lines.len() == operations.len() && !lines.contains(&0);
     // Without times, the table of operations already names their events.
     if !(scene.is_timed() && has_line_each && operations.iter().any(is_one_line)) {
@@ -62,22 +66,32 @@ fn lines_in_file(scene: &Scene) -> Option<String> {
         "" => "#",
         letter => letter,
     };
-    let place = |it: &Shown| format!("{sign}{} is on line {}", it.number, it.invocation.line);
+    let place = |shown: &Shown| {
+        format!(
+            "{sign}{} is on line {}",
+            shown.number, shown.invocation.line
+        )
+    };
     Some(Vec::from_iter(operations.iter().map(place)).join(", "))
 }
 
-/// How the counterexample relates to what it was made from.
+/// Says how many operations the counterexample has kept of how many, and what confirmed it.
 pub(crate) fn shrunk(found: &Counterexample) -> String {
     let kept = found.operations.operations().len() as u64;
     let key = found.key.as_ref();
     let of = key
         .map(|key| format!(" on key {}", phrase::key_name(key)))
         .unwrap_or_default();
-    let mut calls = found.operations.operations().iter().map(|it| &it.input.f);
+    let mut calls = found
+        .operations
+        .operations()
+        .iter()
+        .map(|operation| &operation.input.f);
     let whole = found.original_operations as u64;
-    let whole = match calls.any(|f| *f == Function::Txn) {
-        true => phrase::counted(whole, "transaction") + ", with all else erased",
-        false => phrase::counted(whole, "operation"),
+    let whole = if calls.any(|f| *f == Function::Txn) {
+        phrase::counted(whole, "transaction") + ", with all else erased"
+    } else {
+        phrase::counted(whole, "operation")
     };
     let them = if kept == 1 { "it" } else { "them" };
     let confirmed = match found.confirmed_by {
@@ -98,7 +112,11 @@ pub(crate) fn shrunk(found: &Counterexample) -> String {
 
 /// Describes the judged history and the algorithms used.
 pub(crate) fn judged(judgement: &Judgement, model: Model) -> String {
-    let algorithms: Vec<&str> = judgement.algorithms.iter().map(|a| a.name()).collect();
+    let algorithms: Vec<&str> = judgement
+        .algorithms
+        .iter()
+        .map(|algorithm| algorithm.name())
+        .collect();
     let by = if algorithms.is_empty() {
         String::new()
     } else {
@@ -115,7 +133,7 @@ pub(crate) fn judged(judgement: &Judgement, model: Model) -> String {
     )
 }
 
-/// How long the parts took.
+/// How long reading, checking and explaining took.
 pub(crate) fn took(timings: Timings) -> String {
     let [parse, check, explain] =
         [timings.parse, timings.check, timings.explain].map(phrase::duration_of_seconds);

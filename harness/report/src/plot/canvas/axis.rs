@@ -85,7 +85,8 @@ impl Log {
         } else {
             low * 10.0
         };
-        let (low, high) = (low.log10().floor(), high.log10().ceil());
+        let low = low.log10().floor();
+        let high = high.log10().ceil();
         let high = high.max(low + 1.0);
         Log {
             exponents: Linear::new(low, high, start, end),

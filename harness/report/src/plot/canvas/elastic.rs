@@ -1,4 +1,4 @@
-//! An elastic time axis for a few operations: the order is exact, the widths are kind to readers.
+//! An elastic time axis for a few operations: the order is exact, the widths are for legibility.
 //!
 //! A counterexample may hold a write at 2 s, and two reads a millisecond apart at 19 s. On a linear
 //! axis the reads would be one line. Here each gap between neighbouring events is drawn in
@@ -30,7 +30,7 @@ pub(crate) struct Bounds {
 pub(crate) fn gaps(instants: &[u64], bounds: Bounds) -> Vec<f64> {
     let lengths: Vec<u64> = instants
         .windows(2)
-        .map(|w| w[1].saturating_sub(w[0]))
+        .map(|pair| pair[1].saturating_sub(pair[0]))
         .collect();
     let mut sorted: Vec<u64> = lengths
         .iter()
@@ -68,9 +68,11 @@ pub(crate) fn places(start: f64, gaps: &[f64], rooms: &[Room]) -> Vec<f64> {
     places
 }
 
-/// The same between `start` and `end`, with gaps as wide as they can be there. Of the `wishes` for
-/// rooms the first is kept that leaves the gaps a quarter of the width; else there are no rooms.
-pub(crate) fn fitted((start, end): (f64, f64), gaps: &[f64], wishes: &[Vec<Room>]) -> Vec<f64> {
+/// The pixel of each event, with the gaps stretched as far as fits between `start` and `end`.
+///
+/// `wishes` are alternative sets of rooms, the best first. This takes the first that fits while the
+/// gaps keep a quarter of the width, or else no rooms. Bisection then finds the stretch factor.
+pub(crate) fn fitted(start: f64, end: f64, gaps: &[f64], wishes: &[Vec<Room>]) -> Vec<f64> {
     const STRETCH_MAX: f64 = 6.0;
     let stretched = |factor: f64, rooms: &[Room]| {
         let gaps: Vec<f64> = gaps.iter().map(|gap| gap * factor).collect();
@@ -78,16 +80,18 @@ pub(crate) fn fitted((start, end): (f64, f64), gaps: &[f64], wishes: &[Vec<Room>
     };
     let fits = |factor, rooms: &[Room]| stretched(factor, rooms).last() <= Some(&end);
     let filling = (end - start) / gaps.iter().sum::<f64>().max(1.0);
-    let (mut low, mut high) = ((filling / 4.0).min(0.5), STRETCH_MAX);
+    let mut low = (filling / 4.0).min(0.5);
+    let mut high = STRETCH_MAX;
     let rooms = wishes
         .iter()
         .find(|rooms| fits(low, rooms))
         .map_or(&[][..], Vec::as_slice);
     for _ in 0..16 {
         let middle = f64::midpoint(low, high);
-        match fits(middle, rooms) {
-            true => low = middle,
-            false => high = middle,
+        if fits(middle, rooms) {
+            low = middle;
+        } else {
+            high = middle;
         }
     }
     stretched(low, rooms)
@@ -139,7 +143,7 @@ mod tests {
             gaps in proptest::collection::vec(2.0..96.0, 0..300), width in 0.0..900.0,
         ) {
             let rooms = (0..gaps.len()).step_by(7).map(|from| Room { from, to: from + 1, width });
-            let places = fitted((78.0, 600.0), &gaps, &[rooms.collect()]);
+            let places = fitted(78.0, 600.0, &gaps, &[rooms.collect()]);
             assert!(places.is_sorted_by(|a, b| a < b));
             assert!(places.iter().all(|x| (78.0..=600.0).contains(x)));
         }

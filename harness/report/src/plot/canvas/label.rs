@@ -21,21 +21,30 @@ fn is_wide(c: char) -> bool {
         | 0xfe30..=0xfe6f | 0xff00..=0xff60 | 0x1f000..=0x3fffd)
 }
 
-/// The places that labels have taken in rows, so that none is written over another.
+/// A horizontal interval of a drawing, in pixels.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Extent {
+    pub(crate) from: f64,
+    pub(crate) to: f64,
+}
+
+/// The row and the extent of each label placed so far, so that none is written over another.
 #[derive(Default)]
-pub(crate) struct Taken(Vec<(usize, f64, f64)>);
+pub(crate) struct Taken(Vec<(usize, Extent)>);
 
 impl Taken {
-    /// Takes a place if it is free, and says where it begins.
-    pub(crate) fn take(&mut self, row: usize, (from, to): (f64, f64)) -> Option<f64> {
+    /// Reserves an extent in a row and returns its left edge, unless another label is too close.
+    pub(crate) fn take(&mut self, row: usize, wanted: Extent) -> Option<f64> {
         const GAP: f64 = 6.0;
-        let mut others = self.0.iter().filter(|other| other.0 == row);
-        others
-            .all(|other| other.2 + GAP <= from || to + GAP <= other.1)
-            .then(|| {
-                self.0.push((row, from, to));
-                from
-            })
+        let is_apart =
+            |other: Extent| other.to + GAP <= wanted.from || wanted.to + GAP <= other.from;
+        for &(other_row, other) in &self.0 {
+            if other_row == row && !is_apart(other) {
+                return None;
+            }
+        }
+        self.0.push((row, wanted));
+        Some(wanted.from)
     }
 }
 

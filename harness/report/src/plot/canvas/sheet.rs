@@ -4,7 +4,7 @@
 
 use maud::{Markup, html};
 
-use crate::plot::canvas::label::{Px, width};
+use crate::plot::canvas::label::{Extent, Px, width};
 
 /// The kind of window that a drawing is for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -19,7 +19,7 @@ impl Sheet {
         Some(html! { (draw(Sheet::Wide)?) (draw(Sheet::Narrow)?) })
     }
 
-    /// In pixels.
+    /// The width of the drawing in pixels.
     pub(crate) fn width(self) -> f64 {
         match self {
             Sheet::Wide => 1120.0,
@@ -32,7 +32,7 @@ impl Sheet {
         self.width() - 24.0
     }
 
-    /// How many things fit side by side, of which a wide sheet has so many.
+    /// Scales a number of ticks or columns that suits the wide sheet to this sheet.
     pub(crate) fn share(self, wide: u32) -> u32 {
         match self {
             Sheet::Wide => wide,
@@ -49,11 +49,14 @@ impl Sheet {
         }
     }
 
-    /// From where to where a small label stands that would like to begin at `x`.
-    pub(crate) fn extent(self, x: f64, label: &str) -> (f64, f64) {
+    /// The horizontal extent of a small label that starts at `x`, moved left if it would not fit.
+    pub(crate) fn extent(self, x: f64, label: &str) -> Extent {
         let width = width(label, 11.0);
         let from = x.min(self.width() - width - 2.0).max(0.0);
-        (from, from + width)
+        Extent {
+            from,
+            to: from + width,
+        }
     }
 
     /// The finished drawing.

@@ -21,7 +21,7 @@ pub(super) struct SpaceTimeAxis {
 }
 
 impl SpaceTimeAxis {
-    /// As wide as the sheet, with room for the labels of the operations if it has that.
+    /// An axis as wide as the sheet, with room for the operations' labels if they all fit.
     pub(super) fn of(sheet: Sheet, extract: &Extract) -> Self {
         let mut instants: Vec<u64> = extract.instants().collect();
         instants.sort_unstable();
@@ -37,11 +37,11 @@ impl SpaceTimeAxis {
             })
             .collect();
         let gaps = elastic::gaps(&instants, BOUNDS);
-        let places = elastic::fitted((LEFT + 14.0, sheet.width() - BEYOND), &gaps, &[rooms]);
+        let places = elastic::fitted(LEFT + 14.0, sheet.width() - BEYOND, &gaps, &[rooms]);
         SpaceTimeAxis { instants, places }
     }
 
-    /// The place of an instant; of one outside, the nearest. O(log n).
+    /// The pixel of an instant, or of the nearest end if it lies outside the axis. O(log n).
     pub(super) fn x(&self, at: u64) -> f64 {
         let rank = self.instants.partition_point(|other| *other < at);
         let rank = rank.min(self.places.len().saturating_sub(1));

@@ -11,16 +11,16 @@ use crate::findings::story::{Cast, Focus};
 use crate::scene::band::Band;
 use crate::words::phrase;
 
-/// Messages drawn at most.
+/// The most messages that are drawn.
 const ARROWS_MAX: usize = 240;
-/// A run with so many messages is drawn whole.
+/// A run with at most this many messages is drawn whole.
 const WHOLE: usize = 240;
 /// The minimum time drawn around the contradiction, and before a broken invariant, in nanoseconds.
 const AROUND: u64 = 20_000_000;
 const BEFORE: u64 = 1_000_000_000;
-/// Faults named at most.
+/// The most faults that are drawn.
 const FAULTS_MAX: usize = 8;
-/// Characters of a label.
+/// The most characters of a label.
 const LABEL_MAX: usize = 34;
 
 /// A message.
@@ -46,7 +46,7 @@ pub(super) struct Bar {
     pub(super) title: String,
 }
 
-/// Something that happens to a node at once.
+/// An instantaneous event of a node, such as a crash.
 #[derive(Clone, Debug)]
 pub(super) struct Sign {
     pub(super) lane: usize,
@@ -56,11 +56,18 @@ pub(super) struct Sign {
     pub(super) title: String,
 }
 
+/// The time that is drawn, in nanoseconds.
+#[derive(Clone, Copy, Debug)]
+struct TimeWindow {
+    from: u64,
+    to: u64,
+    is_whole_run: bool,
+}
+
 /// The part of a story that is drawn.
 #[derive(Clone, Debug)]
 pub(super) struct Extract {
-    window: (u64, u64),
-    whole: bool,
+    window: TimeWindow,
     pub(super) lanes: Vec<String>,
     pub(super) arrows: Vec<Arrow>,
     pub(super) bars: Vec<Bar>,
@@ -72,15 +79,14 @@ pub(super) struct Extract {
 }
 
 impl Extract {
-    /// Nothing if there is no story, or no violation in it to draw.
+    /// Selects what to draw; `None` if the run has no story, or no violation in it to draw.
     pub(super) fn of(report: &Report<'_>, run: &RunFacts<'_>) -> Option<Self> {
         let cast = Cast::of(report, run.story);
-        let (window, whole) = window(report, run.story, &cast)?;
+        let window = window(report, run.story, &cast)?;
         let nodes = run.plan.node_names();
         let nodes = nodes.iter().map(|node| node.as_str().to_owned());
         let mut extract = Extract {
             window,
-            whole,
             lanes: nodes.chain(cast.processes()).collect(),
             arrows: Vec::new(),
             bars: Vec::new(),
@@ -91,46 +97,50 @@ impl Extract {
         };
         let focus = Focus::of(report, run.story, &cast);
         for moment in run.story {
-            extract.look_at(moment, &cast);
+            extract.add_moment(moment, &cast);
             if let Happening::Says { node, says } = &moment.what
-                && focus.is_telling(moment.time.0, node, says)
+                && focus.is_relevant(moment.time.0, node, says)
             {
                 extract.sign(node, "remark", moment.time.0, says);
             }
         }
-        extract.close(window.1);
+        extract.close(window.to);
         extract
             .stretches
-            .retain(|s| s.from <= window.1 && s.to >= window.0);
+            .retain(|stretch| stretch.from <= window.to && stretch.to >= window.from);
         for stretch in &mut extract.stretches {
-            stretch.from = stretch.from.max(window.0);
-            stretch.to = stretch.to.min(window.1);
+            stretch.from = stretch.from.max(window.from);
+            stretch.to = stretch.to.min(window.to);
         }
-        extract.choose();
+        extract.limit_arrows();
         extract.faults = faults(report, window);
         Some(extract)
     }
 
     /// All instants that are to have a place.
     pub(super) fn instants(&self) -> impl Iterator<Item = u64> {
-        let arrows = self.arrows.iter().flat_map(|a| [a.sent, a.at]);
-        let bars = self.bars.iter().flat_map(|b| [b.from, b.to]);
-        let stretches = self.stretches.iter().flat_map(|s| [s.from, s.to]);
+        let arrows = self.arrows.iter().flat_map(|arrow| [arrow.sent, arrow.at]);
+        let bars = self.bars.iter().flat_map(|bar| [bar.from, bar.to]);
+        let stretches = self
+            .stretches
+            .iter()
+            .flat_map(|stretch| [stretch.from, stretch.to]);
         let signs = self.signs.iter().map(|sign| sign.at);
-        let faults = self.faults.iter().flat_map(|f| [f.from, f.to]);
+        let faults = self.faults.iter().flat_map(|fault| [fault.from, fault.to]);
         let all = arrows
             .chain(bars)
             .chain(stretches)
             .chain(signs)
             .chain(faults);
-        all.chain([self.window.0, self.window.1])
+        all.chain([self.window.from, self.window.to])
     }
 
-    /// From when to when.
+    /// A sentence that gives the start and the end of the time that is drawn.
     pub(super) fn window_in_words(&self) -> String {
         let instants = phrase::Instants::telling_apart([]);
-        let (from, to) = (instants.say(self.window.0), instants.say(self.window.1));
-        let what = if self.whole {
+        let from = instants.say(self.window.from);
+        let to = instants.say(self.window.to);
+        let what = if self.window.is_whole_run {
             "The whole run"
         } else {
             "A part of the run"
@@ -156,10 +166,10 @@ impl Extract {
     }
 
     fn is_inside(&self, at: u64) -> bool {
-        (self.window.0..=self.window.1).contains(&at)
+        (self.window.from..=self.window.to).contains(&at)
     }
 
-    fn look_at(&mut self, moment: &Moment, cast: &Cast) {
+    fn add_moment(&mut self, moment: &Moment, cast: &Cast) {
         let at = moment.time.0;
         match &moment.what {
             Happening::Message {
@@ -168,7 +178,7 @@ impl Extract {
                 kind,
                 sent,
                 arrived,
-            } => self.message((from, to), kind, (sent.0, at), *arrived),
+            } => self.message(from, to, kind, sent.0, at, *arrived),
             Happening::Called {
                 process,
                 node,
@@ -178,17 +188,11 @@ impl Extract {
                 process, ending, ..
             } if cast.ends(process, at) => self.ended(process, ending, at),
             Happening::Called { .. } | Happening::Ended { .. } => {}
-            _ => self.turn(moment),
+            _ => self.add_node_event(moment),
         }
     }
 
-    fn message(
-        &mut self,
-        (from, to): (&str, &str),
-        kind: &str,
-        (sent, at): (u64, u64),
-        arrived: bool,
-    ) {
+    fn message(&mut self, from: &str, to: &str, kind: &str, sent: u64, at: u64, arrived: bool) {
         if !self.is_inside(at) && !self.is_inside(sent) {
             return;
         }
@@ -197,12 +201,13 @@ impl Extract {
         };
         let lost = if arrived { "" } else { ", lost" };
         let instants = phrase::Instants::telling_apart([sent, at]);
-        let (says_sent, says_at) = (instants.say(sent), instants.say(at));
+        let says_sent = instants.say(sent);
+        let says_at = instants.say(at);
         self.arrows.push(Arrow {
             from: from_lane,
             to: to_lane,
-            sent: sent.max(self.window.0),
-            at: at.min(self.window.1),
+            sent: sent.max(self.window.from),
+            at: at.min(self.window.to),
             arrived,
             title: format!("{kind} from {from} to {to}, {says_sent} to {says_at} s{lost}"),
             kind: kind.to_owned(),
@@ -210,13 +215,16 @@ impl Extract {
     }
 
     fn called(&mut self, process: &str, node: &str, call: &str, at: u64) {
-        let Some(lane) = self.lane(process).filter(|_| self.is_inside(at)) else {
+        if !self.is_inside(at) {
+            return;
+        }
+        let Some(lane) = self.lane(process) else {
             return;
         };
         self.bars.push(Bar {
             lane,
             from: at,
-            to: self.window.1,
+            to: self.window.to,
             class: "unknown",
             label: phrase::shorten(call, LABEL_MAX),
             title: format!("{process}: {call}, asked at {node}"),
@@ -230,7 +238,7 @@ impl Extract {
         let Some(bar) = self.bars.iter_mut().rev().find(|bar| bar.lane == lane) else {
             return;
         };
-        bar.to = at.min(self.window.1);
+        bar.to = at.min(self.window.to);
         bar.class = match ending.split([' ', ':']).next() {
             Some("ok") => "completed",
             Some("fail") => "failed",
@@ -240,15 +248,16 @@ impl Extract {
         bar.title = format!("{}: {ending}", bar.title);
     }
 
-    fn turn(&mut self, moment: &Moment) {
+    fn add_node_event(&mut self, moment: &Moment) {
         let at = moment.time.0;
         match &moment.what {
             Happening::Leads { node, term } => {
                 self.end(node, "leads", at);
-                let label = Some(term)
-                    .filter(|it| **it > 0)
-                    .map(|it| format!("term {it}"));
-                self.begin(node, "leads", at, label.unwrap_or("leads".to_owned()));
+                let label = match term {
+                    0 => "leads".to_owned(),
+                    term => format!("term {term}"),
+                };
+                self.begin(node, "leads", at, label);
             }
             Happening::StepsDown { node } => self.end(node, "leads", at),
             Happening::Crashed { node, .. } => {
@@ -288,20 +297,31 @@ impl Extract {
 
     fn end(&mut self, node: &str, class: &str, at: u64) {
         let lane = self.lane(node);
-        let mut open = self.stretches.iter_mut().filter(|s| s.to == u64::MAX);
-        if let Some(open) = open.find(|s| Some(s.lane) == lane && s.class == class) {
+        let mut open = self
+            .stretches
+            .iter_mut()
+            .filter(|stretch| stretch.to == u64::MAX);
+        if let Some(open) =
+            open.find(|stretch| Some(stretch.lane) == lane && stretch.class == class)
+        {
             open.to = at;
         }
     }
 
     fn close(&mut self, at: u64) {
-        for stretch in self.stretches.iter_mut().filter(|s| s.to == u64::MAX) {
+        for stretch in self
+            .stretches
+            .iter_mut()
+            .filter(|stretch| stretch.to == u64::MAX)
+        {
             stretch.to = at.max(stretch.from);
         }
     }
 
     fn sign(&mut self, node: &str, class: &'static str, at: u64, label: &str) {
-        if let Some(lane) = self.lane(node).filter(|_| self.is_inside(at)) {
+        if let Some(lane) = self.lane(node)
+            && self.is_inside(at)
+        {
             let title = format!("{node}: {label}");
             self.signs.push(Sign {
                 lane,
@@ -313,9 +333,10 @@ impl Extract {
         }
     }
 
-    /// Keeps as many messages as can be told apart: heartbeats go first, then what the most common
-    /// kind says while none of the operations is under way, then the rest of it, then the latest.
-    fn choose(&mut self) {
+    /// Drops messages until `ARROWS_MAX` remain. Heartbeats go first, then the most common kind
+    /// outside the drawn operations, then the rest of that kind, then other kinds, and requests
+    /// last. Within each group, the latest go first.
+    fn limit_arrows(&mut self) {
         let mut kinds: BTreeMap<&str, usize> = BTreeMap::new();
         for arrow in &self.arrows {
             *kinds.entry(&arrow.kind).or_default() += 1;
@@ -327,7 +348,7 @@ impl Extract {
             let mut bars = self.bars.iter();
             bars.any(|bar| bar.from <= arrow.at && arrow.sent <= bar.to)
         };
-        let price = |arrow: &Arrow| match arrow {
+        let dispensability = |arrow: &Arrow| match arrow {
             _ if arrow.kind == "request" => 0,
             _ if arrow.kind.starts_with("heartbeat") => 4,
             _ if !is_common(arrow) => 1,
@@ -335,7 +356,7 @@ impl Extract {
             _ => 3,
         };
         let mut order: Vec<usize> = (0..self.arrows.len()).collect();
-        order.sort_by_key(|place| price(&self.arrows[*place]));
+        order.sort_by_key(|place| dispensability(&self.arrows[*place]));
         let left_out = order.split_off(order.len().min(ARROWS_MAX));
         for place in &left_out {
             let kind = self.arrows[*place].kind.clone();
@@ -349,41 +370,46 @@ impl Extract {
     }
 }
 
-/// The time that is drawn, and whether that is all of it.
-fn window(report: &Report<'_>, story: &[Moment], cast: &Cast) -> Option<((u64, u64), bool)> {
+/// The time to draw: the whole run if it has few messages, or else the time around its violation.
+fn window(report: &Report<'_>, story: &[Moment], cast: &Cast) -> Option<TimeWindow> {
     let last = story.last()?.time.0;
     let messages = story.iter();
     let messages = messages.filter(|moment| matches!(moment.what, Happening::Message { .. }));
     if messages.count() <= WHOLE {
-        return Some(((0, last), true));
+        return Some(TimeWindow {
+            from: 0,
+            to: last,
+            is_whole_run: true,
+        });
     }
     let broken = story.iter().find_map(|moment| match &moment.what {
         Happening::Broken { .. } => Some(moment.time.0),
         _ => None,
     });
-    let broken = broken.or(report
+    let found_at = report
         .finding()
-        .map(|it| it.time.0.min(last))
-        .filter(|it| *it > 0));
-    let (from, to) = match (report.counterexample().is_some(), broken, cast.window()) {
-        (false, Some(at), _) => (at.saturating_sub(BEFORE), at),
-        (_, _, Some(window)) => window,
-        _ => return None,
+        .map(|finding| finding.time.0.min(last))
+        .filter(|time| *time > 0);
+    let (from, to) = match broken.or(found_at) {
+        Some(at) if report.counterexample().is_none() => (at.saturating_sub(BEFORE), at),
+        _ => cast.window()?,
     };
     let margin = ((to - from) / 20).max(AROUND);
-    Some((
-        (from.saturating_sub(margin), (to + margin).min(last)),
-        false,
-    ))
+    Some(TimeWindow {
+        from: from.saturating_sub(margin),
+        to: (to + margin).min(last),
+        is_whole_run: false,
+    })
 }
 
-/// The faults of a stretch of time, within it.
-fn faults(report: &Report<'_>, (from, to): (u64, u64)) -> Vec<Band> {
+/// The first faults that overlap the window, clipped to it.
+fn faults(report: &Report<'_>, window: TimeWindow) -> Vec<Band> {
     let bands = report.bands().into_iter();
-    let inside = bands.filter(|band| band.from <= to && band.to >= from);
+    let inside = bands.filter(|band| band.from <= window.to && band.to >= window.from);
     let mut inside: Vec<Band> = inside.take(FAULTS_MAX).collect();
     for band in &mut inside {
-        (band.from, band.to) = (band.from.max(from), band.to.min(to));
+        band.from = band.from.max(window.from);
+        band.to = band.to.min(window.to);
     }
     inside
 }

@@ -8,7 +8,7 @@ use crate::plot::canvas::sheet::Sheet;
 use crate::scene::band::Band;
 use crate::scene::{Scene, Shown};
 
-/// Reads by a process each, and faults, from their first and last instants.
+/// A scene with one process for each read. Reads and faults are given as `(from, to)`.
 fn scene(reads: &[(u64, u64)], faults: &[(u64, u64)]) -> Scene {
     let origin = |time| Origin {
         time: Some(time),
@@ -47,7 +47,7 @@ fn scene(reads: &[(u64, u64)], faults: &[(u64, u64)]) -> Scene {
 /// The left and right edges of the rectangles of a class, in the order in which they are drawn.
 fn edges(svg: &str, class: &str) -> Vec<f64> {
     let number = |tag: &str, name: &str| -> f64 {
-        let value = tag.split_once(&format!(" {name}=\"")).unwrap().1;
+        let (_, value) = tag.split_once(&format!(" {name}=\"")).unwrap();
         value.split('"').next().unwrap().parse().unwrap()
     };
     let start = format!("<rect class=\"{class}");
@@ -61,14 +61,19 @@ proptest::proptest! {
         reads in vec((300..600_u64, 1..90_u64), 1..5),
         faults in vec((0..900_u64, 0..300_u64), 0..4),
     ) {
-        let spans = |all: Vec<(u64, u64)>| Vec::from_iter(all.iter().map(|it| (it.0, it.0 + it.1)));
-        let (reads, faults) = (spans(reads), spans(faults));
+        let spans = |all: Vec<(u64, u64)>| {
+            Vec::from_iter(all.into_iter().map(|(from, length)| (from, from + length)))
+        };
+        let reads = spans(reads);
+        let faults = spans(faults);
         let svg = timeline(Sheet::Wide, &scene(&reads, &faults)).unwrap().into_string();
-        let times = reads.iter().chain(&faults).flat_map(|it| [it.0, it.1]);
+        let times = reads.iter().chain(&faults).flat_map(|&(from, to)| [from, to]);
         let drawn = Vec::from_iter(times.zip([edges(&svg, "bar"), edges(&svg, "shade")].concat()));
         assert_eq!(drawn.len(), 2 * (reads.len() + faults.len()));
-        for (a, b) in drawn.iter().flat_map(|a| drawn.iter().map(move |b| (a, b))) {
-            assert!(a.0 >= b.0 || a.1 < b.1, "{a:?} and {b:?}");
+        for (earlier, left) in &drawn {
+            for (later, right) in drawn.iter().filter(|(time, _)| time > earlier) {
+                assert!(left < right, "{earlier} is at {left}, and {later} at {right}");
+            }
         }
     }
 }

@@ -1,6 +1,6 @@
 //! Classifies a nemesis's words by whether they begin a lasting fault or end one.
 
-/// Words that begin what lasts until it is undone: in the network, of nodes, of clocks.
+/// The verbs that begin a lasting fault of the network. The next lists have the other faults.
 const OF_LINKS: [&str; 12] = [
     "start",
     "partition",
@@ -73,7 +73,7 @@ impl Word {
         }
     }
 
-    /// The fault, where the word says more than that one starts.
+    /// The name of the fault, such as `partition` for `start-partition`; `None` for a bare `start`.
     pub(super) fn name(&self) -> Option<&str> {
         match (self.verb.as_str(), self.object.as_str()) {
             ("start", "") => None,
@@ -82,18 +82,18 @@ impl Word {
         }
     }
 
-    /// Whether what it begins is there until something ends it.
+    /// Whether the word begins a fault that lasts until it is healed.
     pub(super) fn lasts(&self) -> bool {
         let all = [&OF_LINKS[..], &OF_NODES, &OF_SLEEP, &OF_CLOCKS];
         all.iter().any(|words| self.is(words))
     }
 
-    /// Whether it does nothing but undo.
+    /// Whether the word only heals, and never begins a fault.
     pub(super) fn is_end(&self) -> bool {
         self.is(&ENDS)
     }
 
-    /// Whether it ends what another word began.
+    /// Whether this word heals the fault that `begun` started.
     pub(super) fn ends(&self, begun: &Word) -> bool {
         let undoes = self.is_end() || (self.verb == "start" && begun.is(&OF_NODES));
         if !self.object.is_empty() {
