@@ -24,7 +24,7 @@ pub struct Abridger {
     /// The processes whose open call was kept. An answer need not repeat the key.
     callers: HashSet<Process>,
     kept: Recording,
-    /// By the kind, and by the place of the node in `nodes`.
+    /// The latest event that was not kept, by its kind and the place of the node in `nodes`.
     last: HashMap<(Kind, Option<usize>), LastEvent>,
 }
 
@@ -37,7 +37,7 @@ struct LastEvent {
 }
 
 impl Abridger {
-    /// One for the judgement and the details of this report.
+    /// An abridger that keeps the events which this report's judgement and details show.
     pub fn new(report: &Report<'_>) -> Self {
         let mut abridger = Abridger {
             nodes: report.recording.header.nodes.clone(),

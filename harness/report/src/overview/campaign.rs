@@ -17,7 +17,7 @@ pub struct CampaignPage {
     pub notes: Vec<String>,
     /// Why runs did not pass, the worst first.
     pub causes: Vec<CauseEntry>,
-    /// The shards that are there.
+    /// The shards whose results were found.
     pub shards: Vec<ShardEntry>,
     /// The counts of all shards, if they are not simply the sums.
     pub total: Option<ShardEntry>,
@@ -51,7 +51,7 @@ pub struct PageTable {
 pub struct KnownEntry {
     /// The entry as a table of its own.
     pub table: String,
-    /// The same as an element of a list.
+    /// The entry as an element of a list.
     pub inline: String,
     /// How many of the finding's runs it would cover.
     pub covers: u64,
@@ -67,11 +67,11 @@ pub struct CauseEntry {
     pub outcome: RunOutcome,
     /// Their kind, such as `linearizability` or `crash`.
     pub kind: String,
-    /// How many they are.
+    /// The number of these runs.
     pub count: u64,
-    /// The one with the fewest operations.
+    /// The run with the fewest operations.
     pub smallest: RunEntry,
-    /// Some of the others.
+    /// Some of the other runs.
     pub others: Vec<RunEntry>,
     /// What the runs of a finding have in common.
     pub signature: Option<String>,
@@ -79,7 +79,7 @@ pub struct CauseEntry {
     pub marks: Vec<String>,
     /// The rate of a finding, in a sentence.
     pub rate: Option<String>,
-    /// The same over earlier hunts too.
+    /// The finding's rate over this hunt and earlier ones.
     pub history: Option<String>,
     /// The settings of the smallest run, in a sentence.
     pub drawn: Option<String>,
@@ -89,9 +89,9 @@ pub struct CauseEntry {
     pub next: Option<String>,
     /// The entry of `hunt.known` that covers these runs.
     pub known_as: Option<String>,
-    /// The link of that entry.
+    /// The link to the issue that the entry of `hunt.known` names.
     pub issue: Option<String>,
-    /// An entry that would cover them.
+    /// An entry for `hunt.known` that would cover these runs.
     pub suggestion: Option<KnownEntry>,
 }
 
@@ -101,7 +101,7 @@ pub struct CauseEntry {
 pub struct RunEntry {
     /// Its seed.
     pub seed: u64,
-    /// Its name, if it is none of the seeds but comes before them.
+    /// The name of an extra run that precedes the campaign's seeds.
     pub name: Option<String>,
     /// How many operations it completed, if that is known.
     pub operations: Option<u64>,
@@ -111,7 +111,7 @@ pub struct RunEntry {
     pub command: String,
     /// The path of its report, from the folder of the campaign's page.
     pub page: Option<String>,
-    /// The same of its shrunk run.
+    /// The path of the shrunk run's report, from the same folder.
     pub shrunk_page: Option<String>,
 }
 
@@ -123,11 +123,11 @@ pub struct ShardEntry {
     pub name: String,
     /// Whether it made all of its runs.
     pub is_finished: bool,
-    /// How many it made.
+    /// How many runs it made.
     pub runs: u64,
-    /// How many passed, had a finding, were undecided and were broken.
+    /// How many runs passed, had a finding, were undecided and were broken.
     pub outcomes: [u64; 4],
-    /// How many had a finding that the scenario knows.
+    /// How many runs had a finding that the scenario knows.
     pub known: u64,
     /// How many operations they completed.
     pub operations: u64,
@@ -187,7 +187,7 @@ impl CauseEntry {
         self.signature.as_ref().unwrap_or(&self.kind)
     }
 
-    /// Results may come from elsewhere, and no other scheme may become a link.
+    /// The link to the issue, but only if it is HTTP or HTTPS, since results may be untrusted.
     pub(crate) fn issue_link(&self) -> Option<&str> {
         let is_web = |link: &&str| link.starts_with("https://") || link.starts_with("http://");
         self.issue.as_deref().filter(is_web)

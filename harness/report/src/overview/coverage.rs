@@ -12,7 +12,9 @@ use crate::findings::figures::waits::Outage;
 use crate::findings::report::Report;
 use crate::findings::run::RunFacts;
 use crate::overview::harm::{noun, share, unknown};
-use crate::overview::leaders::{AFTERMATH, Reign, exits_of, hits, reign_at, reigns, span, stopped};
+use crate::overview::leaders::{
+    AFTERMATH, Reign, Span, exits_of, hits, reign_at, reigns, span, stopped,
+};
 use crate::overview::outages::Outages;
 use crate::overview::proposals;
 use crate::words::phrase::{self, count, counted};
@@ -20,15 +22,15 @@ use crate::words::phrase::{self, count, counted};
 /// The object `coverage` of a verdict.
 #[derive(Debug, Serialize)]
 pub(crate) struct Coverage {
-    /// None if no node ever said whether it leads.
+    /// The changes of leader; `None` if no node ever said whether it leads.
     pub(crate) leaders: Option<Leaders>,
     restarts: u64,
     longest_outage: Option<Outage>,
-    /// None if the model has no such count.
+    /// The acknowledged and lost updates; `None` if the model does not count them.
     updates: Option<Counts>,
     /// The caveats of a pass, in sentences.
     pub(crate) warnings: Vec<String>,
-    /// A word and what stands beside it.
+    /// The rows for a report, each with its label.
     #[serde(skip)]
     pub(crate) lines: Vec<(&'static str, String)>,
 }
@@ -64,7 +66,7 @@ impl Coverage {
         let losses = report.detail.losses.as_ref();
         let figures = report.figures();
         let outages = Outages::of(&figures.waits, report.end());
-        let mut it = Coverage {
+        let mut coverage = Coverage {
             leaders: run.is_led().then(|| Leaders::of(run, report.end())),
             restarts: restarts_of(run),
             longest_outage: outages.longest(),
@@ -78,34 +80,41 @@ impl Coverage {
             warnings: Vec::new(),
             lines: Vec::new(),
         };
-        it.lines.push(("exercised", it.exercised()));
-        let assertions = run.assertions.filter(|it| !it.is_empty());
-        it.lines
-            .extend(assertions.map(|it| ("assertions", it.to_string())));
-        let outage = it.longest_outage.map(Outage::in_words);
-        it.lines.extend(outage.map(|words| ("outage", words)));
+        coverage.lines.push(("exercised", coverage.exercised()));
+        let assertions = run.assertions.filter(|assertions| !assertions.is_empty());
+        coverage
+            .lines
+            .extend(assertions.map(|assertions| ("assertions", assertions.to_string())));
+        let outage = coverage.longest_outage.map(Outage::in_words);
+        coverage.lines.extend(outage.map(|words| ("outage", words)));
         if report.outcome() == RunOutcome::Pass {
             // A promise of delivery and a census have a row of their own for this.
             if report.detail.undelivered.is_none()
                 && report.detail.census.is_none()
                 && report.has_history()
             {
-                it.lines.push(("excused", excused(run, losses)));
+                coverage.lines.push(("excused", excused(run, losses)));
             }
             let untried = phrase::printable(&run.untried_faults.join(", "));
-            it.lines
+            coverage
+                .lines
                 .extend((!untried.is_empty()).then_some(("not tried", untried)));
-            let no_failover = it.leaders.as_ref().and_then(Leaders::warning);
-            it.warnings.extend(outages.warning(run));
-            it.warnings.extend(no_failover);
-            it.warnings.extend(losses.and_then(maybe_lost));
-            it.warnings
-                .extend(unrest(run, it.leaders.as_ref(), &figures));
+            let no_failover = coverage.leaders.as_ref().and_then(Leaders::warning);
+            coverage.warnings.extend(outages.warning(run));
+            coverage.warnings.extend(no_failover);
+            coverage.warnings.extend(losses.and_then(maybe_lost));
+            coverage.warnings.extend(instability_warning(
+                run,
+                coverage.leaders.as_ref(),
+                &figures,
+            ));
         }
-        it.warnings.extend(proposals::of(&figures, run));
+        coverage.warnings.extend(proposals::of(&figures, run));
         let stretched = run.stretch.and_then(stretched);
-        it.lines.extend(stretched.map(|words| ("stretched", words)));
-        it
+        coverage
+            .lines
+            .extend(stretched.map(|words| ("stretched", words)));
+        coverage
     }
 
     fn exercised(&self) -> String {
@@ -155,17 +164,18 @@ impl Leaders {
                 }
             }
         }
+        // A fault caused a change if it or its aftermath overlaps the gap between two reigns.
         let changes_by = |faults: &[&InjectionRecord]| {
             let is_caused = |pair: &&[Reign<'_>]| {
                 let mut spans = faults.iter().map(|fault| span(run, fault));
-                spans.any(|(from, to)| {
+                spans.any(|Span { from, to }| {
                     from <= pair[1].from && to.saturating_add(AFTERMATH) >= pair[0].to
                 })
             };
             reigns.windows(2).filter(is_caused).count() as u64
         };
         let length = |fault: &&InjectionRecord| {
-            let (from, to) = span(run, fault);
+            let Span { from, to } = span(run, fault);
             to.min(end).saturating_sub(from)
         };
         Leaders {
@@ -251,9 +261,15 @@ fn excused(run: &RunFacts<'_>, losses: Option<&Losses>) -> String {
     clauses.join("; ")
 }
 
-/// A cluster that struggles without a fault was not ready, is overloaded, or has a bug.
-fn unrest(run: &RunFacts<'_>, leaders: Option<&Leaders>, figures: &Figures) -> Option<String> {
-    let (summary, workload) = (run.summary, run.plan.workload.name);
+/// A warning if many calls failed or the leader kept changing in a run without faults. Such a
+/// cluster was not ready, is overloaded, or has a bug.
+fn instability_warning(
+    run: &RunFacts<'_>,
+    leaders: Option<&Leaders>,
+    figures: &Figures,
+) -> Option<String> {
+    let summary = run.summary;
+    let workload = run.plan.workload.name;
     if !run.injections.is_empty() || run.plan.script.is_some() {
         return None;
     }
@@ -263,14 +279,17 @@ fn unrest(run: &RunFacts<'_>, leaders: Option<&Leaders>, figures: &Figures) -> O
     } else {
         summary.failed()
     };
-    let (lost, all) = (failed + summary.unknown(), summary.invoked());
+    let lost = failed + summary.unknown();
+    let all = summary.invoked();
     let calls = format!(
         "{} of {} did not complete",
         count(lost),
         counted(all, "call")
     );
-    let changes = leaders.map(|it| it.changes).filter(|it| *it > 1);
-    let changes = changes.map(|it| format!("the leader changed {} times", count(it)));
+    let changes = leaders
+        .map(|leaders| leaders.changes)
+        .filter(|changes| *changes > 1);
+    let changes = changes.map(|changes| format!("the leader changed {} times", count(changes)));
     let lost_later = lost.saturating_sub(lost_at_the_start(figures));
     let advice = if changes.is_some() || lost_later * 2 >= lost {
         "If the load is the cause, lower `rate`."
@@ -298,7 +317,8 @@ fn lost_at_the_start(figures: &Figures) -> u64 {
     early.filter(|call| call.ending != Ending::Ok).count() as u64
 }
 
-/// A consumer never sees what an unanswered dequeue took, so to the user it is lost.
+/// A warning if only unanswered dequeues explain missing elements. A consumer never sees what such
+/// a dequeue took, so to the user it is lost.
 fn maybe_lost(losses: &Losses) -> Option<String> {
     (losses.updates == Updates::Enqueues && losses.excused > 0).then(|| {
         format!(
@@ -310,12 +330,15 @@ fn maybe_lost(losses: &Losses) -> Option<String> {
     })
 }
 
-/// Every schedule takes a little longer than planned, since gaps count from a verified heal.
+/// Says how much longer than planned the faults took, if by a second or more. A smaller delay is
+/// normal, since the gap before a fault counts from the verified heal of the previous one.
 fn stretched(stretch: &Stretch) -> Option<String> {
     (stretch.stretched_by.as_secs() >= 1).then(|| {
-        let failover = stretch.first_failover.map(|it| it.as_secs_f64());
+        let failover = stretch
+            .first_failover
+            .map(|duration| duration.as_secs_f64());
         let failover = failover.map(phrase::duration_of_seconds);
-        let failover = failover.map(|it| format!("; the first failover took {it}"));
+        let failover = failover.map(|duration| format!("; the first failover took {duration}"));
         format!(
             "the faults took {} longer than planned, because the schedule waited for the nodes{}",
             phrase::duration_of_seconds(stretch.stretched_by.as_secs_f64()),
@@ -328,6 +351,6 @@ impl Report<'_> {
     /// The caveats of a run's pass, in sentences.
     pub fn warnings(&self) -> Vec<String> {
         let coverage = self.run.as_ref().map(|run| Coverage::of(self, run));
-        coverage.map_or_else(Vec::new, |it| it.warnings)
+        coverage.map_or_else(Vec::new, |coverage| coverage.warnings)
     }
 }

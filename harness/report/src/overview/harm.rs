@@ -32,7 +32,7 @@ pub(crate) struct Harm {
     count: u64,
     /// How many updates were acknowledged, or how many answers could be checked.
     of: u64,
-    /// Without a full stop.
+    /// The harm in one sentence, without a full stop.
     pub(crate) headline: String,
 }
 
@@ -50,7 +50,7 @@ impl Report<'_> {
 }
 
 impl Harm {
-    /// None unless the history is illegal and its harm can be counted.
+    /// The harm to show; `None` unless the history is illegal and its harm can be counted.
     pub(crate) fn of(report: &Report<'_>) -> Option<Self> {
         report.counterexample()?;
         let mut harm = Harm::in_recording(&report.detail, &report.recording.header)?;
@@ -60,12 +60,13 @@ impl Harm {
         Some(harm)
     }
 
-    /// A counterexample has too few operations to tell a loss from a stale read, so it only quotes.
+    /// The harm in the whole recording. A counterexample's file has too few operations to tell a
+    /// loss from a stale read, so its harm is the one stored in its header.
     pub(crate) fn in_recording(detail: &Detail, header: &Header) -> Option<Self> {
         if is_counterexample(header) {
             return serde_json::from_value(detail.quoted_harm.clone()?).ok();
         }
-        let of_updates = |it| Harm::lost(it).or_else(|| Harm::surplus(it));
+        let of_updates = |losses| Harm::lost(losses).or_else(|| Harm::surplus(losses));
         let of_answers = || {
             let examination = detail.examination.as_ref()?.as_ref().ok()?;
             let noun = if detail.has_other_answers {
@@ -83,7 +84,8 @@ impl Harm {
     }
 
     fn invented(answers: Answers) -> Option<Self> {
-        let (wrong, all) = (answers.unexplained, counted(answers.all, "answer"));
+        let wrong = answers.unexplained;
+        let all = counted(answers.all, "answer");
         (wrong > 0).then(|| Harm {
             kind: HarmKind::Invented,
             count: wrong,
@@ -93,7 +95,10 @@ impl Harm {
     }
 
     fn lost(losses: &Losses) -> Option<Self> {
-        let lost = Some(losses.lost).filter(|lost| *lost > 0)?;
+        let lost = losses.lost;
+        if lost == 0 {
+            return None;
+        }
         let headline = match (losses.excused, losses.updates) {
             (0, _) => format!("{} lost", share(losses, lost)),
             (more, updates) => format!(
@@ -127,14 +132,16 @@ impl Harm {
     fn stale(examination: &Examination, noun: &str) -> Option<Self> {
         let reads = &examination.staleness.reads;
         let worst = lag(reads.first()?.lag, examination.unit);
-        let (stale, asked) = (reads.len() as u64, examination.answers.asked);
+        let stale = reads.len() as u64;
+        let asked = examination.answers.asked;
         let (verb, by) = match stale {
             1 => ("was", worst_lag(examination)),
             _ => ("were", format!("up to {worst}")),
         };
-        let of = match asked < examination.answers.all {
-            true => format!("the {} that could be checked", counted(asked, noun)),
-            false => counted(asked, noun),
+        let of = if asked < examination.answers.all {
+            format!("the {} that could be checked", counted(asked, noun))
+        } else {
+            counted(asked, noun)
         };
         Some(Harm {
             kind: HarmKind::Stale,
@@ -158,7 +165,8 @@ pub(super) fn noun(updates: Updates) -> &'static str {
 
 /// Some of the acknowledged updates, with their verb: `21 of 106 acknowledged adds were`.
 pub(super) fn share(losses: &Losses, some: u64) -> String {
-    let (part, all) = (count(some), count(losses.acknowledged));
+    let part = count(some);
+    let all = count(losses.acknowledged);
     if losses.updates == Updates::Amounts {
         return format!("{part} of the {all} that acknowledged adds put on the count were");
     }

@@ -6,7 +6,7 @@ use testimony_engine::{Action, DeclaredExit, InjectionRecord, NodeName, Role, St
 
 use crate::findings::run::RunFacts;
 
-/// A fault may still have its effect so long after its heal, in nanoseconds.
+/// A fault may still have its effect this long after its heal, in nanoseconds.
 pub(super) const AFTERMATH: u64 = 1_000_000_000;
 
 /// One node's time as the leader, until another node took over.
@@ -24,7 +24,8 @@ pub(super) fn reigns(samples: &[StatusSample]) -> Vec<Reign<'_>> {
     let mut claims: BTreeMap<&NodeName, u64> = BTreeMap::new();
     let mut highest = None;
     for sample in samples {
-        let (now, mut leader) = (sample.time.0, None);
+        let now = sample.time.0;
+        let mut leader = None;
         for (node, status) in sample.nodes.iter().filter(|(_, status)| status.alive) {
             if status.role == Some(Role::Leader) {
                 let since = *claims.entry(node).or_insert(now);
@@ -34,7 +35,7 @@ pub(super) fn reigns(samples: &[StatusSample]) -> Vec<Reign<'_>> {
             }
         }
         let is_current = |term: Option<u64>| term.is_none() || term >= highest;
-        let Some((term, _, node)) = leader.filter(|it| is_current(it.0)) else {
+        let Some((term, _, node)) = leader.filter(|&(term, ..)| is_current(term)) else {
             continue;
         };
         highest = term;
@@ -55,14 +56,24 @@ pub(super) fn reign_at<'a, 'b>(reigns: &'b [Reign<'a>], time: u64) -> Option<&'b
     reigns[..reigns.partition_point(|reign| reign.from <= time)].last()
 }
 
+/// The time in which a fault may have been in effect, in nanoseconds.
+pub(super) struct Span {
+    pub(super) from: u64,
+    /// The end, or `u64::MAX` if the fault never ended.
+    pub(super) to: u64,
+}
+
 /// When a fault may have begun, and when it was over. A failpoint may end its node long after it
 /// was switched on, and is over only when that node is back.
-pub(super) fn span(run: &RunFacts<'_>, fault: &InjectionRecord) -> (u64, u64) {
+pub(super) fn span(run: &RunFacts<'_>, fault: &InjectionRecord) -> Span {
     let mut healed = fault.ended_at.map_or(u64::MAX, |time| time.0);
     for exit in exits_of(run, fault) {
         healed = healed.max(exit.back_at.map_or(u64::MAX, |time| time.0));
     }
-    (fault.requested_at.0, healed)
+    Span {
+        from: fault.requested_at.0,
+        to: healed,
+    }
 }
 
 /// The exits that a declared fault has caused.
@@ -85,7 +96,7 @@ pub(super) fn hits(fault: &InjectionRecord, node: &str, nodes: u32) -> bool {
             cut.count() * 2 >= nodes as usize
         }
         Action::Command { node: aim, .. } | Action::Once { node: aim, .. } => aim.as_str() == node,
-        action => stopped(action).iter().any(|it| it.as_str() == node),
+        action => stopped(action).iter().any(|name| name.as_str() == node),
     }
 }
 

@@ -10,7 +10,7 @@ use crate::findings::figures::Figures;
 use crate::findings::run::RunFacts;
 
 const NOT_FOUND: u16 = 404;
-/// These ask the client to send the same request elsewhere (RFC 9110, 15.4.8 and 15.4.9).
+/// These statuses ask the client to send the same request elsewhere (RFC 9110, 15.4.8 and 15.4.9).
 const REDIRECTS: [u16; 2] = [307, 308];
 
 /// A sentence for each status that came back, usually has one meaning, and is not listed.

@@ -15,15 +15,16 @@ use crate::findings::run::RunFacts;
 use crate::findings::run::finding::claim;
 pub use crate::findings::run::logs::Step;
 use crate::findings::run::logs::{self, LogLine};
-use crate::overview::leaders::{AFTERMATH, Reign, exits_of, hits, reign_at, reigns, span};
+use crate::overview::leaders::{AFTERMATH, Reign, Span, exits_of, hits, reign_at, reigns, span};
 use crate::scene::{Scene, Shown};
 use crate::words::links;
 use crate::words::phrase;
 
-/// Operations told at most, and the characters of a value in them.
+/// The most operations among the steps.
 const OPERATIONS_MAX: usize = 4;
+/// The most characters of a value in a step.
 const VALUE_MAX: usize = 24;
-/// Log lines are quoted from so long before and after a step, in nanoseconds.
+/// Log lines are quoted from this long before and after a step, in nanoseconds.
 const NEAR: u64 = 1_000_000_000;
 
 /// The steps in order; none unless the history is illegal and has times, or a finding follows a
@@ -43,18 +44,15 @@ pub fn story(report: &Report<'_>, read_log: &dyn Fn(&str, u64, u64) -> Vec<LogLi
     // An update is lost soon after it was last seen, whatever fault is in effect at the later read.
     let seen = last_sighting(report, &scene);
     let fault = match &seen {
-        Some(seen) => fault(
-            run,
-            std::slice::from_ref(seen),
-            &reigns,
-            (seen.time_ns, last),
-        ),
-        None => fault(run, &answers, &reigns, (first, last)),
+        Some(seen) => {
+            most_relevant_fault(run, std::slice::from_ref(seen), &reigns, seen.time_ns, last)
+        }
+        None => most_relevant_fault(run, &answers, &reigns, first, last),
     };
-    let start = fault.map_or(first, |fault| span(run, fault).0.min(first));
+    let start = fault.map_or(first, |fault| span(run, fault).from.min(first));
     let mut steps = leadership(&reigns, start, last);
     if let Some(fault) = fault {
-        let leader = reign_at(&reigns, span(run, fault).0).map(|it| it.node.as_str());
+        let leader = reign_at(&reigns, span(run, fault).from).map(|reign| reign.node.as_str());
         let asked = answers.iter().filter_map(|step| step.node.as_deref());
         let nodes = run.plan.node_names();
         let all = nodes.iter().map(NodeName::as_str);
@@ -65,7 +63,7 @@ pub fn story(report: &Report<'_>, read_log: &dyn Fn(&str, u64, u64) -> Vec<LogLi
     if seen.is_none()
         && let Some(answer) = answers.iter().max_by_key(|step| step.time_ns)
         && let Some(latest) = latest_fault(run, answer, first)
-        && fault.is_none_or(|it| it.injection != latest.injection)
+        && fault.is_none_or(|fault| fault.injection != latest.injection)
     {
         steps.extend(fault_steps(run, latest, answer.node.as_deref(), last));
     }
@@ -77,15 +75,21 @@ pub fn story(report: &Report<'_>, read_log: &dyn Fn(&str, u64, u64) -> Vec<LogLi
     steps.sort_by_key(|step| step.time_ns);
     quote(&mut steps, read_log);
     // Around the first election a node logs its start, which says nothing about a later fault.
-    let elected = reigns.first().map(|it| it.from).filter(|it| *it < start);
-    if let Some(step) = steps.first_mut().filter(|it| Some(it.time_ns) == elected) {
+    let elected = reigns
+        .first()
+        .map(|reign| reign.from)
+        .filter(|elected| *elected < start);
+    if let Some(step) = steps
+        .first_mut()
+        .filter(|step| Some(step.time_ns) == elected)
+    {
         step.log.clear();
     }
     steps
 }
 
-/// The last fault of the first finding's nodes, or else the last one that was still at work. The
-/// finding quotes its own lines of the log.
+/// The steps to the first finding, from the last fault on its nodes, or else from the last one that
+/// was still in effect. They quote no logs, because the finding has its own lines.
 fn story_of_finding(report: &Report<'_>) -> Option<Vec<Step>> {
     let run = report.run.as_ref()?;
     let finding = report.finding()?;
@@ -95,7 +99,7 @@ fn story_of_finding(report: &Report<'_>) -> Option<Vec<Step>> {
         nodes.any(|node| hits(fault, node.as_str(), run.plan.nodes))
     };
     let earlier = run.injections.iter().filter(|fault| {
-        let (from, to) = span(run, fault);
+        let Span { from, to } = span(run, fault);
         let is_at_work = to.saturating_add(AFTERMATH) >= time;
         fault.verified && from <= time && (is_at_work || is_on_its_node(fault))
     });
@@ -235,31 +239,33 @@ fn answer(operation: &Shown, what: &str) -> Option<Step> {
         Outcome::Failed => ("refused", operation.to),
         Outcome::Unknown => ("was sent", operation.from),
     };
-    let (subject, process) = (node.unwrap_or("the system"), operation.process);
+    let subject = node.unwrap_or("the system");
+    let process = operation.process;
     let text = format!("{subject} {verb} p{process}'s {what}");
     Some(Step::new(time?, node, &text))
 }
 
-/// The fault nearest to the matter: one that held a node while it answered, else the first that hit
-/// such a node or the leader, else the latest.
-fn fault<'a>(
+/// Chooses among the faults between the times `first` and `last`: one that was in effect on a node
+/// while it answered, else the first that hit such a node or the leader, else the latest.
+fn most_relevant_fault<'a>(
     run: &RunFacts<'a>,
     answers: &[Step],
     reigns: &[Reign<'_>],
-    (first, last): (u64, u64),
+    first: u64,
+    last: u64,
 ) -> Option<&'a InjectionRecord> {
     let near = run.injections.iter().filter(|fault| {
-        let (from, to) = span(run, fault);
+        let Span { from, to } = span(run, fault);
         fault.verified && from <= last && to.saturating_add(AFTERMATH) >= first
     });
     near.max_by_key(|fault| {
-        let (from, to) = span(run, fault);
+        let Span { from, to } = span(run, fault);
         let is_hit = |node: &str| hits(fault, node, run.plan.nodes);
         let hit = answers
             .iter()
-            .filter(|it| it.node.as_deref().is_some_and(is_hit));
-        let held = hit.clone().any(|it| (from..=to).contains(&it.time_ns));
-        let on_leader = reign_at(reigns, from).is_some_and(|it| is_hit(it.node.as_str()));
+            .filter(|step| step.node.as_deref().is_some_and(is_hit));
+        let held = hit.clone().any(|step| (from..=to).contains(&step.time_ns));
+        let on_leader = reign_at(reigns, from).is_some_and(|reign| is_hit(reign.node.as_str()));
         let matters = to >= first && (on_leader || hit.count() > 0);
         (held, matters, matters.then_some(Reverse(from)), from)
     })
@@ -271,10 +277,10 @@ fn latest_fault<'a>(run: &RunFacts<'a>, answer: &Step, first: u64) -> Option<&'a
     let node = answer.node.as_deref()?;
     let between = run.injections.iter().filter(|fault| {
         fault.verified
-            && (first..=answer.time_ns).contains(&span(run, fault).0)
+            && (first..=answer.time_ns).contains(&span(run, fault).from)
             && hits(fault, node, run.plan.nodes)
     });
-    between.max_by_key(|fault| span(run, fault).0)
+    between.max_by_key(|fault| span(run, fault).from)
 }
 
 fn fault_steps(
@@ -331,7 +337,9 @@ fn leadership(reigns: &[Reign<'_>], start: u64, end: u64) -> Vec<Step> {
         let node = reign.node.as_str();
         Step::new(reign.from, Some(node), &format!("{node} {what}"))
     };
-    let mut later = reigns.iter().filter(|it| start < it.from && it.from <= end);
+    let mut later = reigns
+        .iter()
+        .filter(|reign| start < reign.from && reign.from <= end);
     let next = later.next().map(|reign| match later.count() as u64 {
         0 => step(reign, "took over"),
         more => {
@@ -343,19 +351,23 @@ fn leadership(reigns: &[Reign<'_>], start: u64, end: u64) -> Vec<Step> {
     first.into_iter().chain(next).collect()
 }
 
-/// Gives each line to the step of its node that is nearest to it.
+/// Fills in the log lines of the steps. A line goes to the nearest step of the node that wrote it.
 fn quote(steps: &mut [Step], read_log: &dyn Fn(&str, u64, u64) -> Vec<LogLine>) {
     for number in 0..steps.len() {
-        let (time, Some(node)) = (steps[number].time_ns, steps[number].node.clone()) else {
+        let time = steps[number].time_ns;
+        let Some(node) = steps[number].node.clone() else {
             continue;
         };
-        let is_its = |step: &&Step| step.node.as_ref() == Some(&node);
+        let is_on_same_node = |step: &&Step| step.node.as_ref() == Some(&node);
         let halfway = |other: &Step| time.midpoint(other.time_ns);
         let before = steps[..number]
             .iter()
-            .rfind(is_its)
-            .map(|it| halfway(it) + 1);
-        let after = steps[number + 1..].iter().find(is_its).map(halfway);
+            .rfind(is_on_same_node)
+            .map(|step| halfway(step) + 1);
+        let after = steps[number + 1..]
+            .iter()
+            .find(is_on_same_node)
+            .map(halfway);
         let from = before.unwrap_or(0).max(time.saturating_sub(NEAR));
         let to = after.unwrap_or(u64::MAX).min(time.saturating_add(NEAR));
         steps[number].log = logs::choose(read_log(&node, from, to), time);

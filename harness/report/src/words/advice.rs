@@ -94,7 +94,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_is_in_the_way_is_named() {
+    fn the_difficulty_of_a_search_is_explained() {
         let difficulty = Difficulty {
             open: vec![3, 5, 8],
             unknown: (10..30).collect(),

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use super::phrase;
 
-/// Characters that the nodes take in the label of a fault.
+/// The most characters that the nodes take in the label of a fault.
 const PLACE_MAX: usize = 36;
 
 /// Links that lead from each of some nodes to each of some others.
@@ -14,20 +14,21 @@ struct Sides<'a> {
     both_ways: bool,
 }
 
-/// An action on a cluster of so many nodes, for tables and pictures: `cut n1>n2 n2>n1 n2>n3 n3>n2`
+/// An action on a cluster of `nodes` nodes, for tables and pictures: `cut n1>n2 n2>n1 n2>n3 n3>n2`
 /// is `n2 cut off`. Any other text, and links of no simple shape, stay as they are.
 pub(crate) fn action(action: &str, nodes: usize) -> String {
     let Some((verb, links)) = split(action) else {
         return action.to_owned();
     };
     let Some(mut sides) = Sides::of(&links) else {
-        return pairs(&links).map_or_else(|| action.to_owned(), |it| format!("{verb} {it}"));
+        return pairs(&links).map_or_else(|| action.to_owned(), |pairs| format!("{verb} {pairs}"));
     };
     if sides.both_ways && sides.these.len() > sides.others.len() {
         std::mem::swap(&mut sides.these, &mut sides.others);
     }
     let is_all = sides.these.len() + sides.others.len() == nodes;
-    let (these, others) = (listed(&sides.these), listed(&sides.others));
+    let these = listed(&sides.these);
+    let others = listed(&sides.others);
     match (verb, sides.both_ways) {
         ("cut", true) if is_all && sides.these.len() < sides.others.len() => {
             format!("{these} cut off")
@@ -39,7 +40,7 @@ pub(crate) fn action(action: &str, nodes: usize) -> String {
 }
 
 /// The name of a fault with its targets, which are nodes or links such as `n1>n2`, in a cluster of
-/// so many nodes: `kill-one n2`, `isolate-leader n1`, `one-way n1 → n2, n3`.
+/// `nodes` nodes: `kill-one n2`, `isolate-leader n1`, `one-way n1 → n2, n3`.
 pub(crate) fn label(name: &str, targets: &[String], nodes: usize) -> String {
     let links = Links::from_iter(targets.iter().filter_map(|link| link.split_once('>')));
     let place = match Sides::of(&links) {
@@ -61,10 +62,12 @@ pub(crate) fn command(action: &str) -> String {
     let Some(sides) = cut.and_then(|(_, links)| Sides::of(&links)) else {
         return action.to_owned();
     };
-    let (these, others) = (listed(&sides.these), listed(&sides.others));
-    match sides.both_ways {
-        true => format!("cut {these} from {others}"),
-        false => format!("cut the link from {these} to {others}"),
+    let these = listed(&sides.these);
+    let others = listed(&sides.others);
+    if sides.both_ways {
+        format!("cut {these} from {others}")
+    } else {
+        format!("cut the link from {these} to {others}")
     }
 }
 
@@ -93,14 +96,24 @@ impl<'a> Sides<'a> {
         }
     }
 
+    /// The two sides, if the links are exactly those between them, in one direction or both.
     fn of(links: &Links<'a>) -> Option<Self> {
-        let (first, second) = *links.first()?;
-        let others = links.iter().filter(|it| it.0 == first).map(|it| it.1);
-        let these = links.iter().filter(|it| it.1 == second).map(|it| it.0);
-        let (these, others) = (BTreeSet::from_iter(these), BTreeSet::from_iter(others));
+        // Any one link determines both sides: all that its source reaches, and all that reach its
+        // destination.
+        let (source, destination) = *links.first()?;
+        let mut these = BTreeSet::new();
+        let mut others = BTreeSet::new();
+        for &(from, to) in links {
+            if from == source {
+                others.insert(to);
+            }
+            if to == destination {
+                these.insert(from);
+            }
+        }
         let there = these
             .iter()
-            .flat_map(|a| others.iter().map(move |b| (*a, *b)));
+            .flat_map(|from| others.iter().map(move |to| (*from, *to)));
         let there = Links::from_iter(there);
         let back = there.iter().map(|&(from, to)| (to, from)).collect();
         let both_ways = &there | &back == *links;
@@ -112,7 +125,7 @@ impl<'a> Sides<'a> {
     }
 }
 
-/// Links that all go both ways, each pair once.
+/// Lists each pair of nodes once, as in `the links a–b, c–d`; `None` unless all links go both ways.
 fn pairs(links: &Links<'_>) -> Option<String> {
     let is_mutual = links.iter().all(|&(from, to)| links.contains(&(to, from)));
     let once = links.iter().filter(|(from, to)| from < to);

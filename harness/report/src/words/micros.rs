@@ -2,28 +2,33 @@
 
 use testimony_history::{Answer, Call, Function, Micro, Outcome, Predicate, Value, Verb};
 
-/// A phrase for each; `None` if the call is no transaction. `key` and `value` spell those.
+/// A phrase for each micro-operation; `None` if the call is no transaction. `key` and `value`
+/// format its keys and values.
 pub(crate) fn phrases(
     call: &Call,
     outcome: &Outcome<Answer>,
     key: &dyn Fn(&Value) -> String,
     value: &dyn Fn(&Value) -> String,
 ) -> Option<Vec<String>> {
-    let (told, ending) = match outcome {
+    if call.f != Function::Txn {
+        return None;
+    }
+    let (encoded, ending) = match outcome {
         Outcome::Completed(answer) => (&answer.value, None),
         Outcome::Failed => (&call.value, Some("failed")),
         Outcome::Unknown => (&call.value, Some("outcome unknown")),
     };
-    let micros = Micro::decode(told.as_ref().filter(|_| call.f == Function::Txn)?)?;
+    let micros = Micro::decode(encoded.as_ref()?)?;
     let phrase = |micro: &Micro| {
-        let (name, what) = (key(&micro.key), value(&micro.value));
+        let name = key(&micro.key);
+        let what = value(&micro.value);
         let answer = if ending.is_some() { "?" } else { &what };
         match (micro.verb, Predicate::of(&micro.key)) {
             (Verb::Delete, _) => format!("delete {name}"),
             (Verb::Select, Some(Predicate::Unstated)) => format!("select → {answer}"),
             (Verb::Read, _) => format!("read {name} → {answer}"),
-            (Verb::Select, Some(Predicate::Equals(it))) => {
-                format!("select = {} → {answer}", value(&it))
+            (Verb::Select, Some(Predicate::Equals(wanted))) => {
+                format!("select = {} → {answer}", value(&wanted))
             }
             (Verb::Select, _) => format!("select {name} → {answer}"),
             (Verb::Append, _) => format!("append {what} to {name}"),

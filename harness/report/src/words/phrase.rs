@@ -16,7 +16,9 @@ const KEY_MAX: usize = 32;
 /// longer than `value_max` characters are shortened in the middle.
 pub(crate) fn operation(call: &Call, outcome: &Outcome<Answer>, value_max: usize) -> String {
     let key = |key: &Value| shorten(&key_name(key), value_max);
-    if let Some(steps) = super::micros::phrases(call, outcome, &key, &|it| value(it, value_max)) {
+    if let Some(steps) =
+        super::micros::phrases(call, outcome, &key, &|operand| value(operand, value_max))
+    {
         return steps.join(", ");
     }
     let asked = self::call(call, value_max);
@@ -121,7 +123,7 @@ pub(crate) fn plainly(value: &Value) -> String {
 }
 
 /// Text with every control character (also a line break or an escape sequence of a terminal, and
-/// the marks that turn the direction of writing) replaced, so that it stays where it is put.
+/// the marks that turn the direction of writing) replaced, so that it cannot disturb the output.
 pub(crate) fn printable(text: &str) -> String {
     text.chars()
         .map(|c| if misleads(c) { '\u{fffd}' } else { c })

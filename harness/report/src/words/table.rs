@@ -40,7 +40,7 @@ pub(crate) fn wrap(text: &str, width: usize) -> Vec<String> {
     lines
 }
 
-/// The same where no line may be longer: a word that is too long is broken too.
+/// Wraps text to at most `width` characters, and also breaks a word that is longer than that.
 pub(crate) fn fit(text: &str, width: usize) -> Vec<String> {
     let pieces = |line: String| {
         let letters = Vec::from_iter(line.chars());
