@@ -17,8 +17,7 @@ const TWO_READS: &str = r#"
 "process":3,"type":"ok","f":"read","value":2,"node":"n3","reach":{SECOND}
 "#;
 
-/// How the contradiction in that is told, where the second write and the reads came with these
-/// reaches.
+/// The explanation of `TWO_READS`, if the second write and the two reads report this progress.
 fn explained(written: &str, first: &str, second: &str) -> Explanation {
     let events = TWO_READS
         .replace("WRITTEN", written)
@@ -48,7 +47,7 @@ fn a_stale_answer_is_blamed_and_not_the_right_one_after_it() {
     insta::assert_snapshot!(said, @"n2 was behind: it answered p2's read at zxid 0x5, when n1 had answered p1's write at zxid 0x6.");
 }
 
-/// Any replica may have answered a node that hands reads on: it is not blamed for that.
+/// A node that forwards a read is not blamed, because any replica may have answered it.
 #[test]
 fn a_node_that_hands_a_read_on_is_not_said_to_be_behind() {
     let stale = r#""sequence":5},"relayed":true,"x":{"#;
@@ -71,5 +70,10 @@ fn without_a_reach_the_last_is_blamed_and_nothing_is_added() {
     let same = explained(r#""other":"x""#, r#""revision":5"#, r#""zxid":"0x7""#);
     assert_eq!(told, same);
     assert!(told.headline.starts_with("p3 read 2 "), "{}", told.headline);
-    assert!(!told.sentences.iter().any(|it| it.contains("behind")));
+    assert!(
+        !told
+            .sentences
+            .iter()
+            .any(|sentence| sentence.contains("behind"))
+    );
 }

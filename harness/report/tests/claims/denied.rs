@@ -1,5 +1,5 @@
-//! An update that was recorded as failed is blamed for what was seen of it, and only if nothing
-//! else can have been.
+//! An update that was recorded as failed is blamed for a value that was read, but only if no other
+//! update can have written that value.
 
 use testimony_checker::{Budget, Counterexample, Verdict, check_recorded};
 use testimony_history::{CompactHistory, Model, ReadOptions, Recording, read};
@@ -27,7 +27,7 @@ fn recorded(model: Model, operations: &[&str]) -> Recording {
 }
 
 /// The headline of the contradiction in some operations, one after the other.
-fn told(model: Model, operations: &[&str]) -> String {
+fn headline(model: Model, operations: &[&str]) -> String {
     let recording = recorded(model, operations);
     let (history, _) = recording.history(model).expect("the model has its words");
     let judgement = check_recorded(model, None, &history, &Budget::for_tests());
@@ -106,14 +106,14 @@ const SEEN: [(Model, &[&str]); 7] = [
 
 #[test]
 fn a_failed_update_is_blamed_in_every_model() {
-    let said = SEEN.map(|(model, operations)| told(model, operations));
+    let said = SEEN.map(|(model, operations)| headline(model, operations));
     insta::assert_snapshot!(said.join("\n"));
 }
 
 #[test]
 fn of_many_failed_updates_the_last_is_named() {
     let write = r#"1 fail write "value":2"#;
-    let said = told(
+    let said = headline(
         Model::Register,
         &[
             write,
@@ -128,7 +128,7 @@ fn of_many_failed_updates_the_last_is_named() {
 }
 
 #[test]
-fn what_can_have_come_from_elsewhere_is_blamed_on_nobody() {
+fn a_value_with_another_source_is_not_blamed_on_a_failed_update() {
     for others in [
         [r#"0 ok write "value":2"#, r#"0 ok write "value":1"#],
         [
@@ -146,7 +146,7 @@ fn what_can_have_come_from_elsewhere_is_blamed_on_nobody() {
             r#"4 ok read  -> "value":2"#,
             r#"4 ok read  -> "value":3"#,
         ];
-        let said = told(Model::Register, &operations);
+        let said = headline(Model::Register, &operations);
         assert!(!said.contains("failed"), "{said}");
     }
 }

@@ -128,8 +128,8 @@ fn a_process_that_goes_on_after_an_unknown_outcome_survives() {
     ));
 }
 
-/// Of the three additions shrinking joins two and leaves open when the third returned. With it goes
-/// what kept the process in order at the one time that there is.
+/// Shrinking joins two of the three additions, and drops the return of the third. That also drops
+/// the link that ordered this process's calls, which all have the same time.
 #[test]
 fn calls_of_one_process_that_are_tied_no_more_survive() {
     assert!(survives(
@@ -147,18 +147,40 @@ fn calls_of_one_process_that_are_tied_no_more_survive() {
     ));
 }
 
-/// One line of a made-up register history: the process, the event, and how long after the last
-/// line.
-type Step = (usize, u8, i64, u64);
+/// The random choices for one line of a generated register history.
+#[derive(Clone, Copy, Debug)]
+struct Step {
+    process: usize,
+    /// Selects the function of a call, or the outcome of a return.
+    choice: u8,
+    value: i64,
+    /// The time since the previous line.
+    delay: u64,
+}
+
+fn step() -> impl Strategy<Value = Step> {
+    (0usize..4, 0u8..12, 0i64..3, 0u64..3).prop_map(|(process, choice, value, delay)| Step {
+        process,
+        choice,
+        value,
+        delay,
+    })
+}
 
 /// Turns choices into a well-formed history: a process that is idle calls, a busy one returns.
-/// Whether an event has a time, `timed` says in turn.
+/// `timed` is repeated as needed, and says which events have a time.
 fn history(steps: &[Step], timed: &[bool]) -> String {
     let mut text = String::from("{\"testimony\":1,\"model\":\"cas-register\"}\n");
     let mut open = [const { None::<(&str, String)> }; 4];
     let mut time = 0;
-    for (&(process, choice, value, later), &timed) in steps.iter().zip(timed.iter().cycle()) {
-        time += later;
+    for (step, &timed) in steps.iter().zip(timed.iter().cycle()) {
+        let Step {
+            process,
+            choice,
+            value,
+            delay,
+        } = *step;
+        time += delay;
         let clock = if timed {
             format!("\"time\":{time},")
         } else {
@@ -207,17 +229,17 @@ fn order(history: &RecordedHistory) -> BTreeSet<(u64, u64)> {
 }
 
 /// The call and outcome of each operation, by the index of its invocation.
-fn said(history: &RecordedHistory) -> BTreeMap<u64, (Call, Outcome<Answer>)> {
-    let said = |operation: &Operation<Call, Answer>| {
+fn contents(history: &RecordedHistory) -> BTreeMap<u64, (Call, Outcome<Answer>)> {
+    let contents = |operation: &Operation<Call, Answer>| {
         let mut outcome = operation.outcome.clone();
-        if let (Outcome::Completed(answer), false) =
-            (&mut outcome, operation.input.f == Function::Read)
+        if let Outcome::Completed(answer) = &mut outcome
+            && operation.input.f != Function::Read
         {
             answer.value = None;
         }
         (operation.call.index, (operation.input.clone(), outcome))
     };
-    history.operations().iter().map(said).collect()
+    history.operations().iter().map(contents).collect()
 }
 
 /// The operations with times that say nothing of their order, as recordings of others may have.
@@ -239,7 +261,7 @@ fn everything(history: &RecordedHistory, relaxed: &[bool]) -> Counterexample {
     let followed: BTreeSet<u32> = history
         .operations()
         .iter()
-        .filter_map(|o| o.after)
+        .filter_map(|operation| operation.after)
         .collect();
     let mut operations = Vec::new();
     let mut kept = BTreeMap::new();
@@ -281,7 +303,7 @@ fn timed() -> impl Strategy<Value = Vec<bool>> {
 proptest! {
     #[test]
     fn a_file_says_what_the_counterexample_says(
-        steps in proptest::collection::vec((0usize..4, 0u8..12, 0i64..3, 0u64..3), 1..40),
+        steps in proptest::collection::vec(step(), 1..40),
         timed in timed(),
         relaxed in proptest::collection::vec(proptest::bool::weighted(0.2), 1..9),
         misleading in proptest::collection::vec(0u64..9, 1..5),
@@ -294,7 +316,7 @@ proptest! {
         }
         let file = written(&found, &recording, Model::CasRegister);
         let (again, _) = parsed(&file).history(Model::CasRegister).unwrap();
-        prop_assert_eq!(said(&again), said(&found.operations), "{}", file);
+        prop_assert_eq!(contents(&again), contents(&found.operations), "{}", file);
         prop_assert_eq!(order(&again), order(&found.operations), "{}", file);
     }
 }
@@ -304,7 +326,7 @@ proptest! {
 
     #[test]
     fn every_counterexample_survives_being_written(
-        steps in proptest::collection::vec((0usize..4, 0u8..12, 0i64..3, 0u64..3), 6..40),
+        steps in proptest::collection::vec(step(), 6..40),
         timed in timed(),
     ) {
         survives(&history(&steps, &timed), Model::CasRegister);
@@ -315,7 +337,7 @@ proptest! {
 fn the_made_up_histories_are_often_illegal() {
     use proptest::strategy::ValueTree;
     let mut runner = proptest::test_runner::TestRunner::deterministic();
-    let steps = proptest::collection::vec((0usize..4, 0u8..12, 0i64..3, 0u64..3), 6..40);
+    let steps = proptest::collection::vec(step(), 6..40);
     let mut illegal = 0;
     for _ in 0..100 {
         let steps = steps.new_tree(&mut runner).unwrap().current();

@@ -3,9 +3,9 @@
 mod behind;
 mod denied;
 mod evidence;
-mod gallery;
-mod inside;
+mod formats;
+mod html;
 mod order;
 mod overview;
 mod sample;
-mod words;
+mod story;

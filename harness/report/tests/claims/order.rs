@@ -32,11 +32,14 @@ fn told(model: Model, initial: Option<&Value>, operations: &[String]) -> String 
 /// The reported state of the objects after each operation.
 fn states(model: Model, initial: Option<&str>, operations: &[&str]) -> String {
     let initial = initial.map(|json| Value::parse(json).expect("it is JSON"));
-    let operations: Vec<String> = operations.iter().map(|it| (*it).to_owned()).collect();
+    let operations: Vec<String> = operations
+        .iter()
+        .map(|operation| (*operation).to_owned())
+        .collect();
     let said = told(model, initial.as_ref(), &operations);
     let states = said
         .lines()
-        .map(|line| line.split_once("  then ").map_or("", |it| it.1));
+        .map(|line| line.split_once("  then ").map_or("", |(_, state)| state));
     let states: Vec<&str> = states.filter(|state| !state.is_empty()).collect();
     states.join(" ")
 }

@@ -21,8 +21,31 @@ const SHAPE: Shape = Shape {
     stale_read: false,
 };
 
-/// A call at a millisecond, the node, the function, its value, and how it ended 5 ms later.
-type Operation = (u64, &'static str, &'static str, Json, &'static str);
+/// An operation that ends 5 ms after its call.
+struct Operation {
+    called_ms: u64,
+    node: &'static str,
+    f: &'static str,
+    value: Json,
+    /// The type of its last event: `ok`, `fail` or `info`.
+    end: &'static str,
+}
+
+fn call(
+    called_ms: u64,
+    node: &'static str,
+    f: &'static str,
+    value: Json,
+    end: &'static str,
+) -> Operation {
+    Operation {
+        called_ms,
+        node,
+        f,
+        value,
+        end,
+    }
+}
 
 fn fault(action: &Json, healed: bool) -> InjectionRecord {
     let record = json!({
@@ -57,9 +80,22 @@ fn reports(
     failover: Option<u64>,
 ) -> ([String; 3], Json) {
     let mut file = format!("{}\n", json!({"testimony": 1, "model": model}));
-    for (process, (at, node, f, value, end)) in operations.iter().enumerate() {
-        let argument = Some(value).filter(|_| !["read", "dequeue"].contains(f));
-        for (kind, time, value) in [("invoke", *at, argument), (*end, at + 5, Some(value))] {
+    for (process, operation) in operations.iter().enumerate() {
+        let Operation {
+            called_ms,
+            node,
+            f,
+            value,
+            end,
+        } = operation;
+        let argument = match *f {
+            "read" | "dequeue" => None,
+            _ => Some(value),
+        };
+        for (kind, time, value) in [
+            ("invoke", *called_ms, argument),
+            (*end, called_ms + 5, Some(value)),
+        ] {
             let mut event = json!({"process": process, "type": kind, "f": f, "node": node});
             event["time"] = json!(time * MILLI);
             if let Some(value) = value {
@@ -80,7 +116,8 @@ fn reports(
         Verdict::Illegal(_) => RunOutcome::Violation,
         _ => RunOutcome::Pass,
     };
-    let (mut plan, summary) = (plan(&SHAPE, &sample), summary(&SHAPE, &sample));
+    let mut plan = plan(&SHAPE, &sample);
+    let summary = summary(&SHAPE, &sample);
     plan.nodes = 3;
     let report = report(&sample, &plan, &summary, Some(&judgement), outcome);
     let mut report = Report::from(&report);
@@ -93,7 +130,8 @@ fn reports(
     });
     let logs = [LogFile::new("n1", "stderr")];
     let run = report.run.as_mut().expect("it is a run");
-    (run.recap, run.logs) = (&story, &logs);
+    run.recap = &story;
+    run.logs = &logs;
     let texts = [
         report.to_text(Layout::new(false)),
         report.to_html(),
@@ -106,10 +144,10 @@ fn reports(
 #[test]
 fn a_violation_starts_with_the_harm_and_tells_its_story() {
     let operations = [
-        (1_000, "n3", "add", json!(1), "ok"),
-        (2_500, "n3", "add", json!(2), "ok"),
-        (2_600, "n3", "add", json!(3), "ok"),
-        (8_000, "n2", "read", json!([1]), "ok"),
+        call(1_000, "n3", "add", json!(1), "ok"),
+        call(2_500, "n3", "add", json!(2), "ok"),
+        call(2_600, "n3", "add", json!(3), "ok"),
+        call(8_000, "n2", "read", json!([1]), "ok"),
     ];
     let (texts, object) = reports("set", &operations, &[n3_cut_off()], Some(3_500));
     let first: Vec<&str> = texts[0].lines().skip(2).take(9).collect();
@@ -137,16 +175,18 @@ fn a_violation_starts_with_the_harm_and_tells_its_story() {
 #[test]
 fn the_story_has_the_last_fault_of_the_node_that_answered_wrongly() {
     let operations = [
-        (1_000, "n3", "write", json!(1), "ok"),
-        (2_500, "n3", "write", json!(2), "ok"),
-        (8_000, "n2", "read", json!(1), "ok"),
-        (8_500, "n3", "read", json!(2), "ok"),
+        call(1_000, "n3", "write", json!(1), "ok"),
+        call(2_500, "n3", "write", json!(2), "ok"),
+        call(8_000, "n2", "read", json!(1), "ok"),
+        call(8_500, "n3", "read", json!(2), "ok"),
     ];
     let mut faults = vec![n3_cut_off()];
     for (injection, at) in (2..).zip([6_000, 7_000, 8_800]) {
         let mut kill = fault(&json!({"do": "kill", "nodes": ["n2"]}), true);
-        (kill.injection, kill.requested_at.0) = (injection, at * MILLI);
-        (kill.started_at, kill.ended_at) = (None, Some(kill.requested_at));
+        kill.injection = injection;
+        kill.requested_at.0 = at * MILLI;
+        kill.started_at = None;
+        kill.ended_at = Some(kill.requested_at);
         faults.push(kill);
     }
     let ([text, ..], _) = reports("register", &operations, &faults, None);
@@ -158,9 +198,9 @@ fn the_story_has_the_last_fault_of_the_node_that_answered_wrongly() {
 #[test]
 fn a_pass_says_what_it_excused_and_warns_if_no_other_node_led() {
     let operations = [
-        (1_000, "n3", "enqueue", json!(1), "ok"),
-        (2_100, "n3", "dequeue", Json::Null, "info"),
-        (5_195, "n3", "dequeue", Json::Null, "ok"),
+        call(1_000, "n3", "enqueue", json!(1), "ok"),
+        call(2_100, "n3", "dequeue", Json::Null, "info"),
+        call(5_195, "n3", "dequeue", Json::Null, "ok"),
     ];
     let (texts, object) = reports("queue", &operations, &[n3_cut_off()], None);
     for text in &texts {
@@ -182,22 +222,25 @@ fn a_pass_says_what_it_excused_and_warns_if_no_other_node_led() {
 #[test]
 fn a_node_that_stayed_down_is_not_said_to_have_served() {
     let kill = |healed| fault(&json!({"do": "kill", "nodes": ["n2"]}), healed);
-    let operations = [(1_000, "n3", "add", json!(1), "ok")];
-    let text = |healed| reports("set", &operations, &[kill(healed)], None).0[0].clone();
+    let operations = [call(1_000, "n3", "add", json!(1), "ok")];
+    let text = |healed| {
+        let ([text, ..], _) = reports("set", &operations, &[kill(healed)], None);
+        text
+    };
     assert!(text(true).contains("every node served") && text(true).contains("1 restart"));
     assert!(!text(false).contains("every node") && text(false).contains("n2 did not come back"));
 }
 
 /// A write every half second in these milliseconds, which the system refuses.
 fn refused_writes(times: std::ops::Range<u64>) -> Vec<Operation> {
-    let write = |at| (at, "n3", "write", json!(9), "fail");
+    let write = |at| call(at, "n3", "write", json!(9), "fail");
     times.step_by(500).map(write).collect()
 }
 
 #[test]
 fn an_outage_counts_from_the_first_update() {
     let mut operations = refused_writes(0..2_000);
-    operations.push((2_000, "n3", "write", json!(1), "ok"));
+    operations.push(call(2_000, "n3", "write", json!(1), "ok"));
     let (_, object) = reports("register", &operations, &[], None);
     let outage = json!({"from_ns": 0, "length_ns": 2_005 * MILLI, "ended": true});
     assert_eq!(object["coverage"]["longest_outage"], outage);
@@ -206,8 +249,8 @@ fn an_outage_counts_from_the_first_update() {
 #[test]
 fn reads_that_time_out_are_an_outage_to_the_end_of_the_run() {
     let mut operations = vec![
-        (1_000, "n3", "write", json!(1), "ok"),
-        (2_000, "n3", "read", Json::Null, "info"),
+        call(1_000, "n3", "write", json!(1), "ok"),
+        call(2_000, "n3", "read", Json::Null, "info"),
     ];
     let longest = |operations: &[Operation]| {
         let (_, object) = reports("register", operations, &[], None);
@@ -215,11 +258,11 @@ fn reads_that_time_out_are_an_outage_to_the_end_of_the_run() {
     };
     // One lost call says nothing of the time after it.
     assert_eq!(longest(&operations)["length_ns"], 5 * MILLI);
-    operations.push((3_000, "n3", "read", Json::Null, "fail"));
+    operations.push(call(3_000, "n3", "read", Json::Null, "fail"));
     let outage = json!({"from_ns": 2_000 * MILLI, "length_ns": 6_900 * MILLI, "ended": false});
     assert_eq!(longest(&operations), outage);
     // Nor do the clients' pauses count, once the next call completes.
-    operations.push((8_000, "n3", "read", json!(1), "ok"));
+    operations.push(call(8_000, "n3", "read", json!(1), "ok"));
     assert_eq!(longest(&operations)["length_ns"], 1_010 * MILLI);
 }
 
@@ -227,9 +270,10 @@ fn reads_that_time_out_are_an_outage_to_the_end_of_the_run() {
 fn calls_before_the_first_election_are_not_blamed_on_the_load() {
     let text = |first_write| {
         let mut operations = refused_writes(500..2_500);
-        operations.push((first_write, "n3", "write", json!(1), "ok"));
-        operations.sort_by_key(|operation| operation.0);
-        reports("register", &operations, &[], None).1["coverage"]["warnings"].to_string()
+        operations.push(call(first_write, "n3", "write", json!(1), "ok"));
+        operations.sort_by_key(|operation| operation.called_ms);
+        let (_, object) = reports("register", &operations, &[], None);
+        object["coverage"]["warnings"].to_string()
     };
     assert!(text(0).contains("lower `rate`"), "{}", text(0));
     assert!(text(2_600).contains("before the cluster first served"));
@@ -239,7 +283,7 @@ fn calls_before_the_first_election_are_not_blamed_on_the_load() {
 fn a_pass_warns_of_a_long_outage_that_no_fault_explains() {
     let warns = |refused, fault: InjectionRecord| {
         let mut operations = refused_writes(refused);
-        operations.push((12_000, "n3", "write", json!(1), "ok"));
+        operations.push(call(12_000, "n3", "write", json!(1), "ok"));
         let (texts, _) = reports("register", &operations, &[fault], Some(3_500));
         texts.map(|text| text.contains("The system did not serve for"))
     };

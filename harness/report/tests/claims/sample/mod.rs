@@ -35,7 +35,7 @@ pub(crate) struct Sample {
 }
 
 /// An operation, before it is written down.
-struct Made {
+struct Generated {
     process: u64,
     f: Function,
     key: String,
@@ -67,13 +67,18 @@ pub(crate) fn make(shape: &Shape) -> Sample {
     }
 }
 
-fn operations(shape: &Shape, faults: &[InjectionRecord], random: &mut ChaCha8Rng) -> Vec<Made> {
+fn operations(
+    shape: &Shape,
+    faults: &[InjectionRecord],
+    random: &mut ChaCha8Rng,
+) -> Vec<Generated> {
     let mut made = Vec::new();
     let mut unused = u64::from(shape.clients);
     let pause = SECOND * u64::from(shape.clients) / u64::from(shape.rate);
     let mut written = 0;
     for client in 0..u64::from(shape.clients) {
-        let (mut process, mut now) = (client, random.random_range(0..pause));
+        let mut process = client;
+        let mut now = random.random_range(0..pause);
         while now < shape.seconds * SECOND {
             let troubled = faults.iter().any(|fault| during(fault, now));
             let slow = if troubled && random.random_bool(0.1) {
@@ -88,7 +93,7 @@ fn operations(shape: &Shape, faults: &[InjectionRecord], random: &mut ChaCha8Rng
                 _ => Kind::Ok,
             };
             written += 1;
-            made.push(Made {
+            made.push(Generated {
                 process,
                 f: function(random),
                 key: format!("k{}", now / (5 * SECOND) * 4 + random.random_range(0..4)),
@@ -123,10 +128,10 @@ fn during(fault: &InjectionRecord, now: u64) -> bool {
 }
 
 /// Carries the operations out in the order of their effects, and writes them down in that of time.
-fn events(made: &[Made], shape: &Shape) -> Vec<Event> {
+fn events(made: &[Generated], shape: &Shape) -> Vec<Event> {
     let mut values: BTreeMap<String, (Value, Value)> = BTreeMap::new();
     let mut timed: Vec<(u64, Event)> = Vec::new();
-    let reads = |operation: &&Made| operation.f == Function::Read && operation.end == Kind::Ok;
+    let reads = |operation: &&Generated| operation.f == Function::Read && operation.end == Kind::Ok;
     let stale_from = shape.seconds * SECOND * 2 / 3;
     let mut stale = shape.stale_read;
     for operation in made {
@@ -156,15 +161,15 @@ fn events(made: &[Made], shape: &Shape) -> Vec<Event> {
     timed.sort_by_key(|(time, event)| (*time, event.kind != Kind::Invoke));
     let numbered = timed.into_iter().enumerate();
     numbered
-        .map(|(n, (time, e))| Event {
-            index: n as u64,
+        .map(|(index, (time, event))| Event {
+            index: index as u64,
             time: Some(time),
-            ..e
+            ..event
         })
         .collect()
 }
 
-fn event(operation: &Made, kind: Kind) -> Event {
+fn event(operation: &Generated, kind: Kind) -> Event {
     let value = match operation.f {
         Function::Write => operation.value.clone(),
         Function::Cas => Some(Value::list([
@@ -237,10 +242,12 @@ fn status(shape: &Shape, faults: &[InjectionRecord]) -> Vec<StatusSample> {
             let down = faults
                 .iter()
                 .any(|fault| during(fault, now) && fault.injection % 5 == name - 1);
-            let role = match (1 + passed % 5 == name, down) {
-                (true, _) => Role::Leader,
-                (false, true) => Role::Candidate,
-                (false, false) => Role::Follower,
+            let role = if 1 + passed % 5 == name {
+                Role::Leader
+            } else if down {
+                Role::Candidate
+            } else {
+                Role::Follower
             };
             let alive = !(down && passed.is_multiple_of(2));
             (

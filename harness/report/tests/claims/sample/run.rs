@@ -84,13 +84,11 @@ pub(crate) fn summary(shape: &Shape, sample: &Sample) -> RunSummary {
         counts.healed += u64::from(injection.healed);
         counts.failed += u64::from(!injection.verified);
         if let Some(note) = &injection.note {
-            let (injection, kind) = (injection.injection, injection.kind);
-            let (trouble, reason) = (Trouble::Failed, note.clone());
             summary.troubles.push(InjectionTrouble {
-                injection,
-                kind,
-                trouble,
-                reason,
+                injection: injection.injection,
+                kind: injection.kind,
+                trouble: Trouble::Failed,
+                reason: note.clone(),
             });
         }
     }

@@ -13,20 +13,26 @@ use testimony_history::{
 
 const MILLI: u64 = 1_000_000;
 
-/// Process, call, outcome, positions of call and return, milliseconds of both.
-type Row = (
-    u64,
-    (Function, Option<Value>),
-    Outcome<Answer>,
-    u32,
-    Option<u32>,
-    u64,
-    u64,
-);
+/// An operation of the sample.
+struct Row {
+    process: u64,
+    input: Call,
+    outcome: Outcome<Answer>,
+    /// The position of the call in the order of events.
+    called: u32,
+    returned: Option<u32>,
+    /// The time from the call to the end.
+    millis: std::ops::Range<u64>,
+}
 
 /// p2 writes 1, p4 writes 2, p1 reads 2, then p3 reads 1; p7's write is of unknown outcome.
 pub(crate) fn operations(key: &str, value: &Value) -> Vec<Operation<Call, Answer>> {
-    let write = |value: &Value| (Function::Write, Some(value.clone()));
+    let call = |f, value| Call {
+        f,
+        key: Some(Value::str(key)),
+        value,
+    };
+    let write = |value: &Value| call(Function::Write, Some(value.clone()));
     let done = Outcome::Completed(Answer::default());
     let got = |value: &Value| {
         Outcome::Completed(Answer {
@@ -36,56 +42,62 @@ pub(crate) fn operations(key: &str, value: &Value) -> Vec<Operation<Call, Answer
     };
     let two = Value::Int(2);
     let rows = [
-        (2, write(value), done.clone(), 0, Some(1), 2_104, 2_109),
-        (4, write(&two), done, 2, Some(5), 19_104, 19_129),
-        (
-            7,
-            write(&Value::Int(3)),
-            Outcome::Unknown,
-            3,
-            None,
-            19_105,
-            20_105,
-        ),
-        (
-            1,
-            (Function::Read, None),
-            got(&two),
-            4,
-            Some(6),
-            19_109,
-            19_130,
-        ),
-        (
-            3,
-            (Function::Read, None),
-            got(value),
-            7,
-            Some(8),
-            19_131,
-            19_133,
-        ),
+        Row {
+            process: 2,
+            input: write(value),
+            outcome: done.clone(),
+            called: 0,
+            returned: Some(1),
+            millis: 2_104..2_109,
+        },
+        Row {
+            process: 4,
+            input: write(&two),
+            outcome: done,
+            called: 2,
+            returned: Some(5),
+            millis: 19_104..19_129,
+        },
+        Row {
+            process: 7,
+            input: write(&Value::Int(3)),
+            outcome: Outcome::Unknown,
+            called: 3,
+            returned: None,
+            millis: 19_105..20_105,
+        },
+        Row {
+            process: 1,
+            input: call(Function::Read, None),
+            outcome: got(&two),
+            called: 4,
+            returned: Some(6),
+            millis: 19_109..19_130,
+        },
+        Row {
+            process: 3,
+            input: call(Function::Read, None),
+            outcome: got(value),
+            called: 7,
+            returned: Some(8),
+            millis: 19_131..19_133,
+        },
     ];
     let operation = |(number, row): (u32, Row)| {
-        let (process, (f, value), outcome, called, returned, from, to) = row;
         let origin = |index: u32, millis: u64| Origin {
             index: u64::from(index),
             time: Some(millis * MILLI),
             line: index + 2,
         };
         Operation {
-            process,
-            input: Call {
-                f,
-                key: Some(Value::str(key)),
-                value,
-            },
-            outcome,
-            called,
-            returned,
+            process: row.process,
+            input: row.input,
+            outcome: row.outcome,
+            called: row.called,
+            returned: row.returned,
             after: None,
-            call: origin(number * 2, from),
-            end: Some(origin(number * 2 + 1, to)),
+            call: origin(number * 2, row.millis.start),
+            end: Some(origin(number * 2 + 1, row.millis.end)),
         }
     };
     (0..).zip(rows).map(operation).collect()
@@ -97,7 +109,8 @@ pub(crate) fn examination(key: &str, value: &Value, lags: &[u64]) -> Examination
     let mut operations = operations(key, value);
     let last = operations[4].clone();
     for (number, &lag) in (0..).zip(lags) {
-        let (called, millis) = (9 + 2 * number, 19_130 + lag);
+        let called = 9 + 2 * number;
+        let millis = 19_130 + lag;
         let origin = |index: u32, millis: u64| Origin {
             index: u64::from(index) + 1,
             time: Some(millis * MILLI),
@@ -141,10 +154,9 @@ pub(crate) fn recording(operations: &[Operation<Call, Answer>]) -> Recording {
             Outcome::Failed => (Kind::Fail, None),
             Outcome::Unknown => (Kind::Info, None),
         };
-        let (index, time) = (end.index, end.time);
         events.push(Event {
-            index,
-            time,
+            index: end.index,
+            time: end.time,
             kind,
             value,
             node: None,
@@ -213,7 +225,7 @@ pub(crate) fn linearizable() -> Judgement {
     judgement(Verdict::Linearizable(Witness::default()))
 }
 
-/// No verdict.
+/// A judgement that is undecided for this reason.
 pub(crate) fn undecided(reason: Reason) -> Judgement {
     judgement(Verdict::Undecided(Exhausted {
         reason,

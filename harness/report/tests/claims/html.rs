@@ -45,7 +45,8 @@ fn assert_self_contained(name: &str, page: &str) {
 
 fn page_of(shape: &Shape, judgement: Option<&Judgement>, outcome: RunOutcome) -> String {
     let sample = make(shape);
-    let (plan, summary) = (plan(shape, &sample), summary(shape, &sample));
+    let plan = plan(shape, &sample);
+    let summary = summary(shape, &sample);
     html::run(&report(&sample, &plan, &summary, judgement, outcome))
 }
 
@@ -212,7 +213,8 @@ fn a_stale_read_in_a_long_run_is_found_and_drawn() {
     let sample = make(&shape);
     let (history, _) = sample.recording.history(Model::Kv).unwrap();
     let judgement = check_recorded(Model::Kv, None, &history, &Budget::for_tests());
-    let (plan, summary) = (plan(&shape, &sample), summary(&shape, &sample));
+    let plan = plan(&shape, &sample);
+    let summary = summary(&shape, &sample);
     let report = report(
         &sample,
         &plan,
@@ -246,17 +248,18 @@ fn many_operations_of_many_processes_are_drawn() {
     let operations = history
         .into_operations()
         .into_iter()
-        .filter(|o| o.call.time > Some(4 * SECOND));
+        .filter(|operation| operation.call.time > Some(4 * SECOND));
     found.operations = History::from_operations(operations.collect());
     found.explanation.marked = found
         .operations
         .operations()
         .iter()
         .step_by(9)
-        .map(|o| o.call.index)
+        .map(|operation| operation.call.index)
         .collect();
     found.explanation.cycle = None;
-    let (plan, summary) = (plan(&shape, &sample), summary(&shape, &sample));
+    let plan = plan(&shape, &sample);
+    let summary = summary(&shape, &sample);
     let page = html::run(&report(
         &sample,
         &plan,
@@ -296,7 +299,8 @@ fn odd_times_do_no_harm() {
         }
         sample.status.reverse();
         let judgement = verdict::illegal(operations, "k17", &Value::Int(1));
-        let (plan, summary) = (plan(&SHAPE, &sample), summary(&SHAPE, &sample));
+        let plan = plan(&SHAPE, &sample);
+        let summary = summary(&SHAPE, &sample);
         let report = report(
             &sample,
             &plan,

@@ -40,10 +40,8 @@ fn with_report<T>(
     let made = make(&SHAPE);
     let mut summary = summary(&SHAPE, &made);
     spoil(&mut summary);
-    let sample = Sample {
-        recording: contradiction().0,
-        ..made
-    };
+    let (recording, _) = contradiction();
+    let sample = Sample { recording, ..made };
     let plan = plan(&SHAPE, &sample);
     say(&report(&sample, &plan, &summary, judgement, outcome))
 }
@@ -56,7 +54,8 @@ fn with_violation<T>(say: impl Fn(&RunReport<'_>) -> T) -> T {
             ..report.clone()
         })
     };
-    with_report(Some(&contradiction().1), RunOutcome::Violation, |_| {}, say)
+    let (_, illegal) = contradiction();
+    with_report(Some(&illegal), RunOutcome::Violation, |_| {}, say)
 }
 
 fn completed(events: &[Event]) -> u64 {
@@ -112,7 +111,7 @@ fn what_was_not_examined_is_said_everywhere() {
     );
 }
 
-/// As little as can be said of a violation that is no stale read.
+/// If a violation has no stale read, the report does not speak of one.
 #[test]
 fn a_violation_without_stale_reads_claims_nothing() {
     let (recording, illegal) = contradiction();
@@ -126,7 +125,8 @@ fn a_violation_without_stale_reads_claims_nothing() {
         why: Doubt::ReadsContradict,
         tested: 7,
     };
-    (said.unit, said.delta) = (Unit::Events, Delta::Never);
+    said.unit = Unit::Events;
+    said.delta = Delta::Never;
     let report = CheckReport {
         examination: Some(Ok(&said)),
         ..check_report(&recording, &illegal)
@@ -141,15 +141,30 @@ fn a_violation_without_stale_reads_claims_nothing() {
 /// report must not pass that off as what was recorded.
 #[test]
 fn a_log_is_told_as_it_was_recorded() {
-    let append = |element| (Function::Append, Some(element), None, Some(element));
-    let lacking = Value::list((0..200).filter(|it| *it != 150).map(Value::Int));
+    let append = |element| LogOperation {
+        f: Function::Append,
+        argument: Some(element),
+        value: None,
+        result: Some(element),
+    };
+    let lacking = Value::list((0..200).filter(|element| *element != 150).map(Value::Int));
     for (read, said) in [
         (
-            (Function::Read, None, Some(lacking), None),
+            LogOperation {
+                f: Function::Read,
+                argument: None,
+                value: Some(lacking),
+                result: None,
+            },
             "read → 199 others",
         ),
         (
-            (Function::Read, Some(150), None, Some(151)),
+            LogOperation {
+                f: Function::Read,
+                argument: Some(150),
+                value: None,
+                result: Some(151),
+            },
             "read 150 → 151",
         ),
     ] {
@@ -159,26 +174,37 @@ fn a_log_is_told_as_it_was_recorded() {
     }
 }
 
-/// A function, its numeric argument, and the value and result of its answer.
-type Logged = (Function, Option<i64>, Option<Value>, Option<i64>);
+/// A completed operation on a log. `value` and `result` are those of its answer.
+struct LogOperation {
+    f: Function,
+    argument: Option<i64>,
+    value: Option<Value>,
+    result: Option<i64>,
+}
 
-fn illegal_log(operations: Vec<Logged>) -> String {
+fn illegal_log(operations: Vec<LogOperation>) -> String {
     let event = |kind, f: &Function, value, result: Option<i64>| Event {
         value,
         result: result.map(Value::Int),
         ..Event::new(Process::Client(0), kind, f.clone())
     };
-    let events = operations
-        .into_iter()
-        .flat_map(|(f, asked, value, result)| {
-            let call = event(Kind::Invoke, &f, asked.map(Value::Int), None);
-            [call, event(Kind::Ok, &f, value, result)]
-        });
+    let events = operations.into_iter().flat_map(|operation| {
+        let call = event(
+            Kind::Invoke,
+            &operation.f,
+            operation.argument.map(Value::Int),
+            None,
+        );
+        [
+            call,
+            event(Kind::Ok, &operation.f, operation.value, operation.result),
+        ]
+    });
     let events = (0..)
         .zip(events)
         .map(|(index, event)| Event { index, ..event });
     let recording = Recording::from_events(Default::default(), events.collect());
-    let history = recording.history(Model::Log).expect("it is a log").0;
+    let (history, _) = recording.history(Model::Log).expect("it is a log");
     let judgement = check_recorded(Model::Log, None, &history, &Budget::for_tests());
     let report = CheckReport {
         model: Model::Log,
@@ -203,13 +229,15 @@ fn consistency_for_programs() {
 
 #[test]
 fn colour_only_adds_colour() {
-    let (painted, plain) = with_violation(|r| (text::run(r, true), text::run(r, false)));
+    let (painted, plain) =
+        with_violation(|report| (text::run(report, true), text::run(report, false)));
     let mut stripped = String::new();
     for (number, part) in painted.split('\u{1b}').enumerate() {
         let text = if number == 0 {
             part
         } else {
-            part.split_once('m').unwrap().1
+            let (_code, text) = part.split_once('m').unwrap();
+            text
         };
         stripped.push_str(text);
     }
@@ -224,7 +252,7 @@ fn a_pass_on_a_terminal() {
         Some(&pass),
         RunOutcome::Pass,
         |_| {},
-        |r| text::run(r, false),
+        |report| text::run(report, false),
     );
     insta::assert_snapshot!(said);
 }
@@ -236,7 +264,7 @@ fn undecided_on_a_terminal() {
         Some(&undecided),
         RunOutcome::Undecided,
         |_| {},
-        |r| text::run(r, false),
+        |report| text::run(report, false),
     );
     insta::assert_snapshot!(said);
 }
@@ -250,8 +278,8 @@ fn a_broken_run_on_a_terminal() {
         };
     };
     let pass = verdict::linearizable();
-    let said = with_report(Some(&pass), RunOutcome::Broken, spoil, |r| {
-        text::run(r, false)
+    let said = with_report(Some(&pass), RunOutcome::Broken, spoil, |report| {
+        text::run(report, false)
     });
     insta::assert_snapshot!(said);
 }
@@ -277,7 +305,9 @@ fn end_early(summary: &mut RunSummary) {
 fn an_interrupted_run_is_no_pass_and_not_said_to_be_untested() {
     let pass = verdict::linearizable();
     let broken = RunOutcome::Broken;
-    let said = with_report(Some(&pass), broken, end_early, |r| text::run(r, false));
+    let said = with_report(Some(&pass), broken, end_early, |report| {
+        text::run(report, false)
+    });
     insta::assert_snapshot!(said);
     let page = with_report(Some(&pass), broken, end_early, html::run);
     let together =
@@ -286,7 +316,7 @@ fn an_interrupted_run_is_no_pass_and_not_said_to_be_untested() {
 }
 
 #[test]
-fn nobody_speaks_of_leaders_where_no_node_says_whether_it_leads() {
+fn no_report_mentions_leaders_where_no_node_says_whether_it_leads() {
     let speaks = |report: &RunReport<'_>| {
         let unknown = RunReport {
             status: &[],

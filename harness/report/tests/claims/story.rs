@@ -117,7 +117,8 @@ fn stale_read() -> Vec<Moment> {
 
 fn with_story<T>(moments: &[Moment], say: impl Fn(&RunReport<'_>) -> T) -> T {
     let sample = make(&SHAPE);
-    let (plan, summary) = (plan(&SHAPE, &sample), summary(&SHAPE, &sample));
+    let plan = plan(&SHAPE, &sample);
+    let summary = summary(&SHAPE, &sample);
     say(&RunReport {
         story: moments,
         injections: &[],
@@ -125,7 +126,7 @@ fn with_story<T>(moments: &[Moment], say: impl Fn(&RunReport<'_>) -> T) -> T {
     })
 }
 
-/// The drawing alone.
+/// The SVG of a page's space-time diagram, with one tag on each line.
 fn drawing(page: &str) -> String {
     let label = "Messages between nodes and processes over time";
     let from = page.find(&format!(
