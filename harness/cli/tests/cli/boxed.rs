@@ -1,10 +1,10 @@
-//! The virtual lab: one plan is one run, wherever it is typed. Skipped where the box cannot run.
+//! The virtual lab: a plan gives the same run on any machine. Skipped where the box cannot run.
 
 mod lean;
 #[cfg(feature = "slow-tests")]
-mod stopping;
+mod stop_at;
 #[cfg(feature = "slow-tests")]
-mod supervising;
+mod supervisor;
 
 use std::collections::BTreeMap;
 use std::os::unix::fs::PermissionsExt;
@@ -40,25 +40,25 @@ fn files_of(run: &Path) -> BTreeMap<PathBuf, Vec<u8>> {
     let mut files = BTreeMap::new();
     for entry in fs::read_dir(run).expect("the run is there").flatten() {
         let name = PathBuf::from(entry.file_name());
-        match entry.path().is_dir() {
-            true => files.extend(
-                files_of(&entry.path())
-                    .into_iter()
-                    .map(|it| (name.join(it.0), it.1)),
-            ),
-            false => files.extend([(name, fs::read(entry.path()).expect("a file"))]),
+        if entry.path().is_dir() {
+            for (inner, bytes) in files_of(&entry.path()) {
+                files.insert(name.join(inner), bytes);
+            }
+        } else {
+            files.insert(name, fs::read(entry.path()).expect("a file"));
         }
     }
     files
 }
 
 #[track_caller]
-fn assert_same_bytes(one: &Path, other: &Path) {
-    let (one, other) = (files_of(one), files_of(other));
-    let names = one.keys().chain(other.keys());
-    let differing = Vec::from_iter(names.filter(|name| one.get(*name) != other.get(*name)));
+fn assert_same_bytes(left: &Path, right: &Path) {
+    let left = files_of(left);
+    let right = files_of(right);
+    let names = left.keys().chain(right.keys());
+    let differing = Vec::from_iter(names.filter(|name| left.get(*name) != right.get(*name)));
     assert!(
-        one.len() > 10 && differing.is_empty(),
+        left.len() > 10 && differing.is_empty(),
         "{differing:?} differ"
     );
 }
@@ -118,7 +118,8 @@ fn replay_elsewhere(run: &Path, below: &str) -> io::Result<(TempDir, Answer)> {
 #[test]
 fn a_run_under_faults_gives_the_same_bytes_for_another_user_in_other_surroundings() {
     let Some(folder) = workplace() else { return };
-    let (here, run) = (folder.path(), folder.path().join("runs/latest"));
+    let here = folder.path();
+    let run = folder.path().join("runs/latest");
     file(here, "scenario.toml", FAULTS);
     let passed = typed(here, "run --keep-data").exits_with(0);
     passed.says(&[
@@ -179,7 +180,7 @@ fn an_interrupted_run_is_broken_and_a_killed_one_leaves_no_process() {
     harness.interrupt().exits_with(4).says(&["interrupted"]);
     let summary = verdict(&here)["summary"]["operations"].to_string();
     assert!(
-        summary.contains(|it| ('1'..='9').contains(&it)),
+        summary.contains(|character| ('1'..='9').contains(&character)),
         "{summary}"
     );
     let (mut harness, here) = start("killed");
@@ -188,8 +189,8 @@ fn an_interrupted_run_is_broken_and_a_killed_one_leaves_no_process() {
     let name = name.file_name().unwrap().to_str().unwrap();
     let inside = || {
         let processes = fs::read_dir("/proc").unwrap().flatten();
-        let mounts =
-            processes.filter_map(|it| fs::read_to_string(it.path().join("mountinfo")).ok());
+        let mounts = processes
+            .filter_map(|process| fs::read_to_string(process.path().join("mountinfo")).ok());
         mounts.filter(|mounts| mounts.contains(name)).count()
     };
     assert!(inside() >= 3);
@@ -268,7 +269,8 @@ mod slow {
     #[test]
     fn a_race_is_found_among_interleavings_and_its_packed_folder_is_red_elsewhere() {
         let Some(folder) = racy_project() else { return };
-        let (here, run) = (folder.path(), folder.path().join("runs/latest"));
+        let here = folder.path();
+        let run = folder.path().join("runs/latest");
         let found = search_for_the_race(here);
         found
             .exits_with(1)

@@ -22,7 +22,7 @@ fn json(answer: &Answer) -> Value {
 /// The addresses that a campaign's page links to.
 fn links(page: &str) -> Vec<&str> {
     let rests = page.split("href=\"").skip(1);
-    Vec::from_iter(rests.filter_map(|it| it.split('"').next()))
+    Vec::from_iter(rests.filter_map(|rest| rest.split('"').next()))
 }
 
 /// How many runs below a folder have begun to record.
@@ -32,8 +32,8 @@ fn recordings(folder: &Path) -> usize {
         .flatten()
         .flatten();
     let has_begun =
-        |run: &Path| fs::metadata(run.join("history.jsonl")).is_ok_and(|it| it.len() > 2_000);
-    runs.filter(|it| !it.path().is_symlink() && has_begun(&it.path()))
+        |run: &Path| fs::metadata(run.join("history.jsonl")).is_ok_and(|file| file.len() > 2_000);
+    runs.filter(|run| !run.path().is_symlink() && has_begun(&run.path()))
         .count()
 }
 
@@ -61,7 +61,7 @@ fn shards_that_were_moved_merge_into_one_row_that_links_to_its_runs() {
     assert!(
         links(&page)
             .iter()
-            .all(|it| here.join("page").join(it).is_file())
+            .all(|link| here.join("page").join(link).is_file())
     );
     let again = merged["causes"][0]["smallest"]["command"].as_str().unwrap();
     typed(here, again.trim_start_matches("testimony")).exits_with(1);

@@ -142,7 +142,7 @@ mod slow {
     fn project(folder: &Path) -> String {
         let history = folder.join("runs/latest/history.jsonl");
         wait_for_long("a completed call", || {
-            fs::read_to_string(&history).is_ok_and(|it| it.contains("\"ok\""))
+            fs::read_to_string(&history).is_ok_and(|text| text.contains("\"ok\""))
         });
         let log = text_of(folder, "runs/latest/compose.log");
         let (_, rest) = log.split_once("--project-name ").expect("Compose ran");
@@ -150,14 +150,14 @@ mod slow {
     }
 
     /// A busy engine can take more than one minute to build and start a project.
-    fn wait_for_long(what: &str, mut is_so: impl FnMut() -> bool) {
+    fn wait_for_long(what: &str, mut condition: impl FnMut() -> bool) {
         for _ in 0..2_400 {
-            if is_so() {
+            if condition() {
                 return;
             }
-            std::thread::park_timeout(std::time::Duration::from_millis(100));
+            std::thread::sleep(std::time::Duration::from_millis(100));
         }
-        wait_for(what, is_so);
+        wait_for(what, condition);
     }
 
     /// What the engine still has of a project. It looks for the name, in case a label is missing.
@@ -167,12 +167,15 @@ mod slow {
         shell(folder, script, project)
     }
 
-    /// Removes the images of a test.
-    struct Images<'a>(&'a Path, String);
+    /// The images `NAME:old` and `NAME:new` of a test, which are removed when this is dropped.
+    struct Images<'a> {
+        folder: &'a Path,
+        name: String,
+    }
 
     impl Drop for Images<'_> {
         fn drop(&mut self) {
-            try_shell(self.0, "docker rmi \"$1:old\" \"$1:new\"", &self.1);
+            try_shell(self.folder, "docker rmi \"$1:old\" \"$1:new\"", &self.name);
         }
     }
 
@@ -180,9 +183,12 @@ mod slow {
     fn a_correct_store_passes_every_kind_of_fault_and_nothing_is_left() {
         let Some(folder) = recipe() else { return };
         let folder = folder.path();
-        let images = Images(folder, format!("testimony-test-{}", std::process::id()));
-        shell(folder, IMAGES, &images.1);
-        // The job runs as another user, and writes to both.
+        let images = Images {
+            folder,
+            name: format!("testimony-test-{}", std::process::id()),
+        };
+        shell(folder, IMAGES, &images.name);
+        // The job runs as another user, and writes to both mounts.
         let mounts =
             "mkdir shared; echo seeded >shared/seed; echo kept >state; chmod a+w shared state";
         shell(folder, mounts, "");
@@ -190,12 +196,12 @@ mod slow {
         shell(folder, "cp \"$1\"/faults.* .", files);
         let run = format!(
             "run faults.toml --set OLD={0}:old --set NEW={0}:new",
-            images.1
+            images.name
         );
         let answer = typed(folder, &run).exits_with(0).says(&["PASS"]);
         answer.complains(&["services: red (n1), green (n2), blue (n3), job"]);
         let injections = text_of(folder, "runs/latest/injections.jsonl");
-        // The last is the strike at the line of the new image.
+        // The last injection is the trigger's, at the line that the new image logs.
         assert_eq!(injections.lines().count(), 12, "{injections}");
         assert!(!injections.contains("failed"), "{injections}");
         for node in ["n1", "n2", "n3"] {
@@ -233,7 +239,7 @@ mod slow {
         assert_ne!(remains(folder, &project), "");
         harness.kill();
         wait_for_long("the clean-up", || {
-            std::thread::park_timeout(std::time::Duration::from_secs(1));
+            std::thread::sleep(std::time::Duration::from_secs(1));
             remains(folder, &project).is_empty()
         });
     }

@@ -1,8 +1,8 @@
 //! Nothing in a file is dropped or misread without a doubt, and harmless files raise none.
 
-use crate::accounting::{check, edn, table};
+use crate::check_foreign_files::{check, edn, table};
+use crate::check_foreign_updates::records;
 use crate::program::{file, typed};
-use crate::updating::records;
 
 /// A table of successful operations, whose rows are separated by spaces.
 fn rows(columns: &str, rows: &str) -> String {

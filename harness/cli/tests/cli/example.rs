@@ -11,7 +11,7 @@ use crate::program::has_lab;
 /// The interpreter itself: a version manager's script in front of it would take seconds.
 pub(crate) const PYTHON: &str = "/usr/bin/python3";
 
-/// A folder with a copy of `examples/NAME`; `None`, said aloud, where there is no `python3`.
+/// A folder with a copy of `examples/NAME`. Without `python3`, reports a skip and returns `None`.
 pub(crate) fn example(name: &str) -> Option<tempfile::TempDir> {
     if !has_python() {
         skip_without("python3", "the examples are in Python");
@@ -29,7 +29,18 @@ pub(crate) fn example(name: &str) -> Option<tempfile::TempDir> {
     Some(folder)
 }
 
-/// An empty folder for the virtual lab; `None`, said aloud, where the box or Python is missing.
+/// A copy of `examples/NAME` to run in this lab. If Python or the lab is missing, reports a skip
+/// and returns `None`.
+pub(crate) fn example_in_lab(name: &str, lab: &str) -> Option<tempfile::TempDir> {
+    let folder = example(name)?;
+    if lab != "process" && !has_lab(lab) {
+        return None;
+    }
+    Some(folder)
+}
+
+/// An empty folder for the virtual lab. If the box or Python is missing, reports a skip and returns
+/// `None`.
 pub(crate) fn workplace() -> Option<tempfile::TempDir> {
     if !has_lab("virtual") {
         return None;
@@ -41,7 +52,7 @@ pub(crate) fn workplace() -> Option<tempfile::TempDir> {
     Some(tempfile::tempdir().expect("a temporary folder"))
 }
 
-/// Changes one thing in a file of the copy.
+/// Replaces the first `old` in a file by `new`, and fails if there is none.
 pub(crate) fn change(folder: &Path, name: &str, old: &str, new: &str) {
     let path = folder.join(name);
     let text = fs::read_to_string(&path).expect("the file is text");

@@ -56,7 +56,7 @@ impl Cluster {
 
 impl Drop for Cluster {
     fn drop(&mut self) {
-        // The end of its input is what ends it.
+        // The script exits when its standard input is closed.
         drop(self.python.stdin.take());
         let _ = self.python.wait();
     }
@@ -73,22 +73,26 @@ fn held_port() -> TcpSocket {
     socket
 }
 
-fn runs(folder: &Path, node: &str) -> bool {
+fn is_running(folder: &Path, node: &str) -> bool {
     let pid = fs::read_to_string(folder.join(format!("cluster/{node}.pid"))).expect("its number");
     let status = fs::read_to_string(format!("/proc/{pid}/status")).unwrap_or_default();
     status.contains("State:\tS") || status.contains("State:\tR")
 }
 
-/// As `timeout` does it, or a job that is cancelled.
+/// `timeout` sends SIGTERM, and so does a CI system that cancels a job.
 #[test]
-fn who_is_asked_to_end_mends_the_users_cluster_first() {
+fn a_terminated_run_heals_the_users_cluster_before_it_exits() {
     let Some(folder) = example("your-system") else {
         return;
     };
     let folder = folder.path();
     let _cluster = Cluster::start(folder, &[]);
     let harness = Harness::start(folder, &[SCENARIO, "--seed", "5"]);
-    let paused = || ["n1", "n2", "n3"].iter().any(|node| !runs(folder, node));
+    let paused = || {
+        ["n1", "n2", "n3"]
+            .iter()
+            .any(|node| !is_running(folder, node))
+    };
     wait_for("a paused server", paused);
     harness.signal(Signal::TERM);
     assert!(!paused());
@@ -112,10 +116,10 @@ fn a_cluster_without_faults_is_found_as_well_and_the_report_says_so() {
 }
 
 #[test]
-fn a_cluster_that_is_not_there_is_waited_for_and_told() {
+fn the_process_lab_refuses_the_scenario_of_an_external_cluster() {
     let folder = tempfile::tempdir().expect("a temporary folder");
     testimony(folder.path(), &["init", "--target", "external"]).exits_with(0);
-    // It does not say where the cluster is that is to be tested.
+    // The scenario of an external cluster has no command that the process lab could start.
     let words = ["run", "scenario.toml", "--lab", "process"];
     testimony(folder.path(), &words)
         .exits_with(2)
@@ -154,7 +158,7 @@ mod slow {
         ];
         testimony(folder, &words).exits_with(0);
         for node in ["n1", "n2", "n3"] {
-            wait_for("the server", || runs(folder, node));
+            wait_for("the server", || is_running(folder, node));
         }
     }
 
@@ -165,7 +169,11 @@ mod slow {
         };
         let folder = folder.path();
         let _cluster = Cluster::start(folder, &[]);
-        let paused = || ["n1", "n2", "n3"].iter().any(|node| !runs(folder, node));
+        let paused = || {
+            ["n1", "n2", "n3"]
+                .iter()
+                .any(|node| !is_running(folder, node))
+        };
         let run = ["run", SCENARIO, "--time", "60s", "--seed", "5"];
         let hunt = ["hunt", SCENARIO, "--seed", "5"];
         for words in [&run[..], &["confirm", "red"], &["replay", "red"], &hunt] {

@@ -12,12 +12,12 @@ use crate::program::{Answer, command};
 pub(crate) struct Harness(Option<Child>);
 
 impl Harness {
-    /// Starts it, with these words besides.
+    /// Starts `testimony run` for a minute, with these further arguments.
     pub(crate) fn start(folder: &Path, words: &[&str]) -> Self {
         Harness::of(folder, &["run", "--time", "60s"], words)
     }
 
-    /// The same for another command.
+    /// Starts the command `first` in the background, with these further arguments.
     pub(crate) fn of(folder: &Path, first: &[&str], words: &[&str]) -> Self {
         let child = command(folder)
             .args(first)
@@ -30,7 +30,7 @@ impl Harness {
         Harness(Some(child.expect("the program starts")))
     }
 
-    /// `kill -9`.
+    /// Kills the harness with SIGKILL, and reaps it.
     pub(crate) fn kill(&mut self) {
         if let Some(mut child) = self.0.take() {
             child.kill().expect("the harness is killed");
@@ -38,12 +38,12 @@ impl Harness {
         }
     }
 
-    /// Ctrl-C, and what the harness answered.
+    /// Sends SIGINT as Ctrl-C does, and waits for the exit code and the output.
     pub(crate) fn interrupt(self) -> Answer {
         self.signal(Signal::INT)
     }
 
-    /// A signal, and what the harness answered.
+    /// Sends a signal, and waits for the exit code and the output.
     pub(crate) fn signal(mut self, signal: Signal) -> Answer {
         let child = self.0.take().expect("the harness runs");
         let pid = rustix::process::Pid::from_child(&child);
@@ -51,7 +51,7 @@ impl Harness {
         Answer::of(child.wait_with_output().expect("the harness ends"))
     }
 
-    /// What it answered when it ended by itself.
+    /// Waits for the harness to exit by itself, and returns its exit code and output.
     pub(crate) fn answer(mut self) -> Answer {
         let child = self.0.take().expect("the harness runs");
         Answer::of(child.wait_with_output().expect("the harness ends"))
@@ -64,7 +64,7 @@ impl Drop for Harness {
     }
 }
 
-/// A process that is there.
+/// A running process, with its PID and its command line.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Process {
     pub(crate) number: i32,

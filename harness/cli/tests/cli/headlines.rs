@@ -6,7 +6,7 @@ use serde_json::Value as Json;
 
 use crate::program::{text_of, typed};
 
-/// Runs of each bug.
+/// How many seeds are run for each planted bug.
 const SEEDS: u64 = if cfg!(feature = "slow-tests") { 12 } else { 2 };
 
 /// A call that did not certainly fail. One without an answer never returns.
@@ -34,16 +34,20 @@ fn plain(value: &Json) -> String {
 
 fn operations(at: &Path) -> Vec<Operation> {
     let text = text_of(at, "runs/latest/history.jsonl");
-    let events = text.lines().map(|it| serde_json::from_str(it).expect(it));
-    let events: Vec<Json> = events.filter(|it: &Json| it["process"].is_u64()).collect();
+    let events = text
+        .lines()
+        .map(|line| serde_json::from_str(line).expect(line));
+    let events: Vec<Json> = events
+        .filter(|event: &Json| event["process"].is_u64())
+        .collect();
     let calls = events
         .iter()
         .enumerate()
-        .filter(|it| it.1["type"] == "invoke");
+        .filter(|(_, event)| event["type"] == "invoke");
     let operations = calls.filter_map(|(place, call)| {
         let end = events[place + 1..]
             .iter()
-            .find(|it| it["process"] == call["process"])?;
+            .find(|event| event["process"] == call["process"])?;
         let value = if call["f"] == "read" { end } else { call };
         let time = |event: &Json| event["time"].as_u64().expect("a time");
         (end["type"] != "fail").then(|| Operation {
@@ -65,33 +69,46 @@ fn operations(at: &Path) -> Vec<Operation> {
     operations.collect()
 }
 
-/// Whether another value was there before the read began, and also after the read's value was.
+/// Whether the read's value had certainly been replaced by another before the read was called.
 fn is_stale(read: &Operation, all: &[Operation]) -> bool {
-    let with_value_of = |of| all.iter().filter(move |it| it.has_value_of(of));
+    let with_value_of = |of| {
+        all.iter()
+            .filter(move |operation| operation.has_value_of(of))
+    };
     let known = match read.words[3].as_str() {
         "null" => Some(0),
-        _ => with_value_of(read).map(|it| it.returned).min(),
+        _ => with_value_of(read)
+            .map(|operation| operation.returned)
+            .min(),
     };
-    let is_other = |it: &&Operation| it.words[2] == read.words[2] && !it.has_value_of(read);
+    let is_other = |operation: &&Operation| {
+        operation.words[2] == read.words[2] && !operation.has_value_of(read)
+    };
     let mut earlier = all
         .iter()
         .filter(is_other)
-        .filter(|it| it.returned <= read.called);
-    earlier.any(|other| with_value_of(other).any(|it| known <= Some(it.called)))
+        .filter(|operation| operation.returned <= read.called);
+    earlier.any(|other| with_value_of(other).any(|operation| known <= Some(operation.called)))
 }
 
 /// Whether a read that began after the write returned has an older value, and no later one has its.
 fn is_lost(write: &Operation, all: &[Operation]) -> bool {
-    let is_later = |it: &&Operation| it.words[2] == write.words[2] && it.called >= write.returned;
-    let reads = || all.iter().filter(is_later).filter(|it| it.is("read"));
+    let is_later = |operation: &&Operation| {
+        operation.words[2] == write.words[2] && operation.called >= write.returned
+    };
+    let reads = || {
+        all.iter()
+            .filter(is_later)
+            .filter(|operation| operation.is("read"))
+    };
     let is_older = |read: &&Operation| !read.has_value_of(write) && is_stale(read, all);
     let last_seen = reads()
-        .filter(|it| it.has_value_of(write))
-        .map(|it| it.called)
+        .filter(|read| read.has_value_of(write))
+        .map(|read| read.called)
         .max();
     reads()
         .filter(is_older)
-        .any(|it| Some(it.called) > last_seen)
+        .any(|read| Some(read.called) > last_seen)
 }
 
 fn check_harm(harm: &Json, all: &[Operation]) {
@@ -100,8 +117,10 @@ fn check_harm(harm: &Json, all: &[Operation]) {
         kind if kind == "lost" => ("write", is_lost),
         kind => return assert!(kind.is_null(), "no planted bug invents values: {harm}"),
     };
-    let completed = || all.iter().filter(|it| it.is(function));
-    let harmed = completed().filter(|it| is_harmed(it, all)).count() as u64;
+    let completed = || all.iter().filter(|operation| operation.is(function));
+    let harmed = completed()
+        .filter(|operation| is_harmed(operation, all))
+        .count() as u64;
     assert_eq!(harm["of"], completed().count(), "{harm}");
     assert!(
         (1..=harmed).contains(&harm["count"].as_u64().expect("a count")),
@@ -111,14 +130,15 @@ fn check_harm(harm: &Json, all: &[Operation]) {
 
 fn words(text: &str) -> Vec<&str> {
     let text = text.split([' ', '=', ',', '(', ')']);
-    text.map(|it| it.trim_end_matches("'s"))
-        .filter(|it| !it.is_empty())
+    text.map(|word| word.trim_end_matches("'s"))
+        .filter(|word| !word.is_empty())
         .collect()
 }
 
 /// Whether a time is what these seconds say, to their last digit.
 fn is_at(time: u64, seconds: &str) -> bool {
-    let digits = u32::try_from(seconds.split_once('.').expect(seconds).1.len()).expect(seconds);
+    let (_, fraction) = seconds.split_once('.').expect(seconds);
+    let digits = u32::try_from(fraction.len()).expect(seconds);
     let said: u64 = seconds.replace('.', "").parse().expect(seconds);
     time.abs_diff(said * 10_u64.pow(9 - digits)) < 10_u64.pow(9 - digits)
 }
@@ -149,10 +169,12 @@ fn check_headline(headline: &str, all: &[Operation]) -> bool {
         return false;
     };
     let function = if verb == "seen" { "read" } else { "write" };
-    let is_read =
-        |it: &&Operation| it.words == [reader, "read", key, old] && is_at(it.called, called);
-    let is_newer =
-        |it: &&Operation| it.words == [other, function, key, new] && is_at(it.returned, returned);
+    let is_read = |operation: &&Operation| {
+        operation.words == [reader, "read", key, old] && is_at(operation.called, called)
+    };
+    let is_newer = |operation: &&Operation| {
+        operation.words == [other, function, key, new] && is_at(operation.returned, returned)
+    };
     let read = all.iter().find(is_read).expect(headline);
     let newer = all.iter().find(is_newer).expect(headline);
     assert!(
@@ -173,28 +195,30 @@ fn check_story(turn: &Json, all: &[Operation]) {
         }
         _ => return,
     };
-    let is_it =
-        |it: &Operation| it.words == said && it.node == node && turn["time_ns"] == it.returned;
-    assert!(all.iter().any(is_it), "{turn}");
+    let is_described = |operation: &Operation| {
+        operation.words == said && operation.node == node && turn["time_ns"] == operation.returned
+    };
+    assert!(all.iter().any(is_described), "{turn}");
 }
 
 #[test]
 fn every_claim_of_a_headline_is_in_the_history_and_in_the_counterexample() {
     let bugs = "local-reads stale-leader-read ack-before-majority ack-before-fsync half-quorum";
-    let (mut read, mut kinds) = (0, std::collections::BTreeSet::new());
+    let mut read = 0;
+    let mut kinds = std::collections::BTreeSet::new();
     for (bug, seed) in bugs
         .split(' ')
-        .flat_map(|bug| (0..SEEDS).map(move |it| (bug, it)))
+        .flat_map(|bug| (0..SEEDS).map(move |seed| (bug, seed)))
     {
         let folder = tempfile::tempdir().expect("a temporary folder");
         let at = folder.path();
         let run = "run --lab sim --workload register --nodes 3 --rate 20 --time 3s";
         typed(at, &format!("{run} --bug {bug} --seed {seed}"));
         let verdict: Json = serde_json::from_str(&text_of(at, "runs/latest/verdict.json")).unwrap();
-        let Some(headline) = verdict["headline"]
-            .as_str()
-            .filter(|_| verdict["verdict"] == "illegal")
-        else {
+        if verdict["verdict"] != "illegal" {
+            continue;
+        }
+        let Some(headline) = verdict["headline"].as_str() else {
             continue;
         };
         let all = operations(at);

@@ -35,8 +35,8 @@ struct Journey<'a> {
     at: &'a Path,
     /// How the cause of the finding begins.
     cause: &'a str,
-    /// Changes the system so that the mistake stays, or with `true` so that it is gone. It gets the
-    /// folder of the red run.
+    /// Edits the system: with `true` it fixes the mistake, and with `false` it makes an edit that
+    /// leaves the mistake in. The first argument is the folder of the red run.
     change: &'a dyn Fn(&str, bool),
 }
 
@@ -46,8 +46,9 @@ fn next(answer: &Answer) -> String {
     let last = answer.stdout.lines().last().unwrap_or_default();
     let command = last
         .strip_prefix("next: ")
-        .and_then(|it| it.rsplit_once("testimony "));
-    command.expect(&answer.stdout).1.to_owned()
+        .and_then(|line| line.rsplit_once("testimony "));
+    let (_, arguments) = command.expect(&answer.stdout);
+    arguments.to_owned()
 }
 
 impl Journey<'_> {
@@ -61,9 +62,10 @@ impl Journey<'_> {
     fn travel(&self) {
         let hunted = self.hunt("");
         // In real time a hunt leaves the shrinking to its user.
-        self.prove_the_fix(match next(&hunted).starts_with("shrink") {
-            true => self.follow(&hunted, "shrink --plan", 1),
-            false => hunted,
+        self.prove_the_fix(if next(&hunted).starts_with("shrink") {
+            self.follow(&hunted, "shrink --plan", 1)
+        } else {
+            hunted
         });
     }
 
@@ -122,15 +124,16 @@ const WRITES: &str = "nodes = 3\ntime = '5s'\nrate = 50
 /// A simulated protocol is a part of the binary, so its fix is to take the bug out of the plans.
 fn simulated(cause: &str, target: &str, bug: &str, more: &str) {
     let folder = tempfile::tempdir().expect("a temporary folder");
-    let (at, line) = (folder.path(), format!("bug = \"{bug}\"\n"));
+    let at = folder.path();
+    let line = format!("bug = \"{bug}\"\n");
     let scenario = format!("lab = 'sim'\ntarget = '{target}'\nsim.audit = false\n{line}{more}");
     file(at, "scenario.toml", scenario);
-    let change = &|run: &str, is_true: bool| {
+    let change = &|run: &str, is_fixed: bool| {
         let kept = fs::read_dir(at.join("testimony-regressions")).expect("a kept plan");
         let plans = [at.join("scenario.toml"), at.join(run).join("plan.toml")];
-        for plan in kept.flatten().map(|it| it.path()).chain(plans) {
+        for plan in kept.flatten().map(|entry| entry.path()).chain(plans) {
             let text = fs::read_to_string(&plan).expect("a plan");
-            let changed = text.replace(&line, if is_true { "" } else { &line });
+            let changed = text.replace(&line, if is_fixed { "" } else { &line });
             fs::write(plan, changed).expect("it can be written");
         }
     };
@@ -169,7 +172,7 @@ fn real(lab: &str, cause: &str, mistake: &str, more: &str) {
     let wrong = right.replacen("\"none\"", &format!("{mistake:?}"), 1);
     build(&wrong);
     let patient = wrong.replace("Timeout: time.Second", "Timeout: 2 * time.Second");
-    let change = &|_: &str, is_true| build(if is_true { right } else { &patient });
+    let change = &|_: &str, is_fixed| build(if is_fixed { right } else { &patient });
     let journey = Journey { at, cause, change };
     if cause == "linearizability" && matches!(lab, "virtual" | "process") {
         journey.travel();
@@ -210,8 +213,8 @@ fn with_mistake(at: &Path, cause: &str, mistake: &str, command: &str) {
         ));
     };
     start(mistake);
-    let change = &|_: &str, is_true| {
-        start(&if is_true {
+    let change = &|_: &str, is_fixed| {
+        start(&if is_fixed {
             "none".to_owned()
         } else {
             format!("'{mistake}'")

@@ -1,6 +1,7 @@
 //! The laws of `docs/reference/promises.md`, for every model with each of its promises and levels.
 //!
 //! The rows come from the tables themselves, and a new model does not compile without its system.
+//! Every case starts the binary, so without `slow-tests` the laws get one seed and a few rows.
 
 mod clients;
 mod history;
@@ -11,6 +12,7 @@ mod system;
 mod trial;
 mod twice;
 
+use std::cell::Cell;
 use std::collections::BTreeMap;
 
 use serde_json::json;
@@ -21,6 +23,9 @@ use clients::{Load, STEP};
 use history::{Operation, Outcome, clock};
 use system::{ALIEN, Names, System};
 use trial::{Judged, NAMES, Row, STRANGER, Trial, append};
+
+/// Whether the laws are tried on all rows and with all their seeds.
+const IS_THOROUGH: bool = cfg!(feature = "slow-tests");
 
 const PASS: i32 = 0;
 const VIOLATION: i32 = 1;
@@ -40,17 +45,25 @@ const ALONE: Load = Load {
 /// Why a law is broken. The history that shows it is the last that was judged.
 type Law = Result<(), String>;
 
+/// The rows that this build tries and this machine can judge.
+fn rows() -> Vec<Row> {
+    let mut rows = Row::all();
+    if !IS_THOROUGH {
+        rows.retain(|row| row.is_in_default_run());
+    } else if !crate::example::has_python() {
+        prerequisites::skip_without("python3", "the rows of model programs need it");
+        rows.retain(|row| !row.model.needs_program());
+    }
+    assert!(rows.len() >= 10, "only {} rows", rows.len());
+    rows
+}
+
 /// Tries a law on every row, and fails with the first breach of each row.
 fn holds_for_every_row(seeds: u32, law: impl Fn(&Trial<'_>) -> Law) {
     let folder = tempfile::tempdir().expect("a temporary folder");
     let at = folder.path();
-    let rows = Row::all().into_iter();
-    let has_python = crate::example::has_python();
-    if !has_python {
-        prerequisites::skip_without("python3", "the rows of model programs need it");
-    }
-    let rows = rows.filter(|row| !row.model.needs_program() || has_python);
-    let breaches = Vec::from_iter(rows.filter_map(|row| {
+    let seeds = if IS_THOROUGH { seeds } else { 1 };
+    let breaches = Vec::from_iter(rows().into_iter().filter_map(|row| {
         prerequisites::seeds(seeds).find_map(|seed| {
             let breach = law(&Trial { row, seed, at }).err()?;
             let history = text_of(at, "history.jsonl");
@@ -65,15 +78,19 @@ fn holds_for_every_row(seeds: u32, law: impl Fn(&Trial<'_>) -> Law) {
 }
 
 fn require(holds: bool, what: &str, judged: &Judged) -> Law {
+    if holds {
+        return Ok(());
+    }
     let Judged { code, json } = judged;
     let said = [&json["headline"], &json["undecided"], json];
-    let said = said.into_iter().find(|it| !it.is_null()).unwrap_or(json);
-    holds
-        .then_some(())
-        .ok_or(format!("{what}: exit code {code}, {said}"))
+    let said = said
+        .into_iter()
+        .find(|field| !field.is_null())
+        .unwrap_or(json);
+    Err(format!("{what}: exit code {code}, {said}"))
 }
 
-fn same(before: &Judged, what: &str, after: &Judged) -> Law {
+fn require_same_verdict(before: &Judged, what: &str, after: &Judged) -> Law {
     let what = format!("{what} changed the exit code from {}", before.code);
     require(before.code == after.code, &what, after)
 }
@@ -85,7 +102,7 @@ fn sentence(judged: &Judged) -> String {
         .unwrap_or_default()
         .split("line ");
     parts
-        .map(|it| it.trim_start_matches(char::is_numeric))
+        .map(|part| part.trim_start_matches(char::is_numeric))
         .collect()
 }
 
@@ -103,9 +120,13 @@ fn reordered(trial: &Trial<'_>) -> (System, Vec<Operation>) {
     let mut chance = trial.chance("order");
     let first = chance.index(ALONE.calls - 1);
     let key = operations[first].call.key;
-    let later = (first + 1..ALONE.calls).filter(|it| operations[*it].call.key == key);
+    let later = (first + 1..ALONE.calls).filter(|number| operations[*number].call.key == key);
     let second = later.take(1 + chance.index(2)).last().unwrap_or(first);
-    let places = Vec::from_iter(operations.iter().map(|it| (it.invoked, it.returned)));
+    let places = Vec::from_iter(
+        operations
+            .iter()
+            .map(|operation| (operation.invoked, operation.returned)),
+    );
     operations.swap(first, second);
     for (operation, places) in operations.iter_mut().zip(places) {
         (operation.invoked, operation.returned) = places;
@@ -124,7 +145,12 @@ fn a_correct_system_is_never_accused_and_can_pass() {
             u32::from(judged.code == PASS);
         require([PASS, UNDECIDED].contains(&judged.code), "correct", &judged)
     });
-    let never = Vec::from_iter(passes.into_inner().into_iter().filter(|it| it.1 == 0));
+    let never = Vec::from_iter(
+        passes
+            .into_inner()
+            .into_iter()
+            .filter(|(_, count)| *count == 0),
+    );
     assert!(never.is_empty(), "{never:?}");
 }
 
@@ -134,9 +160,9 @@ fn a_clients_calls_keep_their_order_under_equal_times_and_a_clock_error() {
         let (_, operations) = reordered(trial);
         let exact = trial.judge(&operations);
         let tied = trial.judge_with(&operations, &clock(i64::MAX), &[]);
-        same(&exact, "equal times", &tied)?;
+        require_same_verdict(&exact, "equal times", &tied)?;
         let blurred = trial.judge_with(&operations, &clock(1), &["--clock-error", "1ms"]);
-        same(&exact, "a clock error", &blurred)
+        require_same_verdict(&exact, "a clock error", &blurred)
     });
 }
 
@@ -149,7 +175,8 @@ fn a_session_outlasts_a_time_out_on_another_key() {
         for number in 0..ALONE.calls {
             // A time-out after every call breaks any session that a time-out can break.
             let call = system.call(system.functions()[0], NAMES.keys[2], &mut chance);
-            let (process, after) = (operations[number].process, operations[number].returned);
+            let process = operations[number].process;
+            let after = operations[number].returned;
             operations.push(Operation {
                 process,
                 call,
@@ -161,9 +188,10 @@ fn a_session_outlasts_a_time_out_on_another_key() {
         let after = trial.judge(&operations);
         // The third key has no final read, and a lease is undecided after such a time-out.
         let is_lease = matches!(trial.row.promise, Some(Promise::Lease(_)));
-        match after.code == UNDECIDED && (before.code == PASS || is_lease) {
-            true => Ok(()),
-            false => same(&before, "time-outs", &after),
+        if after.code == UNDECIDED && (before.code == PASS || is_lease) {
+            Ok(())
+        } else {
+            require_same_verdict(&before, "time-outs", &after)
         }
     });
 }
@@ -172,13 +200,15 @@ fn a_session_outlasts_a_time_out_on_another_key() {
 fn a_failed_call_changes_no_verdict() {
     holds_for_every_row(1, |trial| {
         let (mut system, mut histories) = right_and_wrong(trial, NAMES);
-        histories.push(reordered(trial).1);
+        let (_, swapped) = reordered(trial);
+        histories.push(swapped);
         let mut chance = trial.chance("failures");
         histories.into_iter().try_for_each(|mut operations| {
-            operations.retain(|it| it.outcome != Outcome::Failed);
+            operations.retain(|operation| operation.outcome != Outcome::Failed);
             let before = trial.judge(&operations);
             for number in 0..operations.len() {
-                let (process, after) = (operations[number].process, operations[number].returned);
+                let process = operations[number].process;
+                let after = operations[number].returned;
                 let mut call = system.draw(process, &mut chance);
                 if call.value.is_i64() && chance.percent(30) {
                     call.value = json!(ALIEN);
@@ -191,7 +221,7 @@ fn a_failed_call_changes_no_verdict() {
                     returned: after + 2,
                 });
             }
-            same(&before, "failed calls", &trial.judge(&operations))
+            require_same_verdict(&before, "failed calls", &trial.judge(&operations))
         })
     });
 }
@@ -210,7 +240,7 @@ fn an_unknown_update_excuses_nothing_on_another_key_or_before_its_call() {
             call
         };
         let mut calls = ["w", NAMES.keys[0], NAMES.keys[1]].map(keyed);
-        for call in calls.iter_mut().filter(|it| it.value.is_i64()) {
+        for call in calls.iter_mut().filter(|call| call.value.is_i64()) {
             call.value = json!(ALIEN);
         }
         histories.into_iter().skip(1).try_for_each(|mut wrong| {
@@ -221,8 +251,10 @@ fn an_unknown_update_excuses_nothing_on_another_key_or_before_its_call() {
                 invoked: 1,
                 returned: 2,
             });
-            for call in calls[1..].iter().filter(|_| trial.row.knows_real_time()) {
-                append(&mut wrong, STRANGER + 11, call.clone(), Outcome::Unknown);
+            if trial.row.knows_real_time() {
+                for call in &calls[1..] {
+                    append(&mut wrong, STRANGER + 11, call.clone(), Outcome::Unknown);
+                }
             }
             let judged = trial.judge(&wrong);
             require(judged.code != PASS, "an unknown update", &judged)
@@ -282,7 +314,7 @@ fn an_impossible_answer_never_passes_and_other_names_and_times_change_no_verdict
                 -500
             };
             let shifted = trial.judge_with(renamed, &|place| clock(1)(place) + shift, &[]);
-            same(&before, "other names and a shift", &shifted)?;
+            require_same_verdict(&before, "other names and a shift", &shifted)?;
         }
         Ok(())
     });
@@ -290,20 +322,29 @@ fn an_impossible_answer_never_passes_and_other_names_and_times_change_no_verdict
 
 #[test]
 fn a_counterexample_gives_the_same_verdict_and_sentence() {
+    let counterexamples = Cell::new(0);
     holds_for_every_row(1, |trial| {
         let (_, mut histories) = right_and_wrong(trial, NAMES);
-        histories[0] = reordered(trial).1;
+        let (_, swapped) = reordered(trial);
+        histories[0] = swapped;
         histories.iter().try_for_each(|wrong| {
             let whole = trial.judge_with(wrong, &clock(1), &["--evidence", "evidence"]);
             if whole.code != VIOLATION {
                 return Ok(());
             }
+            counterexamples.update(|count| count + 1);
             let again = trial.check("evidence/counterexample.jsonl", &[]);
-            same(&whole, "the counterexample", &again)?;
+            require_same_verdict(&whole, "the counterexample", &again)?;
             let what = format!("the counterexample does not say {}", sentence(&whole));
             require(sentence(&again) == sentence(&whole), &what, &again)
         })
     });
+    // Every row has at least one impossible answer, and only a few of those stay undecided.
+    assert!(
+        counterexamples.get() >= rows().len() / 2,
+        "only {} histories were violations",
+        counterexamples.get()
+    );
 }
 
 #[test]
@@ -317,7 +358,8 @@ fn the_limits_of_time_and_memory_hold() {
         let (_, right) = trial.record(long, NAMES);
         let judged = trial.judge_with(&right, &clock(1), &["--time-limit", "0s"]);
         require(judged.code == UNDECIDED, "no time", &judged)?;
-        if trial.seed > 0 {
+        // The limit of memory needs a file of several megabytes, which is slow to write and read.
+        if trial.seed > 0 || !IS_THOROUGH {
             return Ok(());
         }
         // A file of a few megabytes is read under any limit, so spaces make this one longer.

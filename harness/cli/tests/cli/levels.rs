@@ -28,14 +28,14 @@ fn jsonl(events: &str) -> String {
 }
 
 /// A folder with a history called `h`.
-fn with(content: impl AsRef<[u8]>) -> tempfile::TempDir {
+fn folder_with(content: impl AsRef<[u8]>) -> tempfile::TempDir {
     let folder = tempfile::tempdir().expect("a temporary folder");
     file(folder.path(), "h", content);
     folder
 }
 
 fn check(content: impl AsRef<[u8]>, options: &str) -> Answer {
-    typed(with(content).path(), &format!("check h {options}"))
+    typed(folder_with(content).path(), &format!("check h {options}"))
 }
 
 fn json(answer: &Answer) -> Json {
@@ -73,7 +73,8 @@ fn the_level_that_is_asked_for_decides_alone() {
 
 #[test]
 fn every_format_tells_the_same_write_skew() {
-    let numbers = |numbers: &[u64]| Vec::from_iter(numbers.iter().flat_map(|it| it.to_le_bytes()));
+    let numbers =
+        |numbers: &[u64]| Vec::from_iter(numbers.iter().flat_map(|number| number.to_le_bytes()));
     let session = |key: u64| {
         [
             numbers(&[1, 2]),
@@ -105,7 +106,7 @@ fn every_format_tells_the_same_write_skew() {
         &bincode,
     ];
     for content in timeless {
-        let folder = with(content);
+        let folder = folder_with(content);
         let run = |line: &str| typed(folder.path(), line);
         run("check h --level serializable")
             .exits_with(1)
@@ -120,7 +121,7 @@ fn every_format_tells_the_same_write_skew() {
 
 #[test]
 fn a_folder_of_cobra_logs_is_one_history() {
-    let folder = with("");
+    let folder = folder_with("");
     for key in 0..2_u64 {
         let records: [(u8, &[u64]); 4] = [
             (b'S', &[key]),
@@ -131,7 +132,7 @@ fn a_folder_of_cobra_logs_is_one_history() {
         let bytes = records.iter().flat_map(|(letter, numbers)| {
             [*letter]
                 .into_iter()
-                .chain(numbers.iter().flat_map(|it| it.to_be_bytes()))
+                .chain(numbers.iter().flat_map(|number| number.to_be_bytes()))
         });
         file(folder.path(), &format!("T{key}.log"), Vec::from_iter(bytes));
     }
@@ -195,7 +196,7 @@ fn a_mistake_of_the_workload_accuses_no_database() {
 fn a_contradiction_is_a_file_that_every_command_reads() {
     let aborted = SKEW.replace("1 ok", "1 fail");
     for (events, name) in [(SKEW, "Write skew"), (&aborted, "Aborted read")] {
-        let folder = with(jsonl(&events.replace("\"x\"", "\"<x>\"")));
+        let folder = folder_with(jsonl(&events.replace("\"x\"", "\"<x>\"")));
         let run = |line: &str| typed(folder.path(), line).exits_with(1);
         let found = json(&run(
             "check h --level pl-3 --json --evidence e --html p --junit j",
@@ -214,7 +215,7 @@ fn a_contradiction_is_a_file_that_every_command_reads() {
         run("shrink e/counterexample.jsonl -o again");
         run("explain again").says(&[name]);
     }
-    typed(with(jsonl(SKEW)).path(), "explain h --level si")
+    typed(folder_with(jsonl(SKEW)).path(), "explain h --level si")
         .exits_with(0)
         .says(&["p1 starts", "p1 commits"]);
 }
@@ -228,7 +229,7 @@ fn the_verifier_accepts_a_witness_and_no_forgery() {
     if !has_python() {
         return skip_without("python3", "the verifier is in Python");
     }
-    let folder = with(jsonl(SKEW));
+    let folder = folder_with(jsonl(SKEW));
     let verify = || {
         let script = concat!(
             env!("CARGO_MANIFEST_DIR"),
@@ -267,13 +268,15 @@ fn the_verifier_accepts_a_witness_and_no_forgery() {
 
 #[test]
 fn a_key_is_absent_only_after_a_delete() {
-    let one = |process: u32, call: &str, end: &str| {
+    let transaction = |process: u32, call: &str, end: &str| {
         format!("{process} invoke [{call}]\n{process} ok [{end}]\n")
     };
-    let (delete, read) = (r#"["delete","x"]"#, r#"["r","x",null]"#);
+    let delete = r#"["delete","x"]"#;
+    let read = r#"["r","x",null]"#;
     let write = |value: u32| format!(r#"["w","x",{value}]"#);
-    let [first, second] = [1, 2].map(|it| one(0, &write(it), &write(it)));
-    let (gone, absent) = (one(0, delete, delete), one(1, read, read));
+    let [first, second] = [1, 2].map(|value| transaction(0, &write(value), &write(value)));
+    let gone = transaction(0, delete, delete);
+    let absent = transaction(1, read, read);
     let strict = "--level strict-serializable";
     let legal = [&*first, &gone, &absent, &second, &gone, &absent].concat();
     check(jsonl(&legal), strict).exits_with(0);
@@ -282,7 +285,7 @@ fn a_key_is_absent_only_after_a_delete() {
     let stale = jsonl(&[&*first, &gone, &second, &absent, &gone].concat());
     check(&stale, strict).exits_with(1).says(&["Stale read"]);
     check(&stale, "--level serializable").exits_with(0);
-    let back = [&*first, &gone, &one(1, read, r#"["r","x",1]"#)].concat();
+    let back = [&*first, &gone, &transaction(1, read, r#"["r","x",1]"#)].concat();
     check(jsonl(&back), strict)
         .exits_with(1)
         .says(&["which T2 deleted afterwards"]);
@@ -290,8 +293,8 @@ fn a_key_is_absent_only_after_a_delete() {
         let events = [&*first, &gone.replace(" ok", &format!(" {end}")), &absent].concat();
         check(jsonl(&events), strict).exits_with(code);
     }
-    let unfilled =
-        one(0, r#"["w","x",null]"#, r#"["w","x",null]"#) + &one(1, read, r#"["r","x",5]"#);
+    let unfilled = transaction(0, r#"["w","x",null]"#, r#"["w","x",null]"#)
+        + &transaction(1, read, r#"["r","x",5]"#);
     check(jsonl(&unfilled), "")
         .exits_with(2)
         .complains(&["record the value that was written"]);
@@ -314,7 +317,7 @@ fn each_key_starts_as_it_is_said_to() {
         .exits_with(1)
         .says(&["Garbage read"]);
     for lost in [history("nil", "[7 8]"), history("10", "[8]")] {
-        let folder = with(lost);
+        let folder = folder_with(lost);
         for line in [
             &format!("check h {told} --evidence e"),
             "check e/counterexample.jsonl",
@@ -356,15 +359,20 @@ fn elles_predicate_histories_start_from_their_init() {
     };
     let init = (":init", "{1 0, 2 1}", "{1 0, 2 1}");
     let wait = (":await-init", "[[:r 1 nil]]", "[[:r 1 nil]]");
-    let one = (
+    let deleting = (
         ":txn",
         "[[:rp :true nil] [:delete 1]]",
         "[[:rp :true {1 0, 2 1}] [:delete 1]]",
     );
     let other = |end| (":txn", "[[:rp [:mod 2 0] nil] [:w 2 4]]", end);
-    let serial = [init, wait, one, other("[[:rp [:mod 2 0] {}] [:w 2 4]]")];
-    let skewed = [init, one, other("[[:rp [:mod 2 0] {1 0}] [:w 2 4]]")];
-    let ways: [&dyn Fn(&str) -> String; 2] = [&str::to_owned, &|it| format!("[7 {it}]")];
+    let serial = [
+        init,
+        wait,
+        deleting,
+        other("[[:rp [:mod 2 0] {}] [:w 2 4]]"),
+    ];
+    let skewed = [init, deleting, other("[[:rp [:mod 2 0] {1 0}] [:w 2 4]]")];
+    let ways: [&dyn Fn(&str) -> String; 2] = [&str::to_owned, &|value| format!("[7 {value}]")];
     for placed in ways {
         check(history(&serial, placed), "--level strict-serializable").exits_with(0);
         check(history(&skewed, placed), "--level snapshot-isolation").exits_with(0);
@@ -401,14 +409,14 @@ fn an_excerpt_may_show_what_came_before_it() {
     check(excerpt("[1,3,2]"), told)
         .exits_with(0)
         .complains(&["before its start: 3"]);
-    let old = Vec::from_iter((4..99).map(|it| format!("{it},"))).concat();
+    let old = Vec::from_iter((4..99).map(|element| format!("{element},"))).concat();
     check(excerpt(&format!("[1,3,2,{old}99]")), told)
         .exits_with(0)
         .says(&["0 unknown"]);
     check(excerpt("[2,3,1]"), told)
         .exits_with(1)
         .says(&["Incompatible orders"]);
-    let folder = with(excerpt("[1,3]"));
+    let folder = folder_with(excerpt("[1,3]"));
     let run = |line: &str| typed(folder.path(), line);
     run(&format!("check h {told} --evidence e"))
         .exits_with(1)
@@ -424,7 +432,7 @@ fn it_stands_in_for_elle_cli() {
         jsonl(SKEW)
             .lines()
             .skip(1)
-            .map(|it| it.replace(r#""f":"txn","#, "")),
+            .map(|line| line.replace(r#""f":"txn","#, "")),
     );
     let list = format!("[{}]", events.join(","));
     for (options, code, word) in [
@@ -513,7 +521,8 @@ mod slow {
                 panic!("{row}");
             };
             let answer = typed(folder, &format!("check --json {name}"));
-            let (found, broken) = (json(&answer), broken.split(':').next().unwrap_or(broken));
+            let found = json(&answer);
+            let broken = broken.split(':').next().unwrap_or(broken);
             if model == "bank" || broken == "garbage read" {
                 answer.exits_with(i32::from(!broken.is_empty()));
                 continue;

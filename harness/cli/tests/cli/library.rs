@@ -2,7 +2,7 @@
 
 #[cfg(feature = "async")]
 mod async_nodes;
-mod halting;
+mod failures;
 mod own_operations;
 
 use std::path::Path;
@@ -57,7 +57,6 @@ impl Replica for Flawed {
             "slow" if ticket == 0 => {
                 static TURN: std::sync::Mutex<()> = std::sync::Mutex::new(());
                 let _turn = TURN.lock();
-                #[expect(clippy::disallowed_methods, reason = "the run is to take real time")]
                 std::thread::sleep(Duration::from_millis(100));
             }
             _ => {}
@@ -80,7 +79,7 @@ impl Replica for Flawed {
         None
     }
 
-    fn describe((): &()) -> Description {
+    fn describe(_: &()) -> Description {
         unreachable!("it sends nothing")
     }
 }
@@ -99,7 +98,7 @@ fn fails(result: Result<Report, Error>, outcome: Option<Outcome>, words: &[&str]
     let error = result.expect_err("it does not pass");
     assert_eq!(error.report().map(Report::outcome), outcome, "{error}");
     assert!(
-        words.iter().all(|it| error.to_string().contains(it)),
+        words.iter().all(|word| error.to_string().contains(word)),
         "{error}"
     );
     error
@@ -133,7 +132,8 @@ fn a_history_that_tested_nothing_or_has_two_readings_does_not_pass() {
 fn a_panic_is_a_crash_with_its_place_and_shrinks() {
     let out = tempfile::tempdir().unwrap();
     for (flaw, said) in [("step", "a third update"), ("restart", "a used disk")] {
-        let (options, red) = (options(flaw, out.path()), Some(Outcome::Violation));
+        let options = options(flaw, out.path());
+        let red = Some(Outcome::Violation);
         let error = fails(
             simulate::<Flawed>(&options),
             red,
@@ -228,9 +228,8 @@ fn the_printed_commands_repeat_and_keep_a_finding() {
     };
     let red = shell("cargo test", false);
     let line = |label: &str| {
-        red.lines()
-            .find_map(|it| Some(it.split_once(label)?.1))
-            .unwrap()
+        let (_, command) = red.lines().find_map(|line| line.split_once(label)).unwrap();
+        command
     };
     assert!(shell(line("on any machine: "), false).contains("a third update"));
     let replayed = shell(line("repeat it: "), false);

@@ -31,7 +31,7 @@ fn a_service_that_is_only_sequentially_consistent_is_found() {
     run(folder.path(), &[], &["./proxy.py", "seq-kv"]).exits_with(1);
 }
 
-/// Two nodes log every request, and stumble over the twentieth.
+/// The nodes log every request. All but the first crash at their twentieth.
 const STUMBLING: &str = r#"#!/usr/bin/env python3
 import sys
 from maelstrom import Node, Registers
@@ -201,8 +201,8 @@ mod slow {
         .exits_with(0);
     }
 
-    /// As Maelstrom's own Raft in Python does. What comes twice they carry out twice, and Maelstrom
-    /// never doubles a message: so links that lose some do not double any, either.
+    /// Maelstrom's own Raft in Python forwards requests like this. Such nodes would apply a
+    /// duplicated request twice. Maelstrom never duplicates a message, so our lossy links do not.
     #[test]
     fn nodes_that_hand_requests_on_in_the_clients_name_pass() {
         let Some(folder) = example("maelstrom") else {

@@ -1,56 +1,55 @@
 //! The program, called as a person calls it: on files, and on real processes.
 
-mod accounting;
 #[cfg(all(target_os = "linux", target_arch = "x86_64"))]
 mod boxed;
 mod campaigns;
-mod checking;
+mod check;
+mod check_client_order;
+mod check_convergence;
+mod check_follow;
+mod check_foreign_files;
+mod check_foreign_updates;
+mod check_inputs;
+mod check_output;
+mod check_readings;
 mod compose;
-mod converging;
-mod deciding;
-mod declaring;
+mod decision;
+mod declarations;
 mod doubts;
 mod example;
-mod explaining;
+mod explain;
 mod external;
-mod fixing;
-mod following;
+mod fix_commands;
 mod harness;
 mod headlines;
+mod hunt;
 mod hunt_results;
-mod hunting;
 mod isolation;
 #[cfg(feature = "slow-tests")]
 mod journeys;
 mod json;
-mod keeping;
 #[cfg(feature = "slow-tests")]
+mod keys_and_options;
 mod laws;
 mod levels;
 mod library;
 mod maelstrom;
 mod manual;
-mod modelling;
+mod model_program;
 mod namespaces;
-#[cfg(feature = "slow-tests")]
-mod obeying;
-mod one_story;
-mod ordering;
 mod own;
 mod pipelines;
 mod power;
 mod program;
-mod promising;
+mod promises;
 mod protocols;
-mod reading;
-mod running;
+mod report_consistency;
+mod run;
+mod run_folders;
 mod scenarios;
-mod shapes;
-mod shrinking;
-mod simulating;
+mod shrink;
+mod simulate;
 #[cfg(feature = "slow-tests")]
 mod systems;
-mod telling;
 mod tutorial;
-mod updating;
-mod watching;
+mod watches;

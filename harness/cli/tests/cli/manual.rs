@@ -16,7 +16,7 @@ fn pages_in(folder: &Path) -> Vec<PathBuf> {
         let path = entry.expect("the folder can be listed").path();
         if path.is_dir() {
             pages.extend(pages_in(&path));
-        } else if path.extension().is_some_and(|it| it == "md") {
+        } else if path.extension().is_some_and(|extension| extension == "md") {
             pages.push(path);
         }
     }
@@ -51,7 +51,7 @@ fn every_page_of_the_manual_is_in_the_binary() {
     }
     let list = typed(folder.path(), "manual").exits_with(0);
     let parts = list.stdout.lines().skip(1);
-    let parts = Vec::from_iter(parts.filter(|it| it.starts_with(char::is_alphabetic)));
+    let parts = Vec::from_iter(parts.filter(|line| line.starts_with(char::is_alphabetic)));
     assert_eq!(
         parts[..6].join(" "),
         "start test check reproduce reference appendix"
@@ -86,7 +86,8 @@ fn every_link_leads_to_a_file_and_a_heading_that_exist() {
                   examples/README.md examples/own-protocol/README.md examples/races/README.md \
                   examples/omnipaxos/README.md targets/known-bugs/README.md";
     let others = others.split(' ').map(|name| root().join(name));
-    let (mut links, mut broken) = (0, Vec::new());
+    let mut links = 0;
+    let mut broken = Vec::new();
     for page in others.chain(pages_in(&root().join("docs"))) {
         for rest in prose(&page).split("](").skip(1) {
             let (link, _) = rest.split_once(')').expect("a link ends");
@@ -96,7 +97,8 @@ fn every_link_leads_to_a_file_and_a_heading_that_exist() {
                 _ if path.starts_with("https://") => continue,
                 _ => page.with_file_name(path),
             };
-            let has_anchor = || anchor.is_empty() || anchors(&target).iter().any(|it| it == anchor);
+            let has_anchor =
+                || anchor.is_empty() || anchors(&target).iter().any(|known| known == anchor);
             if !(target.exists() && has_anchor()) {
                 broken.push(format!("{}: {link}", page.display()));
             }
@@ -109,7 +111,9 @@ fn every_link_leads_to_a_file_and_a_heading_that_exist() {
 /// The first block of code on a page that begins with `start`, without that beginning.
 fn block(page: &str, start: &str) -> String {
     let text = text_of(&root().join("docs"), page);
-    let found = text.split("```").find_map(|it| it.strip_prefix(start));
+    let found = text
+        .split("```")
+        .find_map(|block| block.strip_prefix(start));
     found.expect(start).to_owned()
 }
 
@@ -132,13 +136,17 @@ fn the_explained_report_is_real_and_its_json_fields_are_listed() {
 
 #[test]
 fn the_home_made_table_is_judged_as_the_page_says() {
-    let (folder, page) = (tempfile::tempdir().unwrap(), "guides/histories.md");
+    let folder = tempfile::tempdir().unwrap();
+    let page = "guides/histories.md";
     file(folder.path(), "calls.csv", block(page, "csv\n"));
     file(folder.path(), "reading.toml", block(page, "toml\n"));
     let example = block(page, "text\n$ testimony ");
     let (words, shown) = example.split_once('\n').unwrap();
     let printed = typed(folder.path(), words).exits_with(1).stdout;
-    assert!(shown.lines().all(|it| printed.contains(it)), "{printed}");
+    assert!(
+        shown.lines().all(|line| printed.contains(line)),
+        "{printed}"
+    );
 }
 
 #[test]

@@ -98,21 +98,22 @@ mod slow {
 
     #[test]
     fn two_runs_in_namespaces_at_once_disturb_neither_each_other_nor_the_machine() {
-        let (one, other) = (folder(), folder());
+        let first = folder();
+        let second = folder();
         if !has_lab("netns") {
             return;
         }
         let before = outside();
         let words = [&IN_NAMESPACES[..], &["--nemesis", "halves"]].concat();
-        let background = Harness::start(other.path(), &[&words[..], &["--seed", "2"]].concat());
-        let networks = networks_in(other.path());
+        let background = Harness::start(second.path(), &[&words[..], &["--seed", "2"]].concat());
+        let networks = networks_in(second.path());
         let words = [&["run", "--time", "4s", "--seed", "1"], &words[..]].concat();
-        testimony(one.path(), &words).exits_with(0);
+        testimony(first.path(), &words).exits_with(0);
         assert_eq!(outside(), before);
         background.interrupt().exits_with(4);
-        wait_until_nothing_is_left(other.path(), &networks);
+        wait_until_nothing_is_left(second.path(), &networks);
         assert_eq!(outside(), before);
-        let plan = fs::read_to_string(one.path().join("runs/latest/plan.toml")).unwrap();
+        let plan = fs::read_to_string(first.path().join("runs/latest/plan.toml")).unwrap();
         assert!(plan.contains("clients_at = \"outside\""), "{plan}");
     }
 

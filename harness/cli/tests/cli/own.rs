@@ -1,11 +1,11 @@
 //! A system of one's own, described in a scenario: `examples/your-system`.
 
+#[cfg(feature = "slow-tests")]
+mod before_trigger;
 mod clients;
 mod clusters;
 mod damage;
 mod findings;
-#[cfg(feature = "slow-tests")]
-mod holding;
 mod keys;
 #[cfg(all(target_os = "linux", feature = "slow-tests"))]
 mod orphans;
@@ -85,7 +85,7 @@ fn a_mistake_in_a_scenario_is_shown_with_its_line() {
         .complains(&["scenario.toml", "line 2", "{kye} is not a placeholder"]);
 }
 
-/// What is only found when the gaps of the scenario are filled, too.
+/// An error has its line even if it is found only when the scenario is resolved into a plan.
 #[test]
 fn a_size_and_a_missing_operation_are_shown_with_their_line() {
     let Some(folder) = example("your-system") else {

@@ -11,10 +11,10 @@ use workplace::Ended;
 
 use crate::program::text_of;
 
-/// What a pipeline says to either: the scenario, the arguments, the seeds.
-type Said = [&'static str; 3];
+/// The inputs of the action or the template: the scenario, the arguments, the seeds.
+type Inputs = [&'static str; 3];
 
-const SCENARIO: Said = ["ci/scenario.toml", "", "3"];
+const SCENARIO: Inputs = ["ci/scenario.toml", "", "3"];
 
 #[test]
 fn a_scenario_is_run_with_seeds_that_no_other_build_has() {
@@ -113,7 +113,7 @@ fn every_leg_runs_its_shard_and_uploads_it_for_the_job_that_merges() {
     github.more = vec![("inputs.shards", "3"), ("strategy.job-total", "2")];
     let short = github.job(1, 0).uses(SCENARIO).exits_with(2);
     short.says("the matrix has 2 legs");
-    github.more[1].1 = "3";
+    github.more[1] = ("strategy.job-total", "3");
     github.place.write("leaves", "touch shard-2-of-3.json");
     github.job(1, 0).uses(SCENARIO).exits_with(0);
     let call = github.place.calls().pop().expect("it was called");
@@ -131,11 +131,12 @@ fn every_leg_runs_its_shard_and_uploads_it_for_the_job_that_merges() {
     github.place.shell(&["sh"], &unpacked, &[]).exits_with(0);
 }
 
-/// A program of the user's takes all that stands behind it.
+/// Everything after `--` goes to the user's program, so the pipeline's own options must come first.
 #[test]
 fn arguments_come_last_and_are_no_patterns() {
     let said = ["", "--lab maelstrom -- ./node.py *", "1"];
-    let (mut github, mut gitlab) = (Github::new(), Gitlab::new());
+    let mut github = Github::new();
+    let mut gitlab = Gitlab::new();
     github.job(0, 0).uses(said).exits_with(0);
     gitlab.job(said, 0).exits_with(0);
     for calls in [github.place.calls(), gitlab.place.calls()] {
@@ -149,7 +150,7 @@ fn arguments_come_last_and_are_no_patterns() {
 
 #[test]
 fn a_pipeline_that_says_nothing_to_test_is_red_before_anything_is_built() {
-    let wrong: [(Said, &str); 6] = [
+    let wrong: [(Inputs, &str); 6] = [
         (["", "", "3"], "nothing says what to test"),
         (["", "--time 20s", "3"], "nothing says what to test"),
         (
@@ -166,7 +167,8 @@ fn a_pipeline_that_says_nothing_to_test_is_red_before_anything_is_built() {
             "is \"many\": give a number",
         ),
     ];
-    let (mut github, mut gitlab) = (Github::new(), Gitlab::new());
+    let mut github = Github::new();
+    let mut gitlab = Gitlab::new();
     for (said, why) in wrong {
         github.job(0, 0).uses(said).exits_with(2).says(why);
         gitlab.job(said, 0).exits_with(2).says(why);
@@ -263,7 +265,8 @@ fn the_evidence_has_a_pack_of_each_red_run_and_of_no_other() {
 
 #[test]
 fn a_release_is_downloaded_for_its_own_sources_only() {
-    let (mut github, mut gitlab) = (Github::new(), Gitlab::new());
+    let mut github = Github::new();
+    let mut gitlab = Gitlab::new();
     github.place.release("");
     gitlab.place.release("");
     gitlab.pin("v1.2.3");
@@ -284,7 +287,8 @@ fn a_release_is_downloaded_for_its_own_sources_only() {
 
 #[test]
 fn nothing_is_fetched_from_a_repository_that_was_not_named() {
-    let (mut github, mut gitlab) = (Github::new(), Gitlab::new());
+    let mut github = Github::new();
+    let mut gitlab = Gitlab::new();
     github.place.release("");
     github.source = "";
     let ended = github.job(0, 0).uses(SCENARIO);
@@ -314,7 +318,8 @@ fn the_installer_of_a_release_knows_the_repository_that_published_it() {
 
 #[test]
 fn a_download_that_does_not_match_its_checksum_is_not_run() {
-    let (mut github, mut gitlab) = (Github::new(), Gitlab::new());
+    let mut github = Github::new();
+    let mut gitlab = Gitlab::new();
     for place in [&github.place, &gitlab.place] {
         place.release("echo | tee -a *.tar.gz");
     }

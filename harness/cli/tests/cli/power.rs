@@ -6,16 +6,16 @@ use std::path::Path;
 use testimony_engine::{Draft, Plan};
 use testimony_systems::{scenario, targets};
 
-use crate::example::{change, example};
+use crate::example::{change, example_in_lab};
 use crate::program::{Answer, file, has_lab, typed};
 
-/// One loss in a short run, with deadlines for a busy machine.
+/// One power loss in a short run, with deadlines for a busy machine.
 const BRIEF: &str = "nodes = 1\nseed = 1\nwarm_up = '1s'\ntime = '2s'\nverify_timeout = '30s'\n\
                      nemesis = { kinds = ['power-loss'], duration = '100ms..100ms', gap = '9s..9s' }\n";
 
 /// The example's server with one more statement after each write to its log.
 fn server(after_write: &str, settings: &str) -> Option<tempfile::TempDir> {
-    let folder = example("your-system").filter(|_| has_lab("netns"))?;
+    let folder = example_in_lab("your-system", "netns")?;
     let write = r#".encode() + b"\n")"#;
     change(
         folder.path(),
@@ -91,7 +91,8 @@ mod slow {
         let Some(folder) = server(mark, "recovery = '1s'\nfinal_reads = '100ms'") else {
             return;
         };
-        let (folder, read) = (folder.path(), "whole = file.read()");
+        let folder = folder.path();
+        let read = "whole = file.read()";
         let check = format!("{read}; assert whole or not os.path.exists(path + '.used'), 'no log'");
         change(folder, "server.py", read, &check);
         run(folder).exits_with(1).says(&[

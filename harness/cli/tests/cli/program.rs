@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use prerequisites::skip_without;
 
-/// What the program answered.
+/// The exit code and the output of one call of the program.
 pub(crate) struct Answer {
     pub(crate) code: i32,
     pub(crate) stdout: String,
@@ -40,12 +40,12 @@ fn check_length(words: &[&str], stdout: &str) {
     }
 }
 
-/// The same with a line of words, none of which has a space.
+/// Calls `testimony` with a command line, which is split at white space.
 pub(crate) fn typed(folder: &Path, line: &str) -> Answer {
     testimony(folder, &Vec::from_iter(line.split_whitespace()))
 }
 
-/// Whether the lab `netns` or `virtual` works on this machine. If not, the test is said to skip.
+/// Whether the lab `netns` or `virtual` works on this machine. If not, reports a skipped test.
 pub(crate) fn has_lab(lab: &str) -> bool {
     // The doctor starts several other programs, which takes longer than most tests do.
     static DOCTOR: LazyLock<String> = LazyLock::new(|| {
@@ -100,21 +100,21 @@ pub(crate) fn command(folder: &Path) -> Command {
     command
 }
 
-/// A file with this content.
+/// Writes a file into the folder, and returns its path.
 pub(crate) fn file(folder: &Path, name: &str, content: impl AsRef<[u8]>) -> PathBuf {
     let path = folder.join(name);
     std::fs::write(&path, content).expect("the file can be written");
     path
 }
 
-/// Waits until it is so, a minute at most.
-pub(crate) fn wait_for(what: &str, mut is_so: impl FnMut() -> bool) {
+/// Polls until the condition holds, and fails after about a minute.
+pub(crate) fn wait_for(what: &str, mut condition: impl FnMut() -> bool) {
     let looks = 6_000;
     for _ in 0..looks {
-        if is_so() {
+        if condition() {
             return;
         }
-        std::thread::park_timeout(Duration::from_millis(10));
+        std::thread::sleep(Duration::from_millis(10));
     }
     panic!("{what} did not come within a minute");
 }

@@ -1,4 +1,4 @@
-//! Which system a call is about, where it does not say all: in the simulated lab, which is quick.
+//! Which system a command tests if its arguments do not say. The tests use the quick simulator.
 
 use std::fs;
 use std::path::Path;
@@ -110,7 +110,7 @@ fn a_refused_run_leaves_no_test_report_of_an_earlier_one_that_passed() {
     assert!(report().contains("did not finish"), "{}", report());
 }
 
-/// Ten errors of a step are shown, and a page that is too long is not.
+/// GitHub shows only ten errors of a step, and no step summary that exceeds 1 MiB.
 #[test]
 fn github_is_told_of_every_run_within_what_it_shows() {
     let folder = folder();

@@ -10,8 +10,8 @@ use serde_json::Value;
 
 use crate::program::typed;
 
-/// The words of a run, in a folder of its own, with its exit code and its verdict. `None` if it
-/// cannot be here.
+/// Runs a target in a folder of its own, and returns the exit code and the verdict. `None` if this
+/// machine lacks the system or namespaces.
 fn run(target: &str, time: &str) -> Option<(i32, Value)> {
     if let Err(reason) = namespaces() {
         skip_without("namespaces", &reason);

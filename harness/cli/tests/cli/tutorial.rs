@@ -12,7 +12,9 @@ fn blocks(page: &str) -> impl Iterator<Item = (&str, &str)> {
 
 /// Fails unless the command printed every line of the excerpt, and exited as its first word says.
 fn shows(answer: Answer, excerpt: &str) {
-    let is_green = ["PASS", "FIXED"].iter().any(|it| excerpt.starts_with(it));
+    let is_green = ["PASS", "FIXED"]
+        .iter()
+        .any(|word| excerpt.starts_with(word));
     let answer = answer.exits_with(i32::from(!is_green));
     for line in excerpt.lines() {
         assert!(answer.stdout.contains(line), "{line}\n{}", answer.stdout);
@@ -44,7 +46,8 @@ mod slow {
             return skip_without("python3", "the tutorial's server is in Python");
         }
         let folder = tempfile::tempdir().unwrap();
-        let (mut last, mut excerpts) = (None::<Answer>, 0);
+        let mut last = None::<Answer>;
+        let mut excerpts = 0;
         for (language, text) in blocks(TUTORIAL) {
             match language {
                 // A file's first line is a comment with its name.
@@ -70,9 +73,14 @@ mod slow {
         assert!(last.is_none() && excerpts >= 6);
         assert!(folder.path().join("junit.xml").is_file());
         // The gate is red without the fix.
-        let forgetful = blocks(TUTORIAL).find(|it| it.1.starts_with("# store.py"));
-        file(folder.path(), "store.py", forgetful.unwrap().1);
-        let gate = blocks(TUTORIAL).filter(|it| it.0 == "sh").last().unwrap().1;
+        let (_, forgetful) = blocks(TUTORIAL)
+            .find(|(_, text)| text.starts_with("# store.py"))
+            .unwrap();
+        file(folder.path(), "store.py", forgetful);
+        let (_, gate) = blocks(TUTORIAL)
+            .filter(|(language, _)| *language == "sh")
+            .last()
+            .unwrap();
         let red = typed(folder.path(), gate.strip_prefix("testimony ").unwrap());
         red.exits_with(1).complains(&["is red again"]);
     }

@@ -1,7 +1,7 @@
 //! Only new plans run in a lean box, and their programs see the same files.
 
-use crate::example::{PYTHON, change, example};
-use crate::program::{has_lab, text_of, typed};
+use crate::example::{PYTHON, change, example_in_lab};
+use crate::program::{text_of, typed};
 
 const PREALLOCATE: &str = "wal = os.open(options.data + '/wal', os.O_CREAT | os.O_RDWR)
     os.posix_fallocate(wal, 0, 1 << 20)
@@ -12,10 +12,11 @@ const PREALLOCATE: &str = "wal = os.open(options.data + '/wal', os.O_CREAT | os.
 
 #[test]
 fn a_new_plan_is_lean_and_a_stored_one_stays_as_it_was() {
-    let Some(folder) = example("your-system").filter(|_| has_lab("virtual")) else {
+    let Some(folder) = example_in_lab("your-system", "virtual") else {
         return;
     };
-    let (folder, plan) = (folder.path(), "runs/latest/plan.toml");
+    let folder = folder.path();
+    let plan = "runs/latest/plan.toml";
     change(folder, "scenario.toml", "python3", PYTHON);
     change(folder, "server.py", "node = Node(options)", PREALLOCATE);
     typed(

@@ -17,7 +17,7 @@ const COMMENT: &str = "#SBATCH --array=9\r\n# '; touch acted; echo '$(PATH) $$\r
 const RED: &str = "lab = 'sim'\nbug = 'torn-cas'\nnodes = 3\ntime = '1s'\n";
 const GREEN: &str = "lab = 'sim'\ntarget = 'raft'\nnodes = 3\ntime = '1s'\nnemesis = 'none'\n";
 
-/// Runs the tasks at once. The first attempt of the second is killed as soon as it has begun.
+/// A fake `sbatch` that runs its tasks immediately. The second task's first attempt is killed.
 const SBATCH: &str = r#"cat >job.sh
 echo "sbatch $*" >>calls
 tasks=$(sed -n 's/^#SBATCH --array=//p' job.sh | head -n 1)
@@ -28,7 +28,7 @@ SLURM_ARRAY_TASK_ID=$tasks sh job.sh || true
 echo "4$tasks;cluster"
 "#;
 
-/// Lists what the file `items` has, and takes a pod's log from the file of its name.
+/// A fake `kubectl`. `get` prints the file `items`, and `logs` the file named after the pod.
 const KUBECTL: &str = r#"echo "kubectl $1" >>calls
 case $1$2 in
   configcurrent-context) echo present ;;
@@ -62,7 +62,7 @@ fn campaign(here: &Path, words: &str) -> Command {
     );
     let words = words
         .split(' ')
-        .map(|it| if it == "SCENARIO" { NAME } else { it });
+        .map(|word| if word == "SCENARIO" { NAME } else { word });
     campaign.env("PATH", path).arg("campaign").args(words);
     campaign
 }
@@ -74,8 +74,9 @@ fn answer(mut command: Command) -> Answer {
 /// Does what a kubelet does for the pod of an index. Returns the pod as the API lists it.
 fn run_pod(here: &Path, job: &Value, index: u32) -> Value {
     let container = &job["spec"]["template"]["spec"]["containers"][0];
-    let text = |it: &Value| {
-        it.as_str()
+    let text = |value: &Value| {
+        value
+            .as_str()
             .expect("the test has set it up")
             .replace("$$", "$")
     };
@@ -165,14 +166,14 @@ fn on_kubernetes_an_interrupt_asks_nothing_and_the_red_runs_arrive_through_the_l
     let attach = first
         .stderr
         .lines()
-        .find_map(|it| it.split_once("again: testimony campaign "));
+        .find_map(|line| line.split_once("again: testimony campaign "));
 
     let job: Value = serde_json::from_str(&text_of(here, "job.json")).unwrap();
     assert!(job["spec"]["completionMode"] == "Indexed" && job["spec"]["backoffLimitPerIndex"] == 2);
     let failed = json!({ "kind": "Job", "status": { "failedIndexes": "0-1" } });
     let items = [failed, run_pod(here, &job, 0), run_pod(here, &job, 1)];
     file(here, "items", json!({ "items": items }).to_string());
-    let attach = attach.unwrap().1;
+    let (_, attach) = attach.unwrap();
     let results = json(&answer(campaign(here, &format!("{attach} --json"))).exits_with(1));
     assert!(
         results["causes"][0]["count"] == 2 && results["missing"] == json!([]),
@@ -222,14 +223,14 @@ fn a_job_is_only_printed_if_that_is_asked_for_and_a_mistake_or_a_secret_is_refus
 fn a_campaign_is_not_deleted_while_its_logs_cannot_be_read() {
     let folder = workplace(RED);
     let here = folder.path();
-    // Without the file `items`, every look fails.
+    // Without the file `items`, every `kubectl get` fails.
     let first = answer(campaign(
         here,
         "--on kubernetes --shards 1 -- run SCENARIO --seeds 2",
     ))
     .exits_with(4);
     let mut lines = first.stderr.lines();
-    let cancel = lines.find_map(|it| it.split_once("--cancel ")).unwrap().1;
+    let (_, cancel) = lines.find_map(|line| line.split_once("--cancel ")).unwrap();
     let cancel = || answer(campaign(here, &format!("--cancel {cancel}")));
     cancel().exits_with(4).complains(&["nothing was deleted"]);
     assert!(!text_of(here, "calls").contains("delete"));

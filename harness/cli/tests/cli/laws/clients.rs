@@ -6,7 +6,7 @@ use testimony_engine::Chance;
 use super::history::{Call, FINAL, Operation, Outcome};
 use super::system::System;
 
-/// The places of two events are so far apart, so that a law can put others between them.
+/// The distance between consecutive events, so that a law can put others between them.
 pub(super) const STEP: i64 = 10;
 
 /// What the clients do.
@@ -14,7 +14,7 @@ pub(super) const STEP: i64 = 10;
 pub(super) struct Load {
     pub(super) clients: usize,
     pub(super) calls: usize,
-    /// So many of a hundred calls fail and are retried, and as many time out.
+    /// The percentage of calls that fail and are retried. About as many time out.
     pub(super) trouble: u32,
 }
 
@@ -60,7 +60,8 @@ pub(super) fn record(system: &mut System, load: Load, chance: &mut Chance) -> Ve
             run.apply(number);
         }
     }
-    (run.place, run.trouble) = (run.place.max(FINAL), 0);
+    run.place = run.place.max(FINAL);
+    run.trouble = 0;
     for key in run.system.names.keys.into_iter().take(2) {
         for call in run.system.final_calls(key) {
             let mut client = Client::Retrying(call);
@@ -99,9 +100,10 @@ impl Run<'_> {
                     .may_apply_unanswered(&self.operations[number].call)
                 {
                     // A consumer keeps its place itself, so a poll that it gave up cannot move it.
-                    match self.chance.percent(50) || self.operations[number].call.f == "poll" {
-                        true => drop(self.apply(number)),
-                        false => self.delayed.push(number),
+                    if self.chance.percent(50) || self.operations[number].call.f == "poll" {
+                        self.apply(number);
+                    } else {
+                        self.delayed.push(number);
                     }
                 }
                 Client::Idle
@@ -125,6 +127,7 @@ impl Run<'_> {
 
     fn end(&mut self, number: usize, outcome: Outcome) {
         let operation = &mut self.operations[number];
-        (operation.outcome, operation.returned) = (outcome, self.place);
+        operation.outcome = outcome;
+        operation.returned = self.place;
     }
 }

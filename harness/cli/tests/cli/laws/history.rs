@@ -28,15 +28,18 @@ pub(super) struct Operation {
     pub(super) returned: i64,
 }
 
-/// The places from here on lie behind the quiet time.
+/// Events at this place or later come after the quiet time, so their reads are final.
 pub(super) const FINAL: i64 = 1 << 20;
 const QUIET_NANOS: i64 = 20_000_000_000;
 
 /// The nanoseconds of a place, on a clock that shows the same for `tick` places in a row.
 pub(super) fn clock(tick: i64) -> impl Fn(i64) -> i64 {
-    move |place| match place < FINAL {
-        true => place / tick,
-        false => QUIET_NANOS + (place - FINAL) / tick,
+    move |place| {
+        if place < FINAL {
+            place / tick
+        } else {
+            QUIET_NANOS + (place - FINAL) / tick
+        }
     }
 }
 
@@ -69,6 +72,9 @@ pub(super) fn lines(operations: &[Operation], time: &dyn Fn(i64) -> i64) -> Stri
             events.push((place, event));
         }
     }
-    events.sort_by_key(|it| it.0);
-    events.iter().map(|it| format!("{}\n", it.1)).collect()
+    events.sort_by_key(|(place, _)| *place);
+    events
+        .iter()
+        .map(|(_, event)| format!("{event}\n"))
+        .collect()
 }

@@ -9,7 +9,8 @@ use super::history::{Operation, clock};
 use super::spelling::{READERS, Reader, Spelling};
 use super::trial::{Judged, NAMES, Row, Trial};
 use super::{
-    ALONE, PASS, UNDECIDED, VIOLATION, holds_for_every_row, require, right_and_wrong, same,
+    ALONE, IS_THOROUGH, PASS, UNDECIDED, VIOLATION, holds_for_every_row, require,
+    require_same_verdict, right_and_wrong,
 };
 use crate::program::file;
 
@@ -105,7 +106,7 @@ fn no_reader_drops_an_answer_and_no_name_or_unit_changes_a_verdict() {
             let what = format!("history {number} with {:?}", reading.options);
             require([right, UNDECIDED].contains(&judged.code), &what, &judged)?;
             if number == compared {
-                same(
+                require_same_verdict(
                     &judged,
                     "numbers and nanoseconds",
                     &reading.judge(history, false, 1, &[]),
@@ -122,7 +123,7 @@ fn following_a_hint_never_accuses_a_correct_system() {
     let followed = Cell::new(0);
     holds_for_every_row(1, |trial| {
         let mut reading = Reading::of(trial);
-        // These have no initial value, or an option of their own for an excerpt.
+        // These models have no initial value, or an option of their own for an excerpt.
         if matches!(trial.row.model, Model::Mutex | Model::Own | Model::Txn)
             || Promise::only_for(trial.row.model).is_some()
         {
@@ -155,5 +156,6 @@ fn following_a_hint_never_accuses_a_correct_system() {
         }
         Ok(())
     });
-    assert!(followed.get() >= 5, "{followed:?}");
+    let least = if IS_THOROUGH { 5 } else { 1 };
+    assert!(followed.get() >= least, "{followed:?}");
 }

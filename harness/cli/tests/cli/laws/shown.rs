@@ -166,7 +166,7 @@ impl Case<'_> {
             let words = words(row);
             let process = words.iter().rev().find_map(|word| process_in(word));
             let places = Vec::from_iter(words.iter().filter_map(|word| self.place_of(word)));
-            let is_it = |op: &&Operation| {
+            let matches_row = |op: &&Operation| {
                 let is_open =
                     !matches!(op.outcome, Outcome::Completed(_)) && places == [op.invoked];
                 Some(op.process) == process
@@ -175,7 +175,7 @@ impl Case<'_> {
             };
             self.history
                 .iter()
-                .find(is_it)
+                .find(matches_row)
                 .cloned()
                 .ok_or(format!("the file lacks {row}"))
         };
@@ -282,7 +282,8 @@ impl Case<'_> {
     /// The report of the shown operations from the start that they are said to assume, if any.
     fn report_from_assumed_start(&self, shown: &[Operation]) -> Option<String> {
         let (_, rest) = self.report.split_once("below assume ")?;
-        let start = rest.split_once('.')?.0.split_whitespace().last()?;
+        let (sentence, _) = rest.split_once('.')?;
+        let start = sentence.split_whitespace().last()?;
         let start: Value = serde_json::from_str(start).unwrap_or_default();
         let mut setup = self.setup.native();
         *setup.options.last_mut()? = format!("--initial={start}");
@@ -311,17 +312,17 @@ fn wrong_histories(trial: &Trial<'_>, turn: usize) -> Vec<Vec<Operation>> {
     let mut places = Vec::from_iter((0..right.len()).filter(answered));
     for _ in 0..4 {
         chance.shuffle(&mut places);
-        let one = &right[places[0]];
+        let source = &right[places[0]];
         let differs = |place: &&usize| {
-            right[**place].call.key == one.call.key && right[**place].outcome != one.outcome
+            right[**place].call.key == source.call.key && right[**place].outcome != source.outcome
         };
         let Some(&other) = places.iter().find(differs) else {
             continue;
         };
         let mut wrong = right.clone();
-        wrong[other].outcome = one.outcome.clone();
-        if right[other].call.f != one.call.f || one.call.f == "txn" {
-            wrong[other].call = one.call.clone();
+        wrong[other].outcome = source.outcome.clone();
+        if right[other].call.f != source.call.f || source.call.f == "txn" {
+            wrong[other].call = source.call.clone();
             wrong[places[0]].call = right[other].call.clone();
             wrong[places[0]].outcome = right[other].outcome.clone();
         }

@@ -15,7 +15,7 @@ pub(super) const ALIEN: i64 = 999_999_999;
 /// How a history spells its keys, values and processes.
 #[derive(Clone, Copy)]
 pub(super) struct Names {
-    /// The clients use the first two.
+    /// The clients use the first two keys. A law may use the third for calls of its own.
     pub(super) keys: [&'static str; 3],
     pub(super) first_value: i64,
     pub(super) processes: [u64; 3],
@@ -30,7 +30,7 @@ pub(super) struct System {
     registers: BTreeMap<&'static str, Value>,
     /// The elements, messages or holders of each key.
     lists: BTreeMap<&'static str, Vec<Value>>,
-    /// Where each consumer goes on.
+    /// The next offset of each consumer on each key.
     places: BTreeMap<(u64, &'static str), usize>,
     /// The events of a watch of all keys.
     changes: Vec<Value>,
@@ -145,7 +145,8 @@ impl System {
 
     /// Lets a call take effect, and gives its answer, or null if the call fails.
     pub(super) fn apply(&mut self, process: u64, call: &Call) -> Value {
-        let (key, value) = (call.key.unwrap_or_default(), call.value.clone());
+        let key = call.key.unwrap_or_default();
+        let value = call.value.clone();
         match self.model {
             Model::Register | Model::CasRegister | Model::Kv | Model::Counter | Model::Own => {
                 self.apply_to_register(call.f, key, value)
@@ -162,7 +163,7 @@ impl System {
                 let place = self.places.get(&(process, key)).copied().unwrap_or(0);
                 let from = value
                     .as_u64()
-                    .map_or(place, |it| it.try_into().expect("an offset"));
+                    .map_or(place, |offset| offset.try_into().expect("an offset"));
                 let messages = self.list(key).clone();
                 self.places.insert((process, key), messages.len());
                 json!({ "result": Vec::from_iter(messages.iter().enumerate().skip(from)) })
@@ -199,11 +200,11 @@ impl System {
     fn apply_to_list(&mut self, f: &str, key: &'static str, value: Value) -> Value {
         let is_sorted = self.model == Model::PriorityQueue;
         let list = self.list(key);
-        let place = || list.iter().position(|it| *it == value);
+        let place = || list.iter().position(|element| *element == value);
         match f {
             "read" => json!({ "value": list }),
             "contains" => json!({ "result": place().is_some() }),
-            "remove" => json!({ "result": place().map(|it| list.remove(it)).is_some() }),
+            "remove" => json!({ "result": place().map(|index| list.remove(index)).is_some() }),
             "dequeue" => {
                 if is_sorted {
                     list.sort_by_key(Value::as_i64);
@@ -221,12 +222,13 @@ impl System {
     }
 
     fn apply_to_lock(&mut self, f: &str, key: &'static str, process: Value) -> Value {
-        let (permits, is_reentrant) = (self.permits(), self.promise == Some(Promise::Reentrant));
+        let permits = self.permits();
+        let is_reentrant = self.promise == Some(Promise::Reentrant);
         let holders = self.list(key);
-        let held = holders.iter().position(|it| *it == process);
+        let held = holders.iter().position(|holder| *holder == process);
         if f == "release" {
             return held
-                .map(|it| holders.remove(it))
+                .map(|index| holders.remove(index))
                 .map_or(Value::Null, |_| json!({}));
         }
         let is_granted = holders.len() < permits || (is_reentrant && held.is_some());
@@ -236,8 +238,13 @@ impl System {
 
     fn apply_to_watched(&mut self, f: &str, key: &'static str, value: &Value) -> Value {
         let revision = self.changes.len();
-        let mut events = Vec::from_iter(self.changes.iter().filter(|it| it[1] == key).cloned());
-        let present = events.last().filter(|it| !it[2].is_null()).cloned();
+        let mut events = Vec::from_iter(
+            self.changes
+                .iter()
+                .filter(|change| change[1] == key)
+                .cloned(),
+        );
+        let present = events.last().filter(|change| !change[2].is_null()).cloned();
         match f {
             "watch" => {
                 events.extend((revision > 0).then(|| json!([revision])));
@@ -256,11 +263,12 @@ impl System {
 
     fn transact(&mut self, mut steps: Value) -> Value {
         for step in steps.as_array_mut().expect("a list") {
-            let key = self.names.keys.into_iter().find(|it| step[1] == *it);
+            let key = self.names.keys.into_iter().find(|key| step[1] == *key);
             let list = self.list(key.expect("one of the keys"));
-            match step[0] == "r" {
-                true => step[2] = json!(list),
-                false => list.push(step[2].clone()),
+            if step[0] == "r" {
+                step[2] = json!(list);
+            } else {
+                list.push(step[2].clone());
             }
         }
         json!({ "value": steps })
@@ -269,9 +277,12 @@ impl System {
     /// Makes an answer one that no system can give, whatever the other operations were. Whether an
     /// element or a key is there can only be impossible for one that no other call names.
     pub(super) fn spoil(&self, call: &mut Call, answer: &mut Value) -> bool {
-        let insert = |list: &mut Value, item: Value| {
+        let insert = |list: &mut Value, element: Value| {
             let list = list.as_array_mut().expect("a list");
-            list.insert(list.len() - usize::from(self.model == Model::Watch), item);
+            list.insert(
+                list.len() - usize::from(self.model == Model::Watch),
+                element,
+            );
         };
         match (self.model, call.f) {
             (Model::Set | Model::Log, "read") => insert(&mut answer["value"], json!(ALIEN)),
@@ -283,10 +294,12 @@ impl System {
                 }
             }
             (Model::Set, "contains" | "remove") => {
-                (call.value, answer["result"]) = (json!(ALIEN), json!(true));
+                call.value = json!(ALIEN);
+                answer["result"] = json!(true);
             }
             (Model::Kv, "contains" | "remove") => {
-                (call.key, answer["result"]) = (Some(self.names.keys[2]), json!(true));
+                call.key = Some(self.names.keys[2]);
+                answer["result"] = json!(true);
             }
             (Model::Watch, _) | (Model::Counter, "add") | (_, "append" | "send" | "echo") => {
                 answer["result"] = json!(ALIEN);
@@ -297,7 +310,7 @@ impl System {
             (_, "txn") => {
                 let mut steps = answer["value"].as_array_mut().expect("a list").iter_mut();
                 insert(
-                    &mut steps.find(|it| it[0] == "r").expect("a read")[2],
+                    &mut steps.find(|step| step[0] == "r").expect("a read")[2],
                     json!(ALIEN),
                 );
             }

@@ -32,30 +32,51 @@ pub(super) struct Row {
 
 impl Row {
     pub(super) fn all() -> Vec<Row> {
-        let rows = Model::all().iter().flat_map(|&model| {
-            let promises = Promise::all_for(model).into_iter();
-            let promises =
-                promises.filter(move |it| !model.needs_program() || it.if_weaker().is_none());
-            let levels = Level::all().iter().filter(move |_| model == Model::Txn);
-            let properties = promises.map(|it| (it.if_weaker(), None));
-            let properties = properties.chain(levels.map(|it| (None, Some(*it))));
-            properties.map(move |(promise, level)| Row {
-                model,
-                promise,
-                level,
-            })
-        });
-        rows.collect()
+        let mut rows = Vec::new();
+        for &model in Model::all() {
+            for promise in Promise::all_for(model) {
+                let promise = promise.if_weaker();
+                if promise.is_none() || !model.needs_program() {
+                    rows.push(Row {
+                        model,
+                        promise,
+                        level: None,
+                    });
+                }
+            }
+            if model == Model::Txn {
+                rows.extend(Level::all().iter().map(|&level| Row {
+                    model,
+                    promise: None,
+                    level: Some(level),
+                }));
+            }
+        }
+        rows
+    }
+
+    /// Whether the row is tried without `slow-tests` too. Those rows are the linearizability of
+    /// each bundled model, one promise and one level.
+    pub(super) fn is_in_default_run(self) -> bool {
+        match (self.promise, self.level) {
+            (Some(promise), _) => self.model == Model::Kv && promise == Promise::Sequential,
+            (None, Some(level)) => level == Level::StrictSerializable,
+            (None, None) => !self.model.needs_program(),
+        }
     }
 
     /// Whether the row forbids an answer to show an update that was invoked after it.
     pub(super) fn knows_real_time(self) -> bool {
         use Promise::{Causal, MonotonicWrites, Sequential, WritesFollowReads};
         let timeless = [Sequential, Causal, MonotonicWrites, WritesFollowReads];
-        let is_timed = |it: Level| {
-            it.precedence().implies(Precedence::PerKey) && it.rule().implies(Rule::ReadCommitted)
+        let is_timed = |level: Level| {
+            level.precedence().implies(Precedence::PerKey)
+                && level.rule().implies(Rule::ReadCommitted)
         };
-        self.level.is_none_or(is_timed) && self.promise.is_none_or(|it| !timeless.contains(&it))
+        self.level.is_none_or(is_timed)
+            && self
+                .promise
+                .is_none_or(|promise| !timeless.contains(&promise))
     }
 
     pub(super) fn header(self) -> String {
@@ -153,9 +174,13 @@ impl Trial<'_> {
     }
 }
 
-/// An operation behind all others.
+/// Adds an operation that is called after all others have returned.
 pub(super) fn append(operations: &mut Vec<Operation>, process: u64, call: Call, outcome: Outcome) {
-    let last = operations.iter().map(|it| it.returned).max().unwrap_or(0);
+    let last = operations
+        .iter()
+        .map(|operation| operation.returned)
+        .max()
+        .unwrap_or(0);
     operations.push(Operation {
         process,
         call,
@@ -165,7 +190,7 @@ pub(super) fn append(operations: &mut Vec<Operation>, process: u64, call: Call, 
     });
 }
 
-/// No answer of a lock is impossible by itself.
+/// Makes a lock's history illegal by one grant too many, since no single answer is impossible.
 fn granted_too_often(system: &System, right: &[Operation]) -> Vec<Operation> {
     let mut wrong = right.to_vec();
     for number in 0..=system.permits() as u64 {
@@ -184,7 +209,7 @@ fn given_twice(right: &[Operation]) -> Vec<Operation> {
     let mut wrong = right.to_vec();
     let mut completed = right
         .iter()
-        .filter(|it| matches!(it.outcome, Outcome::Completed(_)));
+        .filter(|operation| matches!(operation.outcome, Outcome::Completed(_)));
     if let Some(first) = completed.next() {
         append(
             &mut wrong,

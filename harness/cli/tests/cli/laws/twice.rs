@@ -38,10 +38,14 @@ fn script(row: Row) -> Option<(&'static str, &'static [&'static str])> {
 
 /// The history of the row's script, which begins with the unknown call.
 pub(super) fn applied(trial: &Trial<'_>) -> Option<Vec<Operation>> {
-    let (row, key, chance) = (trial.row, NAMES.keys[0], &mut trial.chance("twice"));
+    let row = trial.row;
+    let key = NAMES.keys[0];
+    let chance = &mut trial.chance("twice");
     let (f, script) = script(row)?;
-    let (mut system, mut operations) = (System::new(row.model, row.promise, NAMES), Vec::new());
-    let (unknown, process) = (system.call(f, key, chance), NAMES.processes[0]);
+    let mut system = System::new(row.model, row.promise, NAMES);
+    let mut operations = Vec::new();
+    let unknown = system.call(f, key, chance);
+    let process = NAMES.processes[0];
     // Only its holder can release a lock.
     let caller = if row.model == Model::Mutex {
         process
@@ -66,8 +70,9 @@ pub(super) fn applied(trial: &Trial<'_>) -> Option<Vec<Operation>> {
         let answer = system.apply(process, &call);
         append(&mut operations, process, call, Outcome::Completed(answer));
     }
-    for it in &mut operations[scripted..] {
-        (it.invoked, it.returned) = (it.invoked + FINAL, it.returned + FINAL);
+    for operation in &mut operations[scripted..] {
+        operation.invoked += FINAL;
+        operation.returned += FINAL;
     }
     Some(operations)
 }

@@ -8,17 +8,17 @@ use testimony::consensus::single::Single;
 use testimony::protocol::*;
 use testimony::{Options, Outcome, hunt};
 
-/// Its names are those of the bundled locks, whose calls a client would take apart.
+/// The name `acquire` is also that of a bundled lock's call, and must not be treated as one.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 enum Command {
     Acquire(u64),
 }
 
-/// With so many tickets, the clients go to another desk each time.
+/// With this value of `TICKETS`, every operation gets a new desk, so none can see a lost command.
 const LONELY: u64 = 7;
 
-/// Each desk gives out tickets in order, and begins again after so many.
+/// Each desk gives out tickets in order, and begins again after `TICKETS`.
 #[derive(Debug, Default, PartialEq)]
 struct Desks<const TICKETS: u64> {
     last: BTreeMap<u64, u64>,

@@ -9,7 +9,7 @@ use crate::program::{file, text_of, typed};
 pub(super) const SCENARIO: &str = "scenario.toml";
 
 /// Tries the cases side by side, since they mostly wait. Each gets a copy of `examples/tcp`.
-pub(super) fn each(cases: &[(&str, &str)], test: fn(&Path, &str, &str)) {
+pub(super) fn try_cases(cases: &[(&str, &str)], test: fn(&Path, &str, &str)) {
     thread::scope(|scope| {
         for (case, expected) in cases {
             let Some(folder) = example("tcp") else { return };
@@ -28,7 +28,7 @@ pub(super) fn each(cases: &[(&str, &str)], test: fn(&Path, &str, &str)) {
 
 #[test]
 fn the_tcp_recipe_passes_and_its_mistake_is_found_again_from_its_plan() {
-    each(
+    try_cases(
         &[("", "PASS"), ("1", "VIOLATION")],
         |folder, mistake, verdict| {
             let env = format!("env.MISTAKE = '{mistake}'\ncommand = [");
@@ -53,7 +53,7 @@ fn the_check_names_each_usual_lie_and_passes_an_honest_program() {
         ("absent", "made one up in line"),
         ("reuse", "the answer to another call in line"),
     ];
-    each(&cases, |folder, flaw, words| {
+    try_cases(&cases, |folder, flaw, words| {
         std::fs::remove_file(folder.join(SCENARIO)).unwrap();
         typed(folder, &format!("client --check -- python3 liar.py {flaw}"))
             .exits_with(if flaw == "none" { 0 } else { 4 })
@@ -63,7 +63,7 @@ fn the_check_names_each_usual_lie_and_passes_an_honest_program() {
 
 #[test]
 fn a_dequeue_that_is_answered_after_its_timeout_has_delivered_its_element() {
-    each(
+    try_cases(
         &[("at-least-once-acked", "PASS")],
         |folder, promise, verdict| {
             file(folder, "slow_queue.py", include_str!("slow_queue.py"));
@@ -86,7 +86,8 @@ mod slow {
 
     /// The requests that `objects.py` answers.
     fn requests(workload: &str) -> String {
-        let (key, both) = ("[{key}]", "[{key}, {value}]");
+        let key = "[{key}]";
+        let both = "[{key}, {value}]";
         let of_watches = [
             ("write", both, "value = '/revision'"),
             ("remove", key, "value = '/revision'\nabsent = 409"),
@@ -128,7 +129,7 @@ mod slow {
         // Two nodes share no objects, which only HTTP calls can show.
         let ways = ["program", "http", "split"];
         let cases = workloads.map(|workload| ways.map(|way| (workload, way)));
-        each(cases.as_flattened(), |folder, workload, way| {
+        try_cases(cases.as_flattened(), |folder, workload, way| {
             let calls = match way {
                 "program" => "client.command = 'python3 objects.py'".to_owned(),
                 _ => requests(workload),
@@ -161,7 +162,7 @@ mod slow {
             ("twice", "id 1 already has an answer"),
             ("hang", "the client program hangs"),
         ];
-        each(&cases, |folder, flaw, words| {
+        try_cases(&cases, |folder, flaw, words| {
             change(
                 folder,
                 SCENARIO,

@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use super::clients::{SCENARIO, each};
+use super::clients::{SCENARIO, try_cases};
 use crate::example::change;
 use crate::program::{file, text_of, typed};
 
@@ -21,7 +21,7 @@ fn a_table_that_would_be_ignored_is_refused() {
         ("[system.setup]\njoin = '{vai-ip}'", "line 23"),
         ("[system.setpu]", "`setup`"),
     ];
-    each(&cases, |folder, tables, words| {
+    try_cases(&cases, |folder, tables, words| {
         add(folder, tables);
         typed(folder, "run").exits_with(2).complains(&[words]);
     });
@@ -40,7 +40,7 @@ fn a_run_that_cannot_begin_says_why() {
             "n1 ended by itself",
         ),
     ];
-    each(&cases, |folder, tables, words| {
+    try_cases(&cases, |folder, tables, words| {
         add(folder, tables);
         typed(folder, "run").exits_with(4).complains(&[words]);
     });
@@ -53,7 +53,7 @@ fn a_dead_node_is_shown_before_the_contradiction() {
                 echo alas >&2']\n\
                 [system.roles.rival]\nnodes = ['n2']\n\
                 command = ['python3', 'node.py', 'leader', '{ip}', '{port}', '{extra-port-3}', '', '', '{data}']";
-    each(
+    try_cases(
         &[(role, "(seed 1) n3 ended by itself: alas")],
         |folder, role, words| {
             change(folder, SCENARIO, "leader = true\n", role);
@@ -71,7 +71,7 @@ mod slow {
 
     #[test]
     fn an_upgrade_reaches_every_node_and_a_faulty_version_is_found() {
-        each(
+        try_cases(
             &[("NEW", "PASS"), ("MISTAKE", "VIOLATION")],
             |folder, variable, verdict| {
                 let nemesis = "[nemesis]\nkinds = ['rolling-upgrade']\nduration = '500ms..600ms'";
@@ -95,7 +95,7 @@ mod slow {
     fn commands_run_in_order_and_only_the_first_start_differs() {
         let steps =
             "prepare 1,prepare 2,prepare 3,bootstrap leader,join n2,join n3,schema n1,left,joined,";
-        each(&[(TABLES, steps)], |folder, tables, steps| {
+        try_cases(&[(TABLES, steps)], |folder, tables, steps| {
             add(folder, tables);
             let shown = [
                 "n1 start FIRST=yes python3",

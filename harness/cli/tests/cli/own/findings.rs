@@ -12,7 +12,8 @@ use crate::program::{file, text_of, typed};
 /// `keys` in its scenario.
 fn server(line: &str, keys: &str) -> Option<tempfile::TempDir> {
     let folder = example("your-system")?;
-    let (path, answer) = (folder.path(), "def answer(self, method, path, key, body):");
+    let path = folder.path();
+    let answer = "def answer(self, method, path, key, body):";
     let line = format!(
         "{answer}\n        self.calls = getattr(self, 'calls', 0) + 1\n        \
          if '--node=n2' in __import__('sys').argv:\n            {line}"
@@ -23,7 +24,7 @@ fn server(line: &str, keys: &str) -> Option<tempfile::TempDir> {
     Some(folder)
 }
 
-/// The same with the Python that the virtual lab shows, if this machine has that lab.
+/// Switches an example to the Python that the virtual lab can run; `None` without that lab.
 fn for_the_box(folder: tempfile::TempDir) -> Option<tempfile::TempDir> {
     workplace()?;
     change(
@@ -119,10 +120,8 @@ mod slow {
         let Some(folder) = server(abort, "") else {
             return;
         };
-        let (folder, said) = (
-            folder.path(),
-            "n2 ended by itself: lost <my> log (signal 6)",
-        );
+        let folder = folder.path();
+        let said = "n2 ended by itself: lost <my> log (signal 6)";
         let run = "run --time 4s --seed 1 --nemesis slow-links --junit junit.xml";
         typed(folder, run).exits_with(1).says(&["crashed", said]);
         let verdict = verdict(folder);
@@ -265,7 +264,8 @@ mod slow {
         let Some(folder) = replicated(lookup).and_then(for_the_box) else {
             return;
         };
-        let (folder, run) = (folder.path(), format!("{RUN} --lab virtual"));
+        let folder = folder.path();
+        let run = format!("{RUN} --lab virtual");
         typed(folder, &run).exits_with(0);
         typed(folder, &format!("{run} --set WRONG=1"))
             .exits_with(1)

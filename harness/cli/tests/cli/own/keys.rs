@@ -12,7 +12,7 @@ const PAGE: &str = include_str!("../../../../../docs/reference/scenario-keys.md"
 /// The keys that the error about an unknown one lists; none if `table` is no table of fixed keys.
 fn keys_of(table: &str) -> Vec<String> {
     let text = format!("{table}no-such-key = 1");
-    let error = Draft::from_toml(&text).err().map(|it| it.to_string());
+    let error = Draft::from_toml(&text).err().map(|error| error.to_string());
     let error = error.unwrap_or_default();
     let (_, expected) = error
         .split_once("field `no-such-key`, expected")
@@ -24,14 +24,17 @@ fn keys_of(table: &str) -> Vec<String> {
 /// The section of the page that describes a table such as `system.start.`.
 fn section_of(table: &str) -> &'static str {
     let own = format!("`{}`\n", table.split('.').next().unwrap_or_default());
-    let section = |heading: &str| PAGE.split("\n## ").find(|it| it.starts_with(heading));
+    let section = |heading: &str| {
+        PAGE.split("\n## ")
+            .find(|section| section.starts_with(heading))
+    };
     section(&own).or(section("Top level")).expect("a section")
 }
 
 #[test]
 fn the_manual_lists_every_key() {
     let tops = "system virtual server system.roles.NAME external.faults.NAME".split(' ');
-    let mut tables = Vec::from_iter(tops.map(|it| format!("{it}.")).chain([String::new()]));
+    let mut tables = Vec::from_iter(tops.map(|table| format!("{table}.")).chain([String::new()]));
     let mut seen = Vec::new();
     while let Some(table) = tables.pop() {
         for key in keys_of(&table) {
@@ -49,7 +52,7 @@ fn the_manual_lists_every_key() {
         "workload.mix.cas",
         "system.start.peer.each",
     ] {
-        assert!(seen.iter().any(|it| it == deep), "{deep} was not reached");
+        assert!(seen.iter().any(|key| key == deep), "{deep} was not reached");
     }
     for key in [
         "name",
@@ -87,8 +90,10 @@ fn writing_a_default_from_the_manual_changes_no_plan() {
                 continue;
             };
             // Naming the kinds, even as `all`, turns `swarm` off. A plan has no default patience.
-            let is_stored = !["`kinds`", "`patience`"].contains(&keys);
-            let Some(value) = as_toml(default).filter(|_| is_stored) else {
+            if ["`kinds`", "`patience`"].contains(&keys) {
+                continue;
+            }
+            let Some(value) = as_toml(default) else {
                 continue;
             };
             for key in keys.split('`').skip(1).step_by(2) {

@@ -1,8 +1,8 @@
 //! With `kill_children = false`, a forked child outlives its server, but not the restart.
 
 use super::SCENARIO;
-use crate::example::{PYTHON, change, example};
-use crate::program::{has_lab, text_of, typed};
+use crate::example::{PYTHON, change, example_in_lab};
+use crate::program::{text_of, typed};
 
 const KEYS: &str = "nodes = 1\nseed = 1\nkill_children = false\nwarm_up = '300ms'\ntime = '2s'
     verify_timeout = '30s'
@@ -21,7 +21,7 @@ const FORK: &str = "server, parent = node.listen(options.clients), os.getpid()
 
 /// Returns the output of the node, and the journal of the injections.
 fn run(lab: &str, wrapper: &str) -> Option<[String; 2]> {
-    let folder = example("your-system").filter(|_| lab == "process" || has_lab(lab))?;
+    let folder = example_in_lab("your-system", lab)?;
     let folder = folder.path();
     change(folder, SCENARIO, "nodes = 3", KEYS);
     change(
@@ -39,7 +39,10 @@ fn run(lab: &str, wrapper: &str) -> Option<[String; 2]> {
     typed(folder, &format!("run scenario.toml --lab {lab}"))
         .exits_with(0)
         .says(&["1 verified"]);
-    Some(["nodes/n1/stdout", "injections.jsonl"].map(|it| text_of(&folder.join("runs/latest"), it)))
+    Some(
+        ["nodes/n1/stdout", "injections.jsonl"]
+            .map(|name| text_of(&folder.join("runs/latest"), name)),
+    )
 }
 
 #[test]

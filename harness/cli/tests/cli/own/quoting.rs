@@ -37,7 +37,7 @@ fn a_value_survives_every_place_in_a_script() {
     ];
     for (script, value) in SCRIPTS
         .iter()
-        .flat_map(|it| values.map(|value| (it, value)))
+        .flat_map(|script| values.map(|value| (script, value)))
     {
         let template = Template::<InSetup>::parse(script).expect("a template");
         let filled = template.filled_script(&[].into(), |_| value.to_owned());

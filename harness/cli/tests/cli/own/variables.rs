@@ -40,14 +40,15 @@ fn assert_no_secret_in(path: &Path) {
         let entries = fs::read_dir(path).expect("a folder").flatten();
         return entries.for_each(|entry| assert_no_secret_in(&entry.path()));
     }
-    let is_compressed = path.extension().is_some_and(|it| it == "zst" || it == "gz");
-    let text = match is_compressed {
-        true => {
-            testimony(Path::new("."), &["convert", &path.to_string_lossy()])
-                .exits_with(0)
-                .stdout
-        }
-        false => String::from_utf8_lossy(&fs::read(path).expect("a file")).into_owned(),
+    let is_compressed = path
+        .extension()
+        .is_some_and(|extension| extension == "zst" || extension == "gz");
+    let text = if is_compressed {
+        testimony(Path::new("."), &["convert", &path.to_string_lossy()])
+            .exits_with(0)
+            .stdout
+    } else {
+        String::from_utf8_lossy(&fs::read(path).expect("a file")).into_owned()
     };
     assert!(!text.contains(MARK), "{} holds a secret", path.display());
 }
@@ -55,7 +56,8 @@ fn assert_no_secret_in(path: &Path) {
 #[test]
 fn variables_are_recorded_and_replayed_and_secrets_are_asked_for_again() {
     let Some(folder) = project() else { return };
-    let (folder, out) = (folder.path(), "my $(touch Y) run's");
+    let folder = folder.path();
+    let out = "my $(touch Y) run's";
     let words = [
         "run",
         "--seed",
@@ -80,7 +82,8 @@ fn variables_are_recorded_and_replayed_and_secrets_are_asked_for_again() {
 
     let answer = testimony(folder, &["replay", &run]).exits_with(2);
     answer.complains(&["PASSPHRASE, TOKEN", "--set"]);
-    let (token, passphrase) = (format!("TOKEN={TOKEN}"), format!("PASSPHRASE={PASSPHRASE}"));
+    let token = format!("TOKEN={TOKEN}");
+    let passphrase = format!("PASSPHRASE={PASSPHRASE}");
     let words = [
         "replay",
         &run,
@@ -123,9 +126,10 @@ fn the_virtual_lab_keeps_secrets_out_of_its_stamp_and_the_files_that_it_carries(
 
 #[test]
 fn the_netns_lab_writes_no_secret() {
-    let Some(folder) = project().filter(|_| has_lab("netns")) else {
+    let Some(folder) = project() else { return };
+    if !has_lab("netns") {
         return;
-    };
+    }
     let words = [
         "run",
         "--lab",

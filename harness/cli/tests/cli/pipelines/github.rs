@@ -5,7 +5,7 @@ use std::fs;
 
 use serde_json::Value;
 
-use super::Said;
+use super::Inputs;
 use super::workplace::{Ended, Workplace, yaml};
 
 /// A repository on GitHub, with all that outlives a job.
@@ -14,7 +14,7 @@ pub(crate) struct Github {
     pub(crate) artifacts: BTreeSet<String>,
     /// The repository that the action is taken from; empty if it is used by its path.
     pub(crate) source: &'static str,
-    /// The inputs beside those of [`Said`], and the size of the matrix.
+    /// The inputs beside those of [`Inputs`], and the size of the matrix.
     pub(crate) more: Vec<(&'static str, &'static str)>,
     /// The number of the build, and what has started it.
     pub(crate) build: u64,
@@ -60,7 +60,7 @@ impl Github {
 
 impl Job<'_> {
     /// Uses the action once.
-    pub(crate) fn uses(&mut self, [scenario, arguments, seeds]: Said) -> Ended {
+    pub(crate) fn uses(&mut self, [scenario, arguments, seeds]: Inputs) -> Ended {
         let mut known = BTreeMap::from([
             ("inputs.scenario".to_owned(), scenario.to_owned()),
             ("inputs.arguments".to_owned(), arguments.to_owned()),
@@ -134,7 +134,7 @@ impl Job<'_> {
         ended
     }
 
-    /// What others wrote, as far as it matters here: a cache keeps a folder.
+    /// Simulates a step that uses one of GitHub's own actions: a cache, or an artifact's upload.
     fn use_other(&mut self, action: &str, step: &Value, known: &mut BTreeMap<String, String>) {
         let with = |name: &str| filled(&step["with"][name], known);
         let place = &self.github.place;
@@ -192,8 +192,8 @@ fn is_due(condition: Option<&str>, has_failed: bool, known: &BTreeMap<String, St
         }
         Some(all) => {
             let in_any_case = all.strip_prefix("always() && ");
-            let holds = |one: &str| {
-                let (name, value) = one
+            let holds = |comparison: &str| {
+                let (name, value) = comparison
                     .split_once(" != ")
                     .expect("this test knows the condition");
                 known.get(name).map_or("", String::as_str) != value.trim_matches('\'')
@@ -204,7 +204,7 @@ fn is_due(condition: Option<&str>, has_failed: bool, known: &BTreeMap<String, St
     }
 }
 
-/// A text with its expressions replaced by what they are.
+/// A text with its `${{ name }}` expressions replaced by their values.
 fn filled(text: &Value, known: &BTreeMap<String, String>) -> String {
     let mut rest = text.as_str().expect("a text");
     let mut filled = String::new();

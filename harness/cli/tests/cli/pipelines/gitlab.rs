@@ -2,7 +2,7 @@
 
 use serde_json::Value;
 
-use super::Said;
+use super::Inputs;
 use super::workplace::{Ended, Workplace, yaml};
 
 pub(crate) struct Gitlab {
@@ -16,7 +16,7 @@ impl Gitlab {
         place.write("tip", "1111\trefs/heads/main\n");
         let mut job = yaml("gitlab/testimony.yml")[".testimony"].clone();
         job["variables"]["TESTIMONY_REPOSITORY"] = format!("{}/owner/repo", place.server()).into();
-        // What is cached stays in the repository here, which is what these say.
+        // This runner simply keeps the folder between jobs, so the template must always cache it.
         assert_eq!(job["cache"]["when"], "always");
         assert_eq!(job["cache"]["paths"][0], ".testimony-bin");
         Gitlab { place, job }
@@ -44,7 +44,7 @@ impl Gitlab {
     }
 
     /// One job, in which `testimony` ends with this verdict.
-    pub(crate) fn job(&mut self, [scenario, arguments, seeds]: Said, verdict: i32) -> Ended {
+    pub(crate) fn job(&mut self, [scenario, arguments, seeds]: Inputs, verdict: i32) -> Ended {
         let variables = self.job["variables"]
             .as_object()
             .expect("there are variables");

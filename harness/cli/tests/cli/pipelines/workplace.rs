@@ -7,7 +7,7 @@ use std::process::Command;
 
 use serde_json::Value;
 
-/// Builds nothing, and says so. It refuses a build that lacks a feature of the releases.
+/// A fake `cargo` that only records the build. It refuses one without `--all-features`.
 const CARGO: &str = r#"#!/bin/sh
 case "$*" in *--all-features*) ;; *) exit 9 ;; esac
 while [ "$1" != --root ]; do shift; done
@@ -16,7 +16,7 @@ cp "$PLACE/programs/testimony" "$2/bin/"
 echo built >>"$PLACE/calls"
 "#;
 
-/// Of the remote repository only its tip is known.
+/// A fake `git`, whose `ls-remote` prints the file `tip`.
 const GIT: &str = r#"#!/bin/sh
 case $1 in
   ls-remote) cat "$PLACE/tip" ;;
@@ -24,8 +24,8 @@ case $1 in
 esac
 "#;
 
-/// Carries out the script `leaves`, if there is one, in the folder of the runs. A pack holds the
-/// name of its run.
+/// A fake `testimony`. It records its arguments, and runs the script `leaves`, if there is one, in
+/// the folder of the runs. Its packs hold only the name of their run.
 const TESTIMONY: &str = r#"#!/bin/sh
 if [ "$1" = pack ]; then
   echo "$2" >"$4"
@@ -59,7 +59,7 @@ pub(crate) struct Ended {
 }
 
 impl Workplace {
-    /// With a repository that has a scenario and a node.
+    /// A temporary folder with the fake programs, and a repository that has a scenario and a node.
     pub(crate) fn new() -> Self {
         let folder = tempfile::tempdir().expect("a temporary folder");
         let place = Workplace { folder };
@@ -96,7 +96,7 @@ impl Workplace {
         }
     }
 
-    /// Releases these sources; then does something to the archives.
+    /// Publishes a release of these sources, and runs the script `then` beside its archives.
     pub(crate) fn release(&self, then: &str) {
         let ended = self.shell(&["bash", "-e"], &[RELEASE, then].concat(), &[]);
         assert_eq!(ended.code, 0, "{}", ended.said);

@@ -1,6 +1,6 @@
 //! Eventual consistency, streams, ids and locks with several holds, in Jepsen's files.
 
-use crate::accounting::{check, edn};
+use crate::check_foreign_files::{check, edn};
 use crate::program::{file, testimony};
 
 /// Calls such as `0 add 1`, or `0 read nil -> [1]`, that end one after the other. The answer `?` is
@@ -234,7 +234,8 @@ fn a_consumer_keeps_its_places_and_its_subscription_after_a_timeout() {
 
 #[test]
 fn an_unknown_poll_excuses_one_run_of_messages_after_its_call() {
-    let (unknown, failed) = ("3 poll [[:poll]] -> ?", "3 poll [[:poll]] -> !");
+    let unknown = "3 poll [[:poll]] -> ?";
+    let failed = "3 poll [[:poll]] -> !";
     let [second, last, rest] = ["1 gets [1 6]", "2 gets [3 8]", "2 gets [2 7] [3 8]"];
     check(&consumed(&[unknown, rest]), "", 0, &["2 excused"]);
     check(&consumed(&[failed, rest]), "", 1, &["2 lost"]);

@@ -66,10 +66,8 @@ fn a_pack_stands_for_its_run_in_another_folder() {
     typed(there.path(), RED).exits_with(1);
     let packed = typed(there.path(), "pack runs/latest --output red").exits_with(0);
     packed.says(&["next: testimony replay red"]);
-    let (at, pack) = (
-        here.path(),
-        fs::read(there.path().join("red")).expect("a pack"),
-    );
+    let at = here.path();
+    let pack = fs::read(there.path().join("red")).expect("a pack");
     file(at, "red", &pack);
     for command in ["explain", "report"] {
         testimony(at, &[command, "red"]).exits_with(1);
@@ -156,7 +154,8 @@ script.calls = [
     #[test]
     fn a_bug_is_traced_to_its_commit_past_one_that_does_not_build_and_then_fixed() {
         let Some(folder) = workplace() else { return };
-        let (at, right) = (folder.path(), include_str!("boxed/server.py"));
+        let at = folder.path();
+        let right = include_str!("boxed/server.py");
         let wrong = right.replace("fresh.replace(file)", "pass");
         let scenario = include_str!("boxed/scenario.toml").replace("\"1s\"", "\"200ms\"");
         file(at, "scenario.toml", scenario);
@@ -167,7 +166,10 @@ script.calls = [
             ("culprit", &wrong),
             ("later", &wrong),
         ];
-        if commits.iter().any(|it| commit(at, it.0, it.1).is_none()) {
+        if commits
+            .iter()
+            .any(|(subject, server)| commit(at, subject, server).is_none())
+        {
             return skip_without("git", "it cannot commit");
         }
         file(at, "server.py", &wrong);

@@ -97,7 +97,7 @@ fn a_run_that_is_to_go_on_goes_on_after_a_violation() {
     assert_eq!(verdict["summary"]["interrupted"], false);
 }
 
-/// What the lookout says is never believed alone: here it is made up.
+/// The final check has to confirm a violation that stopped a run early. This test fakes one.
 #[test]
 fn a_run_stopped_by_a_violation_that_is_none_is_undecided_never_green() {
     let folder = folder();

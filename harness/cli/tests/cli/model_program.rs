@@ -6,7 +6,7 @@ use rustix::process::{Pid, test_kill_process};
 
 use crate::program::{Answer, command, file, testimony, text_of, wait_for};
 
-/// Hands out 0, 1, 2, ...
+/// A model program that hands out the tickets 0, 1, 2, ...
 const TICKETS: &str = r#"echo '{"initial":0}'
 while IFS=':,' read -r _ id _ state _; do
     echo "{\"id\":$id,\"outcomes\":[[$state,$((state + 1))]]}"
@@ -27,7 +27,7 @@ fn history(wrong: u32) -> String {
                 lines,
                 r#"{{"process":{process},"f":"take","key":"{key}","type":{what}}}"#
             )
-            .expect("a string takes it");
+            .expect("writing to memory cannot fail");
         }
     }
     lines
@@ -124,8 +124,9 @@ fn a_program_that_hangs_ends_with_the_checker() {
     let pid = text_of(folder, "pid");
     let pid = Pid::from_raw(pid.trim().parse().unwrap()).unwrap();
     // A container may have no process that reaps orphans.
-    let is_zombie =
-        || std::fs::read_to_string(format!("/proc/{pid}/stat")).is_ok_and(|it| it.contains(") Z "));
+    let is_zombie = || {
+        std::fs::read_to_string(format!("/proc/{pid}/stat")).is_ok_and(|stat| stat.contains(") Z "))
+    };
     wait_for("the model's end", || {
         test_kill_process(pid).is_err() || is_zombie()
     });

@@ -1,12 +1,14 @@
 //! The conditions and answers of updates in foreign files are read or doubted, and harmless values
 //! beside them change no verdict.
 
-use crate::accounting::{check, edn, table};
+use crate::check_foreign_files::{check, edn, table};
 
 /// Whole operations in JSON, one after the other, with these further members.
 pub(crate) fn records(members: &[&str]) -> String {
     let record = |(at, members): (usize, &&str)| {
-        let (client, start, end) = (at % 3, 10 * at + 10, 10 * at + 15);
+        let client = at % 3;
+        let start = 10 * at + 10;
+        let end = 10 * at + 15;
         format!(
             "{{\"client\":{client},\"key\":\"a\",\"start_ms\":{start},\
              \"end_ms\":{end},{members}}}\n"
@@ -123,7 +125,7 @@ fn the_replaced_value_may_stand_in_a_map() {
     ] {
         let history = |replaced: &str| {
             let put = |value, rest: &str| format!(r#""op":"put","value":"{value}",{rest},"ok":1"#);
-            let [second, third] = ["a", replaced].map(|it| later.replace('X', it));
+            let [second, third] = ["a", replaced].map(|value| later.replace('X', value));
             records(&[&put("a", first), &put("b", &second), &put("c", &third)])
         };
         check(&history("b"), "", 0, &[]);
@@ -304,7 +306,7 @@ fn the_value_of_an_increment_may_be_its_answer() {
 fn the_defaults_of_one_struct_for_all_operations_say_nothing() {
     let history = |read: u8| {
         let rows = ["0,put,a,4", "0,delete,a,0", "0,put,a,5", "0,put,a,6"]
-            .map(|it| format!("{it},0,false,false,1"));
+            .map(|row| format!("{row},0,false,false,1"));
         let read = format!("1,get,a,{read},0,false,true,1");
         let rows = Vec::from_iter(rows.iter().chain([&read]).map(String::as_str));
         table("client,op,key,value,old,nx,found,ok", &rows)
@@ -376,14 +378,14 @@ fn advice_names_only_fields_that_the_file_has() {
 
 #[test]
 fn answers_in_unusual_places_accuse_no_correct_store() {
-    let thanked = |read| {
+    let acknowledged = |read| {
         table(
             "client,op,key,value,result,ok",
             &["0,put,a,x,OK,1", "0,put,a,y,OK,1", read],
         )
     };
-    check(&thanked("1,get,a,y,,1"), "", 0, &[]);
-    check(&thanked("1,get,a,x,,1"), "", 1, &["read a=\"x\""]);
+    check(&acknowledged("1,get,a,y,,1"), "", 0, &[]);
+    check(&acknowledged("1,get,a,x,,1"), "", 1, &["read a=\"x\""]);
     let flagged = |last| {
         let rows = [
             "0,put,a,,1,200,",
@@ -449,10 +451,10 @@ fn the_proof_blames_no_answer_that_was_only_misread() {
         1,
         &["the balance before it", "p2 add"],
     );
-    let [four, five] = [4, 5].map(|it| {
+    let [four, five] = [4, 5].map(|value| {
         [
-            format!(r#""op":"put","value":{it},"ok":1"#),
-            format!(r#""op":"get","value":"{it}","ok":1"#),
+            format!(r#""op":"put","value":{value},"ok":1"#),
+            format!(r#""op":"get","value":"{value}","ok":1"#),
         ]
     });
     check(
@@ -483,7 +485,7 @@ fn a_spelling_that_is_not_read_is_named_and_not_accused() {
             "balance before",
         ),
     ] {
-        let rows = Vec::from_iter(rows.split(' ').map(|it| format!("0,1,{it}")));
+        let rows = Vec::from_iter(rows.split(' ').map(|row| format!("0,1,{row}")));
         let rows = Vec::from_iter(rows.iter().map(String::as_str));
         check(
             &table(&format!("client,ok,op,key,{columns}"), &rows),

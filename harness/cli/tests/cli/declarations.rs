@@ -25,10 +25,10 @@ const CLIENTS: &str = "workload = { keys = 1, operations_per_key = 9999 }
     system.http.read = { path = '/read/{key}', ok = 200, value = '/v' }
     system.http.write = { path = '/write/{key}/{value}', ok = 200 }";
 
-/// Types a command beside the scenario with these further lines.
-fn with(at: &Path, lines: &[&str], command: &str) -> Answer {
-    file(at, "server.py", include_str!("declaring/server.py"));
-    file(at, "workload.py", include_str!("declaring/workload.py"));
+/// Writes the server and a scenario with these further lines into `at`, and runs the command there.
+fn run_with(at: &Path, lines: &[&str], command: &str) -> Answer {
+    file(at, "server.py", include_str!("declarations/server.py"));
+    file(at, "workload.py", include_str!("declarations/workload.py"));
     file(
         at,
         "scenario.toml",
@@ -74,7 +74,7 @@ fn a_mistake_in_a_declaration_is_refused_with_its_remedy() {
         ("findings.log = ['a|']", "even an empty line"),
         ("findings.agree = ['members']", "JSON pointers"),
     ] {
-        with(folder.path(), &[CLIENTS, line], "run --dry-run")
+        run_with(folder.path(), &[CLIENTS, line], "run --dry-run")
             .exits_with(2)
             .complains(&[remedy]);
     }
@@ -88,16 +88,21 @@ fn the_nemesis_and_triggers_take_the_name_of_a_declared_fault() {
         "system.faults.flush.inject = 'true'",
         "triggers = [{ on = 'answer', strike = 'jam' }]",
     ];
-    let planned = with(
+    let planned = run_with(
         folder.path(),
         &lines,
         "run --dry-run --nemesis flush --time 20s",
     )
     .exits_with(0)
     .says(&["on answer: jam"]);
-    let faults = Vec::from_iter(planned.stdout.lines().filter(|it| it.starts_with("  at ")));
+    let faults = Vec::from_iter(
+        planned
+            .stdout
+            .lines()
+            .filter(|line| line.starts_with("  at ")),
+    );
     assert!(
-        faults.len() > 2 && faults.iter().all(|it| it.ends_with("flush")),
+        faults.len() > 2 && faults.iter().all(|line| line.ends_with("flush")),
         "{faults:?}"
     );
 }
@@ -107,7 +112,7 @@ fn a_line_that_a_virtual_node_never_flushes_is_found_unless_the_plan_is_older() 
     let Some(folder) = workplace() else { return };
     let at = folder.path();
     let lines = [CLIENTS, "findings.log = ['bad sum']"];
-    with(at, &lines, "run --dry-run").exits_with(0);
+    run_with(at, &lines, "run --dry-run").exits_with(0);
     let server = text_of(at, "server.py");
     file(at, "server.py", format!("print('bad sum')\n{server}"));
     typed(
@@ -137,7 +142,7 @@ fn a_run_with_a_model_program_is_checked_at_home_and_replayed_from_its_pack() {
         "system.workload.command = 'cat made.jsonl >$TESTIMONY_HISTORY'",
         "system.workload.model_program = 'sh model.sh'",
     ];
-    with(
+    run_with(
         at,
         &lines,
         "run --lab virtual --nemesis none --nodes 1 --time 200ms",
@@ -183,7 +188,7 @@ mod slow {
         let at = folder.path();
         let handing =
             "system.faults.hand = { as = 'transfer-leader', inject.path = '/lead/{node}' }";
-        with(
+        run_with(
             at,
             &[CLIENTS, handing, "nemesis.kinds = ['jam', 'hand']"],
             "run --lab virtual",
@@ -208,7 +213,7 @@ mod slow {
             ),
         ] {
             let fault = format!("system.faults.dud = {{ {fault} }}");
-            with(
+            run_with(
                 at,
                 &[
                     CLIENTS,
@@ -232,14 +237,14 @@ mod slow {
             "nemesis.kinds = ['die', 'pause-one']",
         ];
         let run = "run --lab virtual";
-        with(folder.path(), &lines, run)
+        run_with(folder.path(), &lines, run)
             .exits_with(0)
             .says(&["That is no crash"]);
-        with(folder.path(), &lines, &format!("{run} --set MISTAKE=rots"))
+        run_with(folder.path(), &lines, &format!("{run} --set MISTAKE=rots"))
             .exits_with(1)
             .says(&["crashed", "rotten"]);
         let narrower = lines[1].replace("exits = true", "exits = true, exit_log = 'goodbye'");
-        with(folder.path(), &[lines[0], &narrower, lines[2]], run)
+        run_with(folder.path(), &[lines[0], &narrower, lines[2]], run)
             .exits_with(1)
             .says(&["crashed"]);
     }
@@ -247,19 +252,18 @@ mod slow {
     #[test]
     fn log_lines_and_fields_of_the_status_are_invariants() {
         let Some(folder) = workplace() else { return };
-        let (at, drifting) = (folder.path(), &format!("{RUN} --set MISTAKE=drifts"));
-        let (log, agree) = (
-            "findings.log = ['at [3-9]']",
-            "findings.agree = ['/members']",
-        );
-        with(at, &[CLIENTS, log, agree], RUN).exits_with(0);
-        with(at, &[CLIENTS, log], drifting)
+        let at = folder.path();
+        let drifting = &format!("{RUN} --set MISTAKE=drifts");
+        let log = "findings.log = ['at [3-9]']";
+        let agree = "findings.agree = ['/members']";
+        run_with(at, &[CLIENTS, log, agree], RUN).exits_with(0);
+        run_with(at, &[CLIENTS, log], drifting)
             .exits_with(1)
             .says(&["| jammed at 3"]);
-        with(at, &[CLIENTS, agree], drifting)
+        run_with(at, &[CLIENTS, agree], drifting)
             .exits_with(1)
             .says(&["n2 has /members = 2"]);
-        with(at, &[CLIENTS, "findings.agree = ['/typo']"], RUN)
+        run_with(at, &[CLIENTS, "findings.agree = ['/typo']"], RUN)
             .exits_with(4)
             .says(&["lacks a field"]);
     }
@@ -272,17 +276,17 @@ mod slow {
             "system.workload.command = '/usr/bin/python3 workload.py'",
             "system.workload.model = 'register'",
         ];
-        with(at, &lines, RUN)
+        run_with(at, &lines, RUN)
             .exits_with(0)
             .says(&["answered linearizably"]);
-        with(at, &lines, &format!("{RUN} --set MISTAKE=stale"))
+        run_with(at, &lines, &format!("{RUN} --set MISTAKE=stale"))
             .exits_with(1)
             .says(&["(jam, injection", "two runs gave the same bytes"]);
         let late = "system.workload.command = '/usr/bin/python3 workload.py late'";
-        with(at, &[late, lines[1]], RUN)
+        run_with(at, &[late, lines[1]], RUN)
             .exits_with(4)
             .says(&["No operation completed while faults"]);
-        with(at, &lines[..1], RUN)
+        run_with(at, &lines[..1], RUN)
             .exits_with(4)
             .says(&["which nothing judges"]);
     }
@@ -290,7 +294,8 @@ mod slow {
     #[test]
     fn exit_codes_and_assertions_tell_a_finding_from_a_broken_run() {
         let Some(folder) = workplace() else { return };
-        let (repeat, fine) = ("system.workload.repeat = true", "echo fine; sleep 1");
+        let repeat = "system.workload.repeat = true";
+        let fine = "echo fine; sleep 1";
         let check = |command: &str| format!("{repeat}\nsystem.check.command = '{command}'");
         for (command, more, code, said) in [
             (fine, check("true").as_str(), 0, "passed its workload"),
@@ -327,7 +332,7 @@ mod slow {
             (&asserting("never", true), repeat, 4, "cannot be read"),
         ] {
             let command = format!("system.workload.command = {command:?}");
-            with(
+            run_with(
                 folder.path(),
                 &[&command, "system.workload.completed = 'fine'", more],
                 RUN,
@@ -340,20 +345,18 @@ mod slow {
     #[test]
     fn a_program_that_writes_no_assertions_has_neither_tested_nor_fixed_anything() {
         let Some(folder) = workplace() else { return };
-        let (at, workload) = (
-            folder.path(),
-            "system.workload.command = 'sleep 3; sh asserts.sh'",
-        );
+        let at = folder.path();
+        let workload = "system.workload.command = 'sleep 3; sh asserts.sh'";
         file(at, "asserts.sh", asserting("always", true));
-        with(at, &[workload], RUN)
+        run_with(at, &[workload], RUN)
             .exits_with(0)
             .says(&["1 of 1 were met"]);
         file(at, "asserts.sh", "");
-        with(at, &[workload], RUN)
+        run_with(at, &[workload], RUN)
             .exits_with(4)
             .says(&["met no assertion"]);
         file(at, "asserts.sh", asserting("always", false));
-        with(
+        run_with(
             at,
             &[CLIENTS, "system.check.command = 'sh asserts.sh'"],
             RUN,
@@ -371,7 +374,7 @@ mod slow {
         let Some(folder) = workplace() else { return };
         let check = format!("system.check.command = {:?}", asserting("sometimes", false));
         for (more, code) in [("", 0), ("findings.require_assertions = true", 4)] {
-            with(
+            run_with(
                 folder.path(),
                 &[CLIENTS, &check, more],
                 "hunt --runs 1 --nemesis jam",

@@ -1,9 +1,10 @@
 //! No verdict rests on what was dropped or guessed while a foreign file was read.
 
+use crate::check_foreign_updates::records;
 use crate::program::{file, testimony, typed};
-use crate::updating::records;
 
-/// Checks a text with these options, and expects an exit code and some words.
+/// Runs `check` on a file with this text, and expects the exit code and each phrase of `said`. In
+/// `options`, a `~` stands for a space within one argument.
 #[track_caller]
 pub(crate) fn check(text: &str, options: &str, code: i32, said: &[&str]) {
     let folder = tempfile::tempdir().expect("a temporary folder");
@@ -85,7 +86,12 @@ fn reads_without_an_answer_allow_no_pass() {
         ]
         .iter()
         .zip([1, 3, 5])
-        .map(|(it, at)| format!("{{{it},\"start\":{at},\"end\":{},\"ok\":true}}\n", at + 1))
+        .map(|(fields, at)| {
+            format!(
+                "{{{fields},\"start\":{at},\"end\":{},\"ok\":true}}\n",
+                at + 1
+            )
+        })
         .collect::<String>()
     };
     check(&history(r#""body":5"#), "", 1, &["read 5"]);
@@ -127,8 +133,12 @@ fn an_error_that_is_an_answer_counts() {
 
 #[test]
 fn a_violation_rests_on_no_unread_field() {
-    let history = |name: &str, [one, other]: [&str; 2]| {
-        let rows = [("0,put,a,5", one), ("0,put,a,6", other), ("1,get,a,5", one)];
+    let history = |name: &str, [first, second]: [&str; 2]| {
+        let rows = [
+            ("0,put,a,5", first),
+            ("0,put,a,6", second),
+            ("1,get,a,5", first),
+        ];
         let rows = rows.map(|(row, field)| format!("{row},ok,{field}"));
         table(
             &format!("{USUAL},{name}"),
@@ -171,8 +181,12 @@ fn a_violation_rests_on_no_unread_field() {
 }
 
 /// Two cells are written in turn, and then the first is read.
-fn two_cells(name: &str, [one, other]: [&str; 2]) -> String {
-    let rows = [("0,write,5", one), ("0,write,6", other), ("1,read,5", one)];
+fn two_cells(name: &str, [first, second]: [&str; 2]) -> String {
+    let rows = [
+        ("0,write,5", first),
+        ("0,write,6", second),
+        ("1,read,5", first),
+    ];
     let rows = rows.map(|(row, field)| format!("{row},ok,{field}"));
     let columns = format!("client,op,value,status,{name}");
     table(&columns, &rows.each_ref().map(String::as_str))
@@ -187,7 +201,8 @@ fn the_values_of_a_field_tell_whether_its_doubtful_name_is_a_key() {
         ("index", ["3", "0"]),
         ("region", ["users", "orders"]),
     ] {
-        let (history, columns) = (two_cells(name, values), format!("--columns key={name}"));
+        let history = two_cells(name, values);
+        let columns = format!("--columns key={name}");
         check(&history, "", 3, &[&columns]);
         check(&history, &columns, 0, &["2 keys"]);
     }
@@ -700,7 +715,8 @@ fn shifting_all_times_changes_no_verdict() {
             (0, "write", 6, 30),
             (1, "read", 5, 50_000),
         ] {
-            let (start, end) = (start + shift, start + shift + 4);
+            let start = start + shift;
+            let end = start + 4;
             rows += &format!("{client},{f},{value},{start},{end},1\n");
             for (kind, time) in [("invoke", start * 1_000), ("ok", end * 1_000)] {
                 let call = format!(r#""process":{client},"f":"{f}","value":{value}"#);
@@ -752,12 +768,12 @@ fn times_under_another_name_or_in_another_unit_are_doubted() {
 
 #[test]
 fn the_value_of_a_lock_may_be_its_name() {
-    let locks = |[one, other]: [&str; 2]| {
+    let locks = |[first, second]: [&str; 2]| {
         let events = [
-            (0, "invoke", one),
-            (0, "ok", one),
-            (1, "invoke", other),
-            (1, "ok", other),
+            (0, "invoke", first),
+            (0, "ok", first),
+            (1, "invoke", second),
+            (1, "ok", second),
         ];
         events
             .map(|(client, kind, name)| edn(&[&format!("{client} {kind} acquire {name}")]))

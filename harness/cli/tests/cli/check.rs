@@ -1,4 +1,4 @@
-//! `testimony check` and its kin, called as a person calls them.
+//! `testimony check` and the other commands on files, called as a person calls them.
 
 use crate::program::{command, file, testimony};
 use serde_json::Value;

@@ -1,4 +1,4 @@
-//! Which contradiction is told, by which times and lines, and how loudly.
+//! The output of `check`: which contradiction it shows, with which times and lines, and verbosity.
 
 use serde_json::{Value, json};
 
@@ -8,7 +8,7 @@ use crate::program::{Answer, file, text_of, typed};
 fn history(operations: &[(&str, &str, Value)], start: Option<u64>) -> String {
     let events = operations
         .iter()
-        .flat_map(|it| [("invoke", it), ("ok", it)]);
+        .flat_map(|operation| [("invoke", operation), ("ok", operation)]);
     let lines = events.zip(0..).map(|((kind, (f, key, value)), number)| {
         let time = start.map(|start| start + number * 1_000_000);
         let event = json!({"process": number / 2, "type": kind, "f": f, "key": key, "value": value, "time": time});
@@ -20,7 +20,7 @@ fn history(operations: &[(&str, &str, Value)], start: Option<u64>) -> String {
     )
 }
 
-/// `a` takes several operations to be wrong, `b` is right, `c` takes one.
+/// The violation on key `a` needs several operations, `b` has none, and that on `c` is one read.
 fn three_keys() -> [(&'static str, &'static str, Value); 7] {
     [
         ("write", "a", json!(1)),
@@ -74,7 +74,7 @@ fn a_foreign_file_names_only_keys_that_no_reading_excuses() {
     let rows = operations
         .iter()
         .zip(1..)
-        .map(|(it, at)| format!("{at},{it},{at}0,{at}5,true\n"));
+        .map(|(operation, at)| format!("{at},{operation},{at}0,{at}5,true\n"));
     let rows = String::from_iter(rows);
     file(
         folder,

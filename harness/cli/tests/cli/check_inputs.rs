@@ -1,4 +1,4 @@
-//! Histories in the shapes that people have, given in the ways that people give them.
+//! `testimony check` on foreign formats, given as a path, on standard input or compressed.
 
 use std::fs;
 use std::io::Write;
@@ -7,7 +7,7 @@ use std::process::Stdio;
 
 use testimony_history::Model;
 
-use crate::accounting::{check, table};
+use crate::check_foreign_files::{check, table};
 use crate::program::{Answer, command, file, testimony};
 
 /// The histories of the corpus that are not in our own format, with the exit code of each.
@@ -65,13 +65,13 @@ fn each_is_judged_the_same_as_a_path_as_standard_input_and_packed() {
         let model = model(&path);
         let name = path.to_string_lossy();
         let judged = testimony(folder.path(), &["check", &name, "--model", model]).code;
-        // Where nothing says what objects started as, another beginning may explain what is
-        // illegal.
+        // If a file does not state its initial values, another start may explain an illegal
+        // history, which is then undecided.
         assert!(
             judged == code || (judged, code) == (3, 1),
             "{name}: {judged}"
         );
-        let packed = zstd::encode_all(&bytes[..], 0).expect("a vector takes it");
+        let packed = zstd::encode_all(&bytes[..], 0).expect("writing to memory cannot fail");
         file(folder.path(), "packed", packed);
         testimony(folder.path(), &["check", "packed", "--model", model]).exits_with(judged);
         assert_eq!(piped(folder.path(), &bytes, model), judged, "{name}");

@@ -13,7 +13,7 @@ fn history(header: &str, operations: &[(u32, &str, &str, &str)]) -> String {
             let value = if is_open { "null" } else { value };
             let who = format!(r#""time":{second}00000000{nanos},"process":{process}"#);
             let what = format!(r#""type":"{kind}","f":"{f}","key":"{key}","value":{value}"#);
-            writeln!(lines, "{{{who},{what}}}").expect("memory takes it");
+            writeln!(lines, "{{{who},{what}}}").expect("writing to memory cannot fail");
         }
     }
     lines

@@ -5,7 +5,7 @@ use serde_json::{Value, json};
 use crate::program::{Answer, file, testimony};
 
 /// Calls the program on a file of that name with that content.
-fn on(words: &[&str], name: &str, content: &str, code: i32) -> Answer {
+fn run_on(words: &[&str], name: &str, content: &str, code: i32) -> Answer {
     let folder = tempfile::tempdir().expect("a temporary folder");
     file(folder.path(), name, content);
     let words = [&words[..1], &[name], &words[1..]].concat();
@@ -40,14 +40,14 @@ bob,put,x,2,30,40,ok
 
 #[test]
 fn the_rows_of_a_contradiction_are_named_by_their_lines() {
-    let said = on(&["check"], "calls.csv", UNSORTED_ROWS, 1).stdout;
+    let said = run_on(&["check"], "calls.csv", UNSORTED_ROWS, 1).stdout;
     has(&said, &["is on line 5, #", "is on line 2\n"]);
 }
 
 #[test]
 fn a_promise_that_only_registers_keep_names_their_model() {
     let words = ["check", "--model", "kv", "--promise", "eventual"];
-    let said = on(&words, "calls.csv", UNSORTED_ROWS, 2).stderr;
+    let said = run_on(&words, "calls.csv", UNSORTED_ROWS, 2).stderr;
     has(&said, &["pass --model cas-register"]);
 }
 
@@ -63,7 +63,7 @@ const READ_THOUGH_FAILED: &str = "\
 
 #[test]
 fn a_failed_write_that_was_read_is_named() {
-    let said = on(&["check"], "h.edn", READ_THOUGH_FAILED, 1).stdout;
+    let said = run_on(&["check"], "h.edn", READ_THOUGH_FAILED, 1).stdout;
     has(
         &said,
         &[
@@ -75,7 +75,7 @@ fn a_failed_write_that_was_read_is_named() {
 
 #[test]
 fn programs_find_the_failed_write_in_a_field_of_its_own() {
-    let said = on(&["check", "--json"], "h.edn", READ_THOUGH_FAILED, 1).stdout;
+    let said = run_on(&["check", "--json"], "h.edn", READ_THOUGH_FAILED, 1).stdout;
     let verdict: Value = serde_json::from_str(&said).expect("one JSON object");
     let found = &verdict["counterexample"];
     assert_eq!(found["marked"], json!([4]));
@@ -110,7 +110,7 @@ fn stale_read(is_before: bool) -> String {
 /// Where values repeat, what was read may be of the failed write or not.
 #[test]
 fn a_failed_write_that_would_explain_the_rest_is_said_to() {
-    let said = on(&["check"], "h.jsonl", &stale_read(true), 1).stdout;
+    let said = run_on(&["check"], "h.jsonl", &stale_read(true), 1).stdout;
     let would = "All of this would fit if p1's write of 1 had been done, which was recorded as";
     has(
         &said,
@@ -120,7 +120,7 @@ fn a_failed_write_that_would_explain_the_rest_is_said_to() {
             "write 1 → failed",
         ],
     );
-    let said = on(&["check"], "h.jsonl", &stale_read(false), 1).stdout;
+    let said = run_on(&["check"], "h.jsonl", &stale_read(false), 1).stdout;
     assert!(!said.contains("→ failed"), "{said}");
 }
 
@@ -157,16 +157,16 @@ fn nodes_and_faults_of_a_jepsen_history_are_shown() {
     assert!(!page.contains("<b>n1"));
 }
 
-/// A caller with a name is not judged, and breaks nothing.
+/// A named process that calls like a client is not judged, and is not shown as a nemesis either.
 #[test]
 fn a_client_with_a_name_is_no_fault() {
     let named = stale_read(false).replace("\"process\":1", "\"process\":\"writer\"");
     let named = named.replace("\"f\":\"write\"", "\"f\":\"put\"");
-    let said = on(&["check"], "h.jsonl", &named, 1).stdout;
+    let said = run_on(&["check"], "h.jsonl", &named, 1).stdout;
     assert!(!said.contains("Faults around it"), "{said}");
 }
 
-/// What was answered and when is no part of the proof, and yet it was recorded.
+/// The table shows an operation's recorded answer and return, even if the proof needs neither.
 #[test]
 fn an_operation_that_ended_is_not_shown_as_open() {
     let queue = lines(
@@ -180,7 +180,7 @@ fn an_operation_that_ended_is_not_shown_as_open() {
             (1, "ok", "dequeue", ",\"value\":\"b\""),
         ],
     );
-    let said = on(&["check"], "h.jsonl", &queue, 1).stdout;
+    let said = run_on(&["check"], "h.jsonl", &queue, 1).stdout;
     assert!(!said.contains("→ ?") && !said.contains("open"), "{said}");
     let rows = rows(&said);
     assert!(
@@ -216,9 +216,9 @@ fn a_drain_is_shown_as_the_one_operation_that_was_recorded() {
             (0, "ok", "enqueue", ""),
         ],
     );
-    let edn = on(&["convert", "-", "--to", "edn"], "h.jsonl", &queue, 0).stdout;
+    let edn = run_on(&["convert", "-", "--to", "edn"], "h.jsonl", &queue, 0).stdout;
     for content in [queue, edn] {
-        let said = on(&["check"], "h", &content, 1).stdout;
+        let said = run_on(&["check"], "h", &content, 1).stdout;
         let mut rows = rows(&said);
         assert!(
             rows.contains(&"p0 enqueue 3 0.500 0.600".to_owned()),
@@ -243,7 +243,7 @@ fn an_answer_that_matters_is_not_said_to_be_of_no_matter() {
             (1, "ok", "read", ",\"value\":1"),
         ],
     );
-    let said = on(&["check"], "h.jsonl", &counter, 1).stdout;
+    let said = run_on(&["check"], "h.jsonl", &counter, 1).stdout;
     has(&said, &["add 3 → 4", "nothing before it matters"]);
     assert!(!said.contains("answered does not matter"), "{said}");
 }
@@ -261,7 +261,7 @@ fn a_swap_is_shown_as_a_swap() {
             (1, "ok", "read", ",\"value\":1"),
         ],
     );
-    let said = on(&["check"], "h.jsonl", &swapped, 1).stdout;
+    let said = run_on(&["check"], "h.jsonl", &swapped, 1).stdout;
     has(&said, &["cas 1⇒2 → swapped"]);
 }
 
@@ -278,7 +278,7 @@ fn a_linearizable_history_is_explained_by_an_order() {
             (2, "ok", "add", ""),
         ],
     );
-    let said = on(&["explain"], "h.jsonl", &counter, 0).stdout;
+    let said = run_on(&["explain"], "h.jsonl", &counter, 0).stdout;
     let turns = [
         "add 5 → ?",
         "took effect, though no answer came, then 5",
@@ -287,7 +287,7 @@ fn a_linearizable_history_is_explained_by_an_order() {
         "then 3",
     ];
     has(&said, &turns);
-    let plain = on(&["check"], "h.jsonl", &counter, 0).stdout;
+    let plain = run_on(&["check"], "h.jsonl", &counter, 0).stdout;
     assert!(!plain.contains("One order"), "{plain}");
 }
 
@@ -303,7 +303,7 @@ fn of_a_long_order_the_beginning_and_the_end_are_told() {
     }
     events.push((0, "invoke", "dequeue", ""));
     events.push((0, "ok", "dequeue", ",\"value\":0"));
-    let said = on(&["explain"], "h.jsonl", &lines("queue", &events), 0).stdout;
+    let said = run_on(&["explain"], "h.jsonl", &lines("queue", &events), 0).stdout;
     has(
         &said,
         &[

@@ -1,8 +1,8 @@
 //! A trigger on `before` strikes at exactly the call that it names.
 
 use super::SCENARIO;
-use crate::example::{PYTHON, change, example};
-use crate::program::{file, has_lab, text_of, typed};
+use crate::example::{PYTHON, change, example_in_lab};
+use crate::program::{file, text_of, typed};
 
 /// Each update syncs the log and replaces a second file.
 const SAVE: &str = r#".encode() + b"\n")
@@ -22,7 +22,7 @@ const SAVE: &str = r#".encode() + b"\n")
 /// Checks the lines that the server has logged last before its restart.
 fn strikes(strike: &str, call: &str, last_lines: &str) {
     for lab in ["virtual", "netns"] {
-        let Some(folder) = example("your-system").filter(|_| has_lab(lab)) else {
+        let Some(folder) = example_in_lab("your-system", lab) else {
             continue;
         };
         let folder = folder.path();
@@ -67,7 +67,7 @@ fn one_call_fails_and_the_server_that_exits_is_not_accused() {
 
 #[test]
 fn a_finding_at_a_rename_shrinks_to_the_trigger_that_hits_it() {
-    let Some(folder) = example("your-system").filter(|_| has_lab("virtual")) else {
+    let Some(folder) = example_in_lab("your-system", "virtual") else {
         return;
     };
     let folder = folder.path();

@@ -1,4 +1,4 @@
-//! What was typed or written is obeyed, or it is refused or warned of by name.
+//! Every option and every scenario key takes effect, or is named in a refusal or a warning.
 
 use std::collections::BTreeSet;
 
@@ -8,7 +8,7 @@ const HTTP: &str = "system.http.read = { path = '/{key}', value = 'body', ok = 2
     system.http.write = { method = 'PUT', path = '/{key}', body = '{value}', ok = 200 }";
 const START: &str = "system.start.command = ['/bin/sh', '{ip}', '{port}', '{peers}', '{data}']";
 
-/// The least that a scenario of each lab says, besides [`HTTP`] where it has a system.
+/// The minimal scenario of each lab, besides [`HTTP`] where it has a system.
 const LABS: [(&str, &str); 7] = [
     ("process", START),
     ("virtual", START),
@@ -61,10 +61,21 @@ const EVERYWHERE: &str = "name lab seed nodes clients rate promise warm_up time 
     call_timeout verify_timeout start_wait recovery require_recovery require_progress \
     require_availability final_reads variables secrets injections script version nemesis hunt tempo";
 
-fn keys() -> impl Iterator<Item = (&'static str, &'static str, &'static str)> {
+/// A row of `KEYS`.
+struct KeyRow {
+    /// The key's first part, such as `sim` for `sim.audit`.
+    table: &'static str,
+    /// The line of TOML that sets the key.
+    line: &'static str,
+    /// The labs that obey the key, separated by spaces.
+    labs: &'static str,
+}
+
+fn keys() -> impl Iterator<Item = KeyRow> {
     KEYS.lines().filter_map(|row| {
         let (line, labs) = row.trim().split_once(" |")?;
-        Some((line.split_once(' ')?.0, line, labs))
+        let (table, _) = line.split_once([' ', '.'])?;
+        Some(KeyRow { table, line, labs })
     })
 }
 
@@ -73,8 +84,8 @@ fn no_key_of_a_scenario_is_left_out_of_the_walk() {
     let error = testimony_engine::Draft::from_toml("no-such-key = 1")
         .unwrap_err()
         .to_string();
-    let known = error.split_once("expected").expect(&error).1;
-    let walked = keys().filter_map(|it| it.0.split('.').next());
+    let (_, known) = error.split_once("expected").expect(&error);
+    let walked = keys().map(|row| row.table);
     let walked = BTreeSet::from_iter(walked.chain(EVERYWHERE.split(' ')));
     for key in known.split('`').skip(1).step_by(2) {
         assert!(walked.contains(key), "say in which labs `{key}` is obeyed");
@@ -106,12 +117,12 @@ fn a_lab_that_does_not_obey_a_key_says_so() {
             continue;
         }
         bare.exits_with(0);
-        for (key, line, labs) in keys().filter(|it| it.1 != least) {
+        for KeyRow { table, line, labs } in keys().filter(|row| row.line != least) {
             let answer = dry_run(line);
-            let table = key.split('.').next().unwrap_or(key);
-            let is_warned = |it: &str| it.contains("has no effect") && it.contains(table);
+            let is_warned =
+                |message: &str| message.contains("has no effect") && message.contains(table);
             let is_told = answer.code == 2 || answer.stderr.lines().any(is_warned);
-            let is_obeyed = labs.split(' ').any(|it| it == lab);
+            let is_obeyed = labs.split(' ').any(|name| name == lab);
             assert_ne!(
                 is_told, is_obeyed,
                 "{line} in the {lab} lab: {}",
@@ -167,11 +178,13 @@ fn every_option_of_every_command_reaches_the_plan_or_is_refused() {
         let help = typed(at, &format!("{command} --help")).stdout;
         let firsts = help
             .lines()
-            .filter(|it| it.starts_with("  -") || it.starts_with("      --"));
-        let options = firsts.filter_map(|it| it.split(' ').find(|word| word.starts_with("--")));
-        for option in options.filter(|it| !OTHERS.split(' ').any(|other| other == *it)) {
-            let mut rows = OPTIONS.lines().filter_map(|it| it.trim().split_once(" |"));
-            let row = rows.find(|it| it.0.split(' ').any(|word| word == option));
+            .filter(|line| line.starts_with("  -") || line.starts_with("      --"));
+        let options = firsts.filter_map(|line| line.split(' ').find(|word| word.starts_with("--")));
+        for option in options.filter(|option| !OTHERS.split(' ').any(|other| other == *option)) {
+            let mut rows = OPTIONS
+                .lines()
+                .filter_map(|row| row.trim().split_once(" |"));
+            let row = rows.find(|(words, _)| words.split(' ').any(|word| word == option));
             let (words, line) = row.unwrap_or_else(|| panic!("say what {option} does to a plan"));
             let _ = std::fs::remove_dir_all(at.join("runs"));
             let answer = typed(at, &format!("{command} s.toml {words} --out runs"));
@@ -183,8 +196,8 @@ fn every_option_of_every_command_reaches_the_plan_or_is_refused() {
                 .expect(&answer.stderr)
                 .flatten();
             let mut runs = runs
-                .map(|it| it.path())
-                .filter(|it| it.join("plan.toml").exists());
+                .map(|entry| entry.path())
+                .filter(|run| run.join("plan.toml").exists());
             let plan = text_of(&runs.next().expect(&answer.stdout), "plan.toml");
             assert!(plan.contains(line.trim()), "{command} {words}:\n{plan}");
         }

@@ -4,22 +4,45 @@ use std::fmt::Write;
 
 use crate::program::{file, typed};
 
-/// A call: its process, its start and end in milliseconds, its outcome, and its other fields.
-type Call<'a> = (u32, u32, u32, &'a str, &'a str);
+/// An operation, with its start and end in milliseconds.
+#[derive(Clone, Copy)]
+struct Call<'a> {
+    process: u32,
+    start: u32,
+    end: u32,
+    outcome: &'a str,
+    /// Its other JSON fields, with `'` for `"`. Those after ` -> ` are in the answer only.
+    fields: &'a str,
+}
+
+fn call<'a>(process: u32, start: u32, end: u32, outcome: &'a str, fields: &'a str) -> Call<'a> {
+    Call {
+        process,
+        start,
+        end,
+        outcome,
+        fields,
+    }
+}
 
 fn history(header: &str, calls: &[Call<'_>]) -> String {
     let mut events = Vec::new();
-    for &(process, start, end, outcome, fields) in calls {
-        let asked = fields.split(" -> ").next().unwrap_or_default();
-        events.push((start, process, "invoke", asked.to_owned()));
-        events.push((end, process, outcome, fields.replace(" -> ", ",")));
+    for call in calls {
+        let asked = call.fields.split(" -> ").next().unwrap_or_default();
+        events.push((call.start, call.process, "invoke", asked.to_owned()));
+        events.push((
+            call.end,
+            call.process,
+            call.outcome,
+            call.fields.replace(" -> ", ","),
+        ));
     }
-    events.sort_by_key(|event| event.0);
+    events.sort_by_key(|&(time, ..)| time);
     let mut lines = format!("{{\"testimony\":1,{header}}}\n");
     for (time, process, kind, fields) in events {
         let fields = fields.replace('\'', "\"");
-        let who = format!(r#""time":{time}000000,"process":{process},"type":"{kind}""#);
-        writeln!(lines, "{{{who},{fields}}}").expect("memory takes it");
+        let common = format!(r#""time":{time}000000,"process":{process},"type":"{kind}""#);
+        writeln!(lines, "{{{common},{fields}}}").expect("writing to memory cannot fail");
     }
     lines
 }
@@ -42,9 +65,9 @@ const SKEWED: &str = r#""model":"kv","clock-error":9000000"#;
 
 #[test]
 fn a_clock_error_excuses_other_clients_only() {
-    let write = (3, 10, 11, "ok", "'f':'write','key':'m','value':5");
+    let write = call(3, 10, 11, "ok", "'f':'write','key':'m','value':5");
     let miss = |process| {
-        (
+        call(
             process,
             15,
             16,
@@ -73,10 +96,10 @@ fn a_clock_error_excuses_other_clients_only() {
 #[test]
 fn equal_times_keep_a_client_in_order_across_keys() {
     let calls = [
-        (1, 4, 5, "ok", "'f':'write','key':'m','value':7"),
-        (2, 4, 5, "ok", "'f':'write','key':'n','value':8"),
-        (1, 5, 6, "ok", "'f':'read','key':'n' -> 'value':null"),
-        (2, 5, 6, "ok", "'f':'read','key':'m' -> 'value':null"),
+        call(1, 4, 5, "ok", "'f':'write','key':'m','value':7"),
+        call(2, 4, 5, "ok", "'f':'write','key':'n','value':8"),
+        call(1, 5, 6, "ok", "'f':'read','key':'n' -> 'value':null"),
+        call(2, 5, 6, "ok", "'f':'read','key':'m' -> 'value':null"),
     ];
     for header in [KV, SKEWED] {
         let text = history(header, &calls);
@@ -90,9 +113,9 @@ fn equal_times_keep_a_client_in_order_across_keys() {
 fn a_session_goes_on_after_an_unknown_outcome() {
     let objects = |missed| {
         [
-            (6, 1, 2, "ok", "'f':'write','key':'m','value':1"),
-            (6, 3, 4, "info", "'f':'write','key':'n','value':2"),
-            (6, 5, 6, "ok", missed),
+            call(6, 1, 2, "ok", "'f':'write','key':'m','value':1"),
+            call(6, 3, 4, "info", "'f':'write','key':'n','value':2"),
+            call(6, 5, 6, "ok", missed),
         ]
     };
     let [own, unknown] = [
@@ -103,9 +126,9 @@ fn a_session_goes_on_after_an_unknown_outcome() {
     checks(&history(KV, &objects(unknown)), "--promise causal", 0, &[]);
     let transactions = |missed| {
         [
-            (6, 1, 2, "ok", "'f':'append','key':'m','value':1"),
-            (6, 3, 4, "info", "'f':'append','key':'n','value':2"),
-            (6, 5, 6, "ok", missed),
+            call(6, 1, 2, "ok", "'f':'append','key':'m','value':1"),
+            call(6, 3, 4, "info", "'f':'append','key':'n','value':2"),
+            call(6, 5, 6, "ok", missed),
         ]
     };
     for (read, code) in [(own, 1), (unknown, 0)] {
@@ -117,9 +140,9 @@ fn a_session_goes_on_after_an_unknown_outcome() {
 #[test]
 fn a_pass_counts_the_elements_that_unknown_dequeues_excuse() {
     let calls = [
-        (1, 1, 2, "ok", "'f':'enqueue','value':30"),
-        (2, 3, 4, "info", "'f':'dequeue'"),
-        (3, 5, 6, "ok", "'f':'dequeue' -> 'value':null"),
+        call(1, 1, 2, "ok", "'f':'enqueue','value':30"),
+        call(2, 3, 4, "info", "'f':'dequeue'"),
+        call(3, 5, 6, "ok", "'f':'dequeue' -> 'value':null"),
     ];
     let text = history(r#""model":"queue""#, &calls);
     let excused = "1 acknowledged element was never delivered; 1 unknown dequeue may";
@@ -130,7 +153,7 @@ fn a_pass_counts_the_elements_that_unknown_dequeues_excuse() {
         1,
         &["1 of 1 acknowledged element"],
     );
-    let drained = [calls[0], (2, 3, 4, "ok", "'f':'drain' -> 'value':[]")];
+    let drained = [calls[0], call(2, 3, 4, "ok", "'f':'drain' -> 'value':[]")];
     let text = history(r#""model":"queue""#, &drained);
     checks(&text, "--promise at-least-once", 3, &["may be lost"]);
 }
@@ -139,8 +162,8 @@ fn a_pass_counts_the_elements_that_unknown_dequeues_excuse() {
 fn a_broken_promise_is_told_by_its_cause() {
     let grants = |start, token| {
         [
-            (1, 2, 3, "ok", "'f':'acquire' -> 'result':40"),
-            (2, start, start + 1, "ok", token),
+            call(1, 2, 3, "ok", "'f':'acquire' -> 'result':40"),
+            call(2, start, start + 1, "ok", token),
         ]
     };
     let lease = r#""model":"mutex","promise":"lease 20ms""#;
@@ -149,8 +172,8 @@ fn a_broken_promise_is_told_by_its_cause() {
     let same = history(lease, &grants(50, "'f':'acquire' -> 'result':40"));
     checks(&same, "", 1, &["did not increase"]);
     let swap = [
-        (1, 1, 2, "info", "'f':'cas','key':'m','value':[6,7]"),
-        (2, 3, 4, "ok", "'f':'read','key':'m' -> 'value':7"),
+        call(1, 1, 2, "info", "'f':'cas','key':'m','value':[6,7]"),
+        call(2, 3, 4, "ok", "'f':'read','key':'m' -> 'value':7"),
     ];
     checks(
         &history(KV, &swap),
@@ -159,8 +182,8 @@ fn a_broken_promise_is_told_by_its_cause() {
         &["m was never 6"],
     );
     let adds = [
-        (1, 1, 2, "ok", "'f':'add','value':5"),
-        (1, 3, 4, "ok", "'f':'add','value':5 -> 'result':5"),
+        call(1, 1, 2, "ok", "'f':'add','value':5"),
+        call(1, 3, 4, "ok", "'f':'add','value':5 -> 'result':5"),
     ];
     checks(&history(r#""model":"counter""#, &adds), "", 1, &[]);
 }
@@ -184,8 +207,8 @@ fn each_key_of_transactions_may_have_a_first_value() {
 #[test]
 fn elles_other_names_are_taken() {
     let stale = [
-        (1, 1, 2, "ok", "'f':'append','key':'m','value':1"),
-        (2, 3, 4, "ok", "'f':'read','key':'m' -> 'value':[]"),
+        call(1, 1, 2, "ok", "'f':'append','key':'m','value':1"),
+        call(2, 3, 4, "ok", "'f':'read','key':'m' -> 'value':[]"),
     ];
     let text = history(r#""model":"txn""#, &stale);
     checks(&text, "-c strict-1SR", 1, &["false"]);
@@ -199,11 +222,11 @@ fn elles_other_names_are_taken() {
 
 #[test]
 fn an_order_across_keys_that_stays_open_is_noted_in_text_and_json() {
-    let read = (0, 3, 4, "ok", "'f':'read','key':'b' -> 'value':null");
-    let write = (0, 1, 2, "ok", "'f':'write','key':'a','value':1");
+    let read = call(0, 3, 4, "ok", "'f':'read','key':'b' -> 'value':null");
+    let write = call(0, 1, 2, "ok", "'f':'write','key':'a','value':1");
     // One call more than the search across keys takes.
     let later = |at: u32| {
-        (
+        call(
             1,
             100 * at,
             100 * at + 1,
@@ -220,9 +243,9 @@ fn an_order_across_keys_that_stays_open_is_noted_in_text_and_json() {
 #[test]
 fn a_renewal_after_a_takeover_is_blamed_and_not_the_takeover() {
     let calls = [
-        (1, 2, 3, "ok", "'f':'acquire'"),
-        (2, 70, 71, "ok", "'f':'acquire'"),
-        (1, 80, 81, "ok", "'f':'renew' -> 'result':true"),
+        call(1, 2, 3, "ok", "'f':'acquire'"),
+        call(2, 70, 71, "ok", "'f':'acquire'"),
+        call(1, 80, 81, "ok", "'f':'renew' -> 'result':true"),
     ];
     let text = history(r#""model":"mutex","promise":"lease 20ms""#, &calls);
     checks(&text, "", 1, &["renewed its lease"]);
@@ -230,7 +253,8 @@ fn a_renewal_after_a_takeover_is_blamed_and_not_the_takeover() {
 
 #[test]
 fn a_renewal_shows_that_an_unknown_acquire_was_granted() {
-    let (acquire, renew) = ("'f':'acquire'", "'f':'renew' -> 'result':true");
+    let acquire = "'f':'acquire'";
+    let renew = "'f':'renew' -> 'result':true";
     for (renewed, taken, code, said) in [
         (60, 65, 1, "the lease of p1 lasted"),
         (15, 10, 1, "the lease of p2 lasted"),
@@ -238,9 +262,9 @@ fn a_renewal_shows_that_an_unknown_acquire_was_granted() {
         (60, 10, 0, "PASS"),
     ] {
         let calls = [
-            (1, 2, 3, "info", acquire),
-            (1, renewed, renewed + 1, "ok", renew),
-            (2, taken, taken + 1, "ok", acquire),
+            call(1, 2, 3, "info", acquire),
+            call(1, renewed, renewed + 1, "ok", renew),
+            call(2, taken, taken + 1, "ok", acquire),
         ];
         let text = history(r#""model":"mutex","promise":"lease 20ms""#, &calls);
         checks(&text, "", code, &[said]);
@@ -250,9 +274,9 @@ fn a_renewal_shows_that_an_unknown_acquire_was_granted() {
 #[test]
 fn an_unknown_release_frees_no_permit_of_another_process() {
     let calls = [
-        (1, 1, 2, "info", "'f':'release'"),
-        (2, 3, 4, "ok", "'f':'acquire'"),
-        (1, 5, 6, "ok", "'f':'acquire'"),
+        call(1, 1, 2, "info", "'f':'release'"),
+        call(2, 3, 4, "ok", "'f':'acquire'"),
+        call(1, 5, 6, "ok", "'f':'acquire'"),
     ];
     for (promise, code) in [("semaphore 1", 1), ("reentrant", 1), ("semaphore 2", 0)] {
         let header = format!(r#""model":"mutex","promise":"{promise}""#);
@@ -263,10 +287,10 @@ fn an_unknown_release_frees_no_permit_of_another_process() {
 #[test]
 fn holds_that_follow_each_other_at_one_time_take_one_permit() {
     let calls = [
-        (1, 4, 6, "ok", "'f':'acquire' -> 'result':false"),
-        (2, 5, 5, "ok", "'f':'acquire'"),
-        (2, 5, 5, "ok", "'f':'release'"),
-        (2, 5, 5, "ok", "'f':'acquire'"),
+        call(1, 4, 6, "ok", "'f':'acquire' -> 'result':false"),
+        call(2, 5, 5, "ok", "'f':'acquire'"),
+        call(2, 5, 5, "ok", "'f':'release'"),
+        call(2, 5, 5, "ok", "'f':'acquire'"),
     ];
     for (permits, code) in [(1, 0), (2, 1)] {
         let header = format!(r#""model":"mutex","promise":"semaphore {permits}""#);
@@ -276,14 +300,14 @@ fn holds_that_follow_each_other_at_one_time_take_one_permit() {
 
 #[test]
 fn an_unknown_acquire_gets_no_lock_that_another_process_holds() {
-    for (process, call, said) in [
+    for (process, fields, said) in [
         (2, "'f':'release'", "p2 acquired and released"),
         (1, "'f':'acquire' -> 'result':false", "held it itself"),
     ] {
         let calls = [
-            (1, 1, 2, "ok", "'f':'acquire'"),
-            (2, 3, 4, "info", "'f':'acquire'"),
-            (process, 5, 6, "ok", call),
+            call(1, 1, 2, "ok", "'f':'acquire'"),
+            call(2, 3, 4, "info", "'f':'acquire'"),
+            call(process, 5, 6, "ok", fields),
         ];
         let text = history(r#""model":"mutex","promise":"reentrant""#, &calls);
         checks(&text, "", 1, &[said]);
@@ -294,16 +318,16 @@ fn an_unknown_acquire_gets_no_lock_that_another_process_holds() {
 fn a_retried_send_keeps_the_order_of_its_client() {
     for (retrying, code) in [(1, 1), (2, 0)] {
         let calls = [
-            (
+            call(
                 1,
                 1,
                 2,
                 "ok",
                 "'f':'send','key':'k','value':7 -> 'result':1",
             ),
-            (1, 3, 4, "info", "'f':'send','key':'k','value':8"),
-            (retrying, 5, 6, "info", "'f':'send','key':'k','value':8"),
-            (
+            call(1, 3, 4, "info", "'f':'send','key':'k','value':8"),
+            call(retrying, 5, 6, "info", "'f':'send','key':'k','value':8"),
+            call(
                 3,
                 7,
                 8,
@@ -318,11 +342,11 @@ fn a_retried_send_keeps_the_order_of_its_client() {
 #[test]
 fn a_loss_beside_unknown_dequeues_counts_every_missing_element() {
     let calls = [
-        (1, 1, 2, "ok", "'f':'enqueue','value':30"),
-        (1, 3, 4, "ok", "'f':'enqueue','value':31"),
-        (1, 5, 6, "ok", "'f':'enqueue','value':32"),
-        (2, 7, 8, "info", "'f':'dequeue'"),
-        (3, 9, 10, "ok", "'f':'dequeue' -> 'value':null"),
+        call(1, 1, 2, "ok", "'f':'enqueue','value':30"),
+        call(1, 3, 4, "ok", "'f':'enqueue','value':31"),
+        call(1, 5, 6, "ok", "'f':'enqueue','value':32"),
+        call(2, 7, 8, "info", "'f':'dequeue'"),
+        call(3, 9, 10, "ok", "'f':'dequeue' -> 'value':null"),
     ];
     let text = history(r#""model":"queue""#, &calls);
     checks(

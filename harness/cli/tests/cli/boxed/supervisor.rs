@@ -11,7 +11,8 @@ use crate::program::{Answer, command, file, text_of};
 
 /// Runs a Python program in the box: the account, and what it printed.
 fn boxed(program: &str, change: impl FnOnce(&mut Order)) -> Option<(Account, String)> {
-    let (folder, project) = (workplace()?, tempfile::tempdir().expect("a folder"));
+    let folder = workplace()?;
+    let project = tempfile::tempdir().expect("a folder");
     file(project.path(), "program.py", program);
     let words = [PYTHON, "program.py"].map(str::to_owned);
     let mut order = Order::new(words.into(), folder.path().to_owned());
@@ -53,7 +54,8 @@ fn passes_on_linux_and_in_the_box(program: &str) -> Option<Vec<String>> {
         );
         assert!(account.files.contains(Path::new("/box/work/program.py")));
     }
-    assert!(runs[1..].iter().all(|run| run.0.digest != runs[0].0.digest));
+    let digests = Vec::from_iter(runs.iter().map(|(account, _)| &account.digest));
+    assert!(!digests[1..].contains(&digests[0]));
     Some(runs.into_iter().map(|(_, said)| said).collect())
 }
 
@@ -74,7 +76,7 @@ fn udp_behaves_as_on_linux() {
 
 #[test]
 fn links_between_hosts_are_cut_slowed_and_reset() {
-    let ran = boxed(include_str!("links.py"), |it| it.has_addresses = true);
+    let ran = boxed(include_str!("links.py"), |order| order.has_addresses = true);
     if let Some((account, said)) = ran {
         assert_eq!(account.ending, Ending::Exited(0), "{said}");
     }
@@ -111,7 +113,9 @@ fn a_run_names_exactly_the_differences_from_linux_that_it_met() {
         };
         match (&Vec::from_iter(account.differences)[..], words) {
             ([], None) => assert_eq!(account.ending, Ending::Exited(0), "{said}"),
-            ([one], Some(words)) => assert!(one.contains(words), "{program}: {one}"),
+            ([difference], Some(words)) => {
+                assert!(difference.contains(words), "{program}: {difference}");
+            }
             (all, _) => panic!("{program}: {all:?} {said}"),
         }
     }

@@ -193,7 +193,8 @@ mod slow {
             (&"sim".into(), &1.into())
         );
         let path = |name: &str| hunt["findings"][0][name].as_str().unwrap().to_owned();
-        let (found, shrunk) = (path("folder"), path("shrunk"));
+        let found = path("folder");
+        let shrunk = path("shrunk");
         let plan = |run: &str| text_of(here, &format!("{run}/plan.toml"));
         assert!(plan(&found).contains("[[triggers]]") && plan(&found).contains("audit = false"));
         assert!(!plan(&shrunk).contains("[[triggers]]"));
@@ -254,7 +255,8 @@ mod slow {
         typed(here, "run").exits_with(0);
         let records = injections(here);
         let count = |kind: &str| {
-            let took_effect = |it: &&Value| it["kind"] == kind && it["verified"] == true;
+            let took_effect =
+                |record: &&Value| record["kind"] == kind && record["verified"] == true;
             records.iter().filter(took_effect).count()
         };
         assert_eq!(

@@ -16,7 +16,7 @@ fn folder() -> tempfile::TempDir {
     tempfile::tempdir().expect("a temporary folder")
 }
 
-/// A history of so many writes, each read back; the last read sees an older value if it is `stale`.
+/// A history of writes that are each read back. If `stale`, the last read sees an older value.
 fn history(writes: u64, stale: bool) -> String {
     let mut text = HEADER.to_owned();
     let mut time = 0;
@@ -49,7 +49,7 @@ fn follow(folder: &Path, words: &[&str]) -> Child {
         .expect("the program starts")
 }
 
-/// What a program answered that ends by itself.
+/// Waits for a program to exit by itself, and returns its exit code and output.
 fn answer_of(mut child: Child) -> Answer {
     wait_for("the end of the program", || {
         child.try_wait().expect("it can be waited for").is_some()
@@ -69,7 +69,7 @@ fn grow(path: &Path, text: &str) {
     }
 }
 
-/// A program that answers a growing file with these words added, after the whole text was written.
+/// Starts `check --follow` with these arguments on an empty file, and then appends `text` to it.
 fn followed(text: &str, words: &[&str]) -> (tempfile::TempDir, Child) {
     let folder = folder();
     let path = file(folder.path(), "h.jsonl", "");
@@ -180,7 +180,7 @@ fn a_file_that_was_cut_or_replaced_is_refused() {
         let descriptors = format!("/proc/{pid}/fdinfo");
         let length = history(3, false).len();
         wait_for("the file to be read", || has_read(&descriptors, length));
-        // That may have been the look at whether it is a pack. Only the follower reads on.
+        // That read may only have tested whether the file is a pack. Only the follower reads on.
         let longer = history(4, false);
         grow(&path, &longer[length..]);
         wait_for("the rest to be read", || {
@@ -226,7 +226,7 @@ fn standard_input_is_judged_whole_or_as_it_comes() {
     }
 }
 
-/// A program that was given a text and waits for more.
+/// Writes `text` to a program's standard input, and returns that input so that it stays open.
 fn fed(mut child: Child, text: &str) -> (Child, ChildStdin) {
     let mut input = child.stdin.take().expect("it has an input");
     input.write_all(text.as_bytes()).expect("it reads");

@@ -4,7 +4,7 @@ use std::fs;
 
 use serde_json::{Value as Json, json};
 
-use crate::accounting::check;
+use crate::check_foreign_files::check;
 use crate::program::{Answer, file, typed};
 
 /// Calls such as `watch "key":"a","value":1 -> [[1]]`, which complete one after the other.
@@ -62,7 +62,8 @@ fn reads_and_removes_are_held_against_the_keys_that_exist() {
         ];
         check(&history(&[&first, calls].concat()), "", code, &[said]);
     };
-    let (unknown, lacks) = (r#"remove "key":"x" -> ?"#, r#"read "value":5 -> []"#);
+    let unknown = r#"remove "key":"x" -> ?"#;
+    let lacks = r#"read "value":5 -> []"#;
     judged(&[unknown, lacks], 0, "1 excused");
     judged(&[lacks, unknown], 1, "found no x");
     judged(
@@ -104,7 +105,8 @@ fn report(request: (Json, Json), revisions: &[u8]) -> Answer {
         (json!({ "Type": "txn", "Txn": txn }), output)
     };
     let record = |((input, output), at): ((Json, Json), u64)| {
-        let (call, end) = (10 * at, 10 * at + 5);
+        let call = 10 * at;
+        let end = 10 * at + 5;
         json!({ "ClientId": 1, "Input": input, "Call": call, "Output": output, "Return": end })
     };
     let records = [put(1), put(2), request].into_iter().zip(1..).map(record);
@@ -128,7 +130,7 @@ fn report(request: (Json, Json), revisions: &[u8]) -> Answer {
         "Responses": [{ "Time": 50, "Error": "compacted" }],
     });
     let folder = tempfile::tempdir().expect("a temporary folder");
-    let operations: String = records.map(|it| format!("{it}\n")).collect();
+    let operations: String = records.map(|record| format!("{record}\n")).collect();
     for (client, name, text) in [
         ("client-1", "operations.json", operations),
         (

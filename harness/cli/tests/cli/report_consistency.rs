@@ -9,7 +9,7 @@ use serde_json::Value as Json;
 use crate::program::{text_of, typed};
 
 /// A simulated run with a violation, as each format tells it.
-struct Told {
+struct Reports {
     /// What a list of many runs says of it.
     listed: String,
     brief: String,
@@ -36,10 +36,10 @@ fn seconds(time: &Json) -> String {
 /// The pieces of a text that stand between two marks.
 fn between<'a>(text: &'a str, start: &'a str, end: &'a str) -> impl Iterator<Item = &'a str> {
     let rests = text.split(start).skip(1);
-    rests.filter_map(move |rest| Some(rest.split_once(end)?.0))
+    rests.filter_map(move |rest| rest.split_once(end).map(|(piece, _)| piece))
 }
 
-impl Told {
+impl Reports {
     fn of(at: &Path, options: &str) -> Self {
         let list = typed(at, &format!("simulate --json --jobs 1 {options}")).exits_with(1);
         let list: Json = serde_json::from_str(&list.stdout).expect("it is JSON");
@@ -47,7 +47,7 @@ impl Told {
         let parse = |line: &str| serde_json::from_str(line).expect("it is JSON");
         let story = file("story.jsonl");
         let moments = story.lines().filter(|line| !line.contains("\"arrived\""));
-        Told {
+        Reports {
             listed: plain(&list["findings"][0]["what"]).to_owned(),
             verdict: parse(&file("verdict.json")),
             page: file("report.html"),
@@ -105,11 +105,12 @@ impl Told {
                 continue;
             };
             let time = seconds(&step["time_ns"]);
-            let is_it = |moment: &Json| moment["what"] == *kind && seconds(&moment["time"]) == time;
+            let is_same_event =
+                |moment: &Json| moment["what"] == *kind && seconds(&moment["time"]) == time;
             // A protocol without elections has a leader only in its status.
             let is_untold = self.moments.iter().all(|moment| moment["what"] != *kind);
             assert!(
-                is_untold || self.moments.iter().any(is_it),
+                is_untold || self.moments.iter().any(is_same_event),
                 "{step}\n{}",
                 self.whole
             );
@@ -148,7 +149,7 @@ fn tells_one_story(options: &str, claim: &str) {
         let folder = tempfile::tempdir().expect("a temporary folder");
         let seeds = format!("--seeds {}..{}", seed * 100, seed * 100 + 100);
         let options = format!("{options} {seeds} --time 3s --rate 30");
-        let told = Told::of(folder.path(), &options);
+        let told = Reports::of(folder.path(), &options);
         assert!(seed > 0 || told.brief.contains(claim), "{}", told.brief);
         assert!(told.whole.contains("\n  judged "), "{}", told.whole);
         told.has_one_headline();

@@ -7,8 +7,7 @@ use crate::program::{file, testimony};
 fn edn(events: &[&str]) -> String {
     let event = |event: &&str| {
         let mut parts = event.splitn(4, ' ');
-        let mut part = || parts.next().unwrap_or("nil").to_owned();
-        let [process, kind, f, value] = [part(), part(), part(), part()];
+        let [process, kind, f, value] = std::array::from_fn(|_| parts.next().unwrap_or("nil"));
         format!("{{:process {process}, :type :{kind}, :f :{f}, :value {value}}}\n")
     };
     events.iter().map(event).collect()
@@ -145,7 +144,7 @@ fn numbers_and_texts_that_are_written_alike_are_asked_about() {
     says(events, &["--as-text"], 0, &["PASS"]);
 }
 
-/// Two writes and a read of the first, with these ends.
+/// Two writes and a read of the first value. `status` is appended to the fields of each.
 fn stale(status: &str) -> String {
     format!(
         r#"[{{"client":0,"op":"put","value":1,"start_ms":10,"end_ms":20{status}}},
@@ -196,11 +195,11 @@ fn a_value_that_nobody_learnt_may_be_any() {
         ])
     };
     let null = ["--initial", "null"];
-    // One that was seen and that no other call explains is taken for it.
+    // A value that was read, and that no other call explains, is attributed to the unknown write.
     says(&chosen("9"), &null, 0, &["PASS"]);
     let said = "The write at event 0 has no recorded value";
     says(&chosen("4"), &null, 3, &[said]);
-    // It wrote once.
+    // The unknown write can explain only one value.
     let twice = chosen("9") + &edn(&["2 invoke read nil", "2 ok read 5"]);
     says(&twice, &null, 1, &["VIOLATION"]);
 }

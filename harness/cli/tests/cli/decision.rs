@@ -96,8 +96,8 @@ mod slow {
             curl -sfo /dev/null $TESTIMONY_URLS/write/k/1 && echo ok; sleep 0.1
         done''' }"#;
 
-    fn with(at: &Path, lines: &[&str], command: &str) -> Answer {
-        file(at, "server.py", include_str!("deciding/server.py"));
+    fn run_with(at: &Path, lines: &[&str], command: &str) -> Answer {
+        file(at, "server.py", include_str!("decision/server.py"));
         let scenario = format!("{SYSTEM}\n{}", lines.join("\n"));
         file(at, "scenario.toml", scenario);
         typed(at, command)
@@ -109,7 +109,7 @@ mod slow {
     fn a_symptom_that_recurs_is_a_finding_whose_plan_passes_once_it_is_fixed() {
         let Some(at) = workplace() else { return };
         let at = at.path();
-        let hunted = with(at, &[CLIENTS], &format!("{HUNT} --set MISTAKE=rots"));
+        let hunted = run_with(at, &[CLIENTS], &format!("{HUNT} --set MISTAKE=rots"));
         hunted.exits_with(1).says(&["left a key unreadable"]);
         all_commands_exit_with(at, 1, "violation");
         typed(at, "run runs/latest/plan.toml").exits_with(1);
@@ -121,7 +121,7 @@ mod slow {
         let Some(at) = workplace() else { return };
         let at = at.path();
         let scenario = SYSTEM.replace("'none'", "'dies once'");
-        file(at, "server.py", include_str!("deciding/server.py"));
+        file(at, "server.py", include_str!("decision/server.py"));
         file(at, "scenario.toml", format!("{scenario}\n{CLIENTS}"));
         let hunt = format!("{HUNT} --shard 1/1 --junit junit.xml");
         let hunted = typed(at, &hunt).exits_with(3);
@@ -134,7 +134,7 @@ mod slow {
     fn a_check_that_fails_without_faults_too_accuses_nothing() {
         let Some(at) = workplace() else { return };
         let lines = [CLIENTS, "system.check.command = 'exit 1'"];
-        let hunted = with(at.path(), &lines, HUNT).exits_with(4);
+        let hunted = run_with(at.path(), &lines, HUNT).exits_with(4);
         hunted.says(&["the scenario or its programs may be the cause"]);
     }
 
@@ -143,7 +143,7 @@ mod slow {
         let Some(at) = workplace() else { return };
         let careless = WORKLOAD.replace("&& echo ok;", "|| exit 1; echo ok;");
         let scenario = SYSTEM.replace("duration = '100ms'", "duration = '900ms'");
-        file(at.path(), "server.py", include_str!("deciding/server.py"));
+        file(at.path(), "server.py", include_str!("decision/server.py"));
         file(
             at.path(),
             "scenario.toml",
@@ -156,22 +156,22 @@ mod slow {
     #[test]
     fn a_workload_program_has_to_be_served_after_the_last_heal() {
         let Some(at) = workplace() else { return };
-        with(at.path(), &[WORKLOAD], "run --seed 1").exits_with(0);
-        let hung = with(at.path(), &[WORKLOAD], "run --seed 1 --set MISTAKE=hangs");
+        run_with(at.path(), &[WORKLOAD], "run --seed 1").exits_with(0);
+        let hung = run_with(at.path(), &[WORKLOAD], "run --seed 1 --set MISTAKE=hangs");
         hung.exits_with(1).says(&["completed no operation within"]);
     }
 
     #[test]
     fn a_torn_line_of_assertions_breaks_the_run() {
         let Some(at) = workplace() else { return };
-        let torn = with(at.path(), &[CLIENTS], "run --seed 1 --set MISTAKE=tears");
+        let torn = run_with(at.path(), &[CLIENTS], "run --seed 1 --set MISTAKE=tears");
         torn.exits_with(4).says(&["assertions that cannot be read"]);
     }
 
     #[test]
     fn a_hunt_that_chooses_the_virtual_lab_also_runs_in_real_time() {
         let Some(at) = workplace() else { return };
-        let chosen = with(at.path(), &[CLIENTS], "hunt --seeds 5..6").exits_with(0);
+        let chosen = run_with(at.path(), &[CLIENTS], "hunt --seeds 5..6").exits_with(0);
         let chosen = chosen.says(&["in the virtual lab", "real time 2 runs"]);
         assert!(!chosen.stdout.contains("unexplored"), "{}", chosen.stdout);
         let named = typed(at.path(), "hunt --seeds 5..6 --lab virtual").exits_with(0);

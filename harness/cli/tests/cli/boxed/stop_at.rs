@@ -13,7 +13,7 @@ use super::{assert_same_bytes, files_of, replay_elsewhere};
 use crate::example::change;
 use crate::program::{Answer, command, file, has_lab, testimony, text_of, typed, wait_for};
 
-/// Runs a tool. If it is not installed, the test is said to skip.
+/// Runs a tool. If it is not installed, reports the test as skipped and returns `None`.
 #[expect(clippy::disallowed_methods, reason = "a person builds the server")]
 fn tool(folder: &Path, name: &str, words: &str) -> Option<Answer> {
     let output = Command::new(name)
@@ -26,7 +26,10 @@ fn tool(folder: &Path, name: &str, words: &str) -> Option<Answer> {
 
 /// A folder with a server in C whose cache goes stale.
 fn project() -> Option<TempDir> {
-    let folder = has_lab("virtual").then(|| tempfile::tempdir().expect("a temporary folder"))?;
+    if !has_lab("virtual") {
+        return None;
+    }
+    let folder = tempfile::tempdir().expect("a temporary folder");
     file(folder.path(), "cache.c", include_str!("cache.c"));
     file(folder.path(), "scenario.toml", include_str!("cache.toml"));
     tool(folder.path(), "gdb", "--version")?;
@@ -45,10 +48,9 @@ fn stop(folder: &Path, when: &str, exec: &str) -> Answer {
 fn between<'a>(text: &'a str, before: &str, after: &str) -> &'a str {
     let found = text
         .split_once(before)
-        .and_then(|it| it.1.split_once(after));
-    found
-        .unwrap_or_else(|| panic!("{before:?} is not in {text}"))
-        .0
+        .and_then(|(_, rest)| rest.split_once(after));
+    let (inside, _) = found.unwrap_or_else(|| panic!("{before:?} is not in {text}"));
+    inside
 }
 
 #[test]
@@ -134,11 +136,14 @@ fn enter_a_signal_and_kill_9_leave_neither_a_node_nor_the_command() {
         let lines = BufReader::new(replay.stdout.as_mut().unwrap())
             .lines()
             .map(Result::unwrap);
-        let lines = Vec::from_iter(lines.take_while(|it| !it.trim().starts_with(last)));
-        let processes = lines
-            .iter()
-            .filter_map(|it| it.trim().strip_prefix("process")?.split_whitespace().next());
-        let lives = |it: &&str| fs::read_link(format!("/proc/{it}/exe")).is_ok();
+        let lines = Vec::from_iter(lines.take_while(|line| !line.trim().starts_with(last)));
+        let processes = lines.iter().filter_map(|line| {
+            line.trim()
+                .strip_prefix("process")?
+                .split_whitespace()
+                .next()
+        });
+        let lives = |pid: &&str| fs::read_link(format!("/proc/{pid}/exe")).is_ok();
         let living = || processes.clone().filter(lives).count();
         assert_eq!(living(), if words.is_empty() { 2 } else { 3 }, "{lines:?}");
         match signal {
@@ -183,10 +188,8 @@ fn the_simulator_prints_its_replicas_and_one_of_them_holds_the_stale_value() {
         .exits_with(0)
         .complains(&["the same run as recorded"])
         .stdout;
-    let (node, read) = (
-        between(&said, "before ", " answers"),
-        between(&said, ": read ", ")"),
-    );
+    let node = between(&said, "before ", " answers");
+    let read = between(&said, ": read ", ")");
     let state = between(&said, &format!("\n{node}\n"), "disk");
     assert!(state.contains(&read.replace(" → ", "\":")), "{said}");
     stop_at("log:leads")

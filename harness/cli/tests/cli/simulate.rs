@@ -27,15 +27,17 @@ fn files(root: &Path) -> BTreeMap<String, Vec<u8>> {
 
 #[test]
 fn the_same_seed_leaves_the_same_bytes_in_another_process() {
-    let (one, other) = (folder(), folder());
+    let first = folder();
+    let second = folder();
     let words = [
         "run", "--lab", "sim", "--time", "5s", "--rate", "30", "--seed", "7",
     ];
-    for folder in [&one, &other] {
+    for folder in [&first, &second] {
         testimony(folder.path(), &words).exits_with(0);
     }
     let latest = |folder: &tempfile::TempDir| files(&folder.path().join("runs/latest"));
-    let (left, again) = (latest(&one), latest(&other));
+    let left = latest(&first);
+    let again = latest(&second);
     let names: Vec<&String> = left.keys().collect();
     for name in [
         "history.jsonl",
@@ -49,10 +51,10 @@ fn the_same_seed_leaves_the_same_bytes_in_another_process() {
     for (name, bytes) in &left {
         assert!(again.get(name) == Some(bytes), "{name} differs");
     }
-    testimony(one.path(), &["replay", "runs/latest"]).exits_with(0);
-    assert!(latest(&one) == left, "a replay leaves other bytes");
-    testimony(one.path(), &["run", "runs/latest/plan.toml"]).exits_with(0);
-    assert!(latest(&one) == left, "the plan leaves other bytes");
+    testimony(first.path(), &["replay", "runs/latest"]).exits_with(0);
+    assert!(latest(&first) == left, "a replay leaves other bytes");
+    testimony(first.path(), &["run", "runs/latest/plan.toml"]).exits_with(0);
+    assert!(latest(&first) == left, "the plan leaves other bytes");
 }
 
 #[test]
@@ -64,7 +66,7 @@ fn a_target_that_cannot_be_simulated_is_not_called_unknown() {
     }
 }
 
-/// What docs/results/protocols.md says of it is what its report says.
+/// The story that docs/results/protocols.md quotes is in the report of `two-leaders.toml`.
 #[test]
 fn two_leaders_are_as_the_documentation_tells_it() {
     let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("../..");
